@@ -70,7 +70,7 @@ export interface ClusterSeed {
  * Finds the initial data of a new cluster, such as a backup, and writes its partition snapshots
  * into a node's storage engine.
  */
-export interface SeedSource {
+export interface RestoreDataSource {
   find(): Promise<ClusterSeed>;
   /**
    * Durably replaces a partition's rows with its snapshot. It is called before any state machine
@@ -172,7 +172,7 @@ export interface ClusterOptions {
    * Initial data for a cluster that this node creates. Only a node without a cluster reads it,
    * once. If that node then finds a cluster that was not created from this seed, it does not start.
    */
-  readonly seed?: SeedSource;
+  readonly seed?: RestoreDataSource;
   /**
    * An open engine, which the caller closes after the cluster, or a factory that opens an engine in
    * a directory.
@@ -231,7 +231,7 @@ export interface ClusterOptions {
   createStateMachine(
     partitionId: number,
     log: PartitionLog,
-    started: StartedParts,
+    started: EarlyClusterComponents,
   ): Promise<StateMachine>;
   /**
    * Deletes everything that a partition's state machine has stored, and resolves when that is
@@ -253,7 +253,7 @@ export interface ClusterOptions {
 }
 
 /** The parts of `Cluster` that state machines may use before startup has finished. */
-export type StartedParts = Pick<
+export type EarlyClusterComponents = Pick<
   Cluster,
   "engine" | "table" | "watchTable" | "metadata" | "membership" | "calls" | "format"
 >;

@@ -15,20 +15,20 @@ export type {
   ClusterSeed,
   ClusterStatistics,
   ClusterTiming,
+  EarlyClusterComponents,
   NodePlatform,
   PartitionSeed,
-  SeedSource,
-  StartedParts,
+  RestoreDataSource,
   StartPhase,
   StorageState,
 } from "./cluster-options.ts";
-export { seedOriginOf } from "./formation/cluster-seed.ts";
+export { readRestoreOrigin } from "./formation/cluster-seed.ts";
 export type { LogDisk, LogFile } from "./log-store/log-disk.ts";
 export { readDirectoryOwner } from "./membership/data-directory.ts";
 export type { DirectoryFiles } from "./membership/directory-files.ts";
 export type { Membership, NodeInfo } from "./membership/membership.ts";
 export type { Metadata, MetadataDocument, MetadataWriteResult } from "./metadata/metadata.ts";
-export { historyOf } from "./multiraft/histories.ts";
+export { recoveryEpochOfTerm } from "./multiraft/histories.ts";
 export type { PartitionLog, ProposeResult } from "./multiraft/partition-log.ts";
 export type { RaftMetrics } from "./multiraft/raft-metrics.ts";
 export type { ReplicaStatus } from "./multiraft/replica-status.ts";
@@ -38,15 +38,15 @@ export type {
   SnapshotSource,
   StateMachine,
 } from "./multiraft/state-machine.ts";
-export { deferTurn, systemClock, systemRandom } from "./node/runtime.ts";
+export { deferToNextLoopTurn, systemClock, systemRandom } from "./node/runtime.ts";
 export { startCluster } from "./node/start-cluster.ts";
 export type {
   ConfigReply,
   DocumentReply,
   ListedNodeReply,
-  MemberReply,
   NodeReply,
   OperatorReplies,
+  PartitionReplicaReply,
   PartitionReply,
   PartitionsReply,
   ProvisionReply,

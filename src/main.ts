@@ -6,12 +6,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { RunNodeOptions } from "#cli/backup/restored-node";
 import type { ConnectRequest } from "#cli/connect-command";
 import type { DevRequest, TemporaryNodeOptions } from "#cli/dev-command";
-import type { NewRequest } from "#cli/new-command";
+import type { NewCommandArguments } from "#cli/new-command";
 import { printFailure } from "#cli/operator/command-io";
 import { processTerminal } from "#cli/operator/terminal";
-import type { ProgramOptions, ServerRequest } from "#cli/program";
+import type { ProgramOptions, ServerArguments } from "#cli/program";
 import { createProgram, runProgram } from "#cli/program";
-import type { TestServerRequest } from "#cli/test-server-command";
+import type { TestServerArguments } from "#cli/test-server-command";
 import { BUILD } from "#platform/version";
 
 /**
@@ -73,7 +73,7 @@ void runProgram(createProgram(options, words[0]), words).then(
 );
 
 /** Loaded on demand: other commands, and `--version`, start without the server's code. */
-async function runServer(request: ServerRequest): Promise<void> {
+async function runServer(request: ServerArguments): Promise<void> {
   const { serve } = await import("./serve.ts");
   // Exit explicitly, because native modules may keep the process alive or busy forever.
   process.exit(await serve(request));
@@ -117,7 +117,7 @@ function flagsOf({ usesRandomPorts, usesUnixSockets, isRetained }: TemporaryNode
 }
 
 async function develop(request: DevRequest): Promise<void> {
-  const { develop: run } = await import("#cli/dev/develop");
+  const { runDevSession: run } = await import("#cli/dev/develop");
   const { serve } = await import("./serve.ts");
   const { configFile, temporaryNode } = request;
   const flags = temporaryNode === undefined ? {} : flagsOf(temporaryNode);
@@ -136,14 +136,14 @@ async function develop(request: DevRequest): Promise<void> {
   process.exit(exitCode);
 }
 
-async function create(request: NewRequest): Promise<void> {
+async function create(request: NewCommandArguments): Promise<void> {
   const { createProject } = await import("#cli/dev/create-project");
   const write = (text: string): void => void process.stdout.write(text);
   const { env: environment } = process;
   process.exitCode = createProject({ ...request, installs: request.install, environment, write });
 }
 
-async function serveTests(request: TestServerRequest): Promise<void> {
+async function serveTests(request: TestServerArguments): Promise<void> {
   const { serveTests: run } = await import("#libraries/testing/serve-tests");
   await run(request, (line) => void process.stdout.write(`${line}\n`));
   process.exit(0);
@@ -152,7 +152,7 @@ async function serveTests(request: TestServerRequest): Promise<void> {
 /** Loaded on demand, because help output and usage errors need no connection. */
 async function openCalls(options: { readonly connectTimeoutMs: number }) {
   kindOfCommand = "node-port-command";
-  const { openOperatorCalls } = await import("#cli/operator/operator-calls");
+  const { openOperatorTransport } = await import("#cli/operator/operator-calls");
   const { toolSecurity } = await import("#security/tls/tool-security");
-  return openOperatorCalls({ ...options, security: toolSecurity(process.env) });
+  return openOperatorTransport({ ...options, security: toolSecurity(process.env) });
 }

@@ -8,14 +8,14 @@ import { backgroundScheduler, systemScheduler } from "#async/timers";
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
-import type { ServerRequest } from "#cli/program";
+import type { ServerArguments } from "#cli/program";
 import type { LocatedConfiguration } from "#node/former-location";
 import type { RunningNode } from "#node/index";
-import { protectionOptionsOf, refuseOpenPorts } from "#node/ports/open-ports";
+import { findOpenPortsError, protectionOptionsOf } from "#node/ports/open-ports";
 import { countAutoThreads, readMachineSize } from "#node/supervisor/auto-threads";
 import { runMachine, runsSeveralNodes } from "#node/supervisor/machine";
 import { configureWorker } from "#node/supervisor/worker";
-import { type CallCluster, MachineLink } from "#node/supervisor/worker-process";
+import { ParentProcessLink, type SendOperatorRequest } from "#node/supervisor/worker-process";
 import type { ConfigurationSources, StetConfiguration } from "#platform/config/index";
 import {
   ConfigurationError,
@@ -74,7 +74,10 @@ export interface EmbeddingHost {
  * This function reads the configuration and the environment for the whole process. Lower layers
  * read neither.
  */
-export async function serve(request: ServerRequest, companion?: EmbeddingHost): Promise<ExitCode> {
+export async function serve(
+  request: ServerArguments,
+  companion?: EmbeddingHost,
+): Promise<ExitCode> {
   const loaded = await load(request, companion);
   if (loaded === undefined) return 1;
   const { machinePart } = request;
@@ -86,7 +89,7 @@ export async function serve(request: ServerRequest, companion?: EmbeddingHost): 
     return 0;
   }
 
-  const refusal = operatingSystem.refusal ?? refuseOpenPorts(configuration);
+  const refusal = operatingSystem.refusal ?? findOpenPortsError(configuration);
   if (refusal !== undefined) {
     process.stderr.write(`${refusal}\n`);
     return 1;
@@ -95,7 +98,7 @@ export async function serve(request: ServerRequest, companion?: EmbeddingHost): 
   stopOnDefect(logger);
   logWarnings(logger);
   if (former !== undefined) conditions.report("DATA_IN_FORMER_PLACE", { detail: former });
-  const link = machinePart && new MachineLink();
+  const link = machinePart && new ParentProcessLink();
   const stopped = link?.stopped ?? stopSignal(logger, companion);
   if (link === undefined) {
     for (const notice of notices) logger[notice.level](notice.message);
@@ -203,10 +206,10 @@ async function openCertificates(
   // No self-check is needed: the cluster's own CA issues only certificates that its nodes accept.
   if (tls.certFile === new AccessFolder(tls.accessFolder).pathOf("certificate"))
     return certificates;
-  const { checkOutsideCertificate } = await import("#security/tls/self-check");
+  const { checkExternalCertificate } = await import("#security/tls/self-check");
   const { advertisedAddress, advertisedHost } = node.listener;
   const host = URL.parse(advertisedAddress ?? "")?.hostname || advertisedHost;
-  await checkOutsideCertificate(certificates, {
+  await checkExternalCertificate(certificates, {
     ...environment,
     ...tls,
     host,
@@ -216,7 +219,7 @@ async function openCertificates(
 }
 
 /** Sends a request to the node itself, as a command would. */
-function askClusterOf({ cluster }: RunningNode): CallCluster {
+function askClusterOf({ cluster }: RunningNode): SendOperatorRequest {
   const { nodeId } = cluster.membership.self;
   return async (service, request) => {
     const options = { timeoutMs: CLUSTER_REQUEST_TIMEOUT_MS };
@@ -276,7 +279,7 @@ function printToStderr(text: string): void {
 
 /** Loads the configuration. If it is invalid, prints the problems and returns `undefined`. */
 async function load(
-  request: ServerRequest,
+  request: ServerArguments,
   companion?: EmbeddingHost,
 ): Promise<LocatedConfiguration | undefined> {
   const sources: ConfigurationSources = {

@@ -25,7 +25,7 @@ const PRIMITIVES = {
 };
 
 /** Name of a type that is written and read without calling a codec. */
-export type Primitive = keyof typeof PRIMITIVES;
+export type PrimitiveWireType = keyof typeof PRIMITIVES;
 
 /** A field of a message, with the variable names of its codec and value in the generated source. */
 interface CompiledField {

@@ -76,7 +76,7 @@ export const NOOP_CONDITIONS: Conditions<string> = {
  * Separates the health conditions of severity `notice` from the rest, because scripts and earlier
  * versions treat every entry in `conditions` as a fault.
  */
-export function splitNotices(all: readonly Condition[]): {
+export function splitNoticeConditions(all: readonly Condition[]): {
   readonly conditions: readonly Condition[];
   readonly notices?: readonly Condition[];
 } {
@@ -89,7 +89,7 @@ export function splitNotices(all: readonly Condition[]): {
  * Describes the subject of a condition, such as `partition 3`. The text is empty for the whole
  * node.
  */
-export function describeSubject(subject: ConditionSubject): string {
+export function describeConditionSubject(subject: ConditionSubject): string {
   const { partition, node, deployment, service, setting } = subject;
   const parts: string[] = [];
   if (partition !== undefined) parts.push(partition < 0 ? "metadata" : `partition ${partition}`);

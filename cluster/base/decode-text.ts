@@ -32,7 +32,7 @@ const CONTEXT_LENGTH = 30;
  * @throws {TextEncodingError} naming the first position that is invalid in that encoding
  */
 export function decodeText(bytes: Uint8Array, declared?: string): string {
-  const encoding = encodingOf(bytes, declared);
+  const encoding = detectTextEncoding(bytes, declared);
   try {
     return new TextDecoder(encoding, { fatal: true }).decode(bytes);
   } catch {
@@ -47,12 +47,12 @@ export function decodeText(bytes: Uint8Array, declared?: string): string {
  * position.
  * @throws {TextEncodingError}
  */
-export function* decodePieces(
+export function* decodeTextInChunks(
   bytes: Uint8Array,
   declared: string | undefined,
   pieceBytes: number,
 ): Generator<string> {
-  const encoding = encodingOf(bytes, declared);
+  const encoding = detectTextEncoding(bytes, declared);
   const decoder = new TextDecoder(encoding, { fatal: true });
   for (let at = 0; at < bytes.length; at += pieceBytes) {
     const end = at + pieceBytes;
@@ -69,7 +69,7 @@ export function* decodePieces(
  *
  * @throws {TextEncodingError}
  */
-export function encodingOf(bytes: Uint8Array, declared?: string): Encoding {
+export function detectTextEncoding(bytes: Uint8Array, declared?: string): Encoding {
   const [first = 0, second = 0, third = 0, fourth = 0] = bytes;
   const isMarkedLittle = first === 0xff && second === 0xfe;
   const isUtf32 = isMarkedLittle && bytes.length >= 4 && third === 0 && fourth === 0;

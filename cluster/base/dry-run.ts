@@ -16,7 +16,7 @@ const NO: ReadonlySet<unknown> = new Set([false, "false", null, undefined]);
  * @param members an object, or a list of objects
  * @param own the name of the operation's own dry-run field, if it has one
  */
-export function findStrayDryRun(members: unknown, own?: string): string | undefined {
+export function findIgnoredDryRunFlag(members: unknown, own?: string): string | undefined {
   for (const item of Array.isArray(members) ? members : [members]) {
     if (typeof item !== "object" || item === null || Array.isArray(item)) continue;
     const stray = Object.keys(item).find(
@@ -31,7 +31,7 @@ export function findStrayDryRun(members: unknown, own?: string): string | undefi
  * Builds the error message for a dry-run member that the operation does not understand.
  * @param way how to request a dry run of this operation, if it has one
  */
-export function explainStrayDryRun(operation: string, stray: string, way?: string): string {
+export function explainIgnoredDryRunFlag(operation: string, stray: string, way?: string): string {
   const reason =
     way === undefined
       ? `has no dry run. Leave out "${stray}" to carry it out`

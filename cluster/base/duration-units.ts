@@ -24,7 +24,7 @@ function unit(
 }
 
 /** The units of the ISO 8601 and the friendly notation. */
-export const UNITS = {
+export const DURATION_UNITS = {
   year: unit("year", 9, { nanoseconds: undefined, countMax: 19_998n }),
   month: unit("month", 8, { nanoseconds: undefined, countMax: 239_976n }),
   week: unit("week", 7, { nanoseconds: 604_800n * NS_PER_SECOND, countMax: 1_043_497n }),
@@ -38,23 +38,23 @@ export const UNITS = {
 } as const;
 
 const FRIENDLY_NAMES: readonly (readonly [DurationUnit, string])[] = [
-  [UNITS.year, "years year yrs yr y"],
-  [UNITS.month, "months month mos mo"],
-  [UNITS.week, "weeks week wks wk w"],
-  [UNITS.day, "days day d"],
-  [UNITS.hour, "hours hour hrs hr h"],
-  [UNITS.minute, "minutes minute mins min m"],
-  [UNITS.second, "seconds second secs sec s"],
-  [UNITS.millisecond, "milliseconds millisecond millis milli msecs msec ms"],
+  [DURATION_UNITS.year, "years year yrs yr y"],
+  [DURATION_UNITS.month, "months month mos mo"],
+  [DURATION_UNITS.week, "weeks week wks wk w"],
+  [DURATION_UNITS.day, "days day d"],
+  [DURATION_UNITS.hour, "hours hour hrs hr h"],
+  [DURATION_UNITS.minute, "minutes minute mins min m"],
+  [DURATION_UNITS.second, "seconds second secs sec s"],
+  [DURATION_UNITS.millisecond, "milliseconds millisecond millis milli msecs msec ms"],
   [
-    UNITS.microsecond,
+    DURATION_UNITS.microsecond,
     "microseconds microsecond micros micro usecs usec us \u00b5s \u00b5secs \u00b5sec",
   ],
-  [UNITS.nanosecond, "nanoseconds nanosecond nanos nano nsecs nsec ns"],
+  [DURATION_UNITS.nanosecond, "nanoseconds nanosecond nanos nano nsecs nsec ns"],
 ];
 
 /** Units of the friendly notation by name; case matters. */
-export const FRIENDLY_UNITS: ReadonlyMap<string, DurationUnit> = new Map(
+export const DURATION_UNITS_BY_NAME: ReadonlyMap<string, DurationUnit> = new Map(
   FRIENDLY_NAMES.flatMap(([unitOfNames, names]) =>
     names.split(" ").map((name) => [name, unitOfNames] as const),
   ),
@@ -130,7 +130,7 @@ export interface ParsedDuration {
 const INT64_MAX = 2n ** 63n - 1n;
 
 function printComponent({ name, rank }: DurationUnit, count: bigint): string {
-  if (rank >= UNITS.day.rank) return `${count}${name.charAt(0).toUpperCase()}`;
+  if (rank >= DURATION_UNITS.day.rank) return `${count}${name.charAt(0).toUpperCase()}`;
   return `T${count}${name.charAt(0).toUpperCase()}`;
 }
 

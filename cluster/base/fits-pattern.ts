@@ -2,7 +2,7 @@
  * Whether a name matches a pattern in which `*` stands for any characters. Unlike a regular
  * expression, this does not backtrack, so a crafted name cannot make it slow.
  */
-export function fitsPattern(pattern: string, name: string): boolean {
+export function matchesWildcard(pattern: string, name: string): boolean {
   const parts = pattern.split("*");
   const first = parts.shift() ?? "";
   const last = parts.pop();

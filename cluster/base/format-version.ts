@@ -23,7 +23,7 @@ export interface FormatReader {
  *
  * @throws ClusterError `FORMAT_UNSUPPORTED`, with both versions and what to do
  */
-export function requireReadable(stored: StoredFormat, reader: FormatReader): void {
+export function requireReadableFormat(stored: StoredFormat, reader: FormatReader): void {
   if (stored.minReaderVersion <= reader.formatVersion) return;
   throw new ClusterError(
     "FORMAT_UNSUPPORTED",

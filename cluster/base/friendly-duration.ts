@@ -1,11 +1,11 @@
 import { DurationCursor } from "./duration-cursor.ts";
 import { DurationError } from "./duration-error.ts";
 import {
+  DURATION_UNITS,
+  DURATION_UNITS_BY_NAME,
   DurationComponents,
   type DurationUnit,
-  FRIENDLY_UNITS,
   type ParsedDuration,
-  UNITS,
 } from "./duration-units.ts";
 
 const BILLION = 1_000_000_000n;
@@ -50,7 +50,7 @@ function parseComponent(cursor: DurationCursor, components: DurationComponents):
     components.add(unit, value, 0n);
     return true;
   }
-  if (unit.rank >= UNITS.day.rank || unit === UNITS.nanosecond) {
+  if (unit.rank >= DURATION_UNITS.day.rank || unit === DURATION_UNITS.nanosecond) {
     throw new DurationError(`fractional ${unit.name}s are not supported`);
   }
   components.add(unit, value, (fraction * (unit.nanoseconds ?? 0n)) / BILLION);
@@ -59,10 +59,10 @@ function parseComponent(cursor: DurationCursor, components: DurationComponents):
 
 /** Parses `:mm:ss` after the hours, with an optional fraction of the seconds. */
 function parseClock(cursor: DurationCursor, hours: bigint, components: DurationComponents): void {
-  components.add(UNITS.hour, hours, 0n);
-  components.add(UNITS.minute, takeClockPart(cursor, "minutes"), 0n);
+  components.add(DURATION_UNITS.hour, hours, 0n);
+  components.add(DURATION_UNITS.minute, takeClockPart(cursor, "minutes"), 0n);
   const seconds = takeClockPart(cursor, "seconds");
-  components.add(UNITS.second, seconds, cursor.takeFraction() ?? 0n);
+  components.add(DURATION_UNITS.second, seconds, cursor.takeFraction() ?? 0n);
 }
 
 function takeClockPart(cursor: DurationCursor, label: string): bigint {
@@ -75,7 +75,7 @@ function takeUnit(cursor: DurationCursor): DurationUnit {
   // Match the longest unit name, and leave what follows it unread, as `30m` in `1h30m`.
   const word = cursor.take(UNIT_NAME)?.trimStart() ?? "";
   for (let length = word.length; length > 0; length--) {
-    const unit = FRIENDLY_UNITS.get(word.slice(0, length));
+    const unit = DURATION_UNITS_BY_NAME.get(word.slice(0, length));
     if (unit === undefined) continue;
     cursor.back(word.length - length);
     return unit;

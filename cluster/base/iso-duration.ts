@@ -1,10 +1,10 @@
 import { DurationCursor } from "./duration-cursor.ts";
 import { DurationError } from "./duration-error.ts";
 import {
+  DURATION_UNITS,
   DurationComponents,
   type DurationUnit,
   type ParsedDuration,
-  UNITS,
 } from "./duration-units.ts";
 
 const BILLION = 1_000_000_000n;
@@ -18,10 +18,10 @@ interface Part {
 const DATE: Part = {
   label: "date",
   units: new Map([
-    ["Y", UNITS.year],
-    ["M", UNITS.month],
-    ["W", UNITS.week],
-    ["D", UNITS.day],
+    ["Y", DURATION_UNITS.year],
+    ["M", DURATION_UNITS.month],
+    ["W", DURATION_UNITS.week],
+    ["D", DURATION_UNITS.day],
   ]),
   suffixes: "(`Y`, `M`, `W` or `D`)",
 };
@@ -29,9 +29,9 @@ const DATE: Part = {
 const TIME: Part = {
   label: "time",
   units: new Map([
-    ["H", UNITS.hour],
-    ["M", UNITS.minute],
-    ["S", UNITS.second],
+    ["H", DURATION_UNITS.hour],
+    ["M", DURATION_UNITS.minute],
+    ["S", DURATION_UNITS.second],
   ]),
   suffixes: "(`H`, `M` or `S`)",
 };

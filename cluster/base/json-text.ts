@@ -43,7 +43,7 @@ export function isJson(text: string): boolean {
 const LONG_NUMBER = /\d{16}|\d[eE]\+?\d{3}/;
 const INTEGER = /^-?\d+$/;
 
-/** Whether a text may contain numbers that `parseLongNumbers` keeps as text. */
+/** Whether a text may contain numbers that `parseJsonWithLongNumbers` keeps as text. */
 export function mayHaveLongNumbers(text: string): boolean {
   return LONG_NUMBER.test(text);
 }
@@ -53,7 +53,7 @@ export function mayHaveLongNumbers(text: string): boolean {
  * `JsonText`. Do not use it in browsers: some do not expose a number's source text.
  * @throws SyntaxError
  */
-export function parseLongNumbers(text: string): unknown {
+export function parseJsonWithLongNumbers(text: string): unknown {
   if (!mayHaveLongNumbers(text)) return JSON.parse(text);
   const revive = (_: string, value: unknown, { source = "" }: { readonly source?: string }) => {
     if (typeof value !== "number" || Number.isSafeInteger(value)) return value;
@@ -70,11 +70,11 @@ export function parseLongNumbers(text: string): unknown {
  * @throws SyntaxError
  */
 export function parseJsonKeepingText(text: string, path: readonly string[] | undefined): unknown {
-  return keepText(JSON.parse(text), text, path);
+  return keepJsonTextAtPath(JSON.parse(text), text, path);
 }
 
 /** Replaces the part at `path` in a parsed value with its source from `text`, as `JsonText`. */
-export function keepText(
+export function keepJsonTextAtPath(
   value: unknown,
   text: string,
   path: readonly string[] | undefined,
@@ -84,14 +84,17 @@ export function keepText(
   if (name === undefined) return new JsonText(text.trim());
   if (name === "*") {
     if (!Array.isArray(value)) return value;
-    const items = splitList(text);
-    return value.map((item, index) => keepText(item, items[index] ?? "", rest));
+    const items = splitJsonArray(text);
+    return value.map((item, index) => keepJsonTextAtPath(item, items[index] ?? "", rest));
   }
   if (!isObject(value)) return value;
   const names = name.split("|").filter((each) => Object.hasOwn(value, each));
   if (names.length === 0) return value;
-  const members = new Map(splitObject(text));
-  const kept = names.map((each) => [each, keepText(value[each], members.get(each) ?? "", rest)]);
+  const members = new Map(splitJsonObject(text));
+  const kept = names.map((each) => [
+    each,
+    keepJsonTextAtPath(value[each], members.get(each) ?? "", rest),
+  ]);
   return { ...value, ...Object.fromEntries(kept) };
 }
 
@@ -103,7 +106,7 @@ function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
  * Returns an object's members in order, with their values as source text. The result is empty if
  * the JSON is not an object.
  */
-export function splitObject(json: string): readonly (readonly [name: string, value: string])[] {
+export function splitJsonObject(json: string): readonly (readonly [name: string, value: string])[] {
   const members: [string, string][] = [];
   if (!json.trimStart().startsWith("{")) return members;
   const scanner = new Scanner(json);
@@ -116,7 +119,7 @@ export function splitObject(json: string): readonly (readonly [name: string, val
 }
 
 /** Returns the items of a list as source text. */
-export function splitList(json: string): readonly string[] {
+export function splitJsonArray(json: string): readonly string[] {
   const scanner = new Scanner(json);
   const items: string[] = [];
   while (scanner.enter("]")) items.push(scanner.take());
@@ -138,7 +141,7 @@ export function printJson(value: unknown): string {
 }
 
 /** Reformats JSON: without whitespace if `indent` is 0, otherwise with one line for each member. */
-export function layOutJson(json: string, indent = 0): string {
+export function reformatJson(json: string, indent = 0): string {
   const scanner = new Scanner(json);
   const [space, isWide] = [" ".repeat(indent), indent > 0];
   const parts: string[] = [];

@@ -14,7 +14,7 @@ export type OperationPort = "ingress" | "admin" | "node";
  * also shows the inputs, state and results of users' handlers. `change` modifies something, and its
  * response may show what it modified.
  */
-export type Access = "read" | "read-payloads" | "change";
+export type OperationAccess = "read" | "read-payloads" | "change";
 
 /** The kind of resource that an operation reads or changes. */
 export type OperationSubject =
@@ -54,7 +54,7 @@ export interface Operation {
   readonly port: OperationPort;
   /** The name is unique on its port and never changes, since logs and rules may refer to it. */
   readonly name: string;
-  readonly access: Access;
+  readonly access: OperationAccess;
   readonly subject: OperationSubject;
   /** Describes the operation for people, in a sentence without a final period. */
   readonly text: string;

@@ -2,7 +2,7 @@
 
 const COPIES_MAX = 16;
 
-export const REPLICATION_FORMS = `a count from 1 to ${COPIES_MAX}, or {zone: Z, node: N}`;
+export const REPLICATION_SYNTAX_HINT = `a count from 1 to ${COPIES_MAX}, or {zone: Z, node: N}`;
 
 export interface ReplicationCopies {
   readonly nodeCopies: number;
@@ -10,7 +10,7 @@ export interface ReplicationCopies {
 }
 
 /** Reads `2`, `{node: 2}`, `{zone: 2, node: 3}` or `zone=2,node=3`; undefined for anything else. */
-export function readReplication(text: string): ReplicationCopies | undefined {
+export function parseReplicationSetting(text: string): ReplicationCopies | undefined {
   const copies = readCopies(text.trim());
   const zoneCopies = copies?.get("zone") ?? copies?.get("region") ?? 1;
   const nodeCopies = copies?.get("node") ?? zoneCopies;
@@ -18,7 +18,7 @@ export function readReplication(text: string): ReplicationCopies | undefined {
   return copies !== undefined && isValid ? { nodeCopies, zoneCopies } : undefined;
 }
 
-/** Formats a replication setting in a form that `readReplication` accepts. */
+/** Formats a replication setting in a form that `parseReplicationSetting` accepts. */
 export function formatReplication({ nodeCopies, zoneCopies }: ReplicationCopies): string {
   return zoneCopies === 1 ? `{node: ${nodeCopies}}` : `{zone: ${zoneCopies}, node: ${nodeCopies}}`;
 }

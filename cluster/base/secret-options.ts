@@ -4,7 +4,7 @@ import { SECRET_MASK, Secret } from "./secret.ts";
 type Options = Readonly<Record<string, string>>;
 
 /** Options whose secret values stay wrapped in `Secret` until a client needs them. */
-export type GuardedOptions = Readonly<Record<string, string | Secret>>;
+export type OptionsWithSecrets = Readonly<Record<string, string | Secret>>;
 
 const SECRET_NAMES = [
   /pass(word|phrase)|secret|token|credential|\bkey(store)?\b|key(_pem)?$/i,
@@ -25,11 +25,11 @@ export function mapSecrets<Value, Changed>(
   );
 }
 
-export function guardOptions(options: GuardedOptions): GuardedOptions {
+export function wrapSecretOptions(options: OptionsWithSecrets): OptionsWithSecrets {
   return mapSecrets(options, (value) => (typeof value === "string" ? new Secret(value) : value));
 }
 
-export function revealOptions(options: GuardedOptions): Options {
+export function revealSecretOptions(options: OptionsWithSecrets): Options {
   return Object.fromEntries(
     Object.entries(options).map(([name, value]) => [
       name,
@@ -38,17 +38,17 @@ export function revealOptions(options: GuardedOptions): Options {
   );
 }
 
-export function maskSecrets(options: GuardedOptions): Options {
-  return revealOptions(mapSecrets(options, () => SECRET_MASK));
+export function maskSecrets(options: OptionsWithSecrets): Options {
+  return revealSecretOptions(mapSecrets(options, () => SECRET_MASK));
 }
 
 /**
  * Returns a copy of the options with `change` applied to each `Secret`. Used when they are stored
  * in a metadata document.
  */
-export function changeSecrets(
-  options: GuardedOptions,
+export function mapWrappedSecrets(
+  options: OptionsWithSecrets,
   change: (secret: Secret) => Secret,
-): GuardedOptions {
+): OptionsWithSecrets {
   return mapSecrets(options, (value) => change(value as Secret));
 }

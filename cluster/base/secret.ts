@@ -6,7 +6,7 @@ export const SECRET_MASK = "***";
 /**
  * A text that prints as `***` in JSON, logs and errors. Only the code that uses it reveals it.
  *
- * Deep comparisons cannot tell two secrets apart: compare `revealedJson` instead.
+ * Deep comparisons cannot tell two secrets apart: compare `jsonWithSecretsRevealed` instead.
  */
 export class Secret {
   #text: string | (() => string);
@@ -47,7 +47,7 @@ export function revealHeaders(headers: readonly SecretHeader[]): (readonly [stri
 }
 
 /** Returns JSON with all secrets revealed, for comparing values. Never print it. */
-export function revealedJson(value: unknown): string {
+export function jsonWithSecretsRevealed(value: unknown): string {
   return JSON.stringify(value, function (this: Record<string, unknown>, name, printed: unknown) {
     const own = this[name];
     return own instanceof Secret ? own.reveal() : printed;

@@ -162,7 +162,7 @@ export interface NodeService extends Operation {
  * (`src/api/admin/routes/cluster.ts`). On the node port these services also work without a cluster,
  * and serve commands that are pointed at this port.
  */
-export const SERVICES: ReadonlyMap<string, NodeService> = new Map([
+export const NODE_RPC_SERVICES: ReadonlyMap<string, NodeService> = new Map([
   ...servicesFor("joining", FOR_JOINING),
   ...servicesFor("tools", FOR_TOOLS),
   ...servicesFor("members", FOR_MEMBERS),
@@ -185,7 +185,7 @@ const stream = {
  * The Raft and snapshot gRPC streams between members, as operations to authorize. The stream that
  * carries RPCs is not listed, since each RPC on it is authorized separately.
  */
-export const STREAMS: Readonly<
+export const NODE_STREAM_OPERATIONS: Readonly<
   Record<"raft" | "snapshot", Operation & { readonly callers: AllowedCallers }>
 > = {
   raft: { ...stream, name: "raft", text: "Exchange messages of replicas" },

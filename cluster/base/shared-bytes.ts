@@ -11,7 +11,7 @@ let used = 0;
  * pass to native code, than a separate array. Use it for short-lived data: keeping one array
  * retains up to 64 KiB.
  */
-export function allocateShared(length: number): Uint8Array {
+export function allocateFromSharedChunk(length: number): Uint8Array {
   if (length > SHARED_BYTES_MAX) return new Uint8Array(length);
   if (used + length > CHUNK_BYTES) {
     chunk = new ArrayBuffer(CHUNK_BYTES);

@@ -4,7 +4,7 @@ import type { ToolServiceName } from "./service-table.ts";
  * The audit fields, dry-run support and size limit of an RPC that tools may call. They apply on the
  * node port and in the admin API alike.
  */
-export interface ToolRequest {
+export interface ToolRequestSpec {
   /**
    * The members of the request's JSON that go into the audit log, as the entry's target and
    * details. Never list a member with a payload or a secret. Services with the access `read` get no
@@ -23,7 +23,7 @@ export interface ToolRequest {
 /** The size limit of a request whose route or service does not declare a higher one. */
 export const REQUEST_BYTES_MAX = 64 * 1024;
 
-function records(target: readonly string[], ...details: readonly string[]): ToolRequest {
+function records(target: readonly string[], ...details: readonly string[]): ToolRequestSpec {
   return { records: { target, details } };
 }
 
@@ -34,7 +34,7 @@ const NAME_ONLY = records([]);
  * Describes the request of each RPC service that tools may call. The type makes a missing row a
  * compile error.
  */
-const TABLE: Readonly<Record<ToolServiceName, ToolRequest>> = {
+const TABLE: Readonly<Record<ToolServiceName, ToolRequestSpec>> = {
   "cluster.provision": {
     ...records([], "partitionCount", "nodeCopies", "zoneCopies"),
     hasDryRun: true,
@@ -85,4 +85,6 @@ const TABLE: Readonly<Record<ToolServiceName, ToolRequest>> = {
 };
 
 /** The audit fields and limits of each RPC that tools may call, by service name. */
-export const TOOL_REQUESTS: ReadonlyMap<string, ToolRequest> = new Map(Object.entries(TABLE));
+export const TOOL_REQUEST_SPECS: ReadonlyMap<string, ToolRequestSpec> = new Map(
+  Object.entries(TABLE),
+);

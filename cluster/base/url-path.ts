@@ -17,7 +17,7 @@ export class PathSegmentError extends Error {
  * Whether a text is safe as a path segment. Clients, proxies and servers resolve `.` and `..`, even
  * when encoded, and drop empty segments.
  */
-export function isSegment(text: string): boolean {
+export function isSafePathSegment(text: string): boolean {
   return text !== "" && text !== "." && text !== "..";
 }
 
@@ -25,7 +25,7 @@ export function isSegment(text: string): boolean {
  * Encodes any text as a segment, without checking it. Use it only for paths that are never
  * resolved, such as those that are displayed or passed on as text.
  */
-export function encodeSegment(text: string): string {
+export function encodePathSegment(text: string): string {
   // Replace lone surrogates, on which `encodeURIComponent` would throw.
   return encodeURIComponent(text.replace(/\p{Surrogate}/gu, "\uFFFD"));
 }
@@ -35,10 +35,10 @@ export function encodeSegment(text: string): string {
  *
  * @throws PathSegmentError
  */
-export function joinSegments(texts: readonly string[]): string {
-  const wrong = texts.find((text) => !isSegment(text));
+export function joinPathSegments(texts: readonly string[]): string {
+  const wrong = texts.find((text) => !isSafePathSegment(text));
   if (wrong !== undefined) throw new PathSegmentError(wrong);
-  return texts.map(encodeSegment).join("/");
+  return texts.map(encodePathSegment).join("/");
 }
 
 /**
@@ -47,5 +47,5 @@ export function joinSegments(texts: readonly string[]): string {
  * @throws PathSegmentError
  */
 export function urlPath(fixed: TemplateStringsArray, ...texts: readonly string[]): string {
-  return String.raw(fixed, ...texts.map((text) => joinSegments([text])));
+  return String.raw(fixed, ...texts.map((text) => joinPathSegments([text])));
 }

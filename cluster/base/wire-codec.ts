@@ -7,7 +7,7 @@
  */
 import { ByteReader, WireFormatError } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
-import { compileMessage, compileUnion, type Primitive } from "./compile-codec.ts";
+import { compileMessage, compileUnion, type PrimitiveWireType } from "./compile-codec.ts";
 
 /** Writes and reads one type; `wireType` is protobuf's. */
 export interface Codec<T> {
@@ -16,7 +16,7 @@ export interface Codec<T> {
    * Set if one method of the writer and one of the reader handle this type, so generated code calls
    * them directly.
    */
-  readonly primitive?: Primitive;
+  readonly primitive?: PrimitiveWireType;
   write(writer: ByteWriter, value: T): void;
   read(reader: ByteReader): T;
 }

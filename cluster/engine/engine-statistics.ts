@@ -1,5 +1,5 @@
 /** A distribution of durations, in microseconds. */
-export interface EngineDistribution {
+export interface EngineLatencyDistribution {
   readonly p50: number;
   readonly p95: number;
   readonly p99: number;
@@ -13,7 +13,7 @@ export interface EngineStatistics {
   /** Totals since the store was opened, such as `rocksdb.wal.bytes`. */
   readonly counters: ReadonlyMap<string, number>;
   /** Latency distributions, such as `rocksdb.db.write.micros`. */
-  readonly distributions: ReadonlyMap<string, EngineDistribution>;
+  readonly distributions: ReadonlyMap<string, EngineLatencyDistribution>;
   /** Current values, such as `rocksdb.estimate-num-keys`. */
   readonly properties: ReadonlyMap<string, number>;
 }
@@ -27,7 +27,7 @@ export function parseStatistics(
   text: string,
 ): Pick<EngineStatistics, "counters" | "distributions"> {
   const counters = new Map<string, number>();
-  const distributions = new Map<string, EngineDistribution>();
+  const distributions = new Map<string, EngineLatencyDistribution>();
   for (const line of text.split("\n")) {
     const counter = COUNTER.exec(line);
     if (counter !== null) counters.set(counter[1] ?? "", Number(counter[2]));

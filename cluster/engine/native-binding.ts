@@ -9,7 +9,7 @@ export function loadNativeBinding(): unknown {
   try {
     return createRequire(import.meta.url)("rocksdb-native");
   } catch (error) {
-    throw explainLibrary(error) ?? error;
+    throw explainMissingLibrary(error) ?? error;
   }
 }
 
@@ -24,10 +24,10 @@ const PACKAGES: Readonly<Record<string, string>> = {
  * Turns an error about a missing shared library into one that says what to install. Returns
  * undefined for any other error.
  */
-export function explainLibrary(error: unknown): Error | undefined {
+export function explainMissingLibrary(error: unknown): Error | undefined {
   if (!(error instanceof Error)) return undefined;
   const library = MISSING.exec(error.message)?.[1];
-  if (library === undefined) return explainLibrary(error.cause);
+  if (library === undefined) return explainMissingLibrary(error.cause);
   const name = PACKAGES[library];
   const advice =
     name === undefined ? "Install it" : `On Debian and Ubuntu: apt-get install ${name}`;

@@ -17,7 +17,7 @@ import {
 } from "../membership/register-node.ts";
 import { editDocument } from "../metadata/edit-document.ts";
 import type { Metadata } from "../metadata/metadata.ts";
-import { seedOriginOf } from "./cluster-seed.ts";
+import { readRestoreOrigin } from "./cluster-seed.ts";
 
 /** A registration on its way to the leader of the metadata. */
 interface ForwardedRegistration extends NodeRegistration {
@@ -118,7 +118,7 @@ export class NodeAdmission {
     const registered = assertPresent(result, "the document was edited");
     if (registered.kind === "refused") throw new ClusterError(registered.code, registered.reason);
     const { document, nodeId, isForcedIdBurnt } = registered;
-    const seedOrigin = await seedOriginOf(metadata);
+    const seedOrigin = await readRestoreOrigin(metadata);
     return {
       ...(seedOrigin === undefined ? {} : { seedOrigin }),
       nodeId,

@@ -12,7 +12,7 @@ import {
 } from "../membership/data-directory.ts";
 import type { JoinReply } from "../membership/first-contact.ts";
 import {
-  FounderChoice,
+  FounderElection,
   type IntroductionReply,
   type ProvisioningMode,
   readIntroduction,
@@ -20,11 +20,11 @@ import {
 import { normalizeAddress } from "../membership/neighbour-watch.ts";
 import type { ProvisionedSettings } from "../membership/nodes-document.ts";
 import type { NodeRegistration } from "../membership/register-node.ts";
-import { addressesBehind, isUnknownName } from "../membership/shared-name.ts";
+import { isUnknownHostName, resolveNodeAddresses } from "../membership/shared-name.ts";
 import type { ProvisionReply } from "../operators/replies.ts";
 import { replicationWarning, SINGLE_COPY } from "../placement/replication.ts";
-import { discardSeed, type StagedSeed, throwIfStartAborted } from "./cluster-seed.ts";
-import type { ExistingClusterSigns } from "./cluster-signs.ts";
+import { discardStagedRestore, type StagedRestore, throwIfStartAborted } from "./cluster-seed.ts";
+import type { ExistingClusterDetector } from "./cluster-signs.ts";
 
 /** Roles of a node that does everything. */
 const ALL_ROLES: readonly string[] = Object.freeze([
@@ -66,7 +66,7 @@ const DEFAULT_NAME_TAKEN_MS = 10_000;
 const DEFAULT_SEED_SILENCE_MS = 1_500;
 
 /** Builds the registration with which this node joins a cluster. */
-export function registrationOf(
+export function buildNodeRegistration(
   options: ClusterOptions,
   { identity }: DataDirectory,
 ): NodeRegistration {
@@ -83,7 +83,7 @@ export function registrationOf(
 }
 
 /** Returns the seed addresses other than this node's own. */
-export function otherSeeds({ seedAddresses, advertisedAddress }: ClusterOptions): string[] {
+export function otherSeedAddresses({ seedAddresses, advertisedAddress }: ClusterOptions): string[] {
   const own = advertisedAddress === undefined ? undefined : normalizeAddress(advertisedAddress);
   const others = (seedAddresses ?? []).filter((address) => normalizeAddress(address) !== own);
   return [...new Set(others)];
@@ -102,18 +102,18 @@ export class Bootstrap {
   readonly #directory: DataDirectory;
   readonly #transport: NodeTransport;
   readonly #engine: KeyValueEngine;
-  readonly #staging: Promise<StagedSeed | undefined>;
+  readonly #staging: Promise<StagedRestore | undefined>;
   /**
    * The data to restore, if any. Set once it has been written to the engine, which can take
    * minutes.
    */
-  #seed: StagedSeed | undefined;
+  #seed: StagedRestore | undefined;
   /**
    * True if this node was configured to restore a cluster that another node has already restored.
    */
   #isRestoredElsewhere = false;
-  readonly #choice: FounderChoice;
-  readonly #signs: ExistingClusterSigns | undefined;
+  readonly #choice: FounderElection;
+  readonly #signs: ExistingClusterDetector | undefined;
   #search: ClusterSearch | undefined;
   #request: ProvisionRequest | undefined;
   #result: Promise<BootstrapResult> | undefined;
@@ -124,8 +124,8 @@ export class Bootstrap {
     parts: {
       readonly transport: NodeTransport;
       readonly engine: KeyValueEngine;
-      readonly seed: Promise<StagedSeed | undefined>;
-      readonly signs: ExistingClusterSigns;
+      readonly seed: Promise<StagedRestore | undefined>;
+      readonly signs: ExistingClusterDetector;
     },
   ) {
     this.#options = options;
@@ -137,7 +137,7 @@ export class Bootstrap {
     // some of whose nodes may still run.
     this.#signs = options.seed === undefined ? parts.signs : undefined;
     const { nodeName, directoryId } = directory.identity;
-    this.#choice = new FounderChoice({
+    this.#choice = new FounderElection({
       clock: options.clock,
       silenceMs: absenceMs(options),
       self: () => ({
@@ -208,7 +208,7 @@ export class Bootstrap {
   async #run(): Promise<BootstrapResult> {
     this.#seed = await this.#staging;
     this.#isRestoredElsewhere = this.#seed === undefined && this.#options.seed !== undefined;
-    const seeds = otherSeeds(this.#options);
+    const seeds = otherSeedAddresses(this.#options);
     const provisioning = this.#provisioning;
     if (provisioning === "never" || (provisioning === "when-chosen" && seeds.length > 0)) {
       this.#options.onPhase?.("awaiting-provisioning");
@@ -240,7 +240,7 @@ export class Bootstrap {
    * restored from the same data. If several nodes are configured to restore, one does and the
    * others join. Throws `CONFLICT` for any other cluster.
    */
-  async #giveUpSeed({ seedOrigin }: JoinReply, { origin }: StagedSeed): Promise<void> {
+  async #giveUpSeed({ seedOrigin }: JoinReply, { origin }: StagedRestore): Promise<void> {
     if (seedOrigin === undefined || seedOrigin !== origin) {
       throw new ClusterError(
         "CONFLICT",
@@ -248,7 +248,7 @@ export class Bootstrap {
           "to restore another in its place, or take worker.snapshots.restore away to join it",
       );
     }
-    await discardSeed({ directory: this.#directory, engine: this.#engine });
+    await discardStagedRestore({ directory: this.#directory, engine: this.#engine });
     this.#seed = undefined;
   }
 
@@ -258,8 +258,10 @@ export class Bootstrap {
       calls: this.#transport,
       seedAddresses,
       // Use DNS only with the default transport: a custom transport has its own host names.
-      ...(this.#options.createTransport === undefined ? { addressesBehind, isUnknownName } : {}),
-      registration: registrationOf(this.#options, this.#directory),
+      ...(this.#options.createTransport === undefined
+        ? { addressesBehind: resolveNodeAddresses, isUnknownName: isUnknownHostName }
+        : {}),
+      registration: buildNodeRegistration(this.#options, this.#directory),
       choice: this.#choice,
       signs: this.#signs,
       clock,
@@ -360,7 +362,7 @@ export function settingsOfNewCluster(
   if (!isCopyCount(nodeCopies) || !isCopyCount(zoneCopies) || zoneCopies > nodeCopies) {
     throw new ClusterError("INVALID_REQUEST", "Replicas are whole numbers from 1 to 16");
   }
-  const seedCount = otherSeeds(options).length;
+  const seedCount = otherSeedAddresses(options).length;
   const expectedNodes = seedCount === 0 ? 1 : Math.max(seedCount + 1, 2 * nodeCopies - 1);
   return { partitionCount, nodeCopies, zoneCopies, expectedNodes };
 }
@@ -369,7 +371,7 @@ export function settingsOfNewCluster(
  * Returns the settings to assume for a single-node cluster that an earlier version created, and
  * that already has a partition table.
  */
-export function settingsOfEarlierVersion(partitionCount: number): ProvisionedSettings {
+export function legacyClusterSettings(partitionCount: number): ProvisionedSettings {
   return { partitionCount, nodeCopies: 1, zoneCopies: 1, expectedNodes: 1 };
 }
 

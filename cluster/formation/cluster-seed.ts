@@ -22,7 +22,7 @@ import type { Replication } from "../placement/replication.ts";
  * Earlier versions instead stored them among the received Raft snapshots, where a replica finds
  * them when it starts.
  */
-export interface StagedSeed {
+export interface StagedRestore {
   /**
    * Identifies the source of the restored data, such as a backup. Undefined if an earlier version
    * staged that data.
@@ -52,7 +52,7 @@ const FINISHED = "finished\n";
 const REPLACEMENTS_MAX = 300;
 
 /** The data directory and storage engine into which a new cluster's initial data is written. */
-export interface SeedStorage {
+export interface RestoreStorage {
   readonly directory: DataDirectory;
   readonly engine: KeyValueEngine;
 }
@@ -65,20 +65,20 @@ export interface SeedStorage {
  *   written if one of them matches this seed, or if such a cluster exists and the seed can no
  *   longer be found.
  */
-export async function stageSeed(
+export async function stageRestore(
   options: ClusterOptions,
-  storage: SeedStorage,
+  storage: RestoreStorage,
   findOrigins: () => Promise<readonly string[]>,
-): Promise<StagedSeed | undefined> {
+): Promise<StagedRestore | undefined> {
   const known = storage.directory.readText(SEED_NAME) ?? FINISHED;
   if (storage.directory.identity.nodeId !== 0) {
-    if (known !== FINISHED) return JSON.parse(known) as StagedSeed;
+    if (known !== FINISHED) return JSON.parse(known) as StagedRestore;
     if (options.seed !== undefined) {
       options.logger.info("Nothing is restored: this node belongs to a cluster already");
     }
     return undefined;
   }
-  if (hasAbandonedSeed(storage.directory)) await discardSeed(storage);
+  if (hasAbandonedRestore(storage.directory)) await discardStagedRestore(storage);
   const source = options.seed;
   if (source === undefined) return undefined;
   const seed = await source.find().catch(async (error: unknown) => {
@@ -101,7 +101,7 @@ export async function stageSeed(
 /**
  * True if an earlier start wrote snapshots into the engine for a restore, but created no cluster.
  */
-export function hasAbandonedSeed(directory: DataDirectory): boolean {
+export function hasAbandonedRestore(directory: DataDirectory): boolean {
   return (
     directory.identity.nodeId === 0 && (directory.readText(SEED_NAME) ?? FINISHED) !== FINISHED
   );
@@ -124,7 +124,7 @@ async function* untilAborted(chunks: AsyncIterable<Uint8Array>, options: Cluster
  * Discards the data that was staged for a restore, by deleting all of the application's keys. Only
  * for a node that belongs to no cluster yet.
  */
-export async function discardSeed({ directory, engine }: SeedStorage): Promise<void> {
+export async function discardStagedRestore({ directory, engine }: RestoreStorage): Promise<void> {
   const batch = new WriteBatch();
   batch.deleteRange(Uint8Array.of(0), Uint8Array.of(0xff));
   await engine.write(batch);
@@ -132,14 +132,14 @@ export async function discardSeed({ directory, engine }: SeedStorage): Promise<v
   // Free the disk space now: if the node joins a cluster instead of restoring, its replicas need
   // it.
   await engine.compact?.();
-  finishSeed(directory);
+  markRestoreFinished(directory);
 }
 
 /**
  * Returns the id of the backup or snapshots from which the cluster was restored, if any, from this
  * node's copy of the metadata.
  */
-export async function seedOriginOf(metadata: Metadata): Promise<string | undefined> {
+export async function readRestoreOrigin(metadata: Metadata): Promise<string | undefined> {
   const document = await metadata.get(ORIGIN_DOCUMENT);
   return document && new TextDecoder().decode(document.contents);
 }
@@ -148,11 +148,11 @@ async function stageImages(
   seed: ClusterSeed,
   directory: DataDirectory,
   write: (partition: PartitionSeed) => Promise<void>,
-): Promise<StagedSeed> {
+): Promise<StagedRestore> {
   directory.writeText(SEED_NAME, BEGUN);
   const partitions: PartitionSeed[] = [];
   for (const partition of seed.partitions) partitions.push(await stageImage(partition, write));
-  const staged: StagedSeed = {
+  const staged: StagedRestore = {
     origin: seed.origin,
     partitionCount: seed.partitionCount,
     documents: seed.documents.map(({ name, contents }) => ({
@@ -194,7 +194,7 @@ async function stageImage(
  * Marks the restore as finished. Call it once every partition's log starts after its restored
  * snapshot.
  */
-export function finishSeed(directory: DataDirectory): void {
+export function markRestoreFinished(directory: DataDirectory): void {
   directory.writeText(SEED_NAME, FINISHED);
 }
 
@@ -203,8 +203,8 @@ export function finishSeed(directory: DataDirectory): void {
  * that places all partitions on the founding node, since only it has their data. Further replicas
  * are added when nodes join.
  */
-export async function writeSeedMetadata(
-  seed: StagedSeed,
+export async function writeRestoredMetadata(
+  seed: StagedRestore,
   metadata: Metadata,
   { founder, replication }: { readonly founder: NodeRecord; readonly replication: Replication },
 ): Promise<void> {

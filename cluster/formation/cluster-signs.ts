@@ -14,7 +14,7 @@ const VALID_MS = 5_000;
  * Such a node has lost its disk, and with it its certificate or its peers' addresses. It must not
  * create a second cluster.
  */
-export class ExistingClusterSigns {
+export class ExistingClusterDetector {
   readonly #clock: Clock;
   readonly #conditions: Conditions;
   #last: { readonly text: string; readonly atMs: number } | undefined;

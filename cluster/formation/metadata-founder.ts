@@ -6,16 +6,16 @@ import {
   NODES_DOCUMENT,
   type ProvisionedSettings,
 } from "../membership/nodes-document.ts";
-import { newRecord } from "../membership/register-node.ts";
+import { newNodeRecord } from "../membership/register-node.ts";
 import { editDocument } from "../metadata/edit-document.ts";
 import type { Metadata } from "../metadata/metadata.ts";
 import type { MetadataGroup } from "../metadata/metadata-group.ts";
 import type { ClusterDocuments } from "../placement/cluster-documents.ts";
-import { registrationOf, settingsOfEarlierVersion, settingsOfNewCluster } from "./bootstrap.ts";
-import { type StagedSeed, writeSeedMetadata } from "./cluster-seed.ts";
+import { buildNodeRegistration, legacyClusterSettings, settingsOfNewCluster } from "./bootstrap.ts";
+import { type StagedRestore, writeRestoredMetadata } from "./cluster-seed.ts";
 
-/** The dependencies of `writeInitialMetadata` and `giveUpLostNodes`. */
-export interface FounderOptions {
+/** The dependencies of `writeInitialMetadata` and `markLostNodesGone`. */
+export interface InitialMetadataOptions {
   readonly options: ClusterOptions;
   readonly directory: DataDirectory;
   readonly group: MetadataGroup;
@@ -24,14 +24,18 @@ export interface FounderOptions {
   /** Settings with which the cluster has just been created. */
   readonly provisioned: ProvisionedSettings | undefined;
   /** The staged initial data of the cluster, if any. */
-  readonly seed: StagedSeed | undefined;
+  readonly seed: StagedRestore | undefined;
 }
 
 /**
  * Marks the nodes in `recoverMetadata.lostNodes` as gone. It runs on a node that continues alone
  * after a disaster.
  */
-export async function giveUpLostNodes({ options, group, metadata }: FounderOptions): Promise<void> {
+export async function markLostNodesGone({
+  options,
+  group,
+  metadata,
+}: InitialMetadataOptions): Promise<void> {
   const lostNodes = options.recoverMetadata?.lostNodes ?? [];
   if (lostNodes.length === 0) return;
   await group.whenLeader();
@@ -49,7 +53,7 @@ export async function giveUpLostNodes({ options, group, metadata }: FounderOptio
  * Writes the first nodes document, if this node created the cluster and the document does not exist
  * yet. The controller then derives the partition table from it.
  */
-export async function writeInitialMetadata(founder: FounderOptions): Promise<void> {
+export async function writeInitialMetadata(founder: InitialMetadataOptions): Promise<void> {
   const { options, directory, group, metadata, documents, provisioned, seed } = founder;
   if (!directory.identity.isFounder || documents.nodes !== undefined) return;
   await group.whenLeader();
@@ -59,12 +63,15 @@ export async function writeInitialMetadata(founder: FounderOptions): Promise<voi
   const settings =
     placement === undefined
       ? (provisioned ?? settingsOfNewCluster(options, seed ?? {}))
-      : settingsOfEarlierVersion(placement.partitions.length);
-  const record = newRecord(directory.identity.nodeId, registrationOf(options, directory));
+      : legacyClusterSettings(placement.partitions.length);
+  const record = newNodeRecord(
+    directory.identity.nodeId,
+    buildNodeRegistration(options, directory),
+  );
   if (seed !== undefined && placement === undefined) {
     const { nodeCopies, zoneCopies } = settings;
     const replication = { nodeCopies, zoneCopies };
-    await writeSeedMetadata(seed, metadata, { founder: record, replication });
+    await writeRestoredMetadata(seed, metadata, { founder: record, replication });
   }
   const contents = encodeNodes({ nodes: [record], burntIds: [], settings, format: FORMAT_VERSION });
   await metadata.put(NODES_DOCUMENT, contents, 0);

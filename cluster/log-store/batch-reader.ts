@@ -1,22 +1,22 @@
 import { ClusterError } from "#base/cluster-error";
 import { type ConfState, type Entry, isConfChange } from "#raft";
-import { ENTRY_TYPES, REPLICA_FATES, type ReplicaFate } from "./log-batch.ts";
+import { ENTRY_TYPES, STORED_REPLICA_STATES, type StoredReplicaState } from "./log-batch.ts";
 import {
   BATCH_HEADER_BYTES,
   type BatchHeader,
-  batchSeed,
+  batchChecksumSeed,
   checksum,
+  dataViewOf,
   decodeBatchHeader,
   RECORD_HEADER_BYTES,
   RecordKind,
   readUint64,
-  viewOf,
 } from "./record-format.ts";
 
 const EMPTY_BYTES = new Uint8Array(0);
 
 /** Bytes of a record and the seed its checksum was made with. */
-export interface RecordSource {
+export interface EncodedLogRecord {
   readonly bytes: Uint8Array;
   /** Offset at which the record starts in `bytes`. */
   readonly offset: number;
@@ -61,11 +61,11 @@ export type LogRecord =
       readonly kind: "replica";
       readonly group: number;
       readonly replicaId: number;
-      readonly fate: ReplicaFate;
+      readonly fate: StoredReplicaState;
     };
 
 /** A complete batch whose checksums are all valid. */
-export interface ReadBatch {
+export interface DecodedLogBatch {
   readonly header: BatchHeader;
   readonly records: readonly LogRecord[];
   /** Offset right after the last record, before padding. */
@@ -73,12 +73,16 @@ export interface ReadBatch {
 }
 
 /** Reads the batch at `offset`. Returns `undefined` if it is incomplete or a checksum fails. */
-export function readBatch(bytes: Uint8Array, offset: number, salt: number): ReadBatch | undefined {
+export function readBatch(
+  bytes: Uint8Array,
+  offset: number,
+  salt: number,
+): DecodedLogBatch | undefined {
   const header = decodeBatchHeader(bytes, offset, salt);
   if (header === undefined) return undefined;
   const end = offset + BATCH_HEADER_BYTES + header.bodyBytes;
   if (end > bytes.length) return undefined;
-  const seed = batchSeed(salt, header.sequence);
+  const seed = batchChecksumSeed(salt, header.sequence);
   const records: LogRecord[] = [];
   let position = offset + BATCH_HEADER_BYTES;
   while (position < end && records.length < header.recordCount) {
@@ -95,10 +99,10 @@ export function readBatch(bytes: Uint8Array, offset: number, salt: number): Read
  * Decodes the entries of one record. Returns `undefined` if its checksum fails or it is of another
  * kind. Payloads are copied, so that they do not keep the read buffer alive.
  */
-export function readEntries(source: RecordSource): Entry[] | undefined {
+export function readEntries(source: EncodedLogRecord): Entry[] | undefined {
   const { bytes, offset } = source;
   if (verifiedLength(source, bytes.length) === undefined) return undefined;
-  const view = viewOf(bytes);
+  const view = dataViewOf(bytes);
   const body = offset + RECORD_HEADER_BYTES;
   if (view.getUint32(body, true) !== RecordKind.entries) return undefined;
   const firstIndex = readUint64(view, body + 8);
@@ -118,10 +122,10 @@ export function readEntries(source: RecordSource): Entry[] | undefined {
 }
 
 /** Returns the length of the record with its header, or `undefined` if its checksum fails. */
-function verifiedLength(source: RecordSource, end: number): number | undefined {
+function verifiedLength(source: EncodedLogRecord, end: number): number | undefined {
   const { bytes, offset, seed } = source;
   if (offset + RECORD_HEADER_BYTES > end) return undefined;
-  const view = viewOf(bytes);
+  const view = dataViewOf(bytes);
   const length = RECORD_HEADER_BYTES + view.getUint32(offset + 4, true);
   if (offset + length > end || length < RECORD_HEADER_BYTES + 8) return undefined;
   const expected = checksum(bytes.subarray(offset + 4, offset + length), seed);
@@ -129,7 +133,7 @@ function verifiedLength(source: RecordSource, end: number): number | undefined {
 }
 
 function decodeRecord(bytes: Uint8Array, offset: number, length: number): LogRecord {
-  const view = viewOf(bytes);
+  const view = dataViewOf(bytes);
   const body = offset + RECORD_HEADER_BYTES;
   const kind = view.getUint32(body, true);
   const group = view.getUint32(body + 4, true);
@@ -174,7 +178,7 @@ function decodeRecord(bytes: Uint8Array, offset: number, length: number): LogRec
         kind: "replica",
         group,
         replicaId: readUint64(view, body + 8),
-        fate: REPLICA_FATES[view.getUint32(body + 16, true)] ?? "gone",
+        fate: STORED_REPLICA_STATES[view.getUint32(body + 16, true)] ?? "gone",
       };
     default:
       // The checksum is valid, so this is not damage: a newer version wrote the record.

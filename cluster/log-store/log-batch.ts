@@ -3,17 +3,17 @@ import type { ConfState, Entry, EntryType, HardState } from "#raft";
 import {
   alignUp,
   BATCH_HEADER_BYTES,
-  batchSeed,
+  batchChecksumSeed,
   checksum,
+  dataViewOf,
   encodeBatchHeader,
   RECORD_HEADER_BYTES,
   RecordKind,
-  viewOf,
   writeUint64,
 } from "./record-format.ts";
 
 /** The location of an entries record within a batch. */
-export interface EntriesLocation<Log extends BatchedLog> {
+export interface EntriesLocation<Log extends GroupLogState> {
   readonly log: Log;
   /**
    * The log's truncation count (`generation`) when the entries were added. It reveals whether they
@@ -30,7 +30,7 @@ export interface EntriesLocation<Log extends BatchedLog> {
 }
 
 /** The fields of a Raft group's log that a write batch needs. */
-export interface BatchedLog {
+export interface GroupLogState {
   readonly group: number;
   readonly generation: number;
   readonly hardState: HardState;
@@ -46,16 +46,20 @@ export interface LogPosition {
  * replica. `destroyed`: this record removes the replica and its log. `gone`: the replica was
  * removed earlier, and the log may belong to a later replica.
  */
-export type ReplicaFate = "present" | "destroyed" | "gone";
+export type StoredReplicaState = "present" | "destroyed" | "gone";
 
 /** A replica that this node holds, or once held and must never hold again. */
 export interface StoredReplica {
   readonly replicaId: number;
-  readonly fate: ReplicaFate;
+  readonly fate: StoredReplicaState;
 }
 
 /** The states that a replica record can hold, indexed by their number on disk. */
-export const REPLICA_FATES: readonly ReplicaFate[] = ["present", "destroyed", "gone"];
+export const STORED_REPLICA_STATES: readonly StoredReplicaState[] = [
+  "present",
+  "destroyed",
+  "gone",
+];
 
 const INITIAL_BYTES = 256 * 1024;
 /** If a huge batch has grown the buffer beyond this size, the buffer is freed afterwards. */
@@ -92,11 +96,11 @@ interface Insertion {
  * payloads, which must not change until they are written. A batch is reused: `reset` starts the
  * next one in the same buffer.
  */
-export class LogBatch<Log extends BatchedLog> {
+export class LogBatch<Log extends GroupLogState> {
   /** The locations of this batch's entries records, in order. */
   placements: EntriesLocation<Log>[] = [];
   #bytes = new Uint8Array(INITIAL_BYTES);
-  #view = viewOf(this.#bytes);
+  #view = dataViewOf(this.#bytes);
   /** Bytes in the buffer. */
   #length = BATCH_HEADER_BYTES;
   #insertions: Insertion[] = [];
@@ -123,7 +127,7 @@ export class LogBatch<Log extends BatchedLog> {
   reset(salt: number, sequence: number): void {
     if (this.#bytes.length > KEPT_BYTES_MAX) {
       this.#bytes = new Uint8Array(INITIAL_BYTES);
-      this.#view = viewOf(this.#bytes);
+      this.#view = dataViewOf(this.#bytes);
     }
     this.placements = [];
     this.#length = BATCH_HEADER_BYTES;
@@ -132,7 +136,7 @@ export class LogBatch<Log extends BatchedLog> {
     this.#recordCount = 0;
     this.#sequence = sequence;
     this.#salt = salt;
-    this.#seed = batchSeed(salt, sequence);
+    this.#seed = batchChecksumSeed(salt, sequence);
   }
 
   /** Adds consecutive entries, in one record per run of equal terms. */
@@ -166,7 +170,7 @@ export class LogBatch<Log extends BatchedLog> {
   addReplica(group: number, replica: StoredReplica): void {
     const start = this.#begin(RecordKind.replica, group, 12);
     writeUint64(this.#view, start + 8, replica.replicaId);
-    this.#view.setUint32(start + 16, REPLICA_FATES.indexOf(replica.fate), true);
+    this.#view.setUint32(start + 16, STORED_REPLICA_STATES.indexOf(replica.fate), true);
     this.#end(start + 20);
   }
 
@@ -300,6 +304,6 @@ export class LogBatch<Log extends BatchedLog> {
     const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
     grown.set(this.#bytes.subarray(0, this.#length));
     this.#bytes = grown;
-    this.#view = viewOf(grown);
+    this.#view = dataViewOf(grown);
   }
 }

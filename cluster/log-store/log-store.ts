@@ -8,7 +8,7 @@ import { type LogRecord, readEntries } from "./batch-reader.ts";
 import { GroupLog } from "./group-log.ts";
 import { LogBatch, type LogPosition, type StoredReplica } from "./log-batch.ts";
 import { createLogDisk, type LogDisk } from "./log-disk.ts";
-import { batchSeed } from "./record-format.ts";
+import { batchChecksumSeed } from "./record-format.ts";
 import type { RecordLocation } from "./record-index.ts";
 import { type RecordOrigin, type RecoveredLog, recoverLog } from "./recovery.ts";
 import { segmentName } from "./segment-name.ts";
@@ -464,7 +464,7 @@ export class LogStore {
 
   #readBack(location: RecordLocation): readonly Entry[] {
     const bytes = this.#writer.read(location.segment, location.offset, location.bytes);
-    const seed = batchSeed(this.#salt, location.batch);
+    const seed = batchChecksumSeed(this.#salt, location.batch);
     const entries = readEntries({ bytes, offset: 0, seed });
     if (entries !== undefined) return entries;
     const segment = segmentName(location.segment);

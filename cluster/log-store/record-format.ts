@@ -68,7 +68,7 @@ export function alignUp(offset: number): number {
 }
 
 /** Seed of all checksums of a batch. */
-export function batchSeed(salt: number, sequence: number): number {
+export function batchChecksumSeed(salt: number, sequence: number): number {
   return (salt ^ Math.imul(sequence % TWO_32, 0x9e37_79b1) ^ Math.floor(sequence / TWO_32)) >>> 0;
 }
 
@@ -91,7 +91,7 @@ export function readUint64(view: DataView, offset: number): number {
 
 export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   const bytes = new Uint8Array(SEGMENT_HEADER_BYTES);
-  const view = viewOf(bytes);
+  const view = dataViewOf(bytes);
   view.setUint32(0, SEGMENT_MAGIC, true);
   view.setUint32(8, FORMAT_VERSION, true);
   view.setUint32(12, header.salt, true);
@@ -107,7 +107,7 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
  */
 export function decodeSegmentHeader(bytes: Uint8Array): StoredSegmentHeader | undefined {
   if (bytes.length < SEGMENT_HEADER_BYTES) return undefined;
-  const view = viewOf(bytes);
+  const view = dataViewOf(bytes);
   if (view.getUint32(0, true) !== SEGMENT_MAGIC) return undefined;
   const expected = checksum(bytes.subarray(8, SEGMENT_HEADER_BYTES), SEGMENT_MAGIC);
   if (view.getUint32(4, true) !== expected) return undefined;
@@ -124,13 +124,13 @@ export function decodeSegmentHeader(bytes: Uint8Array): StoredSegmentHeader | un
 
 /** Writes the header of a batch at the start of `bytes`. */
 export function encodeBatchHeader(bytes: Uint8Array, salt: number, header: BatchHeader): void {
-  const view = viewOf(bytes);
+  const view = dataViewOf(bytes);
   view.setUint32(0, BATCH_MAGIC, true);
   view.setUint32(8, header.bodyBytes, true);
   view.setUint32(12, header.recordCount, true);
   writeUint64(view, 16, header.sequence);
   writeUint64(view, 24, 0);
-  const seed = batchSeed(salt, header.sequence);
+  const seed = batchChecksumSeed(salt, header.sequence);
   view.setUint32(4, checksum(bytes.subarray(8, BATCH_HEADER_BYTES), seed), true);
 }
 
@@ -140,11 +140,11 @@ export function decodeBatchHeader(
   salt: number,
 ): BatchHeader | undefined {
   if (offset + BATCH_HEADER_BYTES > bytes.length) return undefined;
-  const view = viewOf(bytes);
+  const view = dataViewOf(bytes);
   if (view.getUint32(offset, true) !== BATCH_MAGIC) return undefined;
   const sequence = readUint64(view, offset + 16);
   if (Number.isNaN(sequence)) return undefined;
-  const seed = batchSeed(salt, sequence);
+  const seed = batchChecksumSeed(salt, sequence);
   const expected = checksum(bytes.subarray(offset + 8, offset + BATCH_HEADER_BYTES), seed);
   if (view.getUint32(offset + 4, true) !== expected) return undefined;
   return {
@@ -155,6 +155,6 @@ export function decodeBatchHeader(
 }
 
 /** A view over exactly these bytes. */
-export function viewOf(bytes: Uint8Array): DataView {
+export function dataViewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

@@ -1,6 +1,6 @@
 import { assertPresent } from "#base/assert";
 import { ClusterError } from "#base/cluster-error";
-import { requireReadable } from "#base/format-version";
+import { requireReadableFormat } from "#base/format-version";
 import { type LogRecord, readBatch } from "./batch-reader.ts";
 import type { LogDisk, LogFile } from "./log-disk.ts";
 import {
@@ -133,7 +133,7 @@ function readSegment(disk: LogDisk, sequence: number): SegmentFile {
     const isStarted = header !== undefined && header.sequence === sequence;
     if (isStarted) {
       const what = `Segment ${name} of the log`;
-      requireReadable(header, { what, formatVersion: FORMAT_VERSION });
+      requireReadableFormat(header, { what, formatVersion: FORMAT_VERSION });
     }
     return { sequence, bytes, header: isStarted ? header : undefined };
   } finally {

@@ -2,18 +2,18 @@ const DIGITS = 16;
 const PATTERN = /^(\d{16})\.log$/;
 
 /** Zero-filled file that becomes the next segment. */
-export const SPARE_NAME = "spare.log";
+export const SPARE_SEGMENT_NAME = "spare.log";
 /**
  * File name of the next segment while it is being filled with zeros. The file is deleted after a
  * crash.
  */
-export const PREPARING_NAME = "preparing.tmp";
+export const PREALLOCATING_SEGMENT_NAME = "preparing.tmp";
 
 /**
  * A new segment whose first batch is written before it gets its final name. It is deleted after a
  * crash.
  */
-export const FRESH_NAME = "fresh.tmp";
+export const TEMPORARY_SEGMENT_NAME = "fresh.tmp";
 
 export function segmentName(sequence: number): string {
   return `${String(sequence).padStart(DIGITS, "0")}.log`;

@@ -4,7 +4,12 @@ import type { Logger } from "#base/logger";
 import type { DiskCallback, LogDisk, LogFile } from "./log-disk.ts";
 import { encodeSegmentHeader, FORMAT_VERSION, SEGMENT_HEADER_BYTES } from "./record-format.ts";
 import type { RecoveredSegment } from "./recovery.ts";
-import { FRESH_NAME, PREPARING_NAME, SPARE_NAME, segmentName } from "./segment-name.ts";
+import {
+  PREALLOCATING_SEGMENT_NAME,
+  SPARE_SEGMENT_NAME,
+  segmentName,
+  TEMPORARY_SEGMENT_NAME,
+} from "./segment-name.ts";
 
 export interface SegmentWriterOptions {
   readonly disk: LogDisk;
@@ -207,7 +212,7 @@ export class SegmentWriter {
     const { disk } = this.#options;
     const name = segmentName(sequence);
     this.#persist(
-      (done) => disk.rename(SPARE_NAME, name, done),
+      (done) => disk.rename(SPARE_SEGMENT_NAME, name, done),
       () => {
         this.#hasSpare = false;
         const file = disk.open(name);
@@ -228,14 +233,14 @@ export class SegmentWriter {
     finish: (file: LogFile, size: number) => void,
   ): void {
     const { disk, segmentBytes } = this.#options;
-    const file = disk.open(FRESH_NAME);
+    const file = disk.open(TEMPORARY_SEGMENT_NAME);
     const space = new Uint8Array(Math.min(FRESH_SPACE_BYTES, segmentBytes));
     const all = [this.#headerOf(sequence), ...parts, space];
     this.#persist(
       (done) => this.#withSpace(done, () => file.write(all, 0, done)),
       () =>
         this.#persist(
-          (done) => disk.rename(FRESH_NAME, segmentName(sequence), done),
+          (done) => disk.rename(TEMPORARY_SEGMENT_NAME, segmentName(sequence), done),
           () => finish(file, SEGMENT_HEADER_BYTES + bytes + space.length),
         ),
     );
@@ -268,12 +273,12 @@ export class SegmentWriter {
     const largest = Math.max(...this.#segments.map((segment) => segment.bytes));
     const bytes = Math.min(largest * GROWTH, segmentBytes);
     this.#isPreparing = true;
-    const request = { name: PREPARING_NAME, bytes, isCancelled: () => this.#isClosed };
+    const request = { name: PREALLOCATING_SEGMENT_NAME, bytes, isCancelled: () => this.#isClosed };
     this.#persist(
       (done) => disk.preallocate(request, done),
       () => {
         this.#persist(
-          (done) => disk.rename(PREPARING_NAME, SPARE_NAME, done),
+          (done) => disk.rename(PREALLOCATING_SEGMENT_NAME, SPARE_SEGMENT_NAME, done),
           () => {
             this.#isPreparing = false;
             this.#hasSpare = true;
@@ -314,7 +319,7 @@ export class SegmentWriter {
     }
     this.#isPreparing = true;
     this.#persist(
-      (done) => disk.rename(name, SPARE_NAME, done),
+      (done) => disk.rename(name, SPARE_SEGMENT_NAME, done),
       () => {
         this.#isPreparing = false;
         this.#hasSpare = true;
@@ -374,8 +379,9 @@ export class SegmentWriter {
 function discardPartialFiles(disk: LogDisk): boolean {
   let hasSpare = false;
   for (const { name } of disk.list()) {
-    if (name === SPARE_NAME) hasSpare = true;
-    else if ([PREPARING_NAME, FRESH_NAME].includes(name)) disk.removeNow(name);
+    if (name === SPARE_SEGMENT_NAME) hasSpare = true;
+    else if ([PREALLOCATING_SEGMENT_NAME, TEMPORARY_SEGMENT_NAME].includes(name))
+      disk.removeNow(name);
   }
   return hasSpare;
 }

@@ -6,13 +6,13 @@ import type { NodeRecord } from "./nodes-document.ts";
 /**
  * The node's own description, from its configuration. It is available before the nodes document is.
  */
-export type SelfDescription = Pick<NodeInfo, "address" | "roles" | "location" | "machine">;
+export type LocalNodeDescription = Pick<NodeInfo, "address" | "roles" | "location" | "machine">;
 
 type MembershipListener = (nodes: readonly NodeInfo[]) => void;
 
 export interface ClusterMembershipOptions {
   readonly identity: DirectoryIdentity;
-  readonly description: SelfDescription;
+  readonly description: LocalNodeDescription;
   readonly peers: NodePeers;
   /** Called with the error if a listener throws. */
   onListenerFailed(error: unknown): void;

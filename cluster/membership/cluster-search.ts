@@ -5,11 +5,11 @@ import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import {
   type ContactResult,
-  contactAll,
+  contactNodesToJoin,
   type FirstContactOptions,
   type JoinReply,
 } from "./first-contact.ts";
-import type { FounderChoice, ProvisioningMode } from "./founder-choice.ts";
+import type { FounderElection, ProvisioningMode } from "./founder-choice.ts";
 
 export interface ClusterSearchOptions extends FirstContactOptions {
   readonly seedAddresses: readonly string[];
@@ -21,7 +21,7 @@ export interface ClusterSearchOptions extends FirstContactOptions {
   /** Whether the address's host name definitely does not exist. */
   isUnknownName?(address: string): Promise<boolean>;
   /** Decides which of several nodes without a cluster creates it. */
-  readonly choice: FounderChoice;
+  readonly choice: FounderElection;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
@@ -156,7 +156,7 @@ export class ClusterSearch {
       .filter(({ directoryId }) => !this.#reached.has(directoryId));
     const addresses = [...this.#seeds, ...heardOf.map(({ address }) => address)].filter(Boolean);
     const introduction = { candidate: choice.self, isFounding: false };
-    const all = await contactAll(this.#options, [...new Set(addresses)], introduction);
+    const all = await contactNodesToJoin(this.#options, [...new Set(addresses)], introduction);
     // A node may be among its own seeds, under a name that it does not recognize.
     const contacts = all.filter((contact) => directoryOf(contact) !== choice.self.directoryId);
     this.isAlone = contacts.length === 0;
@@ -272,7 +272,7 @@ export class ClusterSearch {
     const others = contacts.filter((contact) => contact.kind === "candidate");
     const addresses = others.map(({ address }) => address);
     const introduction = { candidate: choice.self, isFounding: true };
-    const answers = await contactAll(this.#options, addresses, introduction);
+    const answers = await contactNodesToJoin(this.#options, addresses, introduction);
     const refusal = answers.find(
       (answer) => answer.kind !== "candidate" || answer.reply.founder?.directoryId !== directoryId,
     );

@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
 import { ClusterError } from "#base/cluster-error";
-import { requireReadable } from "#base/format-version";
+import { requireReadableFormat } from "#base/format-version";
 import type { Random } from "#base/random";
 import type { DirectoryFiles } from "./directory-files.ts";
 
@@ -85,9 +85,9 @@ const MARKER_NAME = ".cluster-marker";
  */
 export const FORMAT_VERSION = 6;
 /** The first storage format in which a large proposal is split into several log entries. */
-export const PARTS_FORMAT = 3;
+export const SPLIT_PROPOSALS_FORMAT = 3;
 /** The format that a node may write before the cluster has enabled a newer one. */
-export const FIRST_FORMAT = 2;
+export const BASELINE_FORMAT_VERSION = 2;
 const DIRECTORY_ID_BYTES = 16;
 
 /** The directory of one node: marker, lock, `db/` and `log-store/`. */
@@ -117,7 +117,7 @@ export class DataDirectory {
         found === undefined
           ? firstIdentity(files, names, random)
           : nextIdentity(found, { path, names, random });
-      const formatVersion = Math.max(found?.formatVersion ?? 0, FIRST_FORMAT);
+      const formatVersion = Math.max(found?.formatVersion ?? 0, BASELINE_FORMAT_VERSION);
       const directory = new DataDirectory(files, identity, formatVersion);
       directory.#write();
       return directory;
@@ -244,7 +244,7 @@ interface MarkerContext {
 
 function nextIdentity(marker: Marker, { path, names, random }: MarkerContext): DirectoryIdentity {
   const what = `The data directory "${path}"`;
-  requireReadable(marker, { what, formatVersion: FORMAT_VERSION });
+  requireReadableFormat(marker, { what, formatVersion: FORMAT_VERSION });
   if (marker.clusterName !== names.clusterName) {
     throw mismatch(
       path,

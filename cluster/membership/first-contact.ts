@@ -1,7 +1,7 @@
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { AddressCalls } from "#transport";
-import type { FounderCandidate, Introduction, IntroductionReply } from "./founder-choice.ts";
+import type { FounderCandidate, IntroductionReply, NodeIntroduction } from "./founder-choice.ts";
 import type { NodeRecord } from "./nodes-document.ts";
 import type { NodeRegistration } from "./register-node.ts";
 
@@ -81,10 +81,10 @@ const FINAL = new Set([
  * @returns the outcome for each address, up to the one that admitted this node
  * @throws ClusterError if this node can never join that cluster
  */
-export async function contactAll(
+export async function contactNodesToJoin(
   options: FirstContactOptions,
   addresses: readonly string[],
-  introduction: Introduction,
+  introduction: NodeIntroduction,
 ): Promise<readonly ContactResult[]> {
   const introduced = await Promise.all(
     addresses.map((address) => introduce(options, address, introduction)),
@@ -111,7 +111,7 @@ export async function contactAll(
 async function introduce(
   { calls }: FirstContactOptions,
   address: string,
-  introduction: Introduction,
+  introduction: NodeIntroduction,
 ): Promise<ContactResult | "member" | "starting" | "unknown"> {
   try {
     const payload = encodeJson(introduction);
@@ -132,11 +132,11 @@ async function introduce(
  * Queries the nodes at these addresses. For each node whose cluster was restored, returns the id of
  * the backup or snapshots that it was restored from.
  */
-export async function findSeedOrigins(
+export async function findRestoreOrigins(
   calls: AddressCalls,
   addresses: readonly string[],
 ): Promise<readonly string[]> {
-  const introduction: Introduction = { isFounding: false };
+  const introduction: NodeIntroduction = { isFounding: false };
   const payload = encodeJson(introduction);
   const origins = addresses.map(async (address) => {
     const target = { address, service: INTRODUCE_SERVICE };

@@ -32,7 +32,7 @@ export interface CandidateSighting {
  * The request that a node sends repeatedly to all nodes that it knows, until it belongs to a
  * cluster.
  */
-export interface Introduction {
+export interface NodeIntroduction {
   /**
    * The sending node, if it has no cluster. Cluster members leave it out, since they only probe
    * other nodes.
@@ -67,7 +67,7 @@ export interface IntroductionReply {
   readonly founder?: FounderCandidate;
 }
 
-export interface FounderChoiceOptions {
+export interface FounderElectionOptions {
   readonly clock: Clock;
   /** Returns this node's description. Its provisioning mode may change. */
   self(): FounderCandidate;
@@ -98,14 +98,14 @@ const TEXT_LENGTH_MAX = 1_024;
  * - F3 A consent belongs to one node until that node withdraws its request. If the node falls
  *   silent, it may already have created the cluster.
  */
-export class FounderChoice {
-  readonly #options: FounderChoiceOptions;
+export class FounderElection {
+  readonly #options: FounderElectionOptions;
   readonly #heard = new Map<string, { candidate: FounderCandidate; atMs: number }>();
   #founder: FounderCandidate | undefined;
   /** True once this node has reached every seed node in its configuration. */
   isComplete = false;
 
-  constructor(options: FounderChoiceOptions) {
+  constructor(options: FounderElectionOptions) {
     this.#options = options;
   }
 
@@ -122,7 +122,7 @@ export class FounderChoice {
    * Handles another node's `cluster.introduce` request, which may ask for consent to create the
    * cluster. Returns the reply.
    */
-  answer({ candidate, isFounding }: Introduction): IntroductionReply {
+  answer({ candidate, isFounding }: NodeIntroduction): IntroductionReply {
     if (candidate !== undefined && candidate.directoryId !== this.self.directoryId) {
       this.#note(candidate, 0);
       if (isFounding) this.#consent(candidate);
@@ -234,8 +234,8 @@ export class FounderChoice {
  * Validates and returns the introduction that another node has sent.
  * @throws ClusterError `INVALID_REQUEST`
  */
-export function readIntroduction(value: unknown): Introduction {
-  const { candidate, isFounding } = (value ?? {}) as Partial<Introduction>;
+export function readIntroduction(value: unknown): NodeIntroduction {
+  const { candidate, isFounding } = (value ?? {}) as Partial<NodeIntroduction>;
   if (candidate === undefined) return { isFounding: false };
   const { nodeName, directoryId, address, provisioning } = (candidate ??
     {}) as Partial<FounderCandidate>;

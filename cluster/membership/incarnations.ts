@@ -10,7 +10,7 @@ type Greeting = Pick<NodeIdentity, "nodeId" | "generation" | "advertisedAddress"
  * Every start has a new generation and one address, so two addresses in one generation mean two
  * processes. Both would vote as the same node, so the second is refused.
  */
-export class Incarnations {
+export class DuplicateNodeDetector {
   readonly #known = new Map<number, Greeting>();
 
   /** Returns the error with which to refuse a node, or `undefined` if it may take part. */

@@ -1,10 +1,10 @@
 import type { NodeRecord } from "./nodes-document.ts";
 
 /** The fields that determine a node's machine. */
-export type MachineMember = Pick<NodeRecord, "nodeName" | "machine">;
+export type NodeMachineInfo = Pick<NodeRecord, "nodeName" | "machine">;
 
 /** Returns the name of a node's machine, which is the name of the machine's first node. */
-export function machineOf({ machine, nodeName }: MachineMember): string {
+export function machineOf({ machine, nodeName }: NodeMachineInfo): string {
   return machine ?? nodeName;
 }
 
@@ -12,19 +12,19 @@ export function machineOf({ machine, nodeName }: MachineMember): string {
  * Returns one node of each machine. Nodes on one machine share a power supply and a disk, so they
  * count once.
  */
-export function onePerMachine<T extends MachineMember>(nodes: readonly T[]): readonly T[] {
+export function oneNodePerMachine<T extends NodeMachineInfo>(nodes: readonly T[]): readonly T[] {
   return [...new Map(nodes.map((node) => [machineOf(node), node])).values()];
 }
 
 /**
  * The plural noun that messages for operators use for the hosts of replicas: "nodes" or "machines".
  */
-export type HostWord = "nodes" | "machines";
+export type NodesOrMachinesLabel = "nodes" | "machines";
 
 /**
  * Returns the noun that messages for operators use for the hosts of replicas: "machines" if any
  * machine runs several nodes, otherwise "nodes".
  */
-export function hostWord(nodes: readonly MachineMember[]): HostWord {
-  return onePerMachine(nodes).length === nodes.length ? "nodes" : "machines";
+export function nodesOrMachinesLabel(nodes: readonly NodeMachineInfo[]): NodesOrMachinesLabel {
+  return oneNodePerMachine(nodes).length === nodes.length ? "nodes" : "machines";
 }

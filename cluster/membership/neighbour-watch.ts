@@ -8,7 +8,7 @@ import { INTRODUCE_SERVICE } from "./first-contact.ts";
 import type { IntroductionReply } from "./founder-choice.ts";
 import type { Membership, NodeInfo } from "./membership.ts";
 
-export interface NeighbourWatchOptions {
+export interface ConnectivityProberOptions {
   readonly calls: AddressCalls;
   readonly membership: Membership;
   /** The configured addresses at which this node looks for its cluster. */
@@ -32,13 +32,13 @@ const CALL_TIMEOUT_MS = 1_500;
  *
  * If all seeds are members and all members are alive, it sends no requests.
  */
-export class NeighbourWatch {
-  readonly #options: NeighbourWatchOptions;
+export class ConnectivityProber {
+  readonly #options: ConnectivityProberOptions;
   #next: ScheduledCall | undefined;
   #rounds = 0;
   #isClosed = false;
 
-  constructor(options: NeighbourWatchOptions) {
+  constructor(options: ConnectivityProberOptions) {
     this.#options = options;
   }
 

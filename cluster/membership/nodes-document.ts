@@ -49,7 +49,7 @@ export interface NodesDocument {
   readonly settings: ProvisionedSettings;
   /**
    * The format in which nodes may write. Missing until the cluster has enabled a format after
-   * `FIRST_FORMAT`.
+   * `BASELINE_FORMAT_VERSION`.
    */
   readonly format?: number | undefined;
 }

@@ -1,5 +1,5 @@
 import type { ClusterErrorCode } from "#base/cluster-error";
-import { FIRST_FORMAT } from "./data-directory.ts";
+import { BASELINE_FORMAT_VERSION } from "./data-directory.ts";
 import { findNode, type NodeRecord, type NodesDocument, withNode } from "./nodes-document.ts";
 
 /** The description that a node sends when it requests to join. */
@@ -17,7 +17,7 @@ export interface NodeRegistration {
   readonly forceNodeId?: number | undefined;
   /**
    * The newest storage format that the node knows. Versions that do not send this field know only
-   * `FIRST_FORMAT`.
+   * `BASELINE_FORMAT_VERSION`.
    */
   readonly format?: number;
 }
@@ -40,7 +40,7 @@ export type RegistrationResult =
   | { readonly kind: "refused"; readonly code: ClusterErrorCode; readonly reason: string };
 
 /** Liveness information about the node that currently holds a name. */
-export interface NameHolderStatus {
+export interface NodeNameOwnerStatus {
   /** Whether the node still holds its name. It does unless it has been seen dead for a while. */
   isTaken(nodeId: number): boolean;
 }
@@ -53,9 +53,9 @@ export interface NameHolderStatus {
 export function registerNode(
   document: NodesDocument,
   registration: NodeRegistration,
-  holderStatus: NameHolderStatus,
+  holderStatus: NodeNameOwnerStatus,
 ): RegistrationResult {
-  const { nodeName, directoryId, forceNodeId, format = FIRST_FORMAT } = registration;
+  const { nodeName, directoryId, forceNodeId, format = BASELINE_FORMAT_VERSION } = registration;
   if (document.format !== undefined && document.format > format) {
     const reason =
       `The cluster writes format ${document.format}, which the build of "${nodeName}" cannot ` +
@@ -87,12 +87,12 @@ export function registerNode(
   const nodeId = isForced ? forceNodeId : nextId(document);
   let next = document;
   for (const old of namesakes) next = withNode(next, { ...old, storageState: "gone" });
-  next = withNode(next, newRecord(nodeId, registration));
+  next = withNode(next, newNodeRecord(nodeId, registration));
   const isForcedIdBurnt = forceNodeId !== undefined && !isForced;
   return { kind: "registered", document: next, nodeId, isForcedIdBurnt };
 }
 
-export function newRecord(nodeId: number, registration: NodeRegistration): NodeRecord {
+export function newNodeRecord(nodeId: number, registration: NodeRegistration): NodeRecord {
   const { nodeName, directoryId, address, roles, location, machine } = registration;
   return {
     nodeId,

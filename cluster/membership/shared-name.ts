@@ -13,7 +13,7 @@ export type HostResolver = (
  * name, as in a headless Kubernetes service. A call to that name would reach just one of them,
  * possibly the caller itself.
  */
-export async function addressesBehind(
+export async function resolveNodeAddresses(
   address: string,
   resolve: HostResolver = (host) => lookup(host, { all: true }),
 ): Promise<readonly string[]> {
@@ -29,7 +29,7 @@ export async function addressesBehind(
 }
 
 /** Whether DNS responds that the host name does not exist. False if DNS does not respond. */
-export async function isUnknownName(
+export async function isUnknownHostName(
   address: string,
   resolve: HostResolver = (host) => lookup(host, { all: true }),
 ): Promise<boolean> {

@@ -37,12 +37,12 @@ export type MetadataRequest = Pick<
 >;
 
 /** The result of a metadata write, with the applied index from which it is visible. */
-export interface AppliedResult extends MetadataWriteResult {
+export interface AppliedMetadataWrite extends MetadataWriteResult {
   readonly appliedIndex: number;
 }
 
 interface PendingRequest {
-  readonly resolve: (result: AppliedResult) => void;
+  readonly resolve: (result: AppliedMetadataWrite) => void;
   readonly reject: (error: Error) => void;
 }
 
@@ -108,7 +108,7 @@ export class MetadataGroup implements StateMachine {
    * Proposes a change. This works only on the leader.
    * @throws ClusterError `OVERLOADED` if nothing was done, `NOT_LEADER` if the outcome is unknown
    */
-  request(request: MetadataRequest): Promise<AppliedResult> {
+  request(request: MetadataRequest): Promise<AppliedMetadataWrite> {
     const { log, requester } = this.#options;
     const requestId = this.#nextRequestId++;
     const outcome = log.propose(encodeMetadataCommand({ ...request, requester, requestId }));

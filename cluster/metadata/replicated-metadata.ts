@@ -8,7 +8,7 @@ import type { NodeCalls } from "#transport";
 import type { PartitionLog } from "../multiraft/partition-log.ts";
 import type { Metadata, MetadataDocument, MetadataWriteResult } from "./metadata.ts";
 import {
-  type AppliedResult,
+  type AppliedMetadataWrite,
   METADATA_CONTENTS_BYTES_MAX,
   type MetadataGroup,
   type MetadataRequest,
@@ -60,7 +60,7 @@ const requestCodec = message<MetadataRequest>({
   contents: field(4, bytes),
 });
 
-const resultCodec = message<AppliedResult>({
+const resultCodec = message<AppliedMetadataWrite>({
   isWritten: field(1, bool),
   version: field(2, uint),
   appliedIndex: field(3, uint),
@@ -138,7 +138,7 @@ export class ReplicatedMetadata implements Metadata {
   /**
    * Sends a write to the current leader once. Resolves when this node has applied the outcome too.
    */
-  async #attempt(request: MetadataRequest, timeoutMs: number): Promise<AppliedResult> {
+  async #attempt(request: MetadataRequest, timeoutMs: number): Promise<AppliedMetadataWrite> {
     const { log, group, calls, nodeId } = this.#options;
     if (log.isLeader) return group.request(request);
     const { leaderNode } = log;

@@ -1,6 +1,6 @@
 import { assertPresent } from "#base/assert";
 import { type Entry, isConfChange, type Message } from "#raft";
-import { EntryParts } from "./entry-parts.ts";
+import { SplitProposalAssembler } from "./entry-parts.ts";
 import type { StateMachine } from "./state-machine.ts";
 
 /** The services that `Applier` needs from its replica. */
@@ -30,7 +30,7 @@ export interface ApplierHost {
 }
 
 /** A task that restores a snapshot. `run` resolves when the state machine holds it durably. */
-export interface RestoreWork {
+export interface SnapshotRestoreTask {
   readonly index: number;
   run(): Promise<void>;
   /** Called once `run` has resolved. */
@@ -76,7 +76,7 @@ export class Applier {
   readonly #queue: Slice[] = [];
   /** Bytes applied since the applier last yielded to the event loop. */
   #bytesInOneGo = 0;
-  #restore: RestoreWork | undefined;
+  #restore: SnapshotRestoreTask | undefined;
   #running: Promise<void> | undefined;
   #isStopped = false;
   /**
@@ -86,7 +86,7 @@ export class Applier {
   #portions = 0;
   #isBusy = false;
   #hasChange = false;
-  readonly #parts = new EntryParts();
+  readonly #parts = new SplitProposalAssembler();
   /** The last log index that was reported to the state machine. */
   #reportedIndex: number;
 
@@ -151,7 +151,7 @@ export class Applier {
   }
 
   /** Schedules a snapshot to be restored next. Queued entries that it covers are skipped. */
-  pushRestore(work: RestoreWork): void {
+  pushRestore(work: SnapshotRestoreTask): void {
     this.#restore = work;
     this.run();
   }

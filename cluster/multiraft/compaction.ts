@@ -5,7 +5,7 @@ import type { CompactionReason } from "./partition-log.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 /** The parts of a replica that log compaction needs. */
-export interface CompactedGroup {
+export interface CompactionTarget {
   readonly log: GroupLog;
   readonly members: GroupMembers;
   node(): RawNode | undefined;
@@ -21,7 +21,7 @@ export interface CompactedGroup {
  */
 export class Compaction {
   readonly #host: ReplicaHost;
-  readonly #group: CompactedGroup;
+  readonly #group: CompactionTarget;
   /** The log index up to which the state machine has flushed its state to disk. */
   #flushedIndex = 0;
   /** Log bytes that this replica has flushed and no longer needs, but keeps for lagging members. */
@@ -33,7 +33,7 @@ export class Compaction {
   #requestedIndex = 0;
   #isHolding = false;
 
-  constructor(host: ReplicaHost, group: CompactedGroup) {
+  constructor(host: ReplicaHost, group: CompactionTarget) {
     this.#host = host;
     this.#group = group;
   }

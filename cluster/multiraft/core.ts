@@ -3,7 +3,7 @@ import type { GroupLog } from "../log-store/group-log.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 /** Creates a replica's Raft core from its log, starting after the applied index. */
-export function createCore(
+export function createRaftCore(
   host: Pick<ReplicaHost, "limits" | "random">,
   log: GroupLog,
   replica: { readonly replicaId: number; readonly applied: number },

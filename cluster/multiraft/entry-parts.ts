@@ -13,7 +13,7 @@ export type FindWholeProposal = (index: number) => Uint8Array | undefined;
  * come in between. A proposal stays incomplete only if the term changes. It is then dropped, and no
  * caller was told that it was accepted.
  */
-export class EntryParts {
+export class SplitProposalAssembler {
   #waiting: Entry[] = [];
 
   /** Index of the first part of the proposal that is still incomplete, if any. */

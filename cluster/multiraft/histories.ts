@@ -17,7 +17,7 @@ const TERMS_PER_HISTORY = 2 ** 20;
  * Returns the recovery epoch (or history) of a Raft term. It is zero at first, and rises with each
  * unsafe recovery.
  */
-export function historyOf(term: number): number {
+export function recoveryEpochOfTerm(term: number): number {
   return Math.floor(term / TERMS_PER_HISTORY);
 }
 
@@ -25,6 +25,6 @@ export function historyOf(term: number): number {
  * Returns the term at which a replica continues after an unsafe recovery: the first term of the
  * next recovery epoch.
  */
-export function termOfNextHistory(term: number): number {
-  return (historyOf(term) + 1) * TERMS_PER_HISTORY;
+export function firstTermAfterRecovery(term: number): number {
+  return (recoveryEpochOfTerm(term) + 1) * TERMS_PER_HISTORY;
 }

@@ -1,7 +1,7 @@
 import { type ConfState, EMPTY_BYTES, EMPTY_CONF_STATE, type Entry, isConfChange } from "#raft";
 import type { GroupLog } from "../log-store/group-log.ts";
 import type { LogStore } from "../log-store/log-store.ts";
-import { termOfNextHistory } from "./histories.ts";
+import { firstTermAfterRecovery } from "./histories.ts";
 
 /** Bytes of entries per read. */
 const PAGE_BYTES = 4 * 1024 * 1024;
@@ -29,7 +29,7 @@ export function makeLoneMember(
     store.append(log, entries, undefined);
   }
   const { term, commit } = log.hardState;
-  store.append(log, [], { term: termOfNextHistory(term), vote: 0, commit });
+  store.append(log, [], { term: firstTermAfterRecovery(term), vote: 0, commit });
   return store.saveConfiguration(log, index, { ...EMPTY_CONF_STATE, voters: [replicaId] });
 }
 

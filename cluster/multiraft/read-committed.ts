@@ -1,6 +1,6 @@
 import { type Entry, isConfChange } from "#raft";
 import type { GroupLog } from "../log-store/group-log.ts";
-import { EntryParts } from "./entry-parts.ts";
+import { SplitProposalAssembler } from "./entry-parts.ts";
 import type { CommittedPage } from "./partition-log.ts";
 
 /** Reading blocks the event loop, so a page is short. */
@@ -12,7 +12,7 @@ export function readCommitted(
   after: number,
   upTo: number,
 ): CommittedPage | undefined {
-  const parts = new EntryParts();
+  const parts = new SplitProposalAssembler();
   const entries: Entry[] = [];
   let page = log.entries(after + 1, upTo + 1, PAGE_BYTES);
   const before = typeof page === "string" ? undefined : partsBefore(log, page);

@@ -134,7 +134,7 @@ export class ReadWaiters {
 }
 
 /** Creates the error for a request that only a leader can serve. */
-export function notLeader(group: number): ClusterError {
+export function notLeaderError(group: number): ClusterError {
   return new ClusterError("NOT_LEADER", `Group ${group} has no confirmed leader here`, {
     details: { group },
   });

@@ -14,7 +14,7 @@ const AWAITED_BYTES_MAX = 64 * 1024 * 1024;
  * Evicts applied entries that no replica needs soon. They can be read back from disk, but that
  * blocks the event loop, and for a long time if they are large.
  */
-export function releaseEntries(
+export function evictCachedEntries(
   log: GroupLog,
   appliedIndex: number,
   { members, node }: { readonly members: GroupMembers; readonly node: RawNode | undefined },

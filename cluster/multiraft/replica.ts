@@ -15,7 +15,7 @@ import type { GroupLog } from "../log-store/group-log.ts";
 import { AppendTracker } from "./append-tracker.ts";
 import { Applier } from "./applier.ts";
 import { Compaction } from "./compaction.ts";
-import { createCore } from "./core.ts";
+import { createRaftCore } from "./core.ts";
 import { GroupMembers } from "./group-members.ts";
 import { LeaderLossCampaigner } from "./leader-loss.ts";
 import { LeadershipAnnouncer } from "./leadership.ts";
@@ -29,13 +29,13 @@ import { ProposalQueue } from "./proposal-queue.ts";
 import { Quiescence } from "./quiescence.ts";
 import { ElectionWatch, observeApply } from "./raft-metrics.ts";
 import { readCommitted } from "./read-committed.ts";
-import { notLeader, ReadWaiters } from "./read-waiters.ts";
-import { releaseEntries } from "./release-entries.ts";
+import { notLeaderError, ReadWaiters } from "./read-waiters.ts";
+import { evictCachedEntries } from "./release-entries.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 import { coreStatusOf, type ReplicaStatus } from "./replica-status.ts";
 import type { RunningReplicaParts } from "./running-parts.ts";
-import { SnapshotExchange, snapshotRefused } from "./snapshot-exchange.ts";
-import { restoreStagedSnapshot, splitResponses } from "./snapshot-takeover.ts";
+import { SnapshotExchange, snapshotRefusedError } from "./snapshot-exchange.ts";
+import { restoreStagedSnapshot, splitSnapshotResponses } from "./snapshot-takeover.ts";
 import type { StateMachine } from "./state-machine.ts";
 
 /**
@@ -213,7 +213,7 @@ export class Replica implements PartitionLog {
   readIndex(): Promise<number> {
     const node = this.#node;
     if (node === undefined || this.#isStopped || node.leaderId === 0) {
-      return Promise.reject(notLeader(this.group));
+      return Promise.reject(notLeaderError(this.group));
     }
     this.#host.metrics.reads.add();
     this.#host.schedule(this);
@@ -251,8 +251,8 @@ export class Replica implements PartitionLog {
       if (!this.#quiescence.isResting) this.#leaderLoss.tick(node);
       applier.tick();
       snapshots.tick();
-      this.#reads.tick(2 * this.#host.limits.electionTicks, () => notLeader(this.group));
-      releaseEntries(this.log, applier.appliedIndex, { members: this.#members, node });
+      this.#reads.tick(2 * this.#host.limits.electionTicks, () => notLeaderError(this.group));
+      evictCachedEntries(this.log, applier.appliedIndex, { members: this.#members, node });
       if (this.#compaction.isHolding) this.#compaction.cut();
       if (node.role === "leader") {
         this.#quiescence.tickLeader(node, !this.#proposals.isEmpty || !this.#reads.isEmpty);
@@ -352,7 +352,8 @@ export class Replica implements PartitionLog {
 
   /** @throws ClusterError `SNAPSHOT_REFUSED`, or the error of `chunks` or of the disk */
   async receiveSnapshot(message: Message, chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    if (this.snapshots === undefined) throw snapshotRefused(this.group, "the replica does not run");
+    if (this.snapshots === undefined)
+      throw snapshotRefusedError(this.group, "the replica does not run");
     await this.snapshots.receive(message, chunks);
   }
 
@@ -383,7 +384,7 @@ export class Replica implements PartitionLog {
 
   #startCore(machine: StateMachine): void {
     const { replicaId } = this;
-    const node = createCore(this.#host, this.log, { replicaId, applied: machine.appliedIndex });
+    const node = createRaftCore(this.#host, this.log, { replicaId, applied: machine.appliedIndex });
     const parts = { replica: this, node, machine, staging: this.#host.staging };
     const snapshots = new SnapshotExchange(parts, this.#host.limits.electionTicks);
     this.#node = node;
@@ -452,7 +453,8 @@ export class Replica implements PartitionLog {
     if (mayHaveChanged) this.#elections.note(node);
     if (ready.softState !== undefined) this.#leaderLoss.note(node);
     if (mayHaveChanged && leadership.note(node)) this.#proposals.drop();
-    if (mayHaveChanged && node.leaderId === 0) this.#reads.rejectAll(() => notLeader(this.group));
+    if (mayHaveChanged && node.leaderId === 0)
+      this.#reads.rejectAll(() => notLeaderError(this.group));
     for (const { context, index } of ready.readStates) this.#reads.confirm(context, index);
     this.#reads.release(applier.appliedIndex);
     const isFollowing = node.role === "follower" && ready.softState === undefined;
@@ -490,7 +492,7 @@ export class Replica implements PartitionLog {
    */
   #install(responses: readonly Message[], snapshot: Snapshot): void {
     const { index } = snapshot;
-    const { written, installed } = splitResponses(responses);
+    const { written, installed } = splitSnapshotResponses(responses);
     this.#deliver(written);
     this.#parts?.applier.pushRestore({
       index,
@@ -524,7 +526,7 @@ export class Replica implements PartitionLog {
     const { appliedIndex } = this;
     this.#proposals.applied(message.entries);
     this.#deliver(message.responses);
-    releaseEntries(this.log, appliedIndex, { members: this.#members, node: this.#node });
+    evictCachedEntries(this.log, appliedIndex, { members: this.#members, node: this.#node });
     this.#reads.release(appliedIndex);
     this.#parts?.snapshots.noteApplied(appliedIndex);
   }
@@ -570,7 +572,7 @@ export class Replica implements PartitionLog {
     this.#parts?.leadership.suspend();
     this.#parts?.snapshots.stop();
     this.#proposals.drop();
-    this.#reads.rejectAll(() => notLeader(this.group));
+    this.#reads.rejectAll(() => notLeaderError(this.group));
   }
 
   #guard(run: () => void): void {

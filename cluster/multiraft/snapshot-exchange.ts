@@ -4,15 +4,15 @@ import type { GroupLog } from "../log-store/group-log.ts";
 import type { SnapshotStaging } from "./snapshot-staging.ts";
 import type { SnapshotSource, StateMachine } from "./state-machine.ts";
 
-export interface SnapshotExchangeParts {
-  readonly replica: SnapshotOwner;
+export interface SnapshotExchangeOptions {
+  readonly replica: SnapshotExchangeHost;
   readonly node: RawNode;
   readonly machine: StateMachine;
   readonly staging: SnapshotStaging;
 }
 
 /** The part of a replica that `SnapshotExchange` uses. */
-export interface SnapshotOwner {
+export interface SnapshotExchangeHost {
   readonly group: number;
   readonly replicaId: number;
   readonly log: GroupLog;
@@ -29,7 +29,7 @@ interface AppliedWaiter {
 
 /** Sends snapshots of one group's state to followers, and receives snapshots from the leader. */
 export class SnapshotExchange {
-  readonly #parts: SnapshotExchangeParts;
+  readonly #parts: SnapshotExchangeOptions;
   readonly #pauseTicksMax: number;
   /** Ticks before another snapshot is offered, after one was lost. */
   #pauseTicks = 0;
@@ -37,7 +37,7 @@ export class SnapshotExchange {
   #waiters: AppliedWaiter[] = [];
 
   /** @param pauseTicksMax ticks between a lost snapshot and the next one */
-  constructor(parts: SnapshotExchangeParts, pauseTicksMax: number) {
+  constructor(parts: SnapshotExchangeOptions, pauseTicksMax: number) {
     this.#parts = parts;
     this.#pauseTicksMax = pauseTicksMax;
   }
@@ -103,14 +103,14 @@ export class SnapshotExchange {
     const { group, replicaId } = replica;
     const { snapshot } = message;
     if (message.to !== replicaId || snapshot === undefined)
-      throw snapshotRefused(group, "no such replica");
+      throw snapshotRefusedError(group, "no such replica");
     if (snapshot.index <= node.commit || message.term < node.term) {
       // The snapshot is outdated. The core responds with this replica's progress.
       replica.step(message);
       return;
     }
     const isBusy = this.#isReceiving || node.pendingSnapshotIndex !== 0;
-    if (isBusy) throw snapshotRefused(group, "another snapshot is being taken over");
+    if (isBusy) throw snapshotRefusedError(group, "another snapshot is being taken over");
     this.#isReceiving = true;
     try {
       await staging.stage({ group, index: snapshot.index }, chunks);
@@ -145,7 +145,7 @@ export class SnapshotExchange {
 }
 
 /** Creates the error that the sender of a refused snapshot receives. */
-export function snapshotRefused(group: number, reason: string): ClusterError {
+export function snapshotRefusedError(group: number, reason: string): ClusterError {
   return new ClusterError("SNAPSHOT_REFUSED", `A snapshot of group ${group}: ${reason}`, {
     details: { group },
   });

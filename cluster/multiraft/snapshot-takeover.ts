@@ -15,7 +15,7 @@ export interface SnapshotResponses {
  * Splits the responses to a log append that includes a snapshot: those to deliver once the write is
  * durable, and the one to deliver once the snapshot is restored.
  */
-export function splitResponses(responses: readonly Message[]): SnapshotResponses {
+export function splitSnapshotResponses(responses: readonly Message[]): SnapshotResponses {
   const answer = assertPresent(
     responses.find(({ snapshot }) => snapshot !== undefined),
     "storage answers a snapshot",

@@ -3,24 +3,24 @@ import { sleep } from "#async/sleep";
 import { assertPresent } from "#base/assert";
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
-import { NOOP_CONDITIONS, splitNotices } from "#base/conditions";
+import { NOOP_CONDITIONS, splitNoticeConditions } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { KeyValueEngine } from "#engine";
 import type { PartitionTable } from "#partitioning";
 import type { NodeCalls, NodeIdentity, NodeTransport } from "#transport";
 import type { Cluster, ClusterStatistics, StorageState } from "../cluster-options.ts";
-import { otherSeeds, registrationOf } from "../formation/bootstrap.ts";
-import { finishSeed, seedOriginOf } from "../formation/cluster-seed.ts";
+import { buildNodeRegistration, otherSeedAddresses } from "../formation/bootstrap.ts";
+import { markRestoreFinished, readRestoreOrigin } from "../formation/cluster-seed.ts";
 import {
-  type FounderOptions,
-  giveUpLostNodes,
+  type InitialMetadataOptions,
+  markLostNodesGone,
   writeInitialMetadata,
 } from "../formation/metadata-founder.ts";
 import { ClusterMembership } from "../membership/cluster-membership.ts";
-import { FIRST_FORMAT, FORMAT_VERSION } from "../membership/data-directory.ts";
-import { Incarnations } from "../membership/incarnations.ts";
+import { BASELINE_FORMAT_VERSION, FORMAT_VERSION } from "../membership/data-directory.ts";
+import { DuplicateNodeDetector } from "../membership/incarnations.ts";
 import { machineOf } from "../membership/machines.ts";
-import { NeighbourWatch } from "../membership/neighbour-watch.ts";
+import { ConnectivityProber } from "../membership/neighbour-watch.ts";
 import { findNode, type NodeRecord, type NodesDocument } from "../membership/nodes-document.ts";
 import type { Metadata } from "../metadata/metadata.ts";
 import type { PartitionLog } from "../multiraft/partition-log.ts";
@@ -30,7 +30,7 @@ import { OperatorServices } from "../operators/operator-services.ts";
 import {
   RECOVER_ALONE_SERVICE,
   requestReports,
-  TRANSFER_SERVICE,
+  TRANSFER_LEADER_SERVICE,
 } from "../placement/controller.ts";
 import {
   NODE_REPORT_SERVICE,
@@ -39,8 +39,13 @@ import {
 } from "../placement/node-report.ts";
 import { PARTITION_TABLE_DOCUMENT } from "../placement/partition-table-codec.ts";
 import { findGroupPeerNodes } from "./close-nodes.ts";
-import { type NodeFoundation, NodeMachinery } from "./node-machinery.ts";
-import { answerReport, answerTransfer, drainLeadership, reportReplicas } from "./node-services.ts";
+import { type NodeBaseResources, NodeComponents } from "./node-machinery.ts";
+import {
+  drainLeadership,
+  encodeNodeReport,
+  handleLeaderTransfer,
+  reportReplicas,
+} from "./node-services.ts";
 
 /** The delays between retries of work that failed in the background. */
 const BACKOFF = { firstMs: 100, maxMs: 5_000 };
@@ -54,19 +59,19 @@ const WAIT_LOG_INTERVAL_MS = 7_000;
 
 /**
  * One member of a cluster: the implementation of `Cluster` that `startCluster` returns to the
- * product. It starts and stops `NodeMachinery`, registers the node's services, and keeps the node's
- * record in the nodes document up to date.
+ * product. It starts and stops `NodeComponents`, registers the node's services, and keeps the
+ * node's record in the nodes document up to date.
  */
 export class ClusterNode implements Cluster {
   readonly engine: KeyValueEngine;
   readonly transport: NodeTransport;
   readonly membership: ClusterMembership;
-  readonly #foundation: NodeFoundation;
+  readonly #foundation: NodeBaseResources;
   readonly #nodeId: number;
   readonly #startMs: number;
-  readonly #neighbours: NeighbourWatch;
-  readonly #incarnations = new Incarnations();
-  #machinery: NodeMachinery | undefined;
+  readonly #neighbours: ConnectivityProber;
+  readonly #incarnations = new DuplicateNodeDetector();
+  #machinery: NodeComponents | undefined;
   #operators: OperatorServices | undefined;
   #isStopping = false;
   #isClosed = false;
@@ -75,7 +80,7 @@ export class ClusterNode implements Cluster {
    */
   #isSettling = true;
 
-  constructor(foundation: NodeFoundation) {
+  constructor(foundation: NodeBaseResources) {
     const { options, directory, engine, transport, bootstrapped } = foundation;
     const { identity } = directory;
     this.#foundation = foundation;
@@ -83,17 +88,17 @@ export class ClusterNode implements Cluster {
     this.#startMs = options.clock.monotonicMs();
     this.engine = engine;
     this.transport = transport;
-    const { address, roles, location, machine } = registrationOf(options, directory);
+    const { address, roles, location, machine } = buildNodeRegistration(options, directory);
     this.membership = new ClusterMembership({
       identity,
       description: { address, roles, location, machine },
       peers: transport,
       onListenerFailed: (error) => options.logger.error("A listener failed", { error }),
     });
-    this.#neighbours = new NeighbourWatch({
+    this.#neighbours = new ConnectivityProber({
       calls: transport,
       membership: this.membership,
-      seedAddresses: otherSeeds(options),
+      seedAddresses: otherSeedAddresses(options),
       conditions: options.conditions ?? NOOP_CONDITIONS,
       clock: options.clock,
       scheduler: options.scheduler,
@@ -168,7 +173,7 @@ export class ClusterNode implements Cluster {
       tableVersion: this.#machinery?.documents.placement?.version ?? 0,
       replicas: this.replicaStatus(),
       clockMs: options.clock.nowMs(),
-      ...splitNotices(options.conditions?.list() ?? []),
+      ...splitNoticeConditions(options.conditions?.list() ?? []),
       format: FORMAT_VERSION,
     };
   }
@@ -221,7 +226,7 @@ export class ClusterNode implements Cluster {
    */
   async start(): Promise<void> {
     const { options, directory, bootstrapped, seed } = this.#foundation;
-    const machinery = await NodeMachinery.open(this.#foundation, {
+    const machinery = await NodeComponents.open(this.#foundation, {
       membership: this.membership,
       started: this,
       isStopping: () => this.#isStopping,
@@ -243,7 +248,7 @@ export class ClusterNode implements Cluster {
     directory.setProvisioned();
     const placement = assertPresent(documents.placement, "the partition table is known");
     await machinery.replicaManager.follow(placement, false);
-    if (seed !== undefined) finishSeed(directory);
+    if (seed !== undefined) markRestoreFinished(directory);
     void this.#settle(machinery);
   }
 
@@ -279,7 +284,7 @@ export class ClusterNode implements Cluster {
    * this node's copy of the metadata.
    */
   async seedOrigin(): Promise<string | undefined> {
-    return this.#machinery && seedOriginOf(this.#machinery.metadata);
+    return this.#machinery && readRestoreOrigin(this.#machinery.metadata);
   }
 
   /** Handles a call of the service `cluster.join`. */
@@ -319,15 +324,15 @@ export class ClusterNode implements Cluster {
     }
   }
 
-  get #parts(): NodeMachinery {
+  get #parts(): NodeComponents {
     return assertPresent(this.#machinery, "a started node runs groups");
   }
 
-  #addServices(machinery: NodeMachinery): void {
+  #addServices(machinery: NodeComponents): void {
     const { multiRaft, controller } = machinery;
-    this.transport.register(NODE_REPORT_SERVICE, async () => answerReport(this.report()));
-    this.transport.register(TRANSFER_SERVICE, async (payload) =>
-      answerTransfer(multiRaft, payload),
+    this.transport.register(NODE_REPORT_SERVICE, async () => encodeNodeReport(this.report()));
+    this.transport.register(TRANSFER_LEADER_SERVICE, async (payload) =>
+      handleLeaderTransfer(multiRaft, payload),
     );
     this.transport.register(RECOVER_ALONE_SERVICE, async (payload) => {
       const { partitionId, voters } = decodeJson(payload) as {
@@ -346,7 +351,7 @@ export class ClusterNode implements Cluster {
     this.#operators.register(this.transport);
   }
 
-  #takeNodes({ nodes, burntIds, format = FIRST_FORMAT }: NodesDocument): void {
+  #takeNodes({ nodes, burntIds, format = BASELINE_FORMAT_VERSION }: NodesDocument): void {
     const { options, directory } = this.#foundation;
     if (burntIds.includes(this.#nodeId)) options.onFatal(removed(this.#nodeId));
     if (format > FORMAT_VERSION) options.onFatal(outdated(format));
@@ -363,11 +368,11 @@ export class ClusterNode implements Cluster {
    * Writes the nodes document after this node has created or recovered the cluster. Retries until
    * that succeeds.
    */
-  #writeNodes(founder: FounderOptions): Promise<void> {
+  #writeNodes(founder: InitialMetadataOptions): Promise<void> {
     const { logger } = founder.options;
     return this.#retryUntilDone(
       async () => {
-        await Promise.all([writeInitialMetadata(founder), giveUpLostNodes(founder)]);
+        await Promise.all([writeInitialMetadata(founder), markLostNodesGone(founder)]);
       },
       (error) => logger.warn("Could not write the nodes; trying again", { error }),
     );
@@ -377,7 +382,7 @@ export class ClusterNode implements Cluster {
    * Runs after the start. Updates this node's registration, reads the partition table linearizably,
    * and applies it.
    */
-  #settle(machinery: NodeMachinery): Promise<void> {
+  #settle(machinery: NodeComponents): Promise<void> {
     this.#isSettling = true;
     const { logger } = this.#foundation.options;
     const { metadata, replicaManager, documents } = machinery;
@@ -416,23 +421,23 @@ export class ClusterNode implements Cluster {
    * Enables the newest format if this is the only node. Other nodes might still run an earlier
    * version, so in a larger cluster an operator finishes the upgrade.
    */
-  async #upgradeFormatIfAlone({ documents }: NodeMachinery): Promise<void> {
+  async #upgradeFormatIfAlone({ documents }: NodeComponents): Promise<void> {
     const { nodes } = documents;
     if (nodes === undefined || this.format >= FORMAT_VERSION) return;
     if (isOnlyNode(nodes, this.#nodeId)) await enableNewestFormat(this);
   }
 
   /** Registers again if this node's record in the nodes document differs from its configuration. */
-  async #refreshRegistration({ documents, admission }: NodeMachinery): Promise<void> {
+  async #refreshRegistration({ documents, admission }: NodeComponents): Promise<void> {
     const { options, directory } = this.#foundation;
-    const registration = registrationOf(options, directory);
+    const registration = buildNodeRegistration(options, directory);
     const record = documents.nodes && findNode(documents.nodes, this.#nodeId);
     if (!this.#isRegisteredAs(record)) await admission.register(registration);
   }
 
   #isRegisteredAs(record: NodeRecord | undefined): boolean {
     const { options, directory } = this.#foundation;
-    const registration = registrationOf(options, directory);
+    const registration = buildNodeRegistration(options, directory);
     return (
       record?.address === registration.address &&
       record.location === (registration.location || record.location) &&

@@ -4,7 +4,7 @@ import { planMetadataMembers } from "../metadata/plan-voters.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
 import type { ClusterDocuments } from "../placement/cluster-documents.ts";
 import { findPlacement } from "../placement/placement-table.ts";
-import type { GroupTarget } from "../placement/raft-group-controller.ts";
+import type { TargetMembership } from "../placement/raft-group-controller.ts";
 import { METADATA_GROUP } from "../placement/replica-locations.ts";
 
 export interface NodeLiveness {
@@ -17,15 +17,15 @@ export interface NodeLiveness {
 }
 
 /** Returns the members that a group should have, or `undefined` while that is unknown. */
-export function groupTarget(
+export function targetMembershipOf(
   documents: ClusterDocuments,
   status: ReplicaStatus,
   liveness: NodeLiveness,
-): GroupTarget | undefined {
+): TargetMembership | undefined {
   if (status.group === METADATA_GROUP) return metadataTarget(documents, status, liveness);
   const { placement } = documents;
   const partition = placement && findPlacement(placement, status.group - 1);
-  const version = targetVersion(documents, status.group);
+  const version = targetMembershipVersion(documents, status.group);
   if (partition === undefined || version === undefined) return undefined;
   const voters = partition.replicas.map(({ replicaId }) => replicaId);
   return { voters, learners: [], version };
@@ -35,7 +35,10 @@ export function groupTarget(
  * Returns the version of a group's target membership, or `undefined` if the documents alone do not
  * determine it.
  */
-export function targetVersion({ placement }: ClusterDocuments, group: number): string | undefined {
+export function targetMembershipVersion(
+  { placement }: ClusterDocuments,
+  group: number,
+): string | undefined {
   return group === METADATA_GROUP || placement === undefined
     ? undefined
     : String(placement.version);
@@ -45,7 +48,7 @@ function metadataTarget(
   { nodes: document }: ClusterDocuments,
   { confState }: ReplicaStatus,
   liveness: NodeLiveness,
-): GroupTarget | undefined {
+): TargetMembership | undefined {
   if (document === undefined) return undefined;
   const nodes = document.nodes.map((record) => ({
     nodeId: record.nodeId,

@@ -2,12 +2,12 @@ import { ClusterError } from "#base/cluster-error";
 import type { KeyValueEngine } from "#engine";
 import { EMPTY_CONF_STATE } from "#raft";
 import type { NodeTransport } from "#transport";
-import type { ClusterOptions, StartedParts } from "../cluster-options.ts";
+import type { ClusterOptions, EarlyClusterComponents } from "../cluster-options.ts";
 import { NodeAdmission } from "../formation/admission.ts";
 import type { BootstrapResult } from "../formation/bootstrap.ts";
-import type { StagedSeed } from "../formation/cluster-seed.ts";
+import type { StagedRestore } from "../formation/cluster-seed.ts";
 import type { ClusterMembership } from "../membership/cluster-membership.ts";
-import { type DataDirectory, PARTS_FORMAT } from "../membership/data-directory.ts";
+import { type DataDirectory, SPLIT_PROPOSALS_FORMAT } from "../membership/data-directory.ts";
 import type { NodesDocument } from "../membership/nodes-document.ts";
 import { EngineMetadataStore } from "../metadata/engine-metadata-store.ts";
 import { MetadataGroup } from "../metadata/metadata-group.ts";
@@ -19,15 +19,15 @@ import type { ReplicaStatus } from "../multiraft/replica-status.ts";
 import { ClusterDocuments } from "../placement/cluster-documents.ts";
 import { PlacementController, requestReports } from "../placement/controller.ts";
 import { replicaCanLead } from "../placement/node-report.ts";
-import { type GroupTarget, RaftGroupController } from "../placement/raft-group-controller.ts";
+import { RaftGroupController, type TargetMembership } from "../placement/raft-group-controller.ts";
 import { METADATA_GROUP } from "../placement/replica-locations.ts";
 import { ReplicaManager } from "../placement/replica-manager.ts";
-import { groupTarget, targetVersion } from "./group-targets.ts";
-import { deferTurn } from "./runtime.ts";
+import { targetMembershipOf, targetMembershipVersion } from "./group-targets.ts";
+import { deferToNextLoopTurn } from "./runtime.ts";
 import { controllerSettings, raftLimits } from "./timing.ts";
 
 /** The parts of a node that exist before its groups start. */
-export interface NodeFoundation {
+export interface NodeBaseResources {
   readonly options: ClusterOptions;
   readonly directory: DataDirectory;
   readonly engine: KeyValueEngine;
@@ -37,13 +37,13 @@ export interface NodeFoundation {
   /**
    * The initial data of the partitions, if this node creates the cluster by restoring snapshots.
    */
-  readonly seed: StagedSeed | undefined;
+  readonly seed: StagedRestore | undefined;
 }
 
-export interface MachineryHost {
+export interface NodeComponentsHost {
   readonly membership: ClusterMembership;
   /** The parts of the cluster that state machines may use. */
-  readonly started: StartedParts;
+  readonly started: EarlyClusterComponents;
   /** Called when the log's disk becomes full, and when it has space again. */
   onDiskFull(isFull: boolean): void;
   /** True while the node hands over its leaderships before it stops. */
@@ -56,7 +56,7 @@ export interface MachineryHost {
  * The background components of a node: its Raft groups, the metadata, and the controllers that
  * reconcile them with the cluster's documents. `ClusterNode` opens and closes it.
  */
-export class NodeMachinery {
+export class NodeComponents {
   readonly multiRaft: MultiRaft;
   readonly documents: ClusterDocuments;
   readonly metadataReplica: Replica;
@@ -68,8 +68,8 @@ export class NodeMachinery {
   readonly admission: NodeAdmission;
 
   private constructor(
-    foundation: NodeFoundation,
-    host: MachineryHost,
+    foundation: NodeBaseResources,
+    host: NodeComponentsHost,
     groups: { readonly multiRaft: MultiRaft; readonly documents: ClusterDocuments } & MetadataParts,
   ) {
     this.multiRaft = groups.multiRaft;
@@ -88,8 +88,11 @@ export class NodeMachinery {
    *
    * @throws ClusterError `LOG_CORRUPTED`, `DATA_DIRECTORY_MISMATCH`
    */
-  static async open(foundation: NodeFoundation, host: MachineryHost): Promise<NodeMachinery> {
-    let machinery: NodeMachinery | undefined;
+  static async open(
+    foundation: NodeBaseResources,
+    host: NodeComponentsHost,
+  ): Promise<NodeComponents> {
+    let machinery: NodeComponents | undefined;
     const documents = new ClusterDocuments({
       onNodes: (nodes) => host.onNodes(nodes),
       onTable: (table) => {
@@ -102,7 +105,7 @@ export class NodeMachinery {
     try {
       assertKeepsItsLog(foundation.directory, multiRaft);
       const parts = await openMetadata(foundation, multiRaft, () => machinery?.poke());
-      machinery = new NodeMachinery(foundation, host, { multiRaft, documents, ...parts });
+      machinery = new NodeComponents(foundation, host, { multiRaft, documents, ...parts });
       parts.replica.start(parts.group);
       return machinery;
     } catch (error) {
@@ -129,7 +132,7 @@ export class NodeMachinery {
     await this.multiRaft.close();
   }
 
-  #createController({ options, transport }: NodeFoundation, host: MachineryHost) {
+  #createController({ options, transport }: NodeBaseResources, host: NodeComponentsHost) {
     const { clock, scheduler, logger } = options;
     return new PlacementController({
       metadata: this.metadata,
@@ -143,7 +146,7 @@ export class NodeMachinery {
     });
   }
 
-  #createGroupController({ options, transport }: NodeFoundation): RaftGroupController {
+  #createGroupController({ options, transport }: NodeBaseResources): RaftGroupController {
     const { clock, scheduler, logger } = options;
     const liveness = {
       isAlive: (nodeId: number) => transport.isAlive(nodeId),
@@ -152,10 +155,10 @@ export class NodeMachinery {
     return new RaftGroupController({
       replicas: () => this.multiRaft.replicas(),
       targetOf: (status) => {
-        const target = groupTarget(this.documents, status, liveness);
+        const target = targetMembershipOf(this.documents, status, liveness);
         return target !== undefined && this.#mayGrow(status, target) ? target : undefined;
       },
-      versionOf: (group) => targetVersion(this.documents, group),
+      versionOf: (group) => targetMembershipVersion(this.documents, group),
       isAlive: liveness.isAlive,
       mayShrink: (group, change) =>
         group === METADATA_GROUP || (options.mayShrink?.(group - 1, change) ?? true),
@@ -174,7 +177,10 @@ export class NodeMachinery {
    * log, so that new members start from a snapshot. After an unsafe recovery, their own logs may
    * hold an obsolete membership.
    */
-  #mayGrow({ group, term, confState }: ReplicaStatus, { voters, learners }: GroupTarget): boolean {
+  #mayGrow(
+    { group, term, confState }: ReplicaStatus,
+    { voters, learners }: TargetMembership,
+  ): boolean {
     if (group !== METADATA_GROUP) return true;
     const { replicaId, log } = this.metadataReplica;
     const isAlone = isLoneVoter(confState, replicaId) && confState.learners.length === 0;
@@ -184,7 +190,7 @@ export class NodeMachinery {
     return false;
   }
 
-  #createReplicaManager(foundation: NodeFoundation, host: MachineryHost): ReplicaManager {
+  #createReplicaManager(foundation: NodeBaseResources, host: NodeComponentsHost): ReplicaManager {
     const { options, directory, seed } = foundation;
     const { nodeId, isProvisioned } = directory.identity;
     return new ReplicaManager({
@@ -202,7 +208,10 @@ export class NodeMachinery {
     });
   }
 
-  #createAdmission({ directory, transport }: NodeFoundation, host: MachineryHost): NodeAdmission {
+  #createAdmission(
+    { directory, transport }: NodeBaseResources,
+    host: NodeComponentsHost,
+  ): NodeAdmission {
     return new NodeAdmission({
       calls: transport,
       metadata: this.metadata,
@@ -221,8 +230,8 @@ interface MetadataParts {
 }
 
 function openGroups(
-  { options, directory, transport }: NodeFoundation,
-  host: MachineryHost,
+  { options, directory, transport }: NodeBaseResources,
+  host: NodeComponentsHost,
   documents: ClusterDocuments,
 ): Promise<MultiRaft> {
   const { clock, scheduler, random, logger, log, timing, metrics, platform } = options;
@@ -235,7 +244,7 @@ function openGroups(
     ...(platform === undefined
       ? {}
       : { disk: platform.logDisk, snapshotDisk: platform.snapshotDisk }),
-    defer: platform?.defer ?? deferTurn,
+    defer: platform?.defer ?? deferToNextLoopTurn,
     random,
     logger,
     transport,
@@ -245,7 +254,7 @@ function openGroups(
     limits: { ...raftLimits(log, timing), ...options.groupLimits },
     ...(timing?.tickMs === undefined ? {} : { tickMs: timing.tickMs }),
     metrics,
-    writesParts: () => directory.formatVersion >= PARTS_FORMAT,
+    writesParts: () => directory.formatVersion >= SPLIT_PROPOSALS_FORMAT,
     onLogWritten: (batch) => options.onLogWritten?.(batch),
     onDiskFull: (isFull) => host.onDiskFull(isFull),
     onFatal: (error) => options.onFatal(error),
@@ -253,7 +262,7 @@ function openGroups(
 }
 
 async function openMetadata(
-  { options, directory, engine, transport }: NodeFoundation,
+  { options, directory, engine, transport }: NodeBaseResources,
   multiRaft: MultiRaft,
   onLeadership: () => void,
 ): Promise<MetadataParts> {

@@ -10,7 +10,7 @@ import {
   type ReplicaReport,
   reportReplica,
 } from "../placement/node-report.ts";
-import { groupOf } from "../placement/replica-manager.ts";
+import { raftGroupOfPartition } from "../placement/replica-manager.ts";
 
 /** Reports of all replicas of a node, the metadata group's first. */
 export function reportReplicas(multiRaft: MultiRaft): readonly ReplicaReport[] {
@@ -22,7 +22,7 @@ export function reportReplicas(multiRaft: MultiRaft): readonly ReplicaReport[] {
 }
 
 /** Encodes the response of the service `cluster.report`. */
-export function answerReport(report: NodeReport): Uint8Array {
+export function encodeNodeReport(report: NodeReport): Uint8Array {
   return encodeJson(report);
 }
 
@@ -30,9 +30,9 @@ export function answerReport(report: NodeReport): Uint8Array {
  * Handles the service `cluster.transfer-leader`: starts the leadership transfer of a partition that
  * this node leads.
  */
-export function answerTransfer(multiRaft: MultiRaft, payload: Uint8Array): Uint8Array {
+export function handleLeaderTransfer(multiRaft: MultiRaft, payload: Uint8Array): Uint8Array {
   const { partitionId, nodeId } = decodeJson(payload) as { partitionId: number; nodeId: number };
-  const replica = multiRaft.replica(groupOf(partitionId));
+  const replica = multiRaft.replica(raftGroupOfPartition(partitionId));
   if (replica?.isLeader !== true) {
     throw new ClusterError("NOT_LEADER", `Partition ${partitionId} is not led here`);
   }

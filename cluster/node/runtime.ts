@@ -33,6 +33,6 @@ export const systemRandom: Random = {
 };
 
 /** Runs a function in the next turn of the event loop, after pending I/O has been handled. */
-export function deferTurn(run: () => void): void {
+export function deferToNextLoopTurn(run: () => void): void {
   setImmediate(run);
 }

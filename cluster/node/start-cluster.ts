@@ -4,19 +4,19 @@ import { encodeJson } from "#base/json-bytes";
 import type { KeyValueEngine } from "#engine";
 import type { NodeTransport, NodeTransportOptions } from "#transport";
 import type { Cluster, ClusterOptions } from "../cluster-options.ts";
-import { Bootstrap, otherSeeds } from "../formation/bootstrap.ts";
-import { hasAbandonedSeed, stageSeed } from "../formation/cluster-seed.ts";
-import { ExistingClusterSigns } from "../formation/cluster-signs.ts";
+import { Bootstrap, otherSeedAddresses } from "../formation/bootstrap.ts";
+import { hasAbandonedRestore, stageRestore } from "../formation/cluster-seed.ts";
+import { ExistingClusterDetector } from "../formation/cluster-signs.ts";
 import { DataDirectory } from "../membership/data-directory.ts";
 import { openDirectoryFiles } from "../membership/directory-files.ts";
 import {
-  findSeedOrigins,
+  findRestoreOrigins,
   INTRODUCE_SERVICE,
   JOIN_SERVICE,
   PROVISION_SERVICE,
 } from "../membership/first-contact.ts";
 import { ClusterNode } from "./cluster-node.ts";
-import { deferTurn } from "./runtime.ts";
+import { deferToNextLoopTurn } from "./runtime.ts";
 
 /** Refusals by other nodes that are permanent. They stop this node. */
 const FATAL_REFUSALS = new Set(["STALE_GENERATION", "NODE_REMOVED"]);
@@ -44,7 +44,7 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
      * searches for its cluster.
      */
     let isPreparing = true;
-    const signs = new ExistingClusterSigns(options.clock, options.conditions ?? NOOP_CONDITIONS);
+    const signs = new ExistingClusterDetector(options.clock, options.conditions ?? NOOP_CONDITIONS);
     const transport = await openTransport(options, directory, {
       onExpected: (caller) => signs.noteCaller(caller),
       admit: (identity) => node?.refusalOf(identity),
@@ -53,8 +53,8 @@ export async function startCluster(options: ClusterOptions): Promise<Cluster> {
     cleanup.push(() => transport.close());
     // Write the data to restore in the background, so that other nodes can learn meanwhile that
     // this node is about to create the cluster.
-    const staging = stageSeed(options, { directory, engine }, () =>
-      findSeedOrigins(transport, otherSeeds(options)),
+    const staging = stageRestore(options, { directory, engine }, () =>
+      findRestoreOrigins(transport, otherSeedAddresses(options)),
     );
     const parts = { transport, engine, seed: staging, signs };
     const bootstrap = new Bootstrap(options, directory, parts);
@@ -96,7 +96,7 @@ async function openTransport(
 ): Promise<NodeTransport> {
   const { clock, scheduler, random, logger, busyShare, security } = options;
   const create = options.createTransport ?? createGrpcTransport;
-  const defer = options.platform?.defer ?? deferTurn;
+  const defer = options.platform?.defer ?? deferToNextLoopTurn;
   const transport = await create({
     identity: {
       clusterName: identity.clusterName,
@@ -140,7 +140,7 @@ async function openEngine(
   if (typeof engine !== "function") return engine;
   // An abandoned restore may have filled the disk, so that the engine cannot even be opened. Delete
   // its files first.
-  if (hasAbandonedSeed(directory)) removeEngine?.(directory.enginePath);
+  if (hasAbandonedRestore(directory)) removeEngine?.(directory.enginePath);
   return engine(directory.enginePath);
 }
 

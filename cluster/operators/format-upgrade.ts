@@ -1,6 +1,6 @@
 import { ClusterError } from "#base/cluster-error";
 import type { Cluster } from "../cluster-options.ts";
-import { FIRST_FORMAT, FORMAT_VERSION } from "../membership/data-directory.ts";
+import { BASELINE_FORMAT_VERSION, FORMAT_VERSION } from "../membership/data-directory.ts";
 import {
   decodeNodes,
   encodeNodes,
@@ -28,7 +28,7 @@ export async function enableNewestFormat(
   await editDocument(cluster.metadata, NODES_DOCUMENT, (document) => {
     if (document === undefined) throw new ClusterError("NOT_PROVISIONED", "There are no nodes");
     const nodes = decodeNodes(document.contents);
-    previousFormat = nodes.format ?? FIRST_FORMAT;
+    previousFormat = nodes.format ?? BASELINE_FORMAT_VERSION;
     if (previousFormat >= FORMAT_VERSION) return undefined;
     requireKnown(nodes, reports);
     return encodeNodes({ ...nodes, format: FORMAT_VERSION });
@@ -45,7 +45,8 @@ function requireKnown({ nodes }: NodesDocument, reports: readonly NodeReport[]):
   for (const { nodeId, nodeName, storageState } of nodes) {
     if (storageState === "gone") continue;
     const report = reports.find((each) => each.nodeId === nodeId);
-    if (report !== undefined && (report.format ?? FIRST_FORMAT) >= FORMAT_VERSION) continue;
+    if (report !== undefined && (report.format ?? BASELINE_FORMAT_VERSION) >= FORMAT_VERSION)
+      continue;
     const why =
       report === undefined
         ? "does not answer: start it, or remove it from the cluster"

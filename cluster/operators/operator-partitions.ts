@@ -1,13 +1,13 @@
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { PartitionReplica } from "#partitioning";
-import { hostWord, onePerMachine } from "../membership/machines.ts";
+import { nodesOrMachinesLabel, oneNodePerMachine } from "../membership/machines.ts";
 import type { NodeInfo } from "../membership/membership.ts";
 import { mayHoldReplicas } from "../membership/nodes-document.ts";
-import { collectReports, TRANSFER_SERVICE } from "../placement/controller.ts";
+import { collectReports, TRANSFER_LEADER_SERVICE } from "../placement/controller.ts";
 import {
   type LeaderReport,
-  leadersOf,
+  leaderReportsByPartition,
   METADATA_PARTITION,
   type NodeReport,
 } from "../placement/node-report.ts";
@@ -15,14 +15,18 @@ import {
   decodePartitionTable,
   PARTITION_TABLE_DOCUMENT,
 } from "../placement/partition-table-codec.ts";
-import { allReplicas, type PartitionPlacement, withNodes } from "../placement/placement-table.ts";
 import {
+  allReplicas,
+  type PartitionPlacement,
+  withReplicasOnNodes,
+} from "../placement/placement-table.ts";
+import {
+  explainImpossibleReplication,
   type Replication,
-  refusalOfReplication,
   replicationWarning,
   voterCountFor,
 } from "../placement/replication.ts";
-import type { OperatorOptions } from "./operator-services.ts";
+import type { OperatorServiceOptions } from "./operator-services.ts";
 import type {
   ChangedConfigReply,
   ChangedPartitionReply,
@@ -32,24 +36,24 @@ import type {
   PartitionsReply,
   TransferReply,
 } from "./replies.ts";
-import { hasMajority, replicasOf, survivorsAmong } from "./survivors.ts";
+import { hasMajority, rankRecoveryCandidates, runningReplicasOf } from "./survivors.ts";
 import {
-  checkHolds,
   editPartition,
-  editTable,
+  editPartitionTable,
   type JsonRequest,
-  partitionIn,
-  readTable,
+  readPartitionTable,
   readWholeNumber,
+  requirePartition,
+  requireReplicaOnNode,
 } from "./table-editor.ts";
 
 const CALL_TIMEOUT_MS = 3_000;
 
 /** Handles operators' calls about partitions and cluster-wide settings. */
 export class OperatorPartitions {
-  readonly #options: OperatorOptions;
+  readonly #options: OperatorServiceOptions;
 
-  constructor(options: OperatorOptions) {
+  constructor(options: OperatorServiceOptions) {
     this.#options = options;
   }
 
@@ -69,10 +73,10 @@ export class OperatorPartitions {
     // Right after provisioning there is no table yet, since it waits for the expected nodes.
     if (document === undefined) return [];
     const table = decodePartitionTable(document.contents, document.version);
-    const leaders = leadersOf(reports);
+    const leaders = leaderReportsByPartition(reports);
     const { replication } = table;
     // With fewer machines than configured copies, the partitions still count as under-replicated.
-    const voterCount = voterCountFor(replication, onePerMachine(this.#eligible()).length);
+    const voterCount = voterCountFor(replication, oneNodePerMachine(this.#eligible()).length);
     const wantedCount = Math.max(voterCount, replication.nodeCopies);
     return table.partitions.map((partition) =>
       describePartition(partition, {
@@ -94,7 +98,8 @@ export class OperatorPartitions {
           ? isFrozen
           : nodeIds !== undefined || partition.isPlacementFrozen;
       if (nodeIds !== undefined) checkNotLeaving(partition, nodeIds as number[]);
-      const moved = nodeIds === undefined ? partition : withNodes(partition, nodeIds as number[]);
+      const moved =
+        nodeIds === undefined ? partition : withReplicasOnNodes(partition, nodeIds as number[]);
       return { ...moved, isPlacementFrozen };
     });
   }
@@ -108,7 +113,7 @@ export class OperatorPartitions {
     const { nodeId, isFrozen } = request;
     const result = await editPartition(this.#options.cluster.metadata, partitionId, (partition) => {
       const pinnedNode = nodeId === undefined ? partition.pinnedNode : (nodeId ?? undefined);
-      if (pinnedNode !== undefined) checkHolds(partition, pinnedNode as number);
+      if (pinnedNode !== undefined) requireReplicaOnNode(partition, pinnedNode as number);
       const isLeadershipFrozen =
         typeof isFrozen === "boolean" ? isFrozen : partition.isLeadershipFrozen;
       return { ...partition, pinnedNode: pinnedNode as number | undefined, isLeadershipFrozen };
@@ -134,14 +139,14 @@ export class OperatorPartitions {
     const { cluster } = this.#options;
     const partitionId = readWholeNumber(request, "partitionId");
     const nodeId = readWholeNumber(request, "nodeId");
-    const table = await readTable(this.#options.cluster.metadata);
-    checkHolds(partitionIn(table, partitionId), nodeId);
-    const leader = leadersOf(await collectReports(cluster)).get(partitionId);
+    const table = await readPartitionTable(this.#options.cluster.metadata);
+    requireReplicaOnNode(requirePartition(table, partitionId), nodeId);
+    const leader = leaderReportsByPartition(await collectReports(cluster)).get(partitionId);
     if (leader === undefined) {
       throw new ClusterError("NOT_LEADER", `Partition ${partitionId} has no leader now`);
     }
     if (leader.nodeId !== nodeId) {
-      const target = { nodeId: leader.nodeId, service: TRANSFER_SERVICE };
+      const target = { nodeId: leader.nodeId, service: TRANSFER_LEADER_SERVICE };
       const payload = encodeJson({ partitionId, nodeId });
       await cluster.calls.call(target, payload, { timeoutMs: CALL_TIMEOUT_MS });
     }
@@ -154,7 +159,7 @@ export class OperatorPartitions {
    */
   async balance(): Promise<OperatorReplies["partitions.balance"]> {
     const { cluster, controller } = this.#options;
-    const leader = leadersOf(await collectReports(cluster)).get(METADATA_PARTITION);
+    const leader = leaderReportsByPartition(await collectReports(cluster)).get(METADATA_PARTITION);
     if (leader === undefined) throw new ClusterError("NOT_LEADER", "The metadata has no leader");
     if (leader.nodeId === cluster.membership.self.nodeId) {
       controller.balanceNow();
@@ -166,7 +171,9 @@ export class OperatorPartitions {
   }
 
   async getConfig(): Promise<ConfigReply> {
-    const { replication, partitions, version } = await readTable(this.#options.cluster.metadata);
+    const { replication, partitions, version } = await readPartitionTable(
+      this.#options.cluster.metadata,
+    );
     const eligible = this.#eligible();
     return {
       version,
@@ -185,16 +192,23 @@ export class OperatorPartitions {
       request["zoneCopies"] === undefined ? 1 : readWholeNumber(request, "zoneCopies");
     const replication = { nodeCopies, zoneCopies };
     const eligible = this.#eligible();
-    const zones = onePerMachine(eligible).map(({ location }) => location);
-    const refusal = refusalOfReplication(replication, zones, hostWord(eligible));
+    const zones = oneNodePerMachine(eligible).map(({ location }) => location);
+    const refusal = explainImpossibleReplication(
+      replication,
+      zones,
+      nodesOrMachinesLabel(eligible),
+    );
     const isNonsense = nodeCopies < 1 || zoneCopies < 1 || zoneCopies > nodeCopies;
     if (refusal !== undefined && (isNonsense || request["force"] !== true)) {
       throw new ClusterError("REPLICATION_UNSATISFIABLE", refusal);
     }
     const isDryRun = request["isDryRun"] === true;
     const version = isDryRun
-      ? (await readTable(this.#options.cluster.metadata)).version
-      : await editTable(this.#options.cluster.metadata, (table) => ({ ...table, replication }));
+      ? (await readPartitionTable(this.#options.cluster.metadata)).version
+      : await editPartitionTable(this.#options.cluster.metadata, (table) => ({
+          ...table,
+          replication,
+        }));
     const weakness = weaknessOn(replication, eligible);
     return { version, replication, weakness };
   }
@@ -219,7 +233,11 @@ export class OperatorPartitions {
 }
 
 function weaknessOn(replication: Replication, nodes: readonly NodeInfo[]): string | undefined {
-  return replicationWarning(replication, onePerMachine(nodes).length, hostWord(nodes));
+  return replicationWarning(
+    replication,
+    oneNodePerMachine(nodes).length,
+    nodesOrMachinesLabel(nodes),
+  );
 }
 
 /**
@@ -256,7 +274,7 @@ function describePartition(
   const isLiving = (replica: PartitionReplica) => reportOf(replica)?.isStopped === false;
   // Take the voters from the replica with the newest log. A replica that is about to join has no
   // vote yet.
-  const present = survivorsAmong(replicasOf(partition, reports));
+  const present = rankRecoveryCandidates(runningReplicasOf(partition, reports));
   const [newest] = present;
   // Count only running replicas that vote. A leaving replica counts until its replacement takes
   // over its vote.

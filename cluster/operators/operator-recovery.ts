@@ -8,22 +8,22 @@ import {
   type PartitionPlacement,
   withFreshReplica,
 } from "../placement/placement-table.ts";
-import type { OperatorOptions } from "./operator-services.ts";
-import type { ChangedPartitionReply, RecoverReply, SurvivorReply } from "./replies.ts";
+import type { OperatorServiceOptions } from "./operator-services.ts";
+import type { ChangedPartitionReply, RecoverReply, SurvivingReplicaReply } from "./replies.ts";
 import {
+  allVotersOf,
   hasMajority,
-  membersOf,
-  replicasOf,
+  rankRecoveryCandidates,
+  runningReplicasOf,
   type SurvivingReplica,
-  survivorsAmong,
 } from "./survivors.ts";
 import {
-  checkHolds,
   editPartition,
   type JsonRequest,
-  partitionIn,
-  readTable,
+  readPartitionTable,
   readWholeNumber,
+  requirePartition,
+  requireReplicaOnNode,
 } from "./table-editor.ts";
 
 /**
@@ -36,9 +36,9 @@ const RECOVERIES_DOCUMENT = "unsafe_recoveries";
 
 /** Handles operators' calls for replicas that are corrupt or lost. */
 export class OperatorRecovery {
-  readonly #options: OperatorOptions;
+  readonly #options: OperatorServiceOptions;
 
-  constructor(options: OperatorOptions) {
+  constructor(options: OperatorServiceOptions) {
     this.#options = options;
   }
 
@@ -59,7 +59,7 @@ export class OperatorRecovery {
         .map((node) => node.nodeId),
     );
     return editPartition(cluster.metadata, partitionId, (partition) => {
-      checkHolds(partition, nodeId);
+      requireReplicaOnNode(partition, nodeId);
       const { replicas, leaving } = partition;
       const others = replicas.filter(
         (other) => other.nodeId !== nodeId && living.has(other.nodeId),
@@ -93,10 +93,10 @@ export class OperatorRecovery {
     if (request["acceptDataLoss"] !== true) {
       throw new ClusterError("INVALID_REQUEST", 'Nothing is done without "acceptDataLoss": true');
     }
-    const partition = partitionIn(await readTable(metadata), partitionId);
+    const partition = requirePartition(await readPartitionTable(metadata), partitionId);
     const reports = await collectReports(cluster);
-    const present = replicasOf(partition, reports);
-    const found = survivorsAmong(present);
+    const present = runningReplicasOf(partition, reports);
+    const found = rankRecoveryCandidates(present);
     const survivors = found.map(describeSurvivor);
     checkNames(request["survivors"], { present, survivors }, partition);
     const { nodeId: wanted } = request;
@@ -124,7 +124,7 @@ export class OperatorRecovery {
       const leaving = others.filter(({ nodeId }) => answering.has(nodeId));
       return { ...current, replicas: staying, leaving };
     });
-    const lost = membersOf(best).length - 1;
+    const lost = allVotersOf(best).length - 1;
     await editDocument(metadata, RECOVERIES_DOCUMENT, (document) =>
       appendRecovery(document, { partitionId, ...recoveredFrom, lost }),
     );
@@ -140,7 +140,7 @@ function describeSurvivor({
   replicaId,
   lastTerm,
   lastIndex,
-}: SurvivingReplica): SurvivorReply {
+}: SurvivingReplica): SurvivingReplicaReply {
   return { nodeId, replicaId, lastTerm, lastIndex };
 }
 
@@ -155,7 +155,7 @@ function checkNames(
     survivors,
   }: {
     readonly present: readonly SurvivingReplica[];
-    readonly survivors: readonly SurvivorReply[];
+    readonly survivors: readonly SurvivingReplicaReply[];
   },
   { replicas }: PartitionPlacement,
 ): void {

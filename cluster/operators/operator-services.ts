@@ -5,7 +5,7 @@ import { errorMessage } from "#base/error-message";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { NodeCalls } from "#transport";
 import type { Cluster } from "../cluster-options.ts";
-import { hostWord, onePerMachine } from "../membership/machines.ts";
+import { nodesOrMachinesLabel, oneNodePerMachine } from "../membership/machines.ts";
 import {
   decodeNodes,
   encodeNodes,
@@ -21,22 +21,26 @@ import {
 } from "../membership/nodes-document.ts";
 import { editDocument } from "../metadata/edit-document.ts";
 import { collectReports, type PlacementController } from "../placement/controller.ts";
-import { holdsMetadataVote, leadersOf, METADATA_PARTITION } from "../placement/node-report.ts";
+import {
+  holdsMetadataVote,
+  leaderReportsByPartition,
+  METADATA_PARTITION,
+} from "../placement/node-report.ts";
 import {
   decodePartitionTable,
   encodePartitionTable,
   PARTITION_TABLE_DOCUMENT,
 } from "../placement/partition-table-codec.ts";
 import { allReplicas, type PlacementTable, routingTableOf } from "../placement/placement-table.ts";
-import { refusalOfReplication } from "../placement/replication.ts";
+import { explainImpossibleReplication } from "../placement/replication.ts";
 import { enableNewestFormat } from "./format-upgrade.ts";
 import { OperatorPartitions } from "./operator-partitions.ts";
 import { OperatorRecovery } from "./operator-recovery.ts";
 import type { ChangedNodeReply, DocumentReply, OperatorReplies, StatusReply } from "./replies.ts";
-import { type JsonRequest, readWholeNumber, tableOf } from "./table-editor.ts";
+import { type JsonRequest, readWholeNumber, requirePartitionTable } from "./table-editor.ts";
 
 /** The dependencies of the handlers of operators' calls. */
-export interface OperatorOptions {
+export interface OperatorServiceOptions {
   readonly cluster: Cluster;
   readonly controller: PlacementController;
   readonly clusterName: string;
@@ -72,11 +76,11 @@ const STORAGE_STATES: readonly StorageState[] = ["read-write", "read-only", "gon
  * on those documents.
  */
 export class OperatorServices {
-  readonly #options: OperatorOptions;
+  readonly #options: OperatorServiceOptions;
   readonly recovery: OperatorRecovery;
   readonly #partitions: OperatorPartitions;
 
-  constructor(options: OperatorOptions) {
+  constructor(options: OperatorServiceOptions) {
     this.#options = options;
     this.recovery = new OperatorRecovery(options);
     this.#partitions = new OperatorPartitions(options);
@@ -128,7 +132,7 @@ export class OperatorServices {
   async #status(): Promise<StatusReply> {
     const { cluster, clusterName, describeProgram } = this.#options;
     const reports = await collectReports(cluster);
-    const metadataLeader = leadersOf(reports).get(METADATA_PARTITION);
+    const metadataLeader = leaderReportsByPartition(reports).get(METADATA_PARTITION);
     return {
       clusterName,
       clusterFingerprint: cluster.membership.clusterFingerprint.toString(),
@@ -230,10 +234,14 @@ export class OperatorServices {
       const record = nodeIn(document, nodeId);
       const next = withNode(document, { ...record, ...change });
       const before = document.nodes.filter(mayHoldReplicas);
-      const hosts = onePerMachine(next.nodes.filter(mayHoldReplicas));
+      const hosts = oneNodePerMachine(next.nodes.filter(mayHoldReplicas));
       const zones = hosts.map(({ location }) => location);
-      const refusal = refusalOfReplication(replication, zones, hostWord(before));
-      const isLess = hosts.length < onePerMachine(before).length;
+      const refusal = explainImpossibleReplication(
+        replication,
+        zones,
+        nodesOrMachinesLabel(before),
+      );
+      const isLess = hosts.length < oneNodePerMachine(before).length;
       if (isLess && refusal !== undefined && request["force"] !== true) {
         throw new ClusterError("REPLICATION_UNSATISFIABLE", refusal);
       }
@@ -250,7 +258,9 @@ export class OperatorServices {
   }
 
   async #table(): Promise<PlacementTable> {
-    return tableOf(await this.#options.cluster.metadata.getLatest(PARTITION_TABLE_DOCUMENT));
+    return requirePartitionTable(
+      await this.#options.cluster.metadata.getLatest(PARTITION_TABLE_DOCUMENT),
+    );
   }
 
   /**

@@ -82,7 +82,7 @@ export interface ReplicaLocation {
 }
 
 /** A replica from the partition table, with its node's report if there is one. */
-export interface MemberReply extends Partial<ReplicaReport>, ReplicaLocation {
+export interface PartitionReplicaReply extends Partial<ReplicaReport>, ReplicaLocation {
   readonly replicaId: number;
 }
 
@@ -101,7 +101,7 @@ export interface PartitionReply {
   readonly commit?: number | undefined;
   readonly isUnderReplicated: boolean;
   readonly hasQuorum: boolean;
-  readonly members: readonly MemberReply[];
+  readonly members: readonly PartitionReplicaReply[];
 }
 
 /** All partitions, and the nodes that they are on. */
@@ -125,7 +125,7 @@ export interface TransferReply {
 }
 
 /** A surviving replica of a partition, and the end of its log. */
-export interface SurvivorReply extends ReplicaLocation {
+export interface SurvivingReplicaReply extends ReplicaLocation {
   readonly lastTerm: number;
   readonly lastIndex: number;
 }
@@ -133,8 +133,8 @@ export interface SurvivorReply extends ReplicaLocation {
 /** The survivors of a partition, and the replica that continues alone. */
 export interface RecoverReply {
   readonly partitionId: number;
-  readonly survivors: readonly SurvivorReply[];
-  readonly recoveredFrom: SurvivorReply;
+  readonly survivors: readonly SurvivingReplicaReply[];
+  readonly recoveredFrom: SurvivingReplicaReply;
 }
 
 /** The overall status of the cluster. */
@@ -155,7 +155,7 @@ export interface StatusReply {
   readonly partitions: readonly PartitionReply[];
   /**
    * The storage format in which the nodes write. Missing from versions that write only
-   * `FIRST_FORMAT`.
+   * `BASELINE_FORMAT_VERSION`.
    */
   readonly format?: number;
 }

@@ -8,7 +8,7 @@ export interface SurvivingReplica extends ReplicaReport {
 }
 
 /** Returns the partition's replicas that their nodes report as running. */
-export function replicasOf(
+export function runningReplicasOf(
   partition: PartitionPlacement,
   reports: readonly NodeReport[],
 ): SurvivingReplica[] {
@@ -26,8 +26,8 @@ export function replicasOf(
  * Returns the replicas that could continue alone, with the newest log first. It leaves out replicas
  * that were about to join and know no members, since they have no data yet.
  */
-export function survivorsAmong(answering: readonly SurvivingReplica[]): SurvivingReplica[] {
-  const found = answering.filter((replica) => membersOf(replica).length > 0);
+export function rankRecoveryCandidates(answering: readonly SurvivingReplica[]): SurvivingReplica[] {
+  const found = answering.filter((replica) => allVotersOf(replica).length > 0);
   // Compare as in an election: of the surviving logs, only the newest has everything that was
   // committed. A longer log of an older term may come from a leader that was cut off.
   return found.sort(
@@ -52,6 +52,6 @@ export function hasMajority(
 }
 
 /** Returns all voters, including the outgoing voters of a change in progress. */
-export function membersOf({ voters, votersOutgoing }: ReplicaReport): readonly number[] {
+export function allVotersOf({ voters, votersOutgoing }: ReplicaReport): readonly number[] {
   return [...new Set([...voters, ...votersOutgoing])];
 }

@@ -18,15 +18,15 @@ import type { ChangedPartitionReply } from "./replies.ts";
 export type JsonRequest = Readonly<Record<string, unknown>>;
 
 /** The partition table as this node has applied it. */
-export async function readTable(metadata: Metadata): Promise<PlacementTable> {
-  return tableOf(await metadata.get(PARTITION_TABLE_DOCUMENT));
+export async function readPartitionTable(metadata: Metadata): Promise<PlacementTable> {
+  return requirePartitionTable(await metadata.get(PARTITION_TABLE_DOCUMENT));
 }
 
 /**
  * Decodes the partition table from its metadata document.
  * @throws ClusterError `NOT_PROVISIONED` if the document does not exist yet
  */
-export function tableOf(document: MetadataDocument | undefined): PlacementTable {
+export function requirePartitionTable(document: MetadataDocument | undefined): PlacementTable {
   if (document !== undefined) return decodePartitionTable(document.contents, document.version);
   throw new ClusterError(
     "NOT_PROVISIONED",
@@ -36,12 +36,12 @@ export function tableOf(document: MetadataDocument | undefined): PlacementTable 
 }
 
 /** Changes the partition table; resolves with the version that holds the change. */
-export function editTable(
+export function editPartitionTable(
   metadata: Metadata,
   edit: (table: PlacementTable) => PlacementTable,
 ): Promise<number> {
   return editDocument(metadata, PARTITION_TABLE_DOCUMENT, (document) => {
-    return encodePartitionTable(edit(tableOf(document)));
+    return encodePartitionTable(edit(requirePartitionTable(document)));
   });
 }
 
@@ -51,20 +51,23 @@ export async function editPartition(
   partitionId: number,
   edit: (partition: PartitionPlacement) => PartitionPlacement,
 ): Promise<ChangedPartitionReply> {
-  const version = await editTable(metadata, (table) =>
-    withPartition(table, edit(partitionIn(table, partitionId))),
+  const version = await editPartitionTable(metadata, (table) =>
+    withPartition(table, edit(requirePartition(table, partitionId))),
   );
   return { partitionId, version };
 }
 
-export function partitionIn(table: PlacementTable, partitionId: number): PartitionPlacement {
+export function requirePartition(table: PlacementTable, partitionId: number): PartitionPlacement {
   const partition = findPlacement(table, partitionId);
   if (partition !== undefined) return partition;
   throw new ClusterError("PARTITION_UNKNOWN", `There is no partition ${partitionId}`);
 }
 
 /** Refuses a node that has no replica of the partition. */
-export function checkHolds({ partitionId, replicas }: PartitionPlacement, nodeId: number): void {
+export function requireReplicaOnNode(
+  { partitionId, replicas }: PartitionPlacement,
+  nodeId: number,
+): void {
   if (replicas.some((replica) => replica.nodeId === nodeId)) return;
   throw new ClusterError(
     "INVALID_REQUEST",

@@ -5,11 +5,11 @@
  * table. Callers pass keys as unsigned 64-bit numbers.
  */
 export {
-  equalKeyRange,
-  equalPartitionOf,
-  equalPartitionOfHalves,
   PARTITION_COUNT_MAX,
   type PartitionKeyRange,
+  uniformPartitionKeyRange,
+  uniformPartitionOfKey,
+  uniformPartitionOfKeyHalves,
 } from "./key-range.ts";
 export {
   type PartitionDescriptor,

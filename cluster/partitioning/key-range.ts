@@ -19,7 +19,7 @@ const KEY_SPACE_BITS = 64n;
  *
  * Invocation ids and stored data depend on these bounds: they never change for a given count.
  */
-export function equalKeyRange(partitionId: number, count: number): PartitionKeyRange {
+export function uniformPartitionKeyRange(partitionId: number, count: number): PartitionKeyRange {
   assert(count >= 1 && count <= PARTITION_COUNT_MAX, "the partition count is within its bounds");
   assert(partitionId >= 0 && partitionId < count, "the partition id is below the count");
   return { start: boundary(partitionId, count), end: boundary(partitionId + 1, count) - 1n };
@@ -29,15 +29,15 @@ export function equalKeyRange(partitionId: number, count: number): PartitionKeyR
  * Returns the partition that holds `key` if the key space is split into `count` equal ranges:
  * floor(key·count / 2^64).
  */
-export function equalPartitionOf(key: bigint, count: number): number {
+export function uniformPartitionOfKey(key: bigint, count: number): number {
   return Number((key * BigInt(count)) >> KEY_SPACE_BITS);
 }
 
 /**
- * Computes the same index as `equalPartitionOf` from the key's two 32-bit halves, without
+ * Computes the same index as `uniformPartitionOfKey` from the key's two 32-bit halves, without
  * allocating.
  */
-export function equalPartitionOfHalves(high: number, low: number, count: number): number {
+export function uniformPartitionOfKeyHalves(high: number, low: number, count: number): number {
   const carry = Math.floor((low * count) / 2 ** 32);
   return Math.floor((high * count + carry) / 2 ** 32);
 }

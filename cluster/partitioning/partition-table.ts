@@ -1,9 +1,9 @@
 import { assert, assertPresent } from "#base/assert";
 import {
-  equalKeyRange,
-  equalPartitionOf,
-  equalPartitionOfHalves,
   type PartitionKeyRange,
+  uniformPartitionKeyRange,
+  uniformPartitionOfKey,
+  uniformPartitionOfKeyHalves,
 } from "./key-range.ts";
 
 /** One replica of a partition: a Raft id that is never reused, and the node that holds it. */
@@ -53,7 +53,7 @@ export class PartitionTable {
 
   /** Id of the partition that owns a partition key (unsigned 64 bits). */
   partitionIdOf(key: bigint): number {
-    if (this.#isEqual) return equalPartitionOf(key, this.partitions.length);
+    if (this.#isEqual) return uniformPartitionOfKey(key, this.partitions.length);
     return this.#searchByKey(key);
   }
 
@@ -62,7 +62,7 @@ export class PartitionTable {
    * allocate when the ranges are equal.
    */
   partitionIdOfHalves(high: number, low: number): number {
-    if (this.#isEqual) return equalPartitionOfHalves(high, low, this.partitions.length);
+    if (this.#isEqual) return uniformPartitionOfKeyHalves(high, low, this.partitions.length);
     return this.#searchByKey((BigInt(high) << 32n) | BigInt(low));
   }
 
@@ -87,7 +87,7 @@ function isEqualRange(
   index: number,
   all: readonly PartitionDescriptor[],
 ): boolean {
-  const equal = equalKeyRange(index, all.length);
+  const equal = uniformPartitionKeyRange(index, all.length);
   return partition.partitionId === index && partition.keys.start === equal.start;
 }
 

@@ -15,7 +15,7 @@ import {
   type ControllerDecision,
   decidePlacement,
   type PlacementSettings,
-  placementNode,
+  toPlacementNode,
 } from "./decide.ts";
 import { NodeHealthLog } from "./node-health-log.ts";
 import { NODE_REPORT_SERVICE, type NodeReport } from "./node-report.ts";
@@ -28,7 +28,7 @@ import { type PlacementTable, routingTableOf } from "./placement-table.ts";
 import type { LeaderTransfer } from "./plan-leaders.ts";
 
 /** The node-to-node service that makes a partition's leader transfer its leadership. */
-export const TRANSFER_SERVICE = "cluster.transfer-leader";
+export const TRANSFER_LEADER_SERVICE = "cluster.transfer-leader";
 
 /** Service that makes a replica the only member of its group. */
 export const RECOVER_ALONE_SERVICE = "cluster.recover-alone";
@@ -142,7 +142,8 @@ export class PlacementController {
    */
   isGone(record: NodeRecord): boolean {
     const { settings } = this.#options;
-    return placementNode(record, { health: (nodeId) => this.#health.of(nodeId), settings }).isGone;
+    return toPlacementNode(record, { health: (nodeId) => this.#health.of(nodeId), settings })
+      .isGone;
   }
 
   close(): void {
@@ -241,7 +242,7 @@ export class PlacementController {
   async #transfer({ partitionId, fromNode, toNode }: LeaderTransfer): Promise<void> {
     const { calls, logger } = this.#options;
     const payload = encodeJson({ partitionId, nodeId: toNode });
-    const target = { nodeId: fromNode, service: TRANSFER_SERVICE };
+    const target = { nodeId: fromNode, service: TRANSFER_LEADER_SERVICE };
     try {
       await calls.call(target, payload, { timeoutMs: REPORT_TIMEOUT_MS });
     } catch (error) {

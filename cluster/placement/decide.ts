@@ -5,19 +5,23 @@ import {
   type NodesDocument,
   withoutNode,
 } from "../membership/nodes-document.ts";
-import { CAUGHT_UP_ENTRIES } from "./group-change.ts";
+import { CAUGHT_UP_LAG_ENTRIES_MAX } from "./group-change.ts";
 import { planInitialTable } from "./initial-placement.ts";
 import { machineCount, type PlacementNode } from "./node-choice.ts";
 import {
   holdsMetadataVote,
   type LeaderReport,
-  leadersOf,
+  leaderReportsByPartition,
   type NodeReport,
   nodeCanLead,
   observedGroup,
 } from "./node-report.ts";
 import { allReplicas, nodeOfReplica, type PlacementTable } from "./placement-table.ts";
-import { type LeaderTransfer, type LedPartition, planLeaderTransfers } from "./plan-leaders.ts";
+import {
+  type LeaderTransfer,
+  type PartitionLeadership,
+  planLeaderTransfers,
+} from "./plan-leaders.ts";
 import { planPlacement } from "./plan-placement.ts";
 
 /** The liveness of one node, as the controller has observed it. */
@@ -73,7 +77,7 @@ const NOTHING: ControllerDecision = Object.freeze({
 export function decidePlacement(input: ControllerInput): ControllerDecision {
   const { table } = input;
   if (table === undefined) return { ...NOTHING, table: planFirstTable(input) };
-  const leaders = leadersOf(input.reports);
+  const leaders = leaderReportsByPartition(input.reports);
   const groups = new Map(
     [...leaders].map(([partitionId, report]) => [
       partitionId,
@@ -82,7 +86,7 @@ export function decidePlacement(input: ControllerInput): ControllerDecision {
   );
   const next = planPlacement({
     table,
-    nodes: input.nodes.nodes.map((node) => placementNode(node, input)),
+    nodes: input.nodes.nodes.map((node) => toPlacementNode(node, input)),
     groups,
     changesPerNodeMax: input.settings.changesPerNodeMax,
   });
@@ -94,7 +98,7 @@ export function decidePlacement(input: ControllerInput): ControllerDecision {
 }
 
 /** Combines a node's record with its current liveness into the form that the planners use. */
-export function placementNode(
+export function toPlacementNode(
   record: NodeRecord,
   { health, settings }: Pick<ControllerInput, "health" | "settings">,
 ): PlacementNode {
@@ -116,7 +120,7 @@ export function placementNode(
 function planFirstTable(input: ControllerInput): PlacementTable | undefined {
   const { nodes: document, settings, ledForMs } = input;
   const { partitionCount, nodeCopies, zoneCopies, expectedNodes } = document.settings;
-  const nodes = document.nodes.map((node) => placementNode(node, input));
+  const nodes = document.nodes.map((node) => toPlacementNode(node, input));
   const able = nodes.filter((node) => node.isEligible && node.isAlive);
   if (able.length === 0) return undefined;
   if (machineCount(able) < expectedNodes && ledForMs < settings.provisionWaitMs) return undefined;
@@ -159,7 +163,7 @@ function planTransfers(
   // not targets. Neither is a node that sent no report: it may have died since the last liveness
   // check, and the partition's keys would wait for it.
   const fit = new Set(input.reports.filter(nodeCanLead).map(({ nodeId }) => nodeId));
-  const partitions: LedPartition[] = [];
+  const partitions: PartitionLeadership[] = [];
   for (const partition of table.partitions) {
     const leader = leaders.get(partition.partitionId);
     if (leader === undefined) continue;
@@ -169,7 +173,7 @@ function planTransfers(
         replicaId !== leader.replicaId &&
         leader.voters.includes(replicaId) &&
         staying.has(replicaId) &&
-        match + CAUGHT_UP_ENTRIES >= leader.commit,
+        match + CAUGHT_UP_LAG_ENTRIES_MAX >= leader.commit,
     );
     const followerNodes = followers
       .map(({ replicaId }) => nodeOfReplica(partition, replicaId))

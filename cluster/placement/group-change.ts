@@ -10,7 +10,7 @@ export interface MemberProgress {
 }
 
 /** A group as its leader sees it. */
-export interface GroupView {
+export interface LeaderGroupView {
   readonly ownReplica: number;
   readonly voters: readonly number[];
   readonly learners: readonly number[];
@@ -23,7 +23,7 @@ export interface GroupView {
 }
 
 /** A leader's next step toward the target membership of its group. */
-export type GroupStep =
+export type MembershipChangeStep =
   | { readonly kind: "none" }
   /** A change or transfer is in progress, or a member has to catch up. Check again soon. */
   | { readonly kind: "wait" }
@@ -31,10 +31,10 @@ export type GroupStep =
   | { readonly kind: "transfer"; readonly replicaId: number };
 
 /** A member counts as caught up if it is at most this many entries behind the commit index. */
-export const CAUGHT_UP_ENTRIES = 1000;
+export const CAUGHT_UP_LAG_ENTRIES_MAX = 1000;
 
-const NONE: GroupStep = Object.freeze({ kind: "none" });
-const WAIT: GroupStep = Object.freeze({ kind: "wait" });
+const NONE: MembershipChangeStep = Object.freeze({ kind: "none" });
+const WAIT: MembershipChangeStep = Object.freeze({ kind: "wait" });
 
 /**
  * Returns the next step from the current membership to exactly `target` as voters and `learners` as
@@ -45,11 +45,11 @@ const WAIT: GroupStep = Object.freeze({ kind: "wait" });
  * transfers leadership, and its successor removes it. No member is removed before a majority of
  * `target` has caught up.
  */
-export function nextGroupStep(
+export function nextMembershipStep(
   target: readonly number[],
-  view: GroupView,
+  view: LeaderGroupView,
   learners: readonly number[] = [],
-): GroupStep {
+): MembershipChangeStep {
   const { voters } = view;
   if (isReached(target, learners, view)) return NONE;
   if (view.isJoint || view.isTransferring) return WAIT;
@@ -69,7 +69,7 @@ export function nextGroupStep(
 }
 
 /** True if the step removes a voter from the group. That voter's log is destroyed afterwards. */
-export function removesVoter(step: GroupStep, { voters }: GroupView): boolean {
+export function removesVoter(step: MembershipChangeStep, { voters }: LeaderGroupView): boolean {
   const operations = step.kind === "change" ? step.change.operations : [];
   return operations.some(({ kind, nodeId }) => kind === "remove" && voters.includes(nodeId));
 }
@@ -77,7 +77,7 @@ export function removesVoter(step: GroupStep, { voters }: GroupView): boolean {
 function operations(
   target: readonly number[],
   learners: readonly number[],
-  { voters, learners: presentLearners, ownReplica }: GroupView,
+  { voters, learners: presentLearners, ownReplica }: LeaderGroupView,
 ): ConfChangeOperation[] {
   const added = target.filter((id) => !voters.includes(id));
   const goingVoters = voters.filter((id) => !target.includes(id) && id !== ownReplica);
@@ -98,7 +98,7 @@ function operations(
 function isReached(
   target: readonly number[],
   learners: readonly number[],
-  view: GroupView,
+  view: LeaderGroupView,
 ): boolean {
   return (
     !view.isJoint &&
@@ -111,7 +111,7 @@ function isReached(
 }
 
 /** Returns the active voter in `target` that has the longest log. */
-function bestSuccessor(target: readonly number[], view: GroupView): number | undefined {
+function bestSuccessor(target: readonly number[], view: LeaderGroupView): number | undefined {
   return view.progress
     .filter(
       ({ replicaId, isActive }) =>
@@ -120,13 +120,15 @@ function bestSuccessor(target: readonly number[], view: GroupView): number | und
     .toSorted((left, right) => right.match - left.match)[0]?.replicaId;
 }
 
-function isCaughtUp(replicaId: number, { ownReplica, progress, commit }: GroupView): boolean {
+function isCaughtUp(replicaId: number, { ownReplica, progress, commit }: LeaderGroupView): boolean {
   if (replicaId === ownReplica) return true;
   const known = progress.find((member) => member.replicaId === replicaId);
-  return known?.isActive === true && known.match > 0 && known.match + CAUGHT_UP_ENTRIES >= commit;
+  return (
+    known?.isActive === true && known.match > 0 && known.match + CAUGHT_UP_LAG_ENTRIES_MAX >= commit
+  );
 }
 
-function change(operations: readonly ConfChangeOperation[]): GroupStep {
+function change(operations: readonly ConfChangeOperation[]): MembershipChangeStep {
   const change = { version: 2, transition: "auto", operations, context: EMPTY_BYTES } as const;
   return { kind: "change", change };
 }

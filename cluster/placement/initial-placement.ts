@@ -1,18 +1,18 @@
 import { assert } from "#base/assert";
-import { equalKeyRange } from "#partitioning";
+import { uniformPartitionKeyRange } from "#partitioning";
 import { chooseNodes, machineCount, NodeLoads, type PlacementNode } from "./node-choice.ts";
 import type { PartitionPlacement, PlacementTable } from "./placement-table.ts";
 import { type Replication, voterCountFor } from "./replication.ts";
 
 /** The input for planning the first partition table of a new cluster. */
-export interface InitialPlacement {
+export interface InitialPlacementInput {
   readonly partitionCount: number;
   readonly nodes: readonly PlacementNode[];
   readonly replication: Replication;
 }
 
 /** Plans the first partition table: equal ranges, replicas spread over zones and nodes. */
-export function planInitialTable(input: InitialPlacement): PlacementTable {
+export function planInitialTable(input: InitialPlacementInput): PlacementTable {
   const { partitionCount, replication } = input;
   const candidates = input.nodes.filter((node) => node.isEligible && !node.isGone);
   assert(candidates.length > 0, "a partition has at least one replica");
@@ -29,7 +29,7 @@ export function planInitialTable(input: InitialPlacement): PlacementTable {
     const initialVoters = replicas.map(({ replicaId }) => replicaId);
     partitions.push({
       partitionId,
-      keys: equalKeyRange(partitionId, partitionCount),
+      keys: uniformPartitionKeyRange(partitionId, partitionCount),
       replicas,
       leaving: [],
       initialVoters,

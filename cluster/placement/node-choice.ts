@@ -70,7 +70,7 @@ export function machineCount(nodes: readonly PlacementNode[]): number {
 }
 
 /** The input of `chooseNodes`, which picks nodes for a partition. */
-export interface NodeChoice {
+export interface NodeSelectionInput {
   readonly count: number;
   readonly candidates: readonly PlacementNode[];
   /** Nodes that already hold a replica of the partition and keep it. */
@@ -87,7 +87,7 @@ export interface NodeChoice {
  * Picks nodes one by one, each on a different machine. It prefers the zone with the fewest replicas
  * of the partition, and then the node with the fewest replicas overall.
  */
-export function chooseNodes(choice: NodeChoice): PlacementNode[] {
+export function chooseNodes(choice: NodeSelectionInput): PlacementNode[] {
   const { candidates, loads, rotation, count } = choice;
   const size = candidates.length;
   const ranked = candidates.map((node, index) => ({

@@ -126,7 +126,9 @@ export interface LeaderReport extends ReplicaReport {
 }
 
 /** Returns each partition's leader report. If two replicas claim to lead, the higher term wins. */
-export function leadersOf(reports: readonly NodeReport[]): ReadonlyMap<number, LeaderReport> {
+export function leaderReportsByPartition(
+  reports: readonly NodeReport[],
+): ReadonlyMap<number, LeaderReport> {
   const leaders = new Map<number, LeaderReport>();
   for (const { nodeId, replicas } of reports) {
     for (const replica of replicas) {
@@ -158,7 +160,7 @@ export function observedGroup(report: LeaderReport, reports: readonly NodeReport
  * uncertain.
  */
 export function holdsMetadataVote(nodeId: number, reports: readonly NodeReport[]): boolean {
-  const leader = leadersOf(reports).get(METADATA_PARTITION);
+  const leader = leaderReportsByPartition(reports).get(METADATA_PARTITION);
   if (leader === undefined) return true;
   const { voters, isKnown } = observedGroup(leader, reports);
   return !isKnown || voters.includes(nodeId);

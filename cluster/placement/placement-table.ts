@@ -72,7 +72,7 @@ export function nodeOfReplica(
  * Places a partition on the given nodes. Existing replicas on these nodes stay, new replicas get
  * fresh ids, and all other replicas move to `leaving`.
  */
-export function withNodes(
+export function withReplicasOnNodes(
   partition: PartitionPlacement,
   nodeIds: readonly number[],
 ): PartitionPlacement {

@@ -1,5 +1,5 @@
 /** A partition with a leader, as the balancer sees it. */
-export interface LedPartition {
+export interface PartitionLeadership {
   readonly partitionId: number;
   readonly leaderNode: number;
   /** Live nodes, other than the leader's, with a voter that could take over immediately. */
@@ -40,7 +40,7 @@ const HYSTERESIS = 1;
 const ROUNDS = 4;
 
 export interface LeaderPlanInput {
-  readonly partitions: readonly LedPartition[];
+  readonly partitions: readonly PartitionLeadership[];
   readonly nodes: readonly LeaderNode[];
   /** If false, only pinned leaders and the leaders on draining nodes move. */
   readonly isBalancing: boolean;
@@ -62,7 +62,7 @@ export function planLeaderTransfers({
   const targets = nodes.filter((node) => node.isTarget).map(({ nodeId }) => nodeId);
   const transfers: LeaderTransfer[] = [];
   const moved = new Set<number>();
-  const move = (partition: LedPartition, toNode: number) => {
+  const move = (partition: PartitionLeadership, toNode: number) => {
     const { partitionId, leaderNode } = partition;
     transfers.push({ partitionId, fromNode: leaderNode, toNode });
     moved.add(partitionId);
@@ -90,11 +90,11 @@ export function planLeaderTransfers({
 }
 
 interface Balancing {
-  readonly partitions: LedPartition[];
+  readonly partitions: PartitionLeadership[];
   readonly targets: readonly number[];
   readonly machines: ReadonlyMap<number, string>;
   readonly counts: Map<number, number>;
-  readonly move: (partition: LedPartition, toNode: number) => void;
+  readonly move: (partition: PartitionLeadership, toNode: number) => void;
 }
 
 /**
@@ -125,7 +125,7 @@ function balance({ partitions, targets, machines, counts, move }: Balancing): vo
 }
 
 interface Move {
-  readonly partition: LedPartition;
+  readonly partition: PartitionLeadership;
   readonly toNode: number;
 }
 
@@ -152,7 +152,7 @@ function gainOf(from: LeaderLoad, to: LeaderLoad): number {
  * worthwhile.
  */
 function bestMove(
-  candidates: readonly LedPartition[],
+  candidates: readonly PartitionLeadership[],
   targets: readonly number[],
   load: (nodeId: number) => LeaderLoad,
 ): Move | undefined {

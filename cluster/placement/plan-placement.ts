@@ -10,7 +10,7 @@ import {
   allReplicas,
   type PartitionPlacement,
   type PlacementTable,
-  withNodes,
+  withReplicasOnNodes,
 } from "./placement-table.ts";
 import { voterCountFor } from "./replication.ts";
 
@@ -53,7 +53,7 @@ export function planPlacement(input: PlacementInput): PlacementTable | undefined
 }
 
 /** True if the group's membership matches the partition table exactly. */
-export function isSettled(partition: PartitionPlacement, group: ObservedGroup): boolean {
+export function isPlacementSettled(partition: PartitionPlacement, group: ObservedGroup): boolean {
   return (
     partition.leaving.length === 0 &&
     !group.isJoint &&
@@ -131,7 +131,7 @@ class Planner {
   #improve(partition: PartitionPlacement, group: ObservedGroup): void {
     const current = partition.replicas.map(({ nodeId }) => nodeId);
     const keepable = current.filter((nodeId) => this.#isKeepable(nodeId));
-    const isUnsettled = !isSettled(partition, group);
+    const isUnsettled = !isPlacementSettled(partition, group);
     // While a change is in progress, replan only if one of its target nodes is gone or ineligible.
     if (isUnsettled && keepable.length === current.length) return;
     const kept = isUnsettled ? keepable : this.#onePerMachine(keepable, group.leaderNode);
@@ -257,7 +257,8 @@ class Planner {
     const fitting = table.partitions.filter((partition) => {
       const group = groups.get(partition.partitionId);
       if (group === undefined || partition.isPlacementFrozen) return false;
-      if (this.#changed.has(partition.partitionId) || !isSettled(partition, group)) return false;
+      if (this.#changed.has(partition.partitionId) || !isPlacementSettled(partition, group))
+        return false;
       const nodeIds = partition.replicas.map(({ nodeId }) => nodeId);
       if (!nodeIds.includes(from.nodeId) || nodeIds.includes(to.nodeId)) return false;
       const others = nodeIds.filter((nodeId) => nodeId !== from.nodeId);
@@ -273,7 +274,7 @@ class Planner {
     const current = partition.replicas.map(({ nodeId }) => nodeId);
     for (const nodeId of nodeIds) if (!current.includes(nodeId)) this.#count(nodeId, 1);
     for (const nodeId of current) if (!nodeIds.includes(nodeId)) this.#count(nodeId, -1);
-    this.#changed.set(partition.partitionId, withNodes(partition, nodeIds));
+    this.#changed.set(partition.partitionId, withReplicasOnNodes(partition, nodeIds));
   }
 
   #count(nodeId: number, difference: number): void {

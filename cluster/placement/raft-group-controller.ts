@@ -3,9 +3,9 @@ import type { Logger } from "#base/logger";
 import { msToNextSecond } from "#base/next-second";
 import type { Replica } from "../multiraft/replica.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
-import { type GroupView, nextGroupStep, removesVoter } from "./group-change.ts";
+import { type LeaderGroupView, nextMembershipStep, removesVoter } from "./group-change.ts";
 
-export interface GroupTarget {
+export interface TargetMembership {
   readonly voters: readonly number[];
   readonly learners: readonly number[];
   /** Changes whenever the target voters or learners change. */
@@ -19,7 +19,7 @@ export interface RaftGroupControllerOptions {
    * Returns a group's target membership, or `undefined` if it cannot be determined yet. In that
    * case it is called again soon.
    */
-  targetOf(status: ReplicaStatus): GroupTarget | undefined;
+  targetOf(status: ReplicaStatus): TargetMembership | undefined;
   /**
    * Returns the version of a group's target, or `undefined` if the target depends on the group's
    * state.
@@ -60,8 +60,8 @@ const EAGER_CHECKS = 20;
 const REPEAT_MS = 2_000;
 
 /**
- * Moves each Raft group that this node leads toward its target membership, one `nextGroupStep` at a
- * time.
+ * Moves each Raft group that this node leads toward its target membership, one `nextMembershipStep`
+ * at a time.
  *
  * This needs no coordination with other nodes: only a group's leader changes its members, and the
  * group refuses a change from any other replica.
@@ -118,7 +118,7 @@ export class RaftGroupController {
     if (target === undefined) return true;
     if (settled === target.version) return false;
     const view = this.#view(replica, status);
-    const step = nextGroupStep(target.voters, view, target.learners);
+    const step = nextMembershipStep(target.voters, view, target.learners);
     if (step.kind === "none") {
       this.#progress.set(group, { term, settledVersion: target.version, requested: undefined });
       return false;
@@ -158,7 +158,7 @@ export class RaftGroupController {
     replica.transferLeadership(nodeId);
   }
 
-  #view(replica: Replica, status: ReplicaStatus): GroupView {
+  #view(replica: Replica, status: ReplicaStatus): LeaderGroupView {
     const { confState, progress } = status;
     return {
       ownReplica: status.replicaId,

@@ -1,6 +1,6 @@
 import type { ReplicaDirectory } from "../multiraft/multi-raft.ts";
 import { allReplicas, type PlacementTable } from "./placement-table.ts";
-import { groupOf } from "./replica-manager.ts";
+import { raftGroupOfPartition } from "./replica-manager.ts";
 
 /** The id of the metadata group. In this group, a replica's id equals its node's id. */
 export const METADATA_GROUP = 0;
@@ -27,7 +27,7 @@ export class ReplicaLocations implements ReplicaDirectory {
    */
   update(table: PlacementTable): void {
     for (const partition of table.partitions) {
-      const group = groupOf(partition.partitionId);
+      const group = raftGroupOfPartition(partition.partitionId);
       const locations = this.#groups.get(group) ?? {
         nodeByReplica: new Map(),
         replicaByNode: new Map(),

@@ -34,7 +34,7 @@ export interface ReplicaManagerOptions {
 }
 
 /** Returns the Raft group id of a partition. Group zero is the metadata group. */
-export function groupOf(partitionId: number): number {
+export function raftGroupOfPartition(partitionId: number): number {
   return partitionId + 1;
 }
 
@@ -166,7 +166,7 @@ export class ReplicaManager {
   async #start(partition: PartitionPlacement, replicaId: number): Promise<void> {
     const { multiRaft, hasHistory, logger } = this.#options;
     const { partitionId, initialVoters } = partition;
-    const group = groupOf(partitionId);
+    const group = raftGroupOfPartition(partitionId);
     const { store } = multiRaft;
     // The table is stale: this node has already destroyed this replica or a newer one.
     if (store.destroyedReplica(group) >= replicaId) return;
@@ -256,7 +256,11 @@ export class ReplicaManager {
   /** Destroys the stored log and state of a replica that is not running. */
   async #destroyStored(partitionId: number, replicaId: number): Promise<void> {
     const { multiRaft } = this.#options;
-    const replica = multiRaft.addReplica(groupOf(partitionId), replicaId, EMPTY_CONF_STATE);
+    const replica = multiRaft.addReplica(
+      raftGroupOfPartition(partitionId),
+      replicaId,
+      EMPTY_CONF_STATE,
+    );
     await replica.destroy();
     await this.#options.dropStateMachine(partitionId);
   }
@@ -266,7 +270,7 @@ export class ReplicaManager {
     const { multiRaft, nodeId, logger } = this.#options;
     for (const partition of table.partitions) {
       const { partitionId } = partition;
-      const group = groupOf(partitionId);
+      const group = raftGroupOfPartition(partitionId);
       if (this.#running.has(partitionId) || !multiRaft.store.has(group)) continue;
       if (allReplicas(partition).some((replica) => replica.nodeId === nodeId)) continue;
       const { replicaId } = multiRaft.store.group(group);

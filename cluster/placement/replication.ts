@@ -1,4 +1,4 @@
-import type { HostWord } from "../membership/machines.ts";
+import type { NodesOrMachinesLabel } from "../membership/machines.ts";
 
 /**
  * The number of replicas that must have a record on disk before it is committed, and the number of
@@ -31,10 +31,10 @@ export function voterCountFor({ nodeCopies }: Replication, eligibleCount: number
 }
 
 /** Returns the reason why the hosts cannot provide this replication, or `undefined` if they can. */
-export function refusalOfReplication(
+export function explainImpossibleReplication(
   { nodeCopies, zoneCopies }: Replication,
   zonesOfEligibleHosts: readonly string[],
-  hosts: HostWord = "nodes",
+  hosts: NodesOrMachinesLabel = "nodes",
 ): string | undefined {
   if (!isCount(nodeCopies) || !isCount(zoneCopies) || zoneCopies > nodeCopies) {
     return `replicas are whole numbers from 1 to ${COPIES_MAX}, and zones not more than nodes`;
@@ -54,7 +54,7 @@ export function refusalOfReplication(
 export function replicationWarning(
   { nodeCopies }: Replication,
   eligibleCount: number,
-  hosts: HostWord = "nodes",
+  hosts: NodesOrMachinesLabel = "nodes",
 ): string | undefined {
   const wanted = 2 * nodeCopies - 1;
   if (eligibleCount >= wanted) return undefined;

@@ -3,14 +3,14 @@ import { campaign, recordVote } from "./election.ts";
 import { stepAppend, stepHeartbeat, stepSnapshot } from "./follower.ts";
 import { becomeLeader, type ProposalOutcome } from "./leader.ts";
 import { type Message, NO_NODE } from "./messages.ts";
-import { hex, type Raft } from "./raft.ts";
+import { hexId, type Raft } from "./raft.ts";
 import { broadcastAppend } from "./replication.ts";
 
 /** Handles a message to a candidate or pre-candidate, after the term checks have passed it. */
 export function stepCandidate(raft: Raft, message: Message): ProposalOutcome {
   switch (message.type) {
     case "propose":
-      raft.logSink?.info(`${hex(raft.id)} no leader at term ${raft.term}; dropping proposal`);
+      raft.logSink?.info(`${hexId(raft.id)} no leader at term ${raft.term}; dropping proposal`);
       return "dropped";
     case "append":
       raft.becomeFollower(message.term, message.from);
@@ -30,8 +30,8 @@ export function stepCandidate(raft: Raft, message: Message): ProposalOutcome {
       break;
     case "timeout-now":
       raft.logSink?.debug(
-        `${hex(raft.id)} [term ${raft.term} state ${describeRole(raft.role)}] ` +
-          `ignored MsgTimeoutNow from ${hex(message.from)}`,
+        `${hexId(raft.id)} [term ${raft.term} state ${describeRole(raft.role)}] ` +
+          `ignored MsgTimeoutNow from ${hexId(message.from)}`,
       );
       break;
     default:

@@ -3,7 +3,7 @@ import { voterIds } from "./configuration.ts";
 import { describeMessageType } from "./describe.ts";
 import { isConfChange } from "./entry.ts";
 import { createMessage, type Message, type MessageType } from "./messages.ts";
-import { hex, type Raft } from "./raft.ts";
+import { hexId, type Raft } from "./raft.ts";
 import type { VoteTally } from "./tracker.ts";
 
 /**
@@ -23,7 +23,7 @@ const TRANSFER_MARK: Uint8Array = Uint8Array.from("CampaignTransfer", (character
 /** Starts an election unless this replica must not lead. */
 export function startElection(raft: Raft, kind: CampaignKind): void {
   const { logSink } = raft;
-  const self = hex(raft.id);
+  const self = hexId(raft.id);
   if (raft.role === "leader") {
     logSink?.debug(`${self} ignoring MsgHup because already leader`);
     return;
@@ -51,7 +51,7 @@ export function campaign(raft: Raft, kind: CampaignKind): void {
   const { logSink, log } = raft;
   if (!raft.isPromotable()) {
     // This can happen if a snapshot arrived while the pre-vote was in progress.
-    logSink?.warn(`${hex(raft.id)} is unpromotable; campaign() should have been called`);
+    logSink?.warn(`${hexId(raft.id)} is unpromotable; campaign() should have been called`);
   }
   const isPreElection = kind === "pre-election";
   if (isPreElection) raft.becomePreCandidate();
@@ -73,8 +73,8 @@ export function campaign(raft: Raft, kind: CampaignKind): void {
     request.logTerm = log.lastTerm();
     if (kind === "transfer") request.context = TRANSFER_MARK;
     logSink?.info(
-      `${hex(raft.id)} [logterm: ${request.logTerm}, index: ${request.index}] sent ` +
-        `${describeMessageType(type)} request to ${hex(id)} at term ${raft.term}`,
+      `${hexId(raft.id)} [logterm: ${request.logTerm}, index: ${request.index}] sent ` +
+        `${describeMessageType(type)} request to ${hexId(id)} at term ${raft.term}`,
     );
     raft.send(request);
   }
@@ -85,13 +85,13 @@ export function recordVote(raft: Raft, message: Message): VoteTally {
   const name = describeMessageType(message.type);
   const rejection = message.reject ? " rejection" : "";
   raft.logSink?.info(
-    `${hex(raft.id)} received ${name}${rejection} from ${hex(message.from)} ` +
+    `${hexId(raft.id)} received ${name}${rejection} from ${hexId(message.from)} ` +
       `at term ${raft.term}`,
   );
   raft.tracker.recordVote(message.from, !message.reject);
   const tally = raft.tracker.tallyVotes();
   raft.logSink?.info(
-    `${hex(raft.id)} has received ${tally.granted} ${name} votes ` +
+    `${hexId(raft.id)} has received ${tally.granted} ${name} votes ` +
       `and ${tally.rejected} vote rejections`,
   );
   return tally;
@@ -166,15 +166,15 @@ function voteResponseType(type: MessageType): MessageType {
 function describeVoter(raft: Raft): string {
   const { log } = raft;
   return (
-    `${hex(raft.id)} [logterm: ${log.lastTerm()}, index: ${log.lastIndex()}, ` +
-    `vote: ${hex(raft.vote)}]`
+    `${hexId(raft.id)} [logterm: ${log.lastTerm()}, index: ${log.lastIndex()}, ` +
+    `vote: ${hexId(raft.vote)}]`
   );
 }
 
 function describeRequest(message: Message, preposition: "for" | "from"): string {
   return (
     `${describeMessageType(message.type)} ${preposition} ` +
-    `${hex(message.from)} [logterm: ${message.logTerm}, index: ${message.index}]`
+    `${hexId(message.from)} [logterm: ${message.logTerm}, index: ${message.index}]`
   );
 }
 

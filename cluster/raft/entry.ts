@@ -37,7 +37,7 @@ export function encodedSize(entry: Entry): number {
   return bytes === 0 ? header : header + 1 + varintSize(bytes) + bytes;
 }
 
-export function encodedSizeOf(entries: readonly Entry[]): number {
+export function totalEncodedSize(entries: readonly Entry[]): number {
   let total = 0;
   for (const entry of entries) total += encodedSize(entry);
   return total;
@@ -67,7 +67,7 @@ export interface EntryRange {
  * @param bytesMax budget in encoded bytes; `Infinity` for no limit
  * @returns a fresh array
  */
-export function takeWithin(
+export function takeEntriesWithinBytes(
   entries: readonly Entry[],
   range: EntryRange,
   bytesMax: number,

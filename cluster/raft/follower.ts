@@ -3,7 +3,7 @@ import { startElection } from "./election.ts";
 import type { ProposalOutcome } from "./leader.ts";
 import { restoreMembership } from "./membership.ts";
 import { createMessage, type Message, type MessageDraft, NO_NODE } from "./messages.ts";
-import { hex, type Raft } from "./raft.ts";
+import { hexId, type Raft } from "./raft.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 /** Handles a message to a follower, after the term checks have passed it. */
@@ -31,7 +31,8 @@ export function stepFollower(raft: Raft, message: Message): ProposalOutcome {
       break;
     case "timeout-now":
       raft.logSink?.info(
-        `${hex(raft.id)} [term ${raft.term}] received MsgTimeoutNow from ${hex(message.from)} ` +
+        `${hexId(raft.id)} [term ${raft.term}] received ` +
+          `MsgTimeoutNow from ${hexId(message.from)} ` +
           "and starts an election to get leadership.",
       );
       // Skip the pre-vote, because the leader itself has requested this election.
@@ -79,9 +80,9 @@ export function stepAppend(raft: Raft, message: Message): void {
     return;
   }
   raft.logSink?.debug(
-    `${hex(raft.id)} [logterm: ${log.termOrZero(message.index)}, index: ${message.index}] ` +
+    `${hexId(raft.id)} [logterm: ${log.termOrZero(message.index)}, index: ${message.index}] ` +
       `rejected MsgApp [logterm: ${message.logTerm}, index: ${message.index}] ` +
-      `from ${hex(message.from)}`,
+      `from ${hexId(message.from)}`,
   );
   const start = Math.min(message.index, log.lastIndex());
   const hint = log.findConflictByTerm(start, message.logTerm);
@@ -110,7 +111,7 @@ export function stepSnapshot(raft: Raft, message: Message): void {
   const response = createMessage("append-response", message.from);
   const restored = snapshot !== undefined && restoreSnapshot(raft, snapshot);
   raft.logSink?.info(
-    `${hex(raft.id)} [commit: ${log.committed}] ${restored ? "restored" : "ignored"} snapshot ` +
+    `${hexId(raft.id)} [commit: ${log.committed}] ${restored ? "restored" : "ignored"} snapshot ` +
       `[index: ${snapshot?.index ?? 0}, term: ${snapshot?.term ?? 0}]`,
   );
   response.index = restored ? log.lastIndex() : log.committed;
@@ -125,12 +126,12 @@ function recordLeaderContact(raft: Raft, leaderId: number): void {
 function stepProposal(raft: Raft, message: Message): ProposalOutcome {
   const { logSink, leaderId } = raft;
   if (leaderId === NO_NODE) {
-    logSink?.info(`${hex(raft.id)} no leader at term ${raft.term}; dropping proposal`);
+    logSink?.info(`${hexId(raft.id)} no leader at term ${raft.term}; dropping proposal`);
     return "dropped";
   }
   if (raft.settings.disableProposalForwarding) {
     logSink?.info(
-      `${hex(raft.id)} not forwarding to leader ${hex(leaderId)} at term ${raft.term}; ` +
+      `${hexId(raft.id)} not forwarding to leader ${hexId(leaderId)} at term ${raft.term}; ` +
         "dropping proposal",
     );
     return "dropped";
@@ -142,7 +143,7 @@ function stepProposal(raft: Raft, message: Message): ProposalOutcome {
 function stepTransferRequest(raft: Raft, message: Message): void {
   if (raft.leaderId === NO_NODE) {
     raft.logSink?.info(
-      `${hex(raft.id)} no leader at term ${raft.term}; dropping leader transfer msg`,
+      `${hexId(raft.id)} no leader at term ${raft.term}; dropping leader transfer msg`,
     );
     return;
   }
@@ -152,7 +153,7 @@ function stepTransferRequest(raft: Raft, message: Message): void {
 function stepReadRequest(raft: Raft, message: Message): void {
   if (raft.leaderId === NO_NODE) {
     raft.logSink?.info(
-      `${hex(raft.id)} no leader at term ${raft.term}; dropping index reading msg`,
+      `${hexId(raft.id)} no leader at term ${raft.term}; dropping index reading msg`,
     );
     return;
   }
@@ -163,7 +164,7 @@ function stepReadResponse(raft: Raft, message: Message): void {
   const entry = message.entries[0];
   if (entry === undefined || message.entries.length !== 1) {
     raft.logSink?.error(
-      `${hex(raft.id)} invalid format of MsgReadIndexResp from ${hex(message.from)}, ` +
+      `${hexId(raft.id)} invalid format of MsgReadIndexResp from ${hexId(message.from)}, ` +
         `entries count: ${message.entries.length}`,
     );
     return;
@@ -180,7 +181,7 @@ function stepForgetLeader(raft: Raft): void {
   }
   if (raft.leaderId === NO_NODE) return;
   raft.logSink?.info(
-    `${hex(raft.id)} forgetting leader ${hex(raft.leaderId)} at term ${raft.term}`,
+    `${hexId(raft.id)} forgetting leader ${hexId(raft.leaderId)} at term ${raft.term}`,
   );
   raft.leaderId = NO_NODE;
 }
@@ -196,7 +197,7 @@ function restoreSnapshot(raft: Raft, snapshot: Snapshot): boolean {
   const { index, term, confState } = snapshot;
   if (index <= log.committed) return false;
   if (raft.role !== "follower") {
-    logSink?.warn(`${hex(raft.id)} attempted to restore snapshot as leader; should never happen`);
+    logSink?.warn(`${hexId(raft.id)} attempted to restore snapshot as leader; should never happen`);
     raft.becomeFollower(raft.term + 1, NO_NODE);
     return false;
   }
@@ -204,7 +205,7 @@ function restoreSnapshot(raft: Raft, snapshot: Snapshot): boolean {
   const isMember = [voters, learners, votersOutgoing].some((ids) => ids.includes(raft.id));
   if (!isMember) {
     logSink?.warn(
-      `${hex(raft.id)} attempted to restore snapshot but it is not in the ConfState ` +
+      `${hexId(raft.id)} attempted to restore snapshot but it is not in the ConfState ` +
         `${describeConfState(confState)}; should never happen`,
     );
     return false;
@@ -226,7 +227,7 @@ function restoreSnapshot(raft: Raft, snapshot: Snapshot): boolean {
 function describePosition(raft: Raft): string {
   const { log } = raft;
   return (
-    `${hex(raft.id)} [commit: ${log.committed}, lastindex: ${log.lastIndex()}, ` +
+    `${hexId(raft.id)} [commit: ${log.committed}, lastindex: ${log.lastIndex()}, ` +
     `lastterm: ${log.lastTerm()}]`
   );
 }

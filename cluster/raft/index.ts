@@ -30,10 +30,10 @@ export {
   type EntryRange,
   type EntryType,
   encodedSize,
-  encodedSizeOf,
   isConfChange,
   NO_ENTRIES,
-  takeWithin,
+  takeEntriesWithinBytes,
+  totalEncodedSize,
 } from "./entry.ts";
 export type { ProposalOutcome } from "./leader.ts";
 export { isHeldUntilDurable } from "./message-kinds.ts";

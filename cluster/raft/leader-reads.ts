@@ -1,7 +1,7 @@
 import type { Entry } from "./entry.ts";
 import { EMPTY_BYTES } from "./entry.ts";
 import { createMessage, type Message, NO_NODE } from "./messages.ts";
-import { hex, type Raft } from "./raft.ts";
+import { hexId, type Raft } from "./raft.ts";
 import type { PendingRead } from "./read-only.ts";
 import { broadcastHeartbeat } from "./replication.ts";
 
@@ -50,7 +50,7 @@ export function releasePostponedReads(raft: Raft): void {
  */
 export function stepReadConfirmation(raft: Raft, from: number, position: Uint8Array): void {
   if (!raft.readOnly.acknowledge(from, position)) {
-    raft.logSink?.debug(`${hex(raft.id)} ignored a malformed read position from ${hex(from)}`);
+    raft.logSink?.debug(`${hexId(raft.id)} ignored a malformed read position from ${hexId(from)}`);
     return;
   }
   releaseConfirmedReads(raft);
@@ -90,11 +90,11 @@ function answer(raft: Raft, read: PendingRead): void {
   }
   const message = createMessage("read-index-response", from);
   message.index = index;
-  message.entries = [readEntry(context)];
+  message.entries = [createReadContextEntry(context)];
   raft.send(message);
 }
 
 /** Wraps the context of a read-index request in an entry, which is how Raft messages carry it. */
-export function readEntry(context: Uint8Array): Entry {
+export function createReadContextEntry(context: Uint8Array): Entry {
   return { term: 0, index: 0, type: "normal", data: context };
 }

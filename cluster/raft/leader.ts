@@ -7,7 +7,7 @@ import { EMPTY_BYTES, type Entry, isConfChange } from "./entry.ts";
 import { releasePostponedReads, stepReadConfirmation, stepReadIndex } from "./leader-reads.ts";
 import { createMessage, type Message, NO_NODE } from "./messages.ts";
 import type { Progress } from "./progress.ts";
-import { hex, type Raft } from "./raft.ts";
+import { hexId, type Raft } from "./raft.ts";
 import {
   broadcastAppend,
   broadcastHeartbeat,
@@ -39,7 +39,7 @@ export function becomeLeader(raft: Raft): void {
   // entry.
   const accepted = appendEntries(raft, [{ type: "normal", data: EMPTY_BYTES }]);
   assert(accepted, "an empty entry always fits");
-  raft.logSink?.info(`${hex(raft.id)} became leader at term ${raft.term}`);
+  raft.logSink?.info(`${hexId(raft.id)} became leader at term ${raft.term}`);
 }
 
 /** Appends proposals to the log of the leader and sends them out. */
@@ -48,8 +48,8 @@ export function proposeEntries(raft: Raft, proposed: readonly ProposedEntry[]): 
   if (raft.tracker.progressOf(raft.id) === undefined) return "dropped";
   if (raft.transferTarget !== NO_NODE) {
     raft.logSink?.debug(
-      `${hex(raft.id)} [term ${raft.term}] transfer leadership to ` +
-        `${hex(raft.transferTarget)} is in progress; dropping proposal`,
+      `${hexId(raft.id)} [term ${raft.term}] transfer leadership to ` +
+        `${hexId(raft.transferTarget)} is in progress; dropping proposal`,
     );
     return "dropped";
   }
@@ -84,7 +84,7 @@ export function stepLeader(raft: Raft, message: Message): ProposalOutcome {
 function stepFromPeer(raft: Raft, message: Message): void {
   const peer = raft.tracker.progressOf(message.from);
   if (peer === undefined) {
-    raft.logSink?.debug(`${hex(raft.id)} no progress available for ${hex(message.from)}`);
+    raft.logSink?.debug(`${hexId(raft.id)} no progress available for ${hexId(message.from)}`);
     return;
   }
   switch (message.type) {
@@ -106,7 +106,7 @@ function stepFromPeer(raft: Raft, message: Message): void {
       // it.
       if (peer.id === raft.transferTarget) raft.transferTarget = NO_NODE;
       raft.logSink?.debug(
-        `${hex(raft.id)} failed to send message to ${hex(peer.id)} ` +
+        `${hexId(raft.id)} failed to send message to ${hexId(peer.id)} ` +
           `because it is unreachable [${describeProgress(peer.status())}]`,
       );
       break;
@@ -129,7 +129,7 @@ function appendEntries(raft: Raft, proposed: readonly ProposedEntry[]): boolean 
   }
   if (!raft.reserveUncommitted(entries)) {
     raft.logSink?.warn(
-      `${hex(raft.id)} appending new entries to log would exceed uncommitted entry size limit; ` +
+      `${hexId(raft.id)} appending new entries to log would exceed uncommitted entry size limit; ` +
         "dropping proposal",
     );
     return false;
@@ -156,7 +156,7 @@ function validateConfChanges(
     const isEnforced = change === undefined || !raft.settings.disableConfChangeValidation;
     if (refusal !== undefined && isEnforced) {
       raft.logSink?.info(
-        `${hex(raft.id)} ignoring conf change ` +
+        `${hexId(raft.id)} ignoring conf change ` +
           `${change === undefined ? "" : describeConfChange(change)} at config ` +
           `${describeConfiguration(raft.tracker.configuration)}: ${refusal}`,
       );
@@ -191,7 +191,7 @@ function refusalOf(raft: Raft, change: ConfChange): string | undefined {
 
 function checkQuorum(raft: Raft): void {
   if (!raft.tracker.isQuorumActive()) {
-    raft.logSink?.warn(`${hex(raft.id)} stepped down to follower since quorum is not active`);
+    raft.logSink?.warn(`${hexId(raft.id)} stepped down to follower since quorum is not active`);
     raft.becomeFollower(raft.term, NO_NODE);
   }
   for (const peer of raft.tracker.peers) {
@@ -202,8 +202,8 @@ function checkQuorum(raft: Raft): void {
 function stepAppendRejected(raft: Raft, peer: Progress, message: Message): void {
   const { index, rejectHint, logTerm } = message;
   raft.logSink?.debug(
-    `${hex(raft.id)} received MsgAppResp(rejected, hint: (index ${rejectHint}, ` +
-      `term ${logTerm})) from ${hex(peer.id)} for index ${index}`,
+    `${hexId(raft.id)} received MsgAppResp(rejected, hint: (index ${rejectHint}, ` +
+      `term ${logTerm})) from ${hexId(peer.id)} for index ${index}`,
   );
   if (index === 0) {
     // Index 0 always matches, so this rejection means that the follower needs a snapshot.
@@ -218,7 +218,7 @@ function stepAppendRejected(raft: Raft, peer: Progress, message: Message): void 
   const probe = logTerm > 0 ? raft.log.findConflictByTerm(rejectHint, logTerm).index : rejectHint;
   if (!peer.maybeDecrease(index, probe)) return;
   raft.logSink?.debug(
-    `${hex(raft.id)} decreased progress of ${hex(peer.id)} ` +
+    `${hexId(raft.id)} decreased progress of ${hexId(peer.id)} ` +
       `to [${describeProgress(peer.status())}]`,
   );
   if (peer.state === "replicate") peer.becomeProbe();
@@ -238,8 +238,8 @@ function stepAppendAccepted(raft: Raft, peer: Progress, index: number): void {
     // The follower has caught up far enough to continue from the log, so resume replication. It
     // does not matter which snapshot it installed.
     raft.logSink?.debug(
-      `${hex(raft.id)} recovered from needing snapshot, resumed sending replication messages ` +
-        `to ${hex(peer.id)} [${describeProgress(peer.status())}]`,
+      `${hexId(raft.id)} recovered from needing snapshot, resumed sending replication messages ` +
+        `to ${hexId(peer.id)} [${describeProgress(peer.status())}]`,
     );
     peer.becomeProbe();
     peer.becomeReplicate();
@@ -258,7 +258,7 @@ function stepAppendAccepted(raft: Raft, peer: Progress, index: number): void {
   }
   if (peer.id === raft.transferTarget && peer.match === raft.log.lastIndex()) {
     raft.logSink?.info(
-      `${hex(raft.id)} sent MsgTimeoutNow to ${hex(peer.id)} after received MsgAppResp`,
+      `${hexId(raft.id)} sent MsgTimeoutNow to ${hexId(peer.id)} after received MsgAppResp`,
     );
     raft.send(createMessage("timeout-now", peer.id));
   }
@@ -290,8 +290,8 @@ function stepSnapshotStatus(raft: Raft, peer: Progress, isFailure: boolean): voi
   if (isFailure) peer.pendingSnapshot = 0;
   peer.becomeProbe();
   raft.logSink?.debug(
-    `${hex(raft.id)} snapshot ${isFailure ? "failed" : "succeeded"}, resumed sending ` +
-      `replication messages to ${hex(peer.id)} [${describeProgress(peer.status())}]`,
+    `${hexId(raft.id)} snapshot ${isFailure ? "failed" : "succeeded"}, resumed sending ` +
+      `replication messages to ${hexId(peer.id)} [${describeProgress(peer.status())}]`,
   );
   // Wait for the snapshot's acknowledgement, or for a heartbeat response before retrying.
   peer.appendsPaused = true;
@@ -299,8 +299,8 @@ function stepSnapshotStatus(raft: Raft, peer: Progress, isFailure: boolean): voi
 
 function stepTransferLeader(raft: Raft, peer: Progress): void {
   const { logSink, term } = raft;
-  const self = hex(raft.id);
-  const target = hex(peer.id);
+  const self = hexId(raft.id);
+  const target = hexId(peer.id);
   if (peer.isLearner) {
     logSink?.debug(`${self} is learner. Ignored transferring leadership`);
     return;
@@ -316,7 +316,7 @@ function stepTransferLeader(raft: Raft, peer: Progress): void {
   if (previous !== NO_NODE) {
     raft.transferTarget = NO_NODE;
     logSink?.info(
-      `${self} [term ${term}] abort previous transferring leadership to ${hex(previous)}`,
+      `${self} [term ${term}] abort previous transferring leadership to ${hexId(previous)}`,
     );
   }
   if (peer.id === raft.id) {

@@ -1,5 +1,5 @@
 import { assert } from "#base/assert";
-import { type Entry, encodedSizeOf, NO_ENTRIES, takeWithin } from "./entry.ts";
+import { type Entry, NO_ENTRIES, takeEntriesWithinBytes, totalEncodedSize } from "./entry.ts";
 import { UnstableLog } from "./log-unstable.ts";
 import type { RaftLogSink } from "./options.ts";
 import type { Snapshot } from "./snapshot.ts";
@@ -178,7 +178,7 @@ export class RaftLog {
     if (lo >= hi) return NO_ENTRIES;
     const { unstable } = this;
     const range = { from: lo - unstable.offset, to: hi - unstable.offset };
-    if (range.from >= 0) return takeWithin(unstable.entries, range, bytesMax);
+    if (range.from >= 0) return takeEntriesWithinBytes(unstable.entries, range, bytesMax);
     if (lo < this.firstIndex()) return "compacted";
     const cut = Math.min(hi, unstable.offset);
     const stable = this.storage.entries(lo, cut, bytesMax);
@@ -224,7 +224,7 @@ export class RaftLog {
       this.#applyingPaused = last.index < this.maxAppliableIndex(allowUnstable);
       return;
     }
-    this.#applyingBytes += encodedSizeOf(entries);
+    this.#applyingBytes += totalEncodedSize(entries);
     this.#applyingPaused =
       this.#applyingBytes >= this.applyingBytesMax ||
       last.index < this.maxAppliableIndex(allowUnstable);
@@ -297,11 +297,12 @@ export class RaftLog {
       for (let at = 0; at < to; at += 1) stable.push(entries[at] as Entry);
       return stable;
     }
-    const rest = bytesMax - encodedSizeOf(stable);
+    const rest = bytesMax - totalEncodedSize(stable);
     if (rest <= 0) return stable;
-    const added = takeWithin(entries, { from: 0, to }, rest);
-    // `takeWithin` returns at least one entry even if it exceeds the budget. Leave that entry out.
-    if (added.length === 1 && encodedSizeOf(added) > rest) return stable;
+    const added = takeEntriesWithinBytes(entries, { from: 0, to }, rest);
+    // `takeEntriesWithinBytes` returns at least one entry even if it exceeds the budget. Leave that
+    // entry out.
+    if (added.length === 1 && totalEncodedSize(added) > rest) return stable;
     for (const entry of added) stable.push(entry);
     return stable;
   }

@@ -8,7 +8,7 @@ import {
 import { describeConfiguration } from "./describe.ts";
 import { releaseConfirmedReads } from "./leader-reads.ts";
 import { NO_NODE } from "./messages.ts";
-import { hex, type Raft } from "./raft.ts";
+import { hexId, type Raft } from "./raft.ts";
 import { broadcastAppend, broadcastPending, maybeCommit } from "./replication.ts";
 import { type ConfState, isSameConfState } from "./snapshot.ts";
 
@@ -36,7 +36,7 @@ function switchConfiguration(
   const { tracker, logSink } = raft;
   tracker.adopt(configuration, fresh, raft.log.lastIndex());
   logSink?.info(
-    `${hex(raft.id)} switched to configuration ${describeConfiguration(configuration)}`,
+    `${hexId(raft.id)} switched to configuration ${describeConfiguration(configuration)}`,
   );
   const confState = raft.confState();
   if (raft.role !== "leader") return confState;

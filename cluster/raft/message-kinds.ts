@@ -1,7 +1,7 @@
 import type { MessageType } from "./messages.ts";
 
 /** True for message types that must never be accepted from the network. */
-export function isLocalType(type: MessageType): boolean {
+export function isLocalMessageType(type: MessageType): boolean {
   switch (type) {
     case "hup":
     case "beat":

@@ -3,7 +3,7 @@ import { Inflights } from "./inflights.ts";
 /** The mode in which a leader replicates to one follower. */
 export type ProgressState = "probe" | "replicate" | "snapshot";
 
-export interface WindowLimits {
+export interface InflightLimits {
   readonly inflightAppendsMax: number;
   readonly inflightBytesMax: number;
 }
@@ -54,7 +54,7 @@ export class Progress {
   needsSnapshot = false;
   readonly inflights: Inflights;
 
-  constructor(id: number, next: number, limits: WindowLimits) {
+  constructor(id: number, next: number, limits: InflightLimits) {
     this.id = id;
     this.next = next;
     this.inflights = new Inflights(limits.inflightAppendsMax, limits.inflightBytesMax);

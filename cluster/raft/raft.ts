@@ -130,7 +130,7 @@ export class Raft {
     this.reset(term);
     this.leaderId = leaderId;
     this.role = "follower";
-    this.logSink?.info(`${hex(this.id)} became follower at term ${this.term}`);
+    this.logSink?.info(`${hexId(this.id)} became follower at term ${this.term}`);
   }
 
   becomeCandidate(): void {
@@ -138,7 +138,7 @@ export class Raft {
     this.reset(this.term + 1);
     this.vote = this.id;
     this.role = "candidate";
-    this.logSink?.info(`${hex(this.id)} became candidate at term ${this.term}`);
+    this.logSink?.info(`${hexId(this.id)} became candidate at term ${this.term}`);
   }
 
   /**
@@ -150,7 +150,7 @@ export class Raft {
     this.tracker.resetVotes();
     this.leaderId = NO_NODE;
     this.role = "pre-candidate";
-    this.logSink?.info(`${hex(this.id)} became pre-candidate at term ${this.term}`);
+    this.logSink?.info(`${hexId(this.id)} became pre-candidate at term ${this.term}`);
   }
 
   /**
@@ -231,6 +231,6 @@ export class Raft {
 }
 
 /** Formats an id as hexadecimal, for log lines. */
-export function hex(id: number): string {
+export function hexId(id: number): string {
   return id.toString(16);
 }

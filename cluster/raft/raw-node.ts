@@ -3,9 +3,9 @@ import { type ConfChange, confChangeEntryType, encodeConfChange } from "./conf-c
 import { voterIds } from "./configuration.ts";
 import { type Entry, NO_ENTRIES } from "./entry.ts";
 import { type ProposalOutcome, type ProposedEntry, proposeEntries } from "./leader.ts";
-import { readEntry } from "./leader-reads.ts";
+import { createReadContextEntry } from "./leader-reads.ts";
 import { applyConfChange, restoreMembership } from "./membership.ts";
-import { isLocalType, isResponseType } from "./message-kinds.ts";
+import { isLocalMessageType, isResponseType } from "./message-kinds.ts";
 import {
   createMessage,
   isStorageThread,
@@ -15,7 +15,7 @@ import {
 } from "./messages.ts";
 import { type RaftOptions, resolveOptions } from "./options.ts";
 import { isIdleLeader, restartTimers } from "./quiescence.ts";
-import { hex, Raft, type RaftRole } from "./raft.ts";
+import { hexId, Raft, type RaftRole } from "./raft.ts";
 import type { ReadState } from "./read-only.ts";
 import {
   createStorageAppend,
@@ -30,7 +30,7 @@ import {
 } from "./ready.ts";
 import type { ConfState, HardState } from "./snapshot.ts";
 import { type BasicRaftStatus, basicStatusOf, type RaftStatus, statusOf } from "./status.ts";
-import { entriesApplied, step, tick } from "./step.ts";
+import { markEntriesApplied, step, tick } from "./step.ts";
 
 /**
  * The outcome of stepping a message. "local-message" and "peer-not-found" mean that the message is
@@ -74,9 +74,9 @@ export class RawNode {
     raft.loadHardState(hardState);
     if (settings.applied > 0) raft.log.appliedTo(settings.applied, 0);
     raft.becomeFollower(raft.term, NO_NODE);
-    const peers = voterIds(raft.tracker.configuration).map(hex).join(",");
+    const peers = voterIds(raft.tracker.configuration).map(hexId).join(",");
     raft.logSink?.info(
-      `newRaft ${hex(raft.id)} [peers: [${peers}], term: ${raft.term}, ` +
+      `newRaft ${hexId(raft.id)} [peers: [${peers}], term: ${raft.term}, ` +
         `commit: ${raft.log.committed}, applied: ${raft.log.applied}, ` +
         `lastindex: ${raft.log.lastIndex()}, lastterm: ${raft.log.lastTerm()}]`,
     );
@@ -162,7 +162,7 @@ export class RawNode {
     assert(Number.isSafeInteger(message.term), "the decoder rejects numbers out of range");
     assert(Number.isSafeInteger(message.index), "the decoder rejects numbers out of range");
     if (!isStorageThread(from)) {
-      if (isLocalType(type)) return "local-message";
+      if (isLocalMessageType(type)) return "local-message";
       if (isResponseType(type) && this.#raft.tracker.progressOf(from) === undefined) {
         return "peer-not-found";
       }
@@ -267,7 +267,7 @@ export class RawNode {
     }
     if (applied.length > 0) {
       this.#appliedEntries = NO_ENTRIES;
-      entriesApplied(this.#raft, applied);
+      markEntriesApplied(this.#raft, applied);
     }
   }
 
@@ -277,7 +277,7 @@ export class RawNode {
    */
   readIndex(context: Uint8Array): void {
     const message = createMessage("read-index", NO_NODE);
-    message.entries = [readEntry(context)];
+    message.entries = [createReadContextEntry(context)];
     step(this.#raft, message);
   }
 

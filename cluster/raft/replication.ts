@@ -3,7 +3,7 @@ import { describeProgress } from "./describe.ts";
 import { EMPTY_BYTES, type Entry, NO_ENTRIES, payloadSizeOf } from "./entry.ts";
 import { createMessage } from "./messages.ts";
 import type { Progress } from "./progress.ts";
-import { hex, type Raft } from "./raft.ts";
+import { hexId, type Raft } from "./raft.ts";
 
 /**
  * Sends a follower the entries or the snapshot that it lacks, unless the follower is paused.
@@ -107,26 +107,26 @@ function sendEntries(
 function maybeSendSnapshot(raft: Raft, peer: Progress): boolean {
   const { log, logSink } = raft;
   if (!peer.recentActive) {
-    logSink?.debug(`ignore sending snapshot to ${hex(peer.id)} since it is not recently active`);
+    logSink?.debug(`ignore sending snapshot to ${hexId(peer.id)} since it is not recently active`);
     return false;
   }
   const snapshot = log.snapshot();
   if (snapshot === "temporarily-unavailable") {
     logSink?.debug(
-      `${hex(raft.id)} failed to send snapshot to ${hex(peer.id)} ` +
+      `${hexId(raft.id)} failed to send snapshot to ${hexId(peer.id)} ` +
         "because snapshot is temporarily unavailable",
     );
     return false;
   }
   assert(snapshot.index > 0, "a snapshot to send is not empty");
   logSink?.debug(
-    `${hex(raft.id)} [firstindex: ${log.firstIndex()}, commit: ${log.committed}] ` +
+    `${hexId(raft.id)} [firstindex: ${log.firstIndex()}, commit: ${log.committed}] ` +
       `sent snapshot[index: ${snapshot.index}, term: ${snapshot.term}] ` +
-      `to ${hex(peer.id)} [${describeProgress(peer.status())}]`,
+      `to ${hexId(peer.id)} [${describeProgress(peer.status())}]`,
   );
   peer.becomeSnapshot(snapshot.index);
   logSink?.debug(
-    `${hex(raft.id)} paused sending replication messages to ${hex(peer.id)} ` +
+    `${hexId(raft.id)} paused sending replication messages to ${hexId(peer.id)} ` +
       `[${describeProgress(peer.status())}]`,
   );
   const message = createMessage("snapshot", peer.id);

@@ -8,11 +8,11 @@ import {
   startElection,
   stepVoteRequest,
 } from "./election.ts";
-import { type Entry, encodedSizeOf } from "./entry.ts";
+import { type Entry, totalEncodedSize } from "./entry.ts";
 import { stepFollower } from "./follower.ts";
 import { type ProposalOutcome, proposeEntries, stepLeader } from "./leader.ts";
 import { createMessage, type Message, NO_NODE } from "./messages.ts";
-import { hex, type Raft } from "./raft.ts";
+import { hexId, type Raft } from "./raft.ts";
 import { sendAppend } from "./replication.ts";
 import type { Snapshot } from "./snapshot.ts";
 
@@ -41,7 +41,7 @@ export function step(raft: Raft, message: Message): ProposalOutcome {
       stepStored(raft, message);
       return "accepted";
     case "storage-apply-response":
-      entriesApplied(raft, message.entries);
+      markEntriesApplied(raft, message.entries);
       return "accepted";
     default:
       return stepByRole(raft, message);
@@ -49,11 +49,11 @@ export function step(raft: Raft, message: Message): ProposalOutcome {
 }
 
 /** Records that the application has applied these committed entries. */
-export function entriesApplied(raft: Raft, entries: readonly Entry[]): void {
+export function markEntriesApplied(raft: Raft, entries: readonly Entry[]): void {
   const last = entries[entries.length - 1];
   if (last === undefined) return;
   const bounded = raft.log.applyingBytesMax !== Number.POSITIVE_INFINITY;
-  appliedTo(raft, last.index, bounded ? encodedSizeOf(entries) : 0);
+  appliedTo(raft, last.index, bounded ? totalEncodedSize(entries) : 0);
   raft.releaseUncommitted(entries);
 }
 
@@ -86,8 +86,8 @@ function acceptHigherTerm(raft: Raft, message: Message): boolean {
   // Neither a pre-vote request nor a granted pre-vote starts the later term.
   if (type === "pre-vote" || (type === "pre-vote-response" && !message.reject)) return true;
   raft.logSink?.info(
-    `${hex(raft.id)} [term: ${raft.term}] received a ${describeMessageType(type)} message with ` +
-      `higher term from ${hex(message.from)} [term: ${message.term}]`,
+    `${hexId(raft.id)} [term: ${raft.term}] received a ${describeMessageType(type)} message with ` +
+      `higher term from ${hexId(message.from)} [term: ${message.term}]`,
   );
   const isLeader = type === "append" || type === "heartbeat" || type === "snapshot";
   raft.becomeFollower(message.term, isLeader ? message.from : NO_NODE);
@@ -110,7 +110,7 @@ function stepLowerTerm(raft: Raft, message: Message): void {
       // and appended again, with the overwrite still to reach the disk. A later response will mark
       // them as stable.
       raft.logSink?.info(
-        `${hex(raft.id)} [term: ${raft.term}] ignored entry appends from a ` +
+        `${hexId(raft.id)} [term: ${raft.term}] ignored entry appends from a ` +
           `${describeMessageType(type)} message with lower term [term: ${term}]`,
       );
     }
@@ -118,8 +118,9 @@ function stepLowerTerm(raft: Raft, message: Message): void {
     if (message.snapshot !== undefined) snapshotApplied(raft, message.snapshot);
   } else {
     raft.logSink?.info(
-      `${hex(raft.id)} [term: ${raft.term}] ignored a ${describeMessageType(type)} message with ` +
-        `lower term from ${hex(from)} [term: ${term}]`,
+      `${hexId(raft.id)} [term: ${raft.term}] ignored ` +
+        `a ${describeMessageType(type)} message with ` +
+        `lower term from ${hexId(from)} [term: ${term}]`,
     );
   }
 }

@@ -1,6 +1,6 @@
 import { assert, assertPresent } from "#base/assert";
 import { type Configuration, EMPTY_CONFIGURATION, isJoint, memberIds } from "./configuration.ts";
-import { Progress, type WindowLimits } from "./progress.ts";
+import { type InflightLimits, Progress } from "./progress.ts";
 import {
   type AckedIndex,
   jointCommittedIndex,
@@ -25,10 +25,10 @@ export class ProgressTracker {
   #configuration: Configuration = EMPTY_CONFIGURATION;
   #byId = new Map<number, Progress>();
   readonly #votes = new Map<number, boolean>();
-  readonly #limits: WindowLimits;
+  readonly #limits: InflightLimits;
   readonly #matchOf: AckedIndex = (id) => this.#byId.get(id)?.match;
 
-  constructor(limits: WindowLimits) {
+  constructor(limits: InflightLimits) {
     this.#limits = limits;
   }
 

@@ -2,7 +2,7 @@ import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { CallClient } from "./call-client.ts";
 import { dial, type NodeStream, normalizeAddress } from "./grpc.ts";
-import { createHello, findMismatch, type Hello } from "./hello.ts";
+import { createHello, findHelloMismatch, type Hello } from "./hello.ts";
 import type { LinkEnvironment } from "./link-environment.ts";
 import type { NodeCallOptions } from "./node-calls.ts";
 import { unreachableError } from "./peer-dialer.ts";
@@ -13,7 +13,7 @@ const IDLE_MS = 5000;
 const LINKS_MAX = 64;
 
 /** Connections to nodes of which only the address is known. */
-export class AddressLinks {
+export class ConnectionsByAddress {
   readonly #environment: LinkEnvironment;
   readonly #links = new Map<string, AddressLink>();
 
@@ -106,7 +106,7 @@ class AddressLink {
   }
 
   #greet(hello: Hello): void {
-    const mismatch = findMismatch(this.#environment.identity(), hello, "calls");
+    const mismatch = findHelloMismatch(this.#environment.identity(), hello, "calls");
     if (mismatch !== undefined) {
       this.end(() => mismatch);
       return;

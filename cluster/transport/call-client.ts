@@ -1,7 +1,7 @@
 import type { Scheduler } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { CALL_BYTES_MAX } from "#base/size-limits";
-import { readCallBatch, writeAbandoned, writeRequest } from "./calls-codec.ts";
+import { readCallBatch, writeCallAbandoned, writeRequest } from "./calls-codec.ts";
 import { FrameQueue, type FrameSink } from "./frame-queue.ts";
 import type { NodeCallOptions } from "./node-calls.ts";
 import { PendingCalls } from "./pending-calls.ts";
@@ -31,7 +31,7 @@ export class CallClient {
     // request.
     this.#queue = new FrameQueue({ bytesMax: Number.POSITIVE_INFINITY, defer: options.defer });
     this.#pending = new PendingCalls(options.scheduler, (id) => {
-      writeAbandoned(this.#queue.writer, id);
+      writeCallAbandoned(this.#queue.writer, id);
       this.#queue.added();
     });
   }

@@ -37,7 +37,7 @@ export function callerOf(identity: NodeIdentity): Caller {
 }
 
 /** Returns the error if the caller may not call the service, or `undefined` if it may. */
-export function refusalOfCaller(
+export function callerAuthorizationError(
   service: { readonly name: string; readonly callers: AllowedCallers },
   caller: Caller,
 ): ClusterError | undefined {

@@ -81,7 +81,7 @@ export function writeFailure(writer: ByteWriter, id: number, error: unknown): vo
 }
 
 /** Appends a notice to a batch that the caller no longer waits for the response to a request. */
-export function writeAbandoned(writer: ByteWriter, id: number): void {
+export function writeCallAbandoned(writer: ByteWriter, id: number): void {
   writer.writeVarint(ABANDONED_TAG);
   writer.writeVarint(id);
 }

@@ -1,5 +1,5 @@
-/** A node, as `chooseContacts` sees it. */
-export interface PeerContact {
+/** A node, as `chooseMonitoredPeers` sees it. */
+export interface PeerMachineInfo {
   readonly nodeId: number;
   /** The name of the node's machine, or `undefined` if the node is alone on its machine. */
   readonly machine: string | undefined;
@@ -7,7 +7,7 @@ export interface PeerContact {
 }
 
 /** The peers that a node stays connected to and monitors even without traffic. */
-export interface PeerContacts {
+export interface MonitoredPeers {
   /** Nodes to which a connection is kept open. */
   readonly linked: ReadonlySet<number>;
   /** The subset of `linked` that is pinged regularly, so that a failure is detected quickly. */
@@ -24,19 +24,19 @@ export interface PeerContacts {
  *
  * @param closeNodes nodes that share Raft groups with this node; `undefined` while it starts
  */
-export function chooseContacts(
-  own: PeerContact,
-  peers: readonly PeerContact[],
+export function chooseMonitoredPeers(
+  own: PeerMachineInfo,
+  peers: readonly PeerMachineInfo[],
   closeNodes: ReadonlySet<number> | undefined,
-): PeerContacts {
-  const representatives = new Map<string | number, PeerContact>();
+): MonitoredPeers {
+  const representatives = new Map<string | number, PeerMachineInfo>();
   for (const node of [own, ...peers].sort((left, right) => left.nodeId - right.nodeId)) {
     const representative = representatives.get(machineOf(node));
     if (representative === undefined || (representative.isDown && !node.isDown)) {
       representatives.set(machineOf(node), node);
     }
   }
-  const representativeOf = (node: PeerContact): number =>
+  const representativeOf = (node: PeerMachineInfo): number =>
     representatives.get(machineOf(node))?.nodeId ?? node.nodeId;
   const ownMachine = machineOf(own);
   const isRepresentative = representativeOf(own) === own.nodeId;
@@ -58,6 +58,6 @@ export function chooseContacts(
 }
 
 /** Returns the key that groups nodes by machine: the machine's name, or else the node id. */
-export function machineOf({ machine, nodeId }: Pick<PeerContact, "machine" | "nodeId">) {
+export function machineOf({ machine, nodeId }: Pick<PeerMachineInfo, "machine" | "nodeId">) {
   return machine ?? nodeId;
 }

@@ -7,12 +7,12 @@ import { msToNextSecond } from "#base/next-second";
 import type { ServiceName } from "#base/service-table";
 import { ThrottledLog } from "#base/throttled-log";
 import type { Message } from "#raft";
-import { AddressLinks } from "./address-link.ts";
-import { chooseContacts, machineOf } from "./contacts.ts";
+import { ConnectionsByAddress } from "./address-link.ts";
+import { chooseMonitoredPeers, machineOf } from "./contacts.ts";
 import { type Grpc, GrpcAcceptor, loadGrpc } from "./grpc.ts";
 import type { NodeIdentity } from "./hello.ts";
 import { InboundStreams } from "./inbound-streams.ts";
-import { DEFAULT_SETTINGS, type LinkEnvironment } from "./link-environment.ts";
+import { DEFAULT_TRANSPORT_SETTINGS, type LinkEnvironment } from "./link-environment.ts";
 import { LocalServices } from "./local-services.ts";
 import type { NodeCallHandler, NodeCallOptions } from "./node-calls.ts";
 import type { PeerAddress, PeerChange, PeerStatus } from "./node-peers.ts";
@@ -58,7 +58,7 @@ export class GrpcNodeTransport implements NodeTransport {
   readonly #localCalls: PendingCalls;
   readonly #abandonLocal = new Map<number, () => void>();
   readonly #inbound: InboundStreams;
-  readonly #addresses: AddressLinks;
+  readonly #addresses: ConnectionsByAddress;
   readonly #peers = new Map<number, Peer>();
   readonly #removed = new Set<number>();
   readonly #listeners = new Set<(change: PeerChange) => void>();
@@ -87,7 +87,7 @@ export class GrpcNodeTransport implements NodeTransport {
       logger,
       security,
       machine,
-      settings: { ...DEFAULT_SETTINGS, ...options.settings },
+      settings: { ...DEFAULT_TRANSPORT_SETTINGS, ...options.settings },
       warnings: new ThrottledLog(clock, logger),
       busyShare: () => options.busyShare?.() ?? 0,
       identity: () => this.#identity,
@@ -102,7 +102,7 @@ export class GrpcNodeTransport implements NodeTransport {
       this.#abandonLocal.get(id)?.();
       this.#abandonLocal.delete(id);
     });
-    this.#addresses = new AddressLinks(this.#environment);
+    this.#addresses = new ConnectionsByAddress(this.#environment);
     this.#inbound = new InboundStreams({
       environment: this.#environment,
       services: this.#services,
@@ -304,7 +304,7 @@ export class GrpcNodeTransport implements NodeTransport {
   /** Sets for each given peer whether it is kept connected and whether it is pinged regularly. */
   #assign(peers: readonly Peer[], closeNodes: ReadonlySet<number> | undefined): void {
     const own = { nodeId: this.#identity.nodeId, machine: this.#options.machine, isDown: false };
-    const contacts = chooseContacts(own, [...this.#peers.values()], closeNodes);
+    const contacts = chooseMonitoredPeers(own, [...this.#peers.values()], closeNodes);
     for (const peer of peers) {
       const isLinked = contacts.linked.has(peer.nodeId);
       peer.assign({ isLinked, isWatched: contacts.watched.has(peer.nodeId) });

@@ -100,7 +100,7 @@ export function decodeHello(source: Uint8Array): Hello {
  *
  * Generations are not compared here, because that requires the peer's earlier generations.
  */
-export function findMismatch(
+export function findHelloMismatch(
   own: NodeIdentity,
   hello: Hello,
   purpose: LinkPurpose,

@@ -1,5 +1,5 @@
 import type { NodeTransportSettings } from "./node-transport.ts";
-import { PING_NEEDS } from "./raft-codec.ts";
+import { REQUESTED_PING_RATES } from "./raft-codec.ts";
 
 /** A node stops needing regular pings after this many ping intervals without a call of `need`. */
 const CALM_PINGS = 10;
@@ -64,8 +64,8 @@ export class IdlePingNegotiation {
   }
 
   /**
-   * Records that a ping is being sent. Returns the `PING_NEEDS` value for that ping, which tells
-   * the peer whether this node needs regular pings.
+   * Records that a ping is being sent. Returns the `REQUESTED_PING_RATES` value for that ping,
+   * which tells the peer whether this node needs regular pings.
    */
   tell(nowMs: number): number {
     this.#pingedAtMs = nowMs;
@@ -74,12 +74,12 @@ export class IdlePingNegotiation {
     // none, since the peer may be silent by now.
     const isWaking = this.isResting && !isOwnSideIdle;
     this.#change(isOwnSideIdle, this.#isPeerIdle && !isWaking);
-    return isOwnSideIdle ? PING_NEEDS.rest : PING_NEEDS.pings;
+    return isOwnSideIdle ? REQUESTED_PING_RATES.rest : REQUESTED_PING_RATES.pings;
   }
 
   /** Records whether the peer needs regular pings, as stated in the ping that it just sent. */
   hear(need: number): void {
-    this.#change(this.#isOwnSideIdle, need === PING_NEEDS.rest);
+    this.#change(this.#isOwnSideIdle, need === REQUESTED_PING_RATES.rest);
   }
 
   /**

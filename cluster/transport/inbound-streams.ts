@@ -2,13 +2,13 @@ import type { Duplex } from "node:stream";
 import { Semaphore } from "#async/semaphore";
 import { ClusterError } from "#base/cluster-error";
 import type { Operation } from "#base/operation";
-import { STREAMS } from "#base/service-table";
+import { NODE_STREAM_OPERATIONS } from "#base/service-table";
 import { CallServer } from "./call-server.ts";
 import { callerOf } from "./callers.ts";
 import type { InboundHandler, IncomingStream, ServedStream } from "./grpc.ts";
 import {
   createHello,
-  findMismatch,
+  findHelloMismatch,
   isMember,
   type LinkPurpose,
   type NodeIdentity,
@@ -16,14 +16,14 @@ import {
 import type { LinkEnvironment } from "./link-environment.ts";
 import type { LocalServices } from "./local-services.ts";
 import { handleProvisionCluster } from "./node-control.ts";
-import type { Peer, PeerInbound } from "./peer.ts";
+import type { InboundPeerStream, Peer } from "./peer.ts";
 import { SnapshotReceiver } from "./snapshot-receiver.ts";
 import type { SnapshotHandler } from "./snapshot-transport.ts";
 
 /** The maximum number of snapshots that are received concurrently. */
 const INCOMING_SNAPSHOTS_MAX = 2;
 
-export interface InboundOptions {
+export interface InboundStreamsOptions {
   readonly environment: LinkEnvironment;
   readonly services: LocalServices;
   /**
@@ -40,8 +40,8 @@ export interface InboundOptions {
  * generic operation, because only its later calls name a service.
  */
 const OPERATIONS: Readonly<Record<LinkPurpose, Operation>> = {
-  ...STREAMS,
-  calls: { ...STREAMS.raft, name: "connect", text: "Call services of this node" },
+  ...NODE_STREAM_OPERATIONS,
+  calls: { ...NODE_STREAM_OPERATIONS.raft, name: "connect", text: "Call services of this node" },
 };
 
 /**
@@ -49,10 +49,10 @@ const OPERATIONS: Readonly<Record<LinkPurpose, Operation>> = {
  * or the snapshot receiver.
  */
 export class InboundStreams implements InboundHandler {
-  readonly #options: InboundOptions;
+  readonly #options: InboundStreamsOptions;
   readonly #snapshots = new Semaphore(INCOMING_SNAPSHOTS_MAX);
 
-  constructor(options: InboundOptions) {
+  constructor(options: InboundStreamsOptions) {
     this.#options = options;
   }
 
@@ -72,7 +72,7 @@ export class InboundStreams implements InboundHandler {
     }
     const mismatch =
       distrust === undefined
-        ? findMismatch(own, hello, purpose)
+        ? findHelloMismatch(own, hello, purpose)
         : new ClusterError("CALLER_REFUSED", `Node ${own.nodeId} refuses this caller: ${distrust}`);
     const peer = mismatch ?? this.#findPeer(hello.identity);
     if (peer instanceof ClusterError) {
@@ -174,7 +174,7 @@ export class InboundStreams implements InboundHandler {
         peer?.removeInbound(inbound);
       },
     });
-    const inbound: PeerInbound = {
+    const inbound: InboundPeerStream = {
       close: () => {
         served.destroy();
         server.close();
@@ -203,7 +203,7 @@ export class InboundStreams implements InboundHandler {
         peer.removeInbound(inbound);
       },
     });
-    const inbound: PeerInbound = {
+    const inbound: InboundPeerStream = {
       close: () => {
         served.destroy();
         receiver.abort();

@@ -30,7 +30,7 @@ export interface LinkEnvironment
   refused(error: ClusterError, address: string): void;
 }
 
-export const DEFAULT_SETTINGS: NodeTransportSettings = {
+export const DEFAULT_TRANSPORT_SETTINGS: NodeTransportSettings = {
   pingMs: 300,
   restPingMs: 10_000,
   idleMs: 60_000,

@@ -1,7 +1,7 @@
 import { assert, assertPresent } from "#base/assert";
 import { ClusterError } from "#base/cluster-error";
-import { type NodeService, SERVICES, type ServiceName } from "#base/service-table";
-import { type Caller, refusalOfCaller } from "./callers.ts";
+import { NODE_RPC_SERVICES, type NodeService, type ServiceName } from "#base/service-table";
+import { type Caller, callerAuthorizationError } from "./callers.ts";
 import type { LinkSecurity } from "./link-security.ts";
 import type { IncomingCall, NodeCallHandler } from "./node-calls.ts";
 import type { ToolCallAuditor } from "./tool-call-auditor.ts";
@@ -32,7 +32,7 @@ export class LocalServices {
 
   register(name: ServiceName, handler: NodeCallHandler): void {
     assert(!this.#registered.has(name), "a service has one handler per node");
-    const service = assertPresent(SERVICES.get(name), "a service has a row in the table");
+    const service = assertPresent(NODE_RPC_SERVICES.get(name), "a service has a row in the table");
     this.#registered.set(name, { service, handler });
   }
 
@@ -55,7 +55,7 @@ export class LocalServices {
     const { service: operation, handler } = registered;
     const { connection } = caller;
     const refusal =
-      refusalOfCaller(operation, caller) ?? this.#checkRole(operation, caller, payload);
+      callerAuthorizationError(operation, caller) ?? this.#checkRole(operation, caller, payload);
     if (refusal !== undefined) {
       this.witness?.refused({ operation, connection });
       throw refusal;

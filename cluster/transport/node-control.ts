@@ -6,9 +6,9 @@ import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import {
   formatReplication,
-  REPLICATION_FORMS,
+  parseReplicationSetting,
+  REPLICATION_SYNTAX_HINT,
   type ReplicationCopies,
-  readReplication,
 } from "#base/replication-text";
 import { REQUEST_BYTES_MAX } from "#base/tool-requests";
 import {
@@ -131,8 +131,8 @@ function readRequest(body: Uint8Array): Request {
 
 function copiesOf(replication: Replication | undefined): ReplicationCopies | undefined {
   if (replication === undefined) return undefined;
-  const copies = readReplication(replication.text);
-  if (copies === undefined) throw invalid(`A replication must be ${REPLICATION_FORMS}`);
+  const copies = parseReplicationSetting(replication.text);
+  if (copies === undefined) throw invalid(`A replication must be ${REPLICATION_SYNTAX_HINT}`);
   return copies;
 }
 

@@ -1,7 +1,7 @@
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { dial, type Grpc, type NodeStream, normalizeAddress } from "./grpc.ts";
-import { createHello, findMismatch, type Hello, type LinkPurpose } from "./hello.ts";
+import { createHello, findHelloMismatch, type Hello, type LinkPurpose } from "./hello.ts";
 import type { LinkEnvironment } from "./link-environment.ts";
 
 /**
@@ -172,7 +172,7 @@ export class PeerDialer {
   #greet(grpc: Grpc, purpose: LinkPurpose, hello: Hello): void {
     const own = this.#environment.identity();
     const attempt = this.#attempt;
-    const mismatch = findMismatch(own, hello, purpose) ?? this.#events.check(hello);
+    const mismatch = findHelloMismatch(own, hello, purpose) ?? this.#events.check(hello);
     if (attempt !== this.#attempt) return;
     if (mismatch !== undefined) {
       const { code, message } = mismatch;

@@ -11,7 +11,13 @@ import type { NodeCallOptions } from "./node-calls.ts";
 import type { PeerAddress, PeerChangeCause, PeerState, PeerStatus } from "./node-peers.ts";
 import { PeerDialer, type PeerStreams, unreachableError } from "./peer-dialer.ts";
 import { GossipThrottle, type PeerFailureReport } from "./peer-gossip.ts";
-import { PING_NEEDS, type Ping, readRaftBatch, writePing, writeRaftMessage } from "./raft-codec.ts";
+import {
+  type Ping,
+  REQUESTED_PING_RATES,
+  readRaftBatch,
+  writePing,
+  writeRaftMessage,
+} from "./raft-codec.ts";
 
 /**
  * A silent peer that returns within this time was only slow, so declaring it down was a false
@@ -45,12 +51,12 @@ const URGENT: ReadonlySet<Message["type"]> = new Set([
 ]);
 
 /** A stream that the peer has opened to this node. */
-export interface PeerInbound {
+export interface InboundPeerStream {
   close(): void;
 }
 
 /** The stream of Raft messages that the peer has opened to this node. */
-export interface PeerInboundRaft extends PeerInbound {
+export interface InboundRaftStream extends InboundPeerStream {
   /** Returns the bytes received so far, including those of incomplete messages. */
   bytesRead(): number;
 }
@@ -77,8 +83,8 @@ export class Peer {
   #awaitedSinceMs: number | undefined;
   readonly #raft: FrameQueue;
   readonly #calls: CallClient;
-  readonly #inbound = new Set<PeerInbound>();
-  #inboundRaft: PeerInboundRaft | undefined;
+  readonly #inbound = new Set<InboundPeerStream>();
+  #inboundRaft: InboundRaftStream | undefined;
   /** Bytes read from the inbound Raft stream, as of the last message or tick. */
   #bytesRead = 0;
   #outboundRaft: NodeStream | undefined;
@@ -155,10 +161,7 @@ export class Peer {
     return this.#state === "down";
   }
 
-  /**
-   * True while the peer is assumed to be alive and has no connection, because nothing needs to be
-   * sent to it.
-   */
+  /** True while the peer is assumed to be alive, and is not connected for lack of traffic. */
   get #isUnused(): boolean {
     return this.#isAssumed && this.#dialer.isUnused;
   }
@@ -244,7 +247,7 @@ export class Peer {
   }
 
   /** Registers the Raft stream that the peer has opened, and closes any earlier stream. */
-  setInboundRaft(inbound: PeerInboundRaft): void {
+  setInboundRaft(inbound: InboundRaftStream): void {
     this.#inboundRaft?.close();
     this.#inboundRaft = inbound;
     this.#bytesRead = inbound.bytesRead();
@@ -257,12 +260,12 @@ export class Peer {
   }
 
   /** Registers a stream that the peer has opened, so that it is closed when the peer goes down. */
-  addInbound(inbound: PeerInbound): void {
+  addInbound(inbound: InboundPeerStream): void {
     this.#inbound.add(inbound);
   }
 
   /** Unregisters an inbound stream that has ended. */
-  removeInbound(inbound: PeerInbound): void {
+  removeInbound(inbound: InboundPeerStream): void {
     this.#inbound.delete(inbound);
     if (this.#inboundRaft === inbound) this.#inboundRaft = undefined;
   }
@@ -538,7 +541,7 @@ export class Peer {
     }
     const wasResting = this.#rest.isResting;
     this.#rest.hear(need);
-    if (this.#isUnused && need !== PING_NEEDS.rest) this.start();
+    if (this.#isUnused && need !== REQUESTED_PING_RATES.rest) this.start();
     // A peer that resumes regular pings has started its failure timeout for this node, so reply
     // immediately.
     const isAwaited = wasResting && !this.#rest.isResting;

@@ -42,7 +42,10 @@ export interface Ping {
   readonly heldUs: number;
   /** The fraction of time in which the sender is busy, in thousandths. Older versions send 0. */
   readonly busyPermille: number;
-  /** One of `PING_NEEDS`, stating whether the sender needs regular pings. Older versions send 0. */
+  /**
+   * One of `REQUESTED_PING_RATES`, stating whether the sender needs regular pings. Older versions
+   * send 0.
+   */
   readonly need: number;
   /**
    * A node that has been silent toward the sender for a while, or 0. The receiver checks that node
@@ -54,7 +57,7 @@ export interface Ping {
 }
 
 /** The ping rates that a node can request from a peer. */
-export const PING_NEEDS = {
+export const REQUESTED_PING_RATES = {
   /** An occasional ping is enough for now. */
   rest: 1,
   /** The node needs regular pings, so that it notices silence quickly. */

@@ -8,7 +8,10 @@ import { decodeSnapshotFrame, encodeSnapshotFrame, type SnapshotFrame } from "./
 import type { IncomingSnapshot, SnapshotHandler, SnapshotTarget } from "./snapshot-transport.ts";
 
 /** Sends one snapshot frame to the target node, and resolves when that node has consumed it. */
-export type FrameCall = (payload: Uint8Array, timeoutMs: number | undefined) => Promise<unknown>;
+export type SendSnapshotFrame = (
+  payload: Uint8Array,
+  timeoutMs: number | undefined,
+) => Promise<unknown>;
 
 const PIECE_BYTES = 256 * 1024;
 const IDLE_MS = 30_000;
@@ -18,7 +21,10 @@ const NO_BYTES = new Uint8Array(0);
 export async function sendRelayedSnapshot(
   snapshot: number,
   { group, message }: SnapshotTarget,
-  { chunks, call }: { readonly chunks: AsyncIterable<Uint8Array>; readonly call: FrameCall },
+  {
+    chunks,
+    call,
+  }: { readonly chunks: AsyncIterable<Uint8Array>; readonly call: SendSnapshotFrame },
 ): Promise<void> {
   const send = (frame: SnapshotFrame, timeoutMs?: number) =>
     call(encode(relayedFrameCodec, { snapshot, frame: encodeSnapshotFrame(frame) }), timeoutMs);

@@ -6,7 +6,13 @@ import type { ServiceName } from "#base/service-table";
 import { decode, encode } from "#base/wire-codec";
 import type { Message } from "#raft";
 import { FrameQueue } from "./frame-queue.ts";
-import { createHello, decodeHello, encodeHello, findMismatch, type NodeIdentity } from "./hello.ts";
+import {
+  createHello,
+  decodeHello,
+  encodeHello,
+  findHelloMismatch,
+  type NodeIdentity,
+} from "./hello.ts";
 import { LocalServices } from "./local-services.ts";
 import type { IncomingCall, NodeCallHandler, NodeCallOptions } from "./node-calls.ts";
 import type { PeerAddress, PeerChange, PeerStatus } from "./node-peers.ts";
@@ -253,7 +259,7 @@ export class RelayedTransport implements NodeTransport {
     const { identity } = hello;
     const refusal = this.#removed.has(identity.nodeId)
       ? new ClusterError("NODE_REMOVED", `Node ${identity.nodeId} was removed`)
-      : (findMismatch(this.identity, hello, "raft") ?? this.#options.admit?.(identity));
+      : (findHelloMismatch(this.identity, hello, "raft") ?? this.#options.admit?.(identity));
     if (refusal !== undefined) throw refusal;
     this.#routes.add(identity.nodeId);
     const caller = { nodeId: identity.nodeId, kind: "members" } as const;

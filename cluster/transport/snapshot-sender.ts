@@ -3,14 +3,14 @@ import { crc32 } from "node:zlib";
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { dial, type Grpc, type NodeStream } from "./grpc.ts";
-import { createHello, findMismatch, type Hello } from "./hello.ts";
+import { createHello, findHelloMismatch, type Hello } from "./hello.ts";
 import type { LinkEnvironment } from "./link-environment.ts";
 import { unreachableError } from "./peer-dialer.ts";
 import { decodeSnapshotFrame, encodeSnapshotFrame, type SnapshotFrame } from "./snapshot-codec.ts";
 import type { SnapshotTarget } from "./snapshot-transport.ts";
 
 /** The maximum size of one chunk on the wire. */
-export const CHUNK_BYTES_MAX: number = 256 * 1024;
+export const SNAPSHOT_CHUNK_BYTES_MAX: number = 256 * 1024;
 
 /**
  * Sends one snapshot to another node, over a dedicated connection.
@@ -70,9 +70,9 @@ export class SnapshotSender {
         const next = await this.#guard(iterator.next());
         if (next.done) break;
         const chunk = next.value;
-        for (let start = 0; start < chunk.length; start += CHUNK_BYTES_MAX) {
+        for (let start = 0; start < chunk.length; start += SNAPSHOT_CHUNK_BYTES_MAX) {
           this.#touch();
-          const piece = chunk.subarray(start, start + CHUNK_BYTES_MAX);
+          const piece = chunk.subarray(start, start + SNAPSHOT_CHUNK_BYTES_MAX);
           bytes += piece.length;
           checksum = crc32(piece, checksum);
           await this.#write({ kind: "chunk", bytes: piece });
@@ -120,7 +120,7 @@ export class SnapshotSender {
 
   #check(hello: Hello): ClusterError | undefined {
     const { nodeId, address } = this.#target;
-    const mismatch = findMismatch(this.#environment.identity(), hello, "snapshot");
+    const mismatch = findHelloMismatch(this.#environment.identity(), hello, "snapshot");
     if (mismatch !== undefined || hello.identity.nodeId === nodeId) return mismatch;
     return unreachableError(address, `node ${hello.identity.nodeId} answers, not node ${nodeId}`);
   }

@@ -1,8 +1,8 @@
 import { ClusterError } from "#base/cluster-error";
-import { explainStrayDryRun, findStrayDryRun } from "#base/dry-run";
+import { explainIgnoredDryRunFlag, findIgnoredDryRunFlag } from "#base/dry-run";
 import { decodeJson } from "#base/json-bytes";
 import type { NodeService } from "#base/service-table";
-import { REQUEST_BYTES_MAX, TOOL_REQUESTS } from "#base/tool-requests";
+import { REQUEST_BYTES_MAX, TOOL_REQUEST_SPECS } from "#base/tool-requests";
 
 /** The JSON fields of a tool's request, not yet validated. */
 export type ToolRequestFields = Readonly<Record<string, unknown>>;
@@ -14,17 +14,17 @@ export type ToolRequestFields = Readonly<Record<string, unknown>>;
  * @throws ClusterError `INVALID_REQUEST`
  */
 export function readToolRequest({ name }: NodeService, payload: Uint8Array): ToolRequestFields {
-  const { hasDryRun, isLarge } = TOOL_REQUESTS.get(name) ?? {};
+  const { hasDryRun, isLarge } = TOOL_REQUEST_SPECS.get(name) ?? {};
   if (payload.length > REQUEST_BYTES_MAX && !isLarge) {
     const text = `${name} takes at most ${REQUEST_BYTES_MAX} bytes, and got ${payload.length}`;
     throw new ClusterError("INVALID_REQUEST", text);
   }
   const members = membersOf(payload);
   const isUnderstood = hasDryRun && typeof members["isDryRun"] === "boolean";
-  const stray = findStrayDryRun(members, isUnderstood ? "isDryRun" : undefined);
+  const stray = findIgnoredDryRunFlag(members, isUnderstood ? "isDryRun" : undefined);
   if (stray === undefined) return members;
   const way = hasDryRun && '"isDryRun": true';
-  throw new ClusterError("INVALID_REQUEST", explainStrayDryRun(name, stray, way));
+  throw new ClusterError("INVALID_REQUEST", explainIgnoredDryRunFlag(name, stray, way));
 }
 
 function membersOf(payload: Uint8Array): ToolRequestFields {

@@ -7,7 +7,7 @@ import { findAdmin, findOperatorTargets, type TargetFlags } from "./admin/admin-
 import { AdminClient } from "./admin/admin-client.ts";
 import { TIME_FORMATS, TimeFormatter } from "./admin/times.ts";
 import type { RunNodeOptions } from "./backup/restored-node.ts";
-import { ClusterClient, type OperatorCalls } from "./operator/cluster-client.ts";
+import { ClusterClient, type OperatorTransport } from "./operator/cluster-client.ts";
 import { type CommandIo, createCommandIo, printFailure } from "./operator/command-io.ts";
 import { type ExitCode, usageError } from "./operator/operator-error.ts";
 import { parseTimeoutMs } from "./operator/operator-values.ts";
@@ -19,7 +19,7 @@ export interface OperatorEnvironment {
   readonly terminal: Terminal;
   readonly variables: Readonly<Record<string, string | undefined>>;
   /** Loads the client for the node port. It is loaded only when a command needs it. */
-  openCalls(options: { readonly connectTimeoutMs: number }): Promise<OperatorCalls>;
+  openCalls(options: { readonly connectTimeoutMs: number }): Promise<OperatorTransport>;
   /** Runs a node in this process until it stops; resolves with its exit code. */
   runNode(request: RunNodeOptions): Promise<0 | 1>;
   /** Whether credentials may come from the metadata service of the machine; never in tests. */

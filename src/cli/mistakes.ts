@@ -26,7 +26,7 @@ const SUGGESTION = /\n\(Did you mean .*\)/;
 const UNKNOWN = /unknown (option|command) '([^']+)'/;
 
 /** Adds a suggestion to the error message for an unknown option or command. */
-export function explainMistake(command: Command, text: string): string {
+export function addUsageSuggestion(command: Command, text: string): string {
   const [, kind, word = ""] = UNKNOWN.exec(text) ?? [];
   const guess = kind === "command" && command.parent === null ? GUESSES.get(word) : undefined;
   if (guess !== undefined) return `${text.replace(SUGGESTION, "").trimEnd()}\n(${guess})\n`;

@@ -7,16 +7,16 @@ import { completionsCommands } from "./completions.ts";
 import { type ConnectRequest, createConnectCommand } from "./connect-command.ts";
 import { createDevCommand, type DevRequest } from "./dev-command.ts";
 import { layOutHelp } from "./help/help.ts";
-import { explainMistake } from "./mistakes.ts";
-import { createNewCommand, type NewRequest } from "./new-command.ts";
+import { addUsageSuggestion } from "./mistakes.ts";
+import { createNewCommand, type NewCommandArguments } from "./new-command.ts";
 import { expandAbbreviations } from "./operator/abbreviations.ts";
 import { createOperatorCommands } from "./operator/operator-commands.ts";
 import { type ExitCode, OperatorError } from "./operator/operator-error.ts";
 import { SERVER_FLAGS } from "./server-flags.ts";
-import { createTestServerCommand, type TestServerRequest } from "./test-server-command.ts";
+import { createTestServerCommand, type TestServerArguments } from "./test-server-command.ts";
 
 /** The arguments of `stet server`. Configuration values are not parsed yet. */
-export interface ServerRequest {
+export interface ServerArguments {
   readonly configFile: string | undefined;
   readonly dumpConfiguration: boolean;
   readonly production: boolean;
@@ -36,11 +36,11 @@ export interface ServerRequest {
 /** The dependencies of the commands, which `main.ts` provides. */
 export interface ProgramOptions {
   readonly version: string;
-  runServer(request: ServerRequest): Promise<void>;
+  runServer(request: ServerArguments): Promise<void>;
   connect(request: ConnectRequest): Promise<void>;
   develop(request: DevRequest): Promise<void>;
-  create(request: NewRequest): Promise<void>;
-  serveTests(request: TestServerRequest): Promise<void>;
+  create(request: NewCommandArguments): Promise<void>;
+  serveTests(request: TestServerArguments): Promise<void>;
   readonly operators: OperatorEnvironment;
 }
 
@@ -123,7 +123,7 @@ function prepare(command: Command): void {
   command
     .helpOption("-h, --help", "print help")
     .showHelpAfterError("(run with --help for the accepted flags)")
-    .configureOutput({ outputError: (text, write) => write(explainMistake(command, text)) })
+    .configureOutput({ outputError: (text, write) => write(addUsageSuggestion(command, text)) })
     .exitOverride();
   for (const each of command.commands) prepare(each);
 }
@@ -169,7 +169,7 @@ function findDoubleFlags(given: Readonly<Record<string, unknown>>): string[] {
   });
 }
 
-function toRequest(given: Readonly<Record<string, unknown>>): ServerRequest {
+function toRequest(given: Readonly<Record<string, unknown>>): ServerArguments {
   const flags: Record<string, string | boolean | readonly string[]> = {};
   for (const { syntax, alias, key } of SERVER_FLAGS) {
     const value = given[attributeOf(syntax)] ?? (alias && given[attributeOf(alias)]);

@@ -1,7 +1,7 @@
 import { Command, InvalidArgumentError } from "commander";
 
 /** The validated arguments of `stet test-server`. */
-export interface TestServerRequest {
+export interface TestServerArguments {
   readonly deployments: readonly string[];
   readonly settings: Readonly<Record<string, string>>;
   readonly ports: { readonly ingress: number };
@@ -11,7 +11,7 @@ export interface TestServerRequest {
 
 /** Creates `stet test-server`, which runs a server for tests in languages other than TypeScript. */
 export function createTestServerCommand(
-  run: (request: TestServerRequest) => Promise<void>,
+  run: (request: TestServerArguments) => Promise<void>,
 ): Command {
   return new Command("test-server")
     .description("run a server for tests: in memory, with its time under control")

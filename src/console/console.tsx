@@ -2,10 +2,10 @@ import { useEffect } from "preact/hooks";
 import { needsToken } from "./api/client.ts";
 import { type Page, TopBar } from "./frame/bar.tsx";
 import { unreachableSince } from "./frame/connection.ts";
-import { Finder, finderIsOpen } from "./frame/finder.tsx";
+import { CommandPalette, commandPaletteIsOpen } from "./frame/finder.tsx";
 import { ShortcutList, shortcutsAreShown } from "./frame/key-list.tsx";
 import { useShortcuts } from "./frame/keys.ts";
-import { onDemand } from "./frame/on-demand.tsx";
+import { lazyLoadedPage } from "./frame/on-demand.tsx";
 import { currentView, linkTo, navigate } from "./frame/router.ts";
 import { SignIn } from "./frame/sign-in.tsx";
 import { ClusterPage } from "./pages/cluster/cluster-page.tsx";
@@ -25,16 +25,16 @@ const PAGES: readonly Page[] = [
   { name: "services", title: "Services", view: ServicesPage },
   { name: "objects", title: "Objects", view: ObjectsPage },
   { name: "schedules", title: "Schedules", view: SchedulesPage },
-  { name: "deployments", title: "Deployments", view: onDemand("DeploymentsPage") },
+  { name: "deployments", title: "Deployments", view: lazyLoadedPage("DeploymentsPage") },
   { name: "limits", title: "Limits", view: LimitsPage },
   { name: "cluster", title: "Cluster", view: ClusterPage },
   { name: "sql", title: "SQL", view: SqlPage },
   { name: "live", title: "Live", view: LivePage },
-  { name: "audit", title: "Audit", view: onDemand("AuditPage") },
-  { name: "subscriptions", title: "Subscriptions", view: onDemand("SubscriptionsPage") },
-  { name: "events", title: "Events", view: onDemand("EventsPage") },
-  { name: "streams", title: "Streams", view: onDemand("StreamsPage") },
-  { name: "views", title: "Views", view: onDemand("ViewsPage") },
+  { name: "audit", title: "Audit", view: lazyLoadedPage("AuditPage") },
+  { name: "subscriptions", title: "Subscriptions", view: lazyLoadedPage("SubscriptionsPage") },
+  { name: "events", title: "Events", view: lazyLoadedPage("EventsPage") },
+  { name: "streams", title: "Streams", view: lazyLoadedPage("StreamsPage") },
+  { name: "views", title: "Views", view: lazyLoadedPage("ViewsPage") },
 ];
 
 const PAGE_KEYS = "1234567890";
@@ -62,7 +62,7 @@ export function Console() {
       <main>
         {needsToken.value ? <SignIn /> : page === undefined ? <NotFoundPage /> : <page.view />}
       </main>
-      <Finder pages={PAGES} />
+      <CommandPalette pages={PAGES} />
       <ShortcutList />
     </>
   );
@@ -84,7 +84,7 @@ function DisconnectedBanner() {
 }
 
 function openFinder(): void {
-  finderIsOpen.value = true;
+  commandPaletteIsOpen.value = true;
 }
 
 function showKeys(): void {

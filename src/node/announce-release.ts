@@ -2,12 +2,12 @@
 
 import { assertPresent } from "#base/assert";
 import { encodeJson } from "#base/json-bytes";
-import type { SideFigures } from "#core/api-types/releases";
+import type { ReleaseSideStats } from "#core/api-types/releases";
 import { deriveInvocationId, eventTargetOf } from "#core/model/index";
-import { describeChange } from "#runtime/releases/describe-release";
+import { toReleaseChangeReply } from "#runtime/releases/describe-release";
 import { type Release, type ReleaseChange, releaseNameOf } from "#runtime/schema/release";
 import { printAuditFields } from "#security/audit/audit-fields";
-import { decisionText } from "#security/audit/entry";
+import { auditDecisionJson } from "#security/audit/entry";
 import type { NodeParts } from "./feature.ts";
 import type { NodeAudit } from "./features/audit.ts";
 import type { NodeEventFeature } from "./features/events.ts";
@@ -23,13 +23,17 @@ const OPERATIONS = {
   superseded: undefined,
 } as const;
 
-export type AnnouncingParts = NodeParts & { audit: NodeAudit; events: NodeEventFeature };
+export type ReleaseAnnouncerParts = NodeParts & { audit: NodeAudit; events: NodeEventFeature };
 
 /**
  * Announces one change of a release. The names of entries and events are derived from the change,
  * so repeating the call has no effect.
  */
-export async function announceRelease(parts: AnnouncingParts, release: Release, index: number) {
+export async function announceRelease(
+  parts: ReleaseAnnouncerParts,
+  release: Release,
+  index: number,
+) {
   const change = assertPresent(release.history[index], "the release has this change");
   // Include the time in the name, since a restored cluster may make a different change at the same
   // index of the release's history.
@@ -41,7 +45,7 @@ export async function announceRelease(parts: AnnouncingParts, release: Release, 
 }
 
 async function record(
-  { audit, cluster, configuration, world }: AnnouncingParts,
+  { audit, cluster, configuration, world }: ReleaseAnnouncerParts,
   { deploymentId }: Release,
   { state, percent, reason, figures, atMs }: ReleaseChange,
   run: string,
@@ -54,7 +58,12 @@ async function record(
     new: figures && printSide(figures.new),
     old: figures && printSide(figures.old),
   });
-  const text = decisionText(`${OPERATIONS[state]}`, details, atMs, cluster.membership.self.nodeId);
+  const text = auditDecisionJson(
+    `${OPERATIONS[state]}`,
+    details,
+    atMs,
+    cluster.membership.self.nodeId,
+  );
   await audit.routeServices.auditStore.append({
     source: { nodeId: RELEASE_SOURCE_NODE, run, batch: 1 },
     begun: [],
@@ -64,20 +73,20 @@ async function record(
   });
 }
 
-function printSide(side: SideFigures): readonly string[] {
+function printSide(side: ReleaseSideStats): readonly string[] {
   return Object.entries(side).flatMap(([name, value]) =>
     value === null ? [] : `${name}=${value}`,
   );
 }
 
 async function sendEvents(
-  { events, host }: AnnouncingParts,
+  { events, host }: ReleaseAnnouncerParts,
   release: Release,
   change: ReleaseChange,
   name: string,
 ): Promise<void> {
   const { deploymentId, address, services, oldDeploymentIds } = release;
-  const { at: timestamp, state, percent, ...grounds } = describeChange(change);
+  const { at: timestamp, state, percent, ...grounds } = toReleaseChangeReply(change);
   const isPromoted = state === "promoted";
   const eventRules = await events.readEventRules();
   for (const rule of eventRules?.rules ?? []) {

@@ -1,7 +1,7 @@
 /** The interface between a node and its features. `README.md` says how to add a feature. */
 
 import type { Cluster, Metadata } from "#cluster";
-import type { DocumentCopies } from "#platform/documents/document-copies";
+import type { DocumentCopyWaiter } from "#platform/documents/document-copies";
 import type { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import type { Admission, Inspector, PartitionHost } from "#runtime/partition/index";
 import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
@@ -10,11 +10,11 @@ import type { CertificateService } from "#security/ca/certificate-service";
 import type { ClusterKeys } from "#security/encryption/index";
 import type { SigningKeys } from "#security/signing/signing-keys";
 import type { Deployments } from "./deployments/deployments.ts";
-import type { CachingOptions } from "./options.ts";
-import type { Stores } from "./stores.ts";
+import type { NodeOptionsWithCaches } from "./options.ts";
+import type { NodeObjectStores } from "./stores.ts";
 
 /** The parts of a node that has joined its cluster. Every feature gets them. */
-export interface NodeParts extends CachingOptions {
+export interface NodeParts extends NodeOptionsWithCaches {
   readonly cluster: Cluster;
   /** The metadata of the cluster, with metrics for reads and writes. */
   readonly documents: Metadata;
@@ -28,8 +28,8 @@ export interface NodeParts extends CachingOptions {
   readonly secrets: SecretEncryptor;
   readonly signingKeys: SigningKeys;
   readonly issuer: CertificateService;
-  readonly stores: Stores;
-  readonly copies: DocumentCopies;
+  readonly stores: NodeObjectStores;
+  readonly copies: DocumentCopyWaiter;
   readonly lostWaits: LostWaits;
   /**
    * Returns the services that run although the cluster is paused, or undefined if it is not paused.
@@ -42,7 +42,7 @@ export interface NodeParts extends CachingOptions {
  * later features and for the ports.
  */
 export interface Feature {
-  /** The services that the feature's admin routes have declared with `routeWith`. */
+  /** The services that the feature's admin routes have declared with `createRouteBuilder`. */
   readonly routeServices?: object;
   /** The inspectors, by name: queries that the leaders of partitions answer for this feature. */
   readonly inspectors?: Readonly<Record<string, Inspector>>;

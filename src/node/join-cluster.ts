@@ -4,7 +4,7 @@ import { scratchFolderOf } from "#backup/restore/scratch-folder";
 import { type Cluster, type ClusterOptions, startCluster } from "#cluster";
 import { logObserver, raftMetrics } from "./metrics/metrics.ts";
 import type { NodeOptions } from "./options.ts";
-import { linkSecurity } from "./ports/port-tls.ts";
+import { nodeToNodeTls } from "./ports/port-tls.ts";
 import { clusterTiming } from "./settings.ts";
 
 /** The cluster options that come from other components of the node. */
@@ -84,7 +84,7 @@ function openCluster(options: NodeOptions, parts: ClusterParts): Promise<Cluster
       });
     },
     removeEngine: (directory) => world.scratch?.remove(directory),
-    security: linkSecurity(options),
+    security: nodeToNodeTls(options),
     clock: world.clock,
     scheduler: world.scheduler,
     random: world.random,

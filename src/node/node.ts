@@ -12,7 +12,7 @@ import { urlOf } from "#platform/listener/port";
 import type { NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionHost } from "#runtime/partition/index";
 import { openLostWaits } from "#runtime/partition/lost-waits/lost-waits";
-import { recordJoin } from "#security/audit/record-join";
+import { auditNodeJoin } from "#security/audit/record-join";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { CertificateService } from "#security/ca/certificate-service";
 import { Deployments } from "./deployments/deployments.ts";
@@ -28,11 +28,11 @@ import { openImport } from "./features/import.ts";
 import { openKafka } from "./features/kafka.ts";
 import { openKeys } from "./features/keys.ts";
 import { openLimitUsage } from "./features/limit-usage.ts";
-import { openLinks } from "./features/links.ts";
+import { openSignedLinks } from "./features/links.ts";
 import { openObjects } from "./features/objects.ts";
 import { openRegistry } from "./features/registry.ts";
 import { openReleases } from "./features/releases.ts";
-import { openPause, openRestoreReport } from "./features/restore.ts";
+import { openClusterResume, openRestoreReport } from "./features/restore.ts";
 import { openRules } from "./features/rules.ts";
 import { openSnapshots } from "./features/snapshots.ts";
 import { openSql } from "./features/sql.ts";
@@ -40,17 +40,17 @@ import { openStreams } from "./features/streams.ts";
 import { openSubscriptions } from "./features/subscriptions.ts";
 import { openTracing } from "./features/tracing.ts";
 import { watchNode } from "./health/conditions.ts";
-import { registerMetrics } from "./health/neighbours.ts";
+import { serveMetricsToNeighbours } from "./health/neighbours.ts";
 import { NodeStatus } from "./health/status.ts";
 import { joinCluster } from "./join-cluster.ts";
 import { observeDeployments } from "./metrics/deployment-metrics.ts";
-import { measuredMetadata } from "./metrics/metrics.ts";
-import type { CachingOptions, NodeOptions } from "./options.ts";
+import { instrumentMetadataStore } from "./metrics/metrics.ts";
+import type { NodeOptions, NodeOptionsWithCaches } from "./options.ts";
 import { NodePartitions } from "./partitions.ts";
 import { openAdmin } from "./ports/admin.ts";
 import { openIngress } from "./ports/ingress.ts";
 import { reportOpenPorts, watchOpenPorts } from "./ports/open-ports.ts";
-import { archivedIndex, openStores, type Stores } from "./stores.ts";
+import { archivedIndex, type NodeObjectStores, openStores } from "./stores.ts";
 import type { NodePorts } from "./world.ts";
 
 export type { NodeOptions } from "./options.ts";
@@ -63,8 +63,8 @@ export interface RunningNode {
   readonly cluster: Cluster;
   readonly partitions: PartitionHost;
   readonly invoker: NodeInvoker;
-  readonly streams: OpenNode["streams"]["service"];
-  readonly objectLists: OpenNode["objects"]["lists"];
+  readonly streams: NodeWithFeatures["streams"]["service"];
+  readonly objectLists: NodeWithFeatures["objects"]["lists"];
   /** Returns true until a cluster that was restored in the paused state is resumed. */
   isPaused(): boolean;
   /** Counts the contents of all partitions. It scans them, so it can take long. */
@@ -110,9 +110,14 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
     .open({ registrySync: openRegistry })
     .open({ encryption: openKeys })
     .open({ authority: openCertificates })
-    .open({ pause: openPause, imports: openImport })
+    .open({ pause: openClusterResume, imports: openImport })
     .open({ rules: openRules, limits: openLimitUsage, streams: openStreams, objects: openObjects })
-    .open({ kafka: openKafka, contracts: openContracts, access: openAccess, links: openLinks })
+    .open({
+      kafka: openKafka,
+      contracts: openContracts,
+      access: openAccess,
+      links: openSignedLinks,
+    })
     .open({ subscriptions: openSubscriptions })
     .open({ restoreReport: openRestoreReport })
     .open({ events: openEvents }).opened;
@@ -125,11 +130,11 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
 }
 
 /** The parts of a node with all its features. The ports serve them. */
-export type OpenNode = Awaited<ReturnType<typeof openFeatures>>;
+export type NodeWithFeatures = Awaited<ReturnType<typeof openFeatures>>;
 
 /** Starts the parts of a node in order, and stops them in the opposite order. */
 class StetNode {
-  readonly #options: CachingOptions;
+  readonly #options: NodeOptionsWithCaches;
   readonly #deployments: Deployments;
   readonly #partitions: NodePartitions;
   readonly #ports: NodePorts;
@@ -137,7 +142,7 @@ class StetNode {
   /** Functions that close the open parts. The node calls them in reverse order. */
   readonly #closers: (() => void | Promise<void>)[] = [];
   readonly #features = new Set<Feature>();
-  #stores: Stores = {};
+  #stores: NodeObjectStores = {};
   readonly #status: NodeStatus;
   #cluster: Cluster | undefined;
   #metricsAuthorizer: Authorizer | undefined;
@@ -149,7 +154,7 @@ class StetNode {
   #closing: Promise<void> | undefined;
 
   /** Creates the parts without opening any. */
-  constructor(options: CachingOptions) {
+  constructor(options: NodeOptionsWithCaches) {
     const { configuration, world, logger, conditions } = options;
     const { host, port } = configuration.ingress.listener;
     this.#options = options;
@@ -180,7 +185,7 @@ class StetNode {
         // certificates yet.
         if (!this.#audit) throw new ServerError("NOT_PROVISIONED", "The node is starting");
         const admit = () => this.#certificateService.admit(node);
-        return await recordJoin(this.#audit.log, { node, connection }, admit);
+        return await auditNodeJoin(this.#audit.log, { node, connection }, admit);
       },
       onRefused: (call) => this.#audit?.witness.refused(call),
       metricsAuthorizer: configuration.telemetry.metricsRequireToken
@@ -215,7 +220,7 @@ class StetNode {
       document,
       parts.deployments.invoker,
     );
-    registerMetrics(cluster, () => this.#status.renderOwn());
+    serveMetricsToNeighbours(cluster, () => this.#status.renderOwn());
     const node = await openFeatures(parts, (feature) => this.#connect(feature, host));
     this.#audit = node.audit;
     this.#metricsAuthorizer = openAuthorizer(node, "admin");
@@ -309,7 +314,7 @@ class StetNode {
       ...joined,
       cluster,
       stores,
-      documents: measuredMetadata(cluster.metadata, metrics),
+      documents: instrumentMetadataStore(cluster.metadata, metrics),
       deployments: this.#deployments,
       issuer: this.#certificateService,
       copies: openDocumentCopies(world.scheduler, cluster, destinations),
@@ -328,7 +333,7 @@ class StetNode {
     });
   }
 
-  async #serveAdmin(node: OpenNode): Promise<string> {
+  async #serveAdmin(node: NodeWithFeatures): Promise<string> {
     const introspection = await openSql(node);
     this.#introspection = introspection;
     this.#closers.push(() => introspection.close());

@@ -48,7 +48,7 @@ export interface NodeOptions {
 /**
  * Node options plus the caches of decrypted user data, for the components that keep such a cache.
  */
-export interface CachingOptions extends NodeOptions {
+export interface NodeOptionsWithCaches extends NodeOptions {
   readonly caches: ContentCaches;
 }
 

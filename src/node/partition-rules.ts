@@ -4,17 +4,17 @@
  */
 
 import type { ConditionFinding } from "#base/conditions";
-import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
-import { KEY_SOURCE } from "#core/model/services/object-settings";
-import { allows } from "#core/records/formats";
-import { type LimitRule, type PartitionRule, pauseOf } from "#core/state-machine/index";
+import { readFlowSettings, UNLIMITED_CONCURRENCY } from "#core/model/index";
+import { KEY_ORDER_INDEX_SOURCE } from "#core/model/services/object-settings";
+import { formatAllows } from "#core/records/formats";
+import { type LimitRule, type PartitionRule, pauseRuleOfQueue } from "#core/state-machine/index";
 import type { ObjectRule } from "#core/state-machine/objects/catalogue";
 import { findContractMismatches } from "#runtime/schema/contract-templates";
 import {
-  currentReports,
+  cachedServiceReports,
+  constantHandlerLimits,
   type FlowRule,
   findFlowProblems,
-  fixedLimits,
   impliedRules,
   type RuleDocument,
   type SchemaSnapshot,
@@ -35,14 +35,16 @@ export function partitionRules(
   present: RuleContext,
 ): readonly PartitionRule[] {
   const limits = document.rules.map((rule) => limitOf(rule, present));
-  return [...limits, ...document.pausedQueues.map(pauseOf)].filter((rule) => rule !== undefined);
+  return [...limits, ...document.pausedQueues.map(pauseRuleOfQueue)].filter(
+    (rule) => rule !== undefined,
+  );
 }
 
 /**
  * Returns the rules that `stet.concurrency` and `stet.rate` declare, except where an operator has a
  * rule with the same pattern.
  */
-export function declaredRules(
+export function limitRulesFromMetadata(
   document: RuleDocument,
   schema: SchemaSnapshot,
 ): readonly LimitRule[] {
@@ -58,7 +60,7 @@ export function declaredRules(
  * @param released the services that run although the cluster is paused
  */
 export function waitRule(schema: SchemaSnapshot, released: Iterable<string> = []): PartitionRule {
-  const handlerLimits = fixedLimits(schema.callableServices());
+  const handlerLimits = constantHandlerLimits(schema.callableServices());
   return { kind: "waits", handlerLimits, released: [...released] };
 }
 
@@ -76,9 +78,9 @@ export function objectRules(
     const isIndexed = storesIndex && fields.length > 0;
     if (expiresAfterMs === undefined && !isIndexed) return [];
     const sources = isIndexed
-      ? [...new Set([KEY_SOURCE, ...fields.map(({ source }) => source)])]
+      ? [...new Set([KEY_ORDER_INDEX_SOURCE, ...fields.map(({ source }) => source)])]
       : [];
-    const marksUnreadable = (isIndexed && allows(format, "unreadable-state")) || undefined;
+    const marksUnreadable = (isIndexed && formatAllows(format, "unreadable-state")) || undefined;
     const rule = { service: service.name, expiresAfterMs, handler, sources, marksUnreadable };
     return { kind: "objects", ...rule };
   });
@@ -88,13 +90,15 @@ export function objectRules(
  * Returns the first invalid flow-control field in the services' metadata. Earlier versions
  * registered such fields without validation.
  */
-export function ignoredMetadata(schema: SchemaSnapshot): readonly { readonly detail: string }[] {
+export function findInvalidFlowMetadata(
+  schema: SchemaSnapshot,
+): readonly { readonly detail: string }[] {
   const problems = schema.latestRevisions().flatMap(({ service }) => findFlowProblems(service));
   return problems.slice(0, 1).map((detail) => ({ detail }));
 }
 
 /** Returns a finding for each service with `stet.*` metadata that has no effect. */
-export function unknownMetadata(schema: SchemaSnapshot): readonly ConditionFinding[] {
+export function findUnknownMetadata(schema: SchemaSnapshot): readonly ConditionFinding[] {
   return byService(
     servingRevisions(schema).flatMap((revision) =>
       findIneffectiveMetadata(revision).map((text) => ({ service: revision.service.name, text })),
@@ -106,19 +110,19 @@ export function unknownMetadata(schema: SchemaSnapshot): readonly ConditionFindi
  * Returns health findings for the limits and cost units that appear only in the flow-control rules,
  * or only in the services' metadata.
  */
-export function unmatchedLimits(
+export function unmatchedLimitFindings(
   document: RuleDocument,
   schema: SchemaSnapshot,
 ): readonly ConditionFinding[] {
   if (schema.allowsFlow?.() === false) return [];
-  const { unmatched } = currentReports(schema, document);
+  const { unmatched } = cachedServiceReports(schema, document);
   return byService(unmatched.map(({ services: [service], text }) => ({ service, text })));
 }
 
 /**
  * Returns a health finding for each service whose flow-control templates do not match its contract.
  */
-export function unmatchedTemplates(schema: SchemaSnapshot): readonly ConditionFinding[] {
+export function findTemplateMismatches(schema: SchemaSnapshot): readonly ConditionFinding[] {
   const { contracts } = schema;
   if (contracts === undefined) return [];
   return byService(
@@ -149,14 +153,14 @@ function limitOf(rule: FlowRule, { format, nowMs }: RuleContext): LimitRule | un
   if (disabled || (concurrency === undefined && flow === undefined)) return undefined;
   // Use the old form only for a plain concurrency rule. Other rules need the new form even if this
   // node has not yet learned of the data format that allows them.
-  if (flow === undefined && concurrency !== undefined && !allows(format, "flow-control")) {
+  if (flow === undefined && concurrency !== undefined && !formatAllows(format, "flow-control")) {
     return { kind: "limit", pattern, concurrency };
   }
   const offsets = flow?.time_zone === undefined ? [] : zoneOffsets(flow.time_zone, nowMs);
   return {
     kind: "limit",
     pattern,
-    concurrency: concurrency ?? ANY_CONCURRENCY,
+    concurrency: concurrency ?? UNLIMITED_CONCURRENCY,
     flow: readFlowSettings(flow ?? {}, offsets),
   };
 }

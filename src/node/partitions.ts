@@ -1,6 +1,11 @@
 import { ClusterPause } from "#backup/restore/pause";
 import { assertPresent } from "#base/assert";
-import { type Cluster, type ClusterOptions, deferTurn, type StartedParts } from "#cluster";
+import {
+  type Cluster,
+  type ClusterOptions,
+  deferToNextLoopTurn,
+  type EarlyClusterComponents,
+} from "#cluster";
 import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { BuiltInCalls, NodeInvoker } from "#runtime/invoker/index";
@@ -10,11 +15,11 @@ import { scopeRuleOf } from "#runtime/schema/scope-rule";
 import { builtInCalls } from "#runtime/streams/built-in-calls";
 import type { ClusterKeys } from "#security/encryption/index";
 import { SigningKeys } from "#security/signing/signing-keys";
-import { readKeys } from "./features/keys.ts";
+import { readEncryptionKeys } from "./features/keys.ts";
 import { CallNotices } from "./health/call-notices.ts";
 import { recordRefusals } from "./metrics/limit-metrics.ts";
-import { measuredMetadata, partitionMetrics, routingObserver } from "./metrics/metrics.ts";
-import type { CachingOptions } from "./options.ts";
+import { instrumentMetadataStore, partitionMetrics, routingObserver } from "./metrics/metrics.ts";
+import type { NodeOptionsWithCaches } from "./options.ts";
 import { schemaDefaults } from "./settings.ts";
 
 /** The dependencies of the partitions on the rest of the node. */
@@ -37,7 +42,7 @@ export interface NodePartitionsOptions {
  * use.
  */
 export class NodePartitions {
-  readonly #node: CachingOptions;
+  readonly #node: NodeOptionsWithCaches;
   readonly #options: NodePartitionsOptions;
   readonly #admission: Admission;
   readonly #notices: CallNotices;
@@ -58,13 +63,13 @@ export class NodePartitions {
   #signingKeys: SigningKeys | undefined;
   /** Decodes the calls that handlers make to the built-in services for streams and links. */
   readonly builtIn: BuiltInCalls;
-  #started: Pick<StartedParts, "format"> | undefined;
+  #started: Pick<EarlyClusterComponents, "format"> | undefined;
   /** The cluster's fingerprint. It is set when the node joins, and so before any request. */
   #fingerprint: string | undefined;
   #pause: ClusterPause | undefined;
   #cluster: Cluster | undefined;
 
-  constructor(node: CachingOptions, options: NodePartitionsOptions) {
+  constructor(node: NodeOptionsWithCaches, options: NodePartitionsOptions) {
     this.#node = node;
     this.#options = options;
     const { world, metrics, conditions } = node;
@@ -82,7 +87,7 @@ export class NodePartitions {
     this.#admission = new Admission({
       clock: world.clock,
       scheduler: world.scheduler,
-      defer: world.cluster.platform?.defer ?? deferTurn,
+      defer: world.cluster.platform?.defer ?? deferToNextLoopTurn,
       unappliedCount: () => this.#host?.backlog.count ?? 0,
       onLogBehind: () => this.#host?.backlog.findStuck(),
       onRefused: () => {
@@ -158,13 +163,15 @@ export class NodePartitions {
   }
 
   /** The keys open before any partition, whose data may be encrypted. */
-  #openKeys(cluster: Pick<StartedParts, "metadata" | "format">) {
+  #openKeys(cluster: Pick<EarlyClusterComponents, "metadata" | "format">) {
     this.#openingKeys ??= this.#readKeys(cluster);
     return this.#openingKeys;
   }
 
-  async #readKeys(cluster: Pick<StartedParts, "metadata" | "format">) {
-    const keys = await readKeys(this.#node, cluster, (error) => this.#options.onFatal(error));
+  async #readKeys(cluster: Pick<EarlyClusterComponents, "metadata" | "format">) {
+    const keys = await readEncryptionKeys(this.#node, cluster, (error) =>
+      this.#options.onFatal(error),
+    );
     this.#keys = keys;
     await keys?.whenCertain();
     return keys;
@@ -173,10 +180,10 @@ export class NodePartitions {
   /**
    * Opens the signing keys once. A handler may request a token as soon as a partition has a leader.
    */
-  #openSigningKeys({ metadata }: Pick<StartedParts, "metadata">): Promise<SigningKeys> {
+  #openSigningKeys({ metadata }: Pick<EarlyClusterComponents, "metadata">): Promise<SigningKeys> {
     const { world, logger, metrics } = this.#node;
     this.#openingSigningKeys ??= SigningKeys.open({
-      documents: measuredMetadata(metadata, metrics),
+      documents: instrumentMetadataStore(metadata, metrics),
       secrets: this.#secrets,
       clock: world.clock,
       random: world.random,
@@ -189,15 +196,19 @@ export class NodePartitions {
   }
 
   /** Opens the registry once, even if several partitions request it concurrently. */
-  #openRegistry(cluster: Pick<StartedParts, "metadata" | "format">): Promise<SchemaRegistry> {
+  #openRegistry(
+    cluster: Pick<EarlyClusterComponents, "metadata" | "format">,
+  ): Promise<SchemaRegistry> {
     this.#opening ??= this.#readRegistry(cluster);
     return this.#opening;
   }
 
-  async #readRegistry(cluster: Pick<StartedParts, "metadata" | "format">): Promise<SchemaRegistry> {
+  async #readRegistry(
+    cluster: Pick<EarlyClusterComponents, "metadata" | "format">,
+  ): Promise<SchemaRegistry> {
     const { world, logger, configuration, metrics } = this.#node;
     const registry = await SchemaRegistry.open({
-      documents: measuredMetadata(cluster.metadata, metrics),
+      documents: instrumentMetadataStore(cluster.metadata, metrics),
       format: () => cluster.format,
       fingerprint: () => this.#fingerprint,
       secrets: this.#secrets,
@@ -217,7 +228,7 @@ export class NodePartitions {
     return registry;
   }
 
-  #hostOf(started: StartedParts): PartitionHost {
+  #hostOf(started: EarlyClusterComponents): PartitionHost {
     this.#started = started;
     this.#pause ??= this.#watchPause(started);
     this.#host ??= this.#createHost(started);
@@ -230,14 +241,14 @@ export class NodePartitions {
     return peers.flatMap(({ state, busyShare }) => (state === "unused" ? [] : [busyShare]));
   }
 
-  #watchPause({ metadata }: StartedParts): ClusterPause {
+  #watchPause({ metadata }: EarlyClusterComponents): ClusterPause {
     return new ClusterPause(metadata, (pause) => {
       this.#node.conditions.replace("CLUSTER_PAUSED", pause.findings());
       this.#host?.followPause();
     });
   }
 
-  #createHost(started: StartedParts): PartitionHost {
+  #createHost(started: EarlyClusterComponents): PartitionHost {
     const { configuration, logger, world, metrics, version, tuning } = this.#node;
     return new PartitionHost({
       ...tuning?.partitions,

@@ -23,7 +23,7 @@ export function schemaDefaults({ invocation }: StetConfiguration): SchemaDefault
 }
 
 /** Returns the feature flags, under the names by which clients query them. */
-export function publishedFeatures(
+export function publishedFeatureFlags(
   features: FeatureConfiguration,
 ): Readonly<Record<string, boolean>> {
   return {

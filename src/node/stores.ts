@@ -6,14 +6,17 @@ import type { NodeSnapshots } from "#backup/snapshots/node-snapshots";
 import type { NodeOptions } from "./options.ts";
 
 /** The object stores of a node. Each is absent unless it is configured. */
-export interface Stores {
+export interface NodeObjectStores {
   snapshots?: NodeSnapshots;
   backups?: NodeBackups;
   restore?: NodeRestore;
 }
 
 /** Opens the configured stores, and loads the code only for those. */
-export async function openStores(options: NodeOptions, isPaused: () => boolean): Promise<Stores> {
+export async function openStores(
+  options: NodeOptions,
+  isPaused: () => boolean,
+): Promise<NodeObjectStores> {
   const { configuration, environment = {}, world, logger } = options;
   const { snapshots, backup } = configuration;
   const { clock, scheduler, random } = world;
@@ -23,7 +26,7 @@ export async function openStores(options: NodeOptions, isPaused: () => boolean):
     requireRestorable,
     busyShare: () => world.cluster.busyShare?.() ?? 0,
   });
-  const stores: Stores = {};
+  const stores: NodeObjectStores = {};
   if (snapshots.destination !== undefined) {
     const { NodeSnapshots } = await import("#backup/snapshots/node-snapshots");
     stores.snapshots = new NodeSnapshots(optionsOf("snapshots"), snapshots.destination);
@@ -43,7 +46,7 @@ export async function openStores(options: NodeOptions, isPaused: () => boolean):
  * Returns the index up to which a partition may compact its log. Snapshots or backups still need
  * the rest.
  */
-export function archivedIndex({ snapshots, backups }: Stores, partitionId: number) {
+export function archivedIndex({ snapshots, backups }: NodeObjectStores, partitionId: number) {
   const indexes = [snapshots, backups].map((each) => each?.archivedIndex(partitionId));
   const known = indexes.filter((index) => index !== undefined);
   return known.length === 0 ? undefined : Math.min(...known);

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { instanceOf } from "#core/model/index";
 import { openRocksDbEngine, WriteBatch } from "#engine";
-import { equalPartitionOf } from "#partitioning";
+import { uniformPartitionOfKey } from "#partitioning";
 import {
   concat,
   instancePartitionKey,
@@ -90,7 +90,7 @@ async function fill(database: string, objects: number): Promise<void> {
     const batch = new WriteBatch();
     for (let count = 0; count < OBJECTS_PER_BATCH && object < objects; count++, object++) {
       const instance = instanceOf({ scope: undefined, service: "Large", key: String(object) });
-      const partitionId = equalPartitionOf(instancePartitionKey(instance), PARTITIONS);
+      const partitionId = uniformPartitionOfKey(instancePartitionKey(instance), PARTITIONS);
       const prefix = instancePrefix(tablePrefix(partitionId, TABLES.state), instance);
       for (const index of VALUE_BYTES.keys()) {
         batch.put(concat(prefix, textKey(String(index))), valueAt(object, index));

@@ -1,7 +1,12 @@
 // Method: whole nodes under virtual time, whose disks are copied and whose partitions move.
 import { describe, expect, test } from "vitest";
 
-import { decodeFile, encodeFile, readFile, segmentSchema } from "#backup/backups/backup-format";
+import {
+  decodeBackupFile,
+  encodeBackupFile,
+  readBackupFile,
+  segmentSchema,
+} from "#backup/backups/backup-format";
 import { chooseRestorePoint, verifyRestorePoint } from "#backup/backups/index";
 import type { BackupStatus } from "#core/api-types/backups";
 import { unavailable } from "../unit/backup/snapshots/memory-store.ts";
@@ -127,10 +132,10 @@ test("an archive with segments of two histories is refused by verify and by a re
   const last = first.findLast((key) => key.endsWith(".json")) ?? "";
   for (const key of first) bank.store.objects.set(key, undone.get(key) as never);
   // Their successor continues at the same indexes.
-  const { cuts } = decodeFile(undone.get(last)?.bytes as Uint8Array, last, segmentSchema);
+  const { cuts } = decodeBackupFile(undone.get(last)?.bytes as Uint8Array, last, segmentSchema);
   const next = bank.store.keys().find((key) => key > last && /\/\d+\.json$/.test(key)) ?? "";
-  const segment = await readFile(bank.store, next, segmentSchema);
-  await bank.store.put(next, encodeFile({ ...segment, after: cuts.at(-1)?.indexes }));
+  const segment = await readBackupFile(bank.store, next, segmentSchema);
+  await bank.store.put(next, encodeBackupFile({ ...segment, after: cuts.at(-1)?.indexes }));
   const point = await chooseRestorePoint(bank.store, {});
 
   const refusal = /do not continue those before it.* could be read up to/s;

@@ -10,7 +10,7 @@ import { chooseRestorePoint, listBackups } from "#backup/backups/index";
 import { assertPresent } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { EventsDocument } from "#connectors/events/events-document";
-import { FOLDERS_DOCUMENT } from "#core/api-types/backups";
+import { BACKUP_FOLDERS_DOCUMENT } from "#core/api-types/backups";
 import type { KeyReport } from "#core/api-types/operators";
 import { unavailable } from "../unit/backup/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
@@ -391,7 +391,9 @@ describe("a restored cluster", () => {
     const restore = { restore: "paused", wallMs: bank.world.wallMs } as const;
     const staging = await start({ seed: 2, store: bank.store, restore });
     const { metadata } = assertPresent(staging.cluster.servers[0]?.cluster, "the node runs");
-    await staging.world.settle(metadata.put(FOLDERS_DOCUMENT, encodeJson({ tokens: {} }), 1));
+    await staging.world.settle(
+      metadata.put(BACKUP_FOLDERS_DOCUMENT, encodeJson({ tokens: {} }), 1),
+    );
     await staging.backUp({ name: "staging" });
     await bank.world.runFor(60_000);
     await bank.backUp({ name: "later" });

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { chooseRestorePoint, listBackups, verifyRestorePoint } from "#backup/backups/index";
 import type { BackupStatus } from "#core/api-types/backups";
-import { TOKEN_FORMAT } from "#security/auth/token-list";
+import { TOKEN_DOCUMENT_FORMAT } from "#security/auth/token-list";
 import { MemoryStore, unavailable } from "../unit/backup/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
 import { leaderOf } from "./nodes/node-checks.ts";
@@ -337,13 +337,17 @@ test("a restored cluster has the last tokens of its original, whatever the momen
   await bank.backUp({ name: "fails" });
   const metadataOf = ({ cluster }: BackedUpBank) => cluster.servers[0]?.cluster?.metadata;
   const tokens = [{ name: "ada", roles: ["admin"], hash: "h", createdAtMs: 1 }] as const;
-  const written = metadataOf(bank)?.put(TOKEN_FORMAT.name, TOKEN_FORMAT.encode(tokens), 0);
+  const written = metadataOf(bank)?.put(
+    TOKEN_DOCUMENT_FORMAT.name,
+    TOKEN_DOCUMENT_FORMAT.encode(tokens),
+    0,
+  );
   await bank.world.settle(written ?? Promise.reject());
   await bank.world.runFor(5_000);
 
-  const document = await metadataOf(await bank.restored({}))?.get(TOKEN_FORMAT.name);
+  const document = await metadataOf(await bank.restored({}))?.get(TOKEN_DOCUMENT_FORMAT.name);
 
-  expect(document && TOKEN_FORMAT.decode(document.contents)).toEqual(tokens);
+  expect(document && TOKEN_DOCUMENT_FORMAT.decode(document.contents)).toEqual(tokens);
 });
 
 test("a restored cluster writes nothing while it is paused, and then has a folder of its own", async () => {

@@ -8,8 +8,8 @@ import type { AddressCalls } from "#transport";
 import { ClusterSearch } from "../../cluster/membership/cluster-search.ts";
 import { INTRODUCE_SERVICE, JOIN_SERVICE } from "../../cluster/membership/first-contact.ts";
 import {
-  FounderChoice,
-  type Introduction,
+  FounderElection,
+  type NodeIntroduction,
   type ProvisioningMode,
 } from "../../cluster/membership/founder-choice.ts";
 import { type SimProcess, SimWorld } from "./sim-world.ts";
@@ -73,7 +73,7 @@ export async function runFormation(
 
 interface FormingNode {
   readonly process: SimProcess;
-  readonly choice: FounderChoice;
+  readonly choice: FounderElection;
 }
 
 class FormationNetwork {
@@ -111,7 +111,7 @@ class FormationNetwork {
     const { clock, scheduler } = process;
     const { seeds, provisioning } = this.#plan.nodes[i] ?? { seeds: [], provisioning: "never" };
     const self = { nodeName: `n${i}`, directoryId: `d${i}`, address: `${i}`, provisioning };
-    const choice = new FounderChoice({ clock, silenceMs: ABSENCE_MS, self: () => self });
+    const choice = new FounderElection({ clock, silenceMs: ABSENCE_MS, self: () => self });
     this.#running.set(i, { process, choice });
     if (this.#founders.has(i)) return;
     const search = new ClusterSearch({
@@ -169,7 +169,7 @@ class FormationNetwork {
     const founder = this.#founders.get(to);
     const encode = (value: unknown) => new TextEncoder().encode(JSON.stringify(value));
     if (service === INTRODUCE_SERVICE) {
-      const introduction = JSON.parse(new TextDecoder().decode(payload)) as Introduction;
+      const introduction = JSON.parse(new TextDecoder().decode(payload)) as NodeIntroduction;
       return encode(
         founder === undefined ? this.#running.get(to)?.choice.answer(introduction) : {},
       );

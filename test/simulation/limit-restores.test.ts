@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionHost } from "#runtime/partition/index";
-import { CLAIMS, TICKETS } from "#runtime/partition-store/rows/limit-rows";
+import { LIMIT_CLAIMS_LAYOUT, LIMIT_TICKET_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import { BackedUpBank, type BankOptions } from "./nodes/backed-up-bank.ts";
 import type { Handler } from "./nodes/sim-attempt.ts";
 
@@ -56,8 +56,8 @@ function ticketsOf(bank: BackedUpBank): Promise<string[]> {
     const names: string[] = [];
     await host.flush();
     for (const tables of host.allPartitionIds.map((id) => host.tables(id))) {
-      for await (const [name] of tables.scan(TICKETS)) names.push(name);
-      for await (const [name] of tables.scan(CLAIMS)) names.push(name);
+      for await (const [name] of tables.scan(LIMIT_TICKET_LAYOUT)) names.push(name);
+      for await (const [name] of tables.scan(LIMIT_CLAIMS_LAYOUT)) names.push(name);
     }
     return names;
   };

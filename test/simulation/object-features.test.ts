@@ -12,7 +12,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { UpgradePlan } from "#core/api-types/server";
 import { noteRule } from "#fixtures/object-partition";
 import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
-import type { ListRange } from "#runtime/objects/object-lists";
+import type { ListedScopes } from "#runtime/objects/object-lists";
 import { TABLES } from "#runtime/partition-store/keys";
 import { DataDirectory } from "../../cluster/membership/data-directory.ts";
 import {
@@ -52,7 +52,7 @@ function write(bank: BackedUpBank, scope: string | undefined, key: string, statu
   return bank.world.settle(callWrite(bank, name, `${bank.world.wallMs}`, status));
 }
 
-async function list(bank: BackedUpBank, range: ListRange = "all-scopes", query = {}) {
+async function list(bank: BackedUpBank, range: ListedScopes = "all-scopes", query = {}) {
   const page = await bank.world.settle(askList(serverOf(bank), "Note", range, query));
   return page?.objects.map(({ key, values }) => `${key} ${values["status"]}`);
 }

@@ -380,7 +380,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "a copy of the disks takes the folder of its original for its own",
     file: "src/backup/backups/ownership.ts",
-    from: "const isKnown = knowsToken((await readFolderRegistry(cluster.metadata)).registry, owner);",
+    from: "const isKnown = isOwnerTokenKnown((await readFolderRegistry(cluster.metadata)).registry, owner);",
     to: "const isKnown = true;",
   },
   {
@@ -392,7 +392,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "a restore brings back the secrets that webhooks had at its moment",
     file: "src/backup/backups/newest-documents.ts",
-    from: '"schema/events": withNewestWebhooks,',
+    from: '"schema/events": keepLatestWebhookSecrets,',
     to: '"schema/events": (restored) => restored,',
   },
   {
@@ -410,7 +410,7 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "a rate does not count what is granted and has not started",
     file: "src/core/state-machine/flow-control/coordinator/meter.ts",
-    from: "let used = countOf(reading.meter.pending, rate.unit);",
+    from: "let used = unitCountOf(reading.meter.pending, rate.unit);",
     to: "let used = 0;",
   },
   {

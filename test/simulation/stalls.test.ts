@@ -1,7 +1,7 @@
 // Method: whole nodes under virtual time. Each case has a level or a group of its own, and all
 // stand in one cluster, whose leaders change shortly before five minutes are over.
 import { beforeAll, expect, test } from "vitest";
-import type { Outlook } from "#core/api-types/overview";
+import type { StartPageOutlook } from "#core/api-types/overview";
 import type { InvocationId } from "#core/model/index";
 import { BackedUpBank } from "./nodes/backed-up-bank.ts";
 import type { Handler } from "./nodes/sim-attempt.ts";
@@ -135,7 +135,7 @@ const CASES: Readonly<Record<string, Case>> = {
 let bank: BackedUpBank;
 const holders = new Map<string, InvocationId>();
 let early: readonly string[];
-let stalls: NonNullable<Outlook["stalls"]>;
+let stalls: NonNullable<StartPageOutlook["stalls"]>;
 
 const conditions = (code: string) =>
   bank.cluster.servers
@@ -143,7 +143,7 @@ const conditions = (code: string) =>
     .flatMap((each) => (each.code === code ? each.message : []));
 const settle = <T>(promise: Promise<T>) => bank.world.settle(promise, MINUTE_MS);
 const readStalls = async () =>
-  (await settle(bank.caller().administer<Outlook>("GET /stet/outlook"))).stalls ?? [];
+  (await settle(bank.caller().administer<StartPageOutlook>("GET /stet/outlook"))).stalls ?? [];
 
 async function send(handler: string, json: Job, service = "Jobs"): Promise<InvocationId> {
   const path = `/${service}/${handler}/send`;

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import type { InvocationId, StreamSuccess } from "#core/model/index";
 import { appendOf, CHAT, createOf, messagesOf } from "#fixtures/stream-commands";
-import { STREAM_HEADS } from "#runtime/partition-store/rows/stream-rows";
+import { STREAM_HEAD_LAYOUT } from "#runtime/partition-store/rows/stream-rows";
 import { DataDirectory } from "../../cluster/membership/data-directory.ts";
 import type { SimServer } from "./nodes/sim-server.ts";
 import { type Line, ScriptedCluster } from "./streams/scripted-cluster.ts";
@@ -211,7 +211,8 @@ function storedNames({ bank }: ScriptedCluster): Promise<string[]> {
     const names: string[] = [];
     await host?.flush();
     for (const id of bank.cluster.partitionIds) {
-      for await (const [, { name }] of host?.tables(id).scan(STREAM_HEADS) ?? []) names.push(name);
+      for await (const [, { name }] of host?.tables(id).scan(STREAM_HEAD_LAYOUT) ?? [])
+        names.push(name);
     }
     return names.sort();
   };

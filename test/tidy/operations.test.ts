@@ -6,8 +6,8 @@ import { describe, expect, test } from "vitest";
 import { BUILT_IN_METHODS } from "#api/ingress/grpc/built-in-methods";
 import { findHttpRoute } from "#api/ingress/http/find-http-route";
 import { RESTATE_ROUTES } from "#api/ingress/http/restate-routes";
-import { STREAMS } from "#base/service-table";
-import { OPERATIONS } from "#node/ports/operations";
+import { NODE_STREAM_OPERATIONS } from "#base/service-table";
+import { ALL_API_OPERATIONS } from "#node/ports/operations";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { ROOT } from "./source-files.ts";
 
@@ -30,14 +30,14 @@ const declared = globSync("proto/**/*.proto", { cwd: ROOT }).flatMap((file) => {
 
 describe("an operation", () => {
   test("has a name of its own on its port, and a text for tables", () => {
-    const names = OPERATIONS.map(({ port, name }) => `${port} ${name}`);
+    const names = ALL_API_OPERATIONS.map(({ port, name }) => `${port} ${name}`);
 
     expect(names.filter((name, index) => names.indexOf(name) !== index)).toEqual([]);
-    expect(OPERATIONS.filter(({ text }) => !/^[A-Z].*[^.]$/.test(text))).toEqual([]);
+    expect(ALL_API_OPERATIONS.filter(({ text }) => !/^[A-Z].*[^.]$/.test(text))).toEqual([]);
   });
 
   test("is behind every method of gRPC", () => {
-    const links = Object.keys(STREAMS).map(
+    const links = Object.keys(NODE_STREAM_OPERATIONS).map(
       (name) => `/stet.node.v1.NodeLink/${name.charAt(0).toUpperCase()}${name.slice(1)}`,
     );
     const known = new Set([...BUILT_IN_METHODS.keys(), ...links, ...OTHERS.keys()]);

@@ -14,7 +14,7 @@ import type { NodeService } from "#base/service-table";
 import { createOperatorCommands } from "#cli/operator/operator-commands";
 import { SERVER_FLAGS } from "#cli/server-flags";
 import { ERRORS } from "#core/errors/index";
-import { OPERATIONS } from "#node/ports/operations";
+import { ALL_API_OPERATIONS } from "#node/ports/operations";
 import { blankCommentsAndTexts, ROOT, readSources, type SourceFile } from "./source-files.ts";
 
 const LIST = join(ROOT, "test/tidy/surface.txt");
@@ -54,7 +54,7 @@ function printSurface(): string {
       ALL_ROUTES.map(({ method, path }) => `${method} ${path}`),
     ),
     section("ingress", ["/{service}/...", ...[...RESTATE_ROUTES.keys()].map(restatePath)]),
-    section("operations of each port", OPERATIONS.map(lineOf)),
+    section("operations of each port", ALL_API_OPERATIONS.map(lineOf)),
     section(
       "stet server",
       SERVER_FLAGS.map(({ syntax }) => syntax),

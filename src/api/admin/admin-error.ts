@@ -73,7 +73,7 @@ export function invalidField(
 /**
  * Creates the error for deleting a deployment without `force`. Graceful deletion is not supported.
  */
-export function unforcedDeletion(): AdminError {
+export function forceRequiredError(): AdminError {
   return new AdminError(
     "NOT_SUPPORTED",
     "Graceful deployment deletion (force=false) is not yet supported. Repeat it with force=true: " +

@@ -6,7 +6,7 @@ import type { NodeCallOptions } from "#cluster";
 import type { SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import type { IndexQuery } from "#core/filter-words/index";
 import type { ContentCaches, InvocationId } from "#core/model/index";
-import type { DocumentCopies } from "#platform/documents/document-copies";
+import type { DocumentCopyWaiter } from "#platform/documents/document-copies";
 import type { NamedCall, PayloadRules } from "#runtime/calls/named-call";
 import type {
   AuditStore,
@@ -36,10 +36,10 @@ import type { RuleServices } from "./routes/rules.ts";
 import type { SigningServices } from "./routes/signed-tokens.ts";
 import type { SubscriptionServices } from "./routes/subscriptions.ts";
 import type { StreamViewServices } from "./routes/view-streams.ts";
-import type { CauseTrends } from "./views/cause-trends.ts";
+import type { FailureCauseTrends } from "./views/cause-trends.ts";
 import type { EventStreamLimiter } from "./views/event-stream.ts";
-import type { LiveResponses } from "./views/live-responses.ts";
-import type { OutlookService } from "./views/outlook-service.ts";
+import type { LongPollCache } from "./views/live-responses.ts";
+import type { ActivityOverviewService } from "./views/outlook-service.ts";
 
 /** The response of `GET /version`, apart from the API versions. */
 export interface VersionInfo {
@@ -149,7 +149,7 @@ export type AllAdminServices = AdminServices &
 
 /**
  * The dependencies that all admin routes may use. A feature declares additional dependencies with
- * `routeWith`.
+ * `createRouteBuilder`.
  */
 export interface AdminServices {
   readonly registry: SchemaRegistry;
@@ -157,7 +157,7 @@ export interface AdminServices {
   readonly board: OperatorBoard;
   /** Returns the storage format that the cluster has enabled. */
   readonly format: () => number;
-  readonly copies: DocumentCopies;
+  readonly copies: DocumentCopyWaiter;
   readonly auditStore: Pick<AuditStore, "lines" | "segments">;
   readonly subscriptions: Pick<SubscriptionService, "list">;
   readonly partitions: PartitionClient;
@@ -168,9 +168,9 @@ export interface AdminServices {
   /** Caches for data that was read from invocations and objects. */
   readonly caches: ContentCaches;
   readonly streams: EventStreamLimiter;
-  readonly live: Pick<LiveResponses, "answer" | "next">;
-  readonly trends: CauseTrends;
-  readonly outlook: Pick<OutlookService, "answer">;
+  readonly live: Pick<LongPollCache, "answer" | "next">;
+  readonly trends: FailureCauseTrends;
+  readonly outlook: Pick<ActivityOverviewService, "answer">;
   readonly schedules: PartitionScanner["schedules"];
   readonly operations: OperationDirectory;
   /** Undefined on nodes without a query engine. */

@@ -3,8 +3,8 @@ import type { Operation } from "#base/operation";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { HttpHandler, HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import { Authorizer, type RateOptions } from "#security/auth/authorizer";
-import { knownTokens } from "#security/auth/known-tokens";
-import { LOCAL_SOCKET } from "#security/auth/local-socket";
+import { tokenAuthenticator } from "#security/auth/known-tokens";
+import { UNIX_SOCKET_AUTHENTICATOR } from "#security/auth/local-socket";
 import { AdminError } from "./admin-error.ts";
 import type { AllAdminServices } from "./admin-services.ts";
 import { OperatorBoard } from "./board/board.ts";
@@ -12,8 +12,8 @@ import type { SharedListOptions } from "./board/shared-list.ts";
 import {
   BodyBudget,
   type BodyReservation,
-  CHANGES_HELD_BYTES_MAX,
-  READS_HELD_BYTES_MAX,
+  READ_BODY_BUDGET_BYTES,
+  WRITE_BODY_BUDGET_BYTES,
 } from "./body-size.ts";
 import { OperationDirectory, type OperationPeers } from "./bulk/operation-directory.ts";
 import { toAdminError } from "./error-mapping.ts";
@@ -28,15 +28,15 @@ import { isCrossSiteChange } from "./foreign-pages.ts";
 import { adminOpenApi } from "./openapi-document.ts";
 import { readRequest } from "./read-request.ts";
 import { handleWithAudit, requestIdOf } from "./record-request.ts";
-import { type CallInventory, RemovedDeployments } from "./removed-deployments.ts";
+import { type InvocationScanDependencies, RemovedDeployments } from "./removed-deployments.ts";
 import type { RouteReply, RouteRequest } from "./route.ts";
 import { type RouteMatch, Router } from "./router.ts";
 import { ALL_ROUTES } from "./routes/all-routes.ts";
 import { health } from "./routes/server.ts";
-import { CauseTrends } from "./views/cause-trends.ts";
+import { FailureCauseTrends } from "./views/cause-trends.ts";
 import { EventStreamLimiter } from "./views/event-stream.ts";
-import { LiveResponses } from "./views/live-responses.ts";
-import { OutlookService } from "./views/outlook-service.ts";
+import { LongPollCache } from "./views/live-responses.ts";
+import { ActivityOverviewService } from "./views/outlook-service.ts";
 import { WebUi } from "./web-ui/web-ui.ts";
 
 export type AdminOptions = Omit<
@@ -58,7 +58,7 @@ export type AdminOptions = Omit<
      * Finds the deployments that unfinished invocations still need. Without it, the registry keeps
      * removed deployments forever.
      */
-    readonly callInventory?: CallInventory;
+    readonly callInventory?: InvocationScanDependencies;
     /** The maximum number of concurrent requests. Further requests get status 429. */
     readonly concurrentRequestsMax?: number | undefined;
     /** Enforces the rate limits of tokens. Without it, the admin API does not limit rates. */
@@ -94,9 +94,9 @@ export function createAdmin(options: AdminOptions): Admin {
   const { registry, callInventory, logger } = options;
   const removed = callInventory && new RemovedDeployments(registry, callInventory, logger);
   const operations = new OperationDirectory(options.peers ?? ALONE);
-  const live = new LiveResponses(options.changes);
+  const live = new LongPollCache(options.changes);
   const board = new OperatorBoard({ ...options, onChange: () => live.noteChange() });
-  const outlook = new OutlookService(registry.view());
+  const outlook = new ActivityOverviewService(registry.view());
   const unfollow = registry.onChange((snapshot) => {
     outlook.noteRegistry(snapshot, options.clock.nowMs());
     // Refresh the long-polled invocation lists, because they flag invocations whose deployment was
@@ -111,7 +111,7 @@ export function createAdmin(options: AdminOptions): Admin {
     streams: new EventStreamLimiter(),
     live,
     outlook,
-    trends: new CauseTrends(),
+    trends: new FailureCauseTrends(),
     pause: options.pause ?? ((durationMs) => sleep(durationMs)),
     noteDeploymentChange: () => removed?.noteChange(),
     adminOpenApi: () => adminOpenApi(ALL_ROUTES, options.versionInfo.ownVersion),
@@ -158,8 +158,8 @@ class AdminServer {
   readonly #webUi: WebUi;
   readonly #authorizer: Authorizer;
   readonly #requestsMax: number;
-  readonly #readBodyBudget = new BodyBudget(READS_HELD_BYTES_MAX);
-  readonly #changeBodyBudget = new BodyBudget(CHANGES_HELD_BYTES_MAX);
+  readonly #readBodyBudget = new BodyBudget(READ_BODY_BUDGET_BYTES);
+  readonly #changeBodyBudget = new BodyBudget(WRITE_BODY_BUDGET_BYTES);
   #requestCount = 0;
 
   constructor(
@@ -172,7 +172,7 @@ class AdminServer {
     const { tokens, authenticators, logger, clock } = services;
     this.#authorizer = new Authorizer({
       isProtected: () => tokens.isProtected || authenticators.length > 0,
-      authenticators: [LOCAL_SOCKET, knownTokens(tokens), ...authenticators],
+      authenticators: [UNIX_SOCKET_AUTHENTICATOR, tokenAuthenticator(tokens), ...authenticators],
       logger,
       clock,
       rates,

@@ -4,7 +4,7 @@ import type { QueryRows } from "#runtime/replay-check/index";
 import type { QueryRunner } from "./admin-services.ts";
 
 /** Returns a function that runs SQL and returns the rows, for the node's own checks. */
-export function rowQueryOf(runner: QueryRunner, signal: AbortSignal): QueryRows {
+export function createRowQuery(runner: QueryRunner, signal: AbortSignal): QueryRows {
   return async <T>(query: string): Promise<readonly T[]> => {
     const answer = new ByteGatherer();
     const { chunks } = await runner.query(query, "json", { signal });

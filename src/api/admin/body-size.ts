@@ -12,7 +12,7 @@ const VALUES_MAX = 10_000;
 const LIST_VALUES_MAX = 250_000;
 
 /** The request body limits (bytes and number of JSON values) from which a route chooses. */
-export const BODY_SIZES = {
+export const BODY_SIZE_LIMITS = {
   small: { bytesMax: REQUEST_BYTES_MAX, valuesMax: VALUES_MAX },
   /** For a simple body with long strings, such as SQL, or for bytes that the node only forwards. */
   text: { bytesMax: LARGE_BODY_BYTES_MAX, valuesMax: VALUES_MAX },
@@ -24,14 +24,14 @@ export const BODY_SIZES = {
   payloads: { bytesMax: LARGE_BODY_BYTES_MAX, valuesMax: Number.POSITIVE_INFINITY },
 } as const;
 
-export type BodySize = keyof typeof BODY_SIZES;
+export type BodySize = keyof typeof BODY_SIZE_LIMITS;
 
 /**
  * The total bytes of large bodies that requests in progress may hold. Reads and changes have
  * separate budgets, so that reads cannot starve changes.
  */
-export const READS_HELD_BYTES_MAX = 128 * 1024 * 1024;
-export const CHANGES_HELD_BYTES_MAX = 512 * 1024 * 1024;
+export const READ_BODY_BUDGET_BYTES = 128 * 1024 * 1024;
+export const WRITE_BODY_BUDGET_BYTES = 512 * 1024 * 1024;
 
 /** Closes the connection, which cannot be reused while the rest of the body may be unread. */
 const CLOSE = { connection: "close" };
@@ -41,7 +41,7 @@ const CLOSE = { connection: "close" };
  *
  * @param most the limit as text, such as `65536 bytes`
  */
-export function tooLarge(most: string): AdminError {
+export function bodyTooLargeError(most: string): AdminError {
   const text = `length limit exceeded: the body of this request may have at most ${most}`;
   return new AdminError("PAYLOAD_TOO_LARGE", text, { form: "text", headers: CLOSE });
 }

@@ -1,7 +1,7 @@
 /** Parses JSON from clients, with a bound on the parsing cost. */
 import { REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { awaitTimeSlice } from "#platform/listener/body-throttle";
-import { tooLarge } from "./body-size.ts";
+import { bodyTooLargeError } from "./body-size.ts";
 
 /** The maximum nesting depth of a request body. No valid request needs more than a few levels. */
 const DEPTH_MAX = 128;
@@ -11,7 +11,7 @@ const DEPTH_MAX = 128;
  *
  * @throws SyntaxError, or AdminError `PAYLOAD_TOO_LARGE`
  */
-export function parseBounded(text: string, valuesMax: number): unknown {
+export function parseBoundedJson(text: string, valuesMax: number): unknown {
   let depth = -1;
   let valueCount = 0;
   for (let at = 0; at < text.length; at++) {
@@ -19,7 +19,7 @@ export function parseBounded(text: string, valuesMax: number): unknown {
     if (character === '"') at = endOfString(text, at);
     else if (character === "]" || character === "}") depth--;
     else if (character === "[" || character === "{" || character === ",") {
-      if (++valueCount > valuesMax) throw tooLarge(`${valuesMax} values`);
+      if (++valueCount > valuesMax) throw bodyTooLargeError(`${valuesMax} values`);
       if (character !== "," && ++depth > DEPTH_MAX) {
         throw new SyntaxError(`nested deeper than ${DEPTH_MAX} levels`);
       }
@@ -44,7 +44,7 @@ const CONTENTS = /(?:[^"\\]+|\\u.{4}|\\[^u])*/sy;
  *
  * @throws SyntaxError, or AdminError `PAYLOAD_TOO_LARGE`
  */
-export async function parseLongStrings(
+export async function parseJsonWithLongStrings(
   pieces: Iterable<string>,
   valuesMax: number,
 ): Promise<unknown> {
@@ -60,7 +60,7 @@ export async function parseLongStrings(
       if (open === undefined) outline += part;
       else open.push(JSON.parse(`"${part}"`));
       if (outline.length > REQUEST_BYTES_MAX) {
-        throw tooLarge(`${REQUEST_BYTES_MAX} bytes outside of its strings`);
+        throw bodyTooLargeError(`${REQUEST_BYTES_MAX} bytes outside of its strings`);
       }
       text = text.slice(end);
       if (!text.startsWith('"')) break;
@@ -71,7 +71,7 @@ export async function parseLongStrings(
     await awaitTimeSlice();
   }
   if (open !== undefined) throw new SyntaxError("EOF while parsing a string");
-  const json = withStrings(parseBounded(outline, valuesMax), strings);
+  const json = withStrings(parseBoundedJson(outline, valuesMax), strings);
   // Yield again, because joining a long string takes about as long as parsing a piece.
   await awaitTimeSlice();
   return json;

@@ -3,13 +3,13 @@
  * deployment states and removals all use this count.
  */
 
-import { ANY_NAME, parseSink } from "#connectors/subscriptions/sink";
+import { parseSink, SINK_WILDCARD } from "#connectors/subscriptions/sink";
 import {
-  type CodeNeed,
-  countedAs,
+  CODE_DEPENDENT_KINDS,
+  type CodeDependents,
+  type CodeDependentsReport,
   type DeploymentState,
-  NEED_KINDS,
-  type NeedsReport,
+  formatDependentCount,
 } from "#core/api-types/replay-check";
 import {
   type DeploymentId,
@@ -21,7 +21,7 @@ import type { SchemaSnapshot } from "#runtime/schema/index";
 import { canaryDeploymentsOf } from "#runtime/schema/latest-services";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices } from "./admin-services.ts";
-import { rowQueryOf } from "./ask-rows.ts";
+import { createRowQuery } from "./ask-rows.ts";
 import type { RouteRequest } from "./route.ts";
 
 export type RequestCaller = Pick<RouteRequest<unknown, unknown>, "identity" | "signal">;
@@ -30,7 +30,8 @@ export type RequestCaller = Pick<RouteRequest<unknown, unknown>, "identity" | "s
  * Calls, schedules or subscriptions that target one handler, before the deployment that will serve
  * them is determined.
  */
-interface Demand extends Pick<CodeNeed, "kind" | "service" | "handler" | "count" | "example"> {
+interface Demand
+  extends Pick<CodeDependents, "kind" | "service" | "handler" | "count" | "example"> {
   /**
    * The deployment on which the call has recorded steps, or on which its first attempt is running.
    */
@@ -56,11 +57,11 @@ export function deploymentOfCall(
  *
  * @param ids if given, only these calls count, and no schedules or subscriptions
  */
-export async function findCodeNeeds(
+export async function findDeploymentDependents(
   services: AdminServices,
   caller: RequestCaller,
   ids?: readonly InvocationId[],
-): Promise<NeedsReport> {
+): Promise<CodeDependentsReport> {
   // Read schedules and subscriptions first, so that a call that they make in the meantime is
   // counted too.
   const sources = ids === undefined ? await findSources(services, caller) : [];
@@ -70,7 +71,10 @@ export async function findCodeNeeds(
     .filter(({ service }) => !isEventService(service))
     .map((demand) => resolveNeed(schema, demand));
   const same = Map.groupBy(resolved, ({ count, example, ...rest }) => JSON.stringify(rest));
-  const needs = [...same.values()].map((all) => ({ ...(all[0] as CodeNeed), count: sumOf(all) }));
+  const needs = [...same.values()].map((all) => ({
+    ...(all[0] as CodeDependents),
+    count: sumOf(all),
+  }));
   const latest = schema.latestRevisions().map(({ deployment }) => deployment);
   const active = new Set([...latest, ...canaryDeploymentsOf(schema.document)].map(({ id }) => id));
   const byDeployment = Map.groupBy(needs, ({ deployment }) => deployment);
@@ -86,7 +90,7 @@ export async function requireDrained(
   caller: RequestCaller,
   ids: readonly string[],
 ): Promise<void> {
-  const { deployments } = await findCodeNeeds(services, caller);
+  const { deployments } = await findDeploymentDependents(services, caller);
   const reasons = deployments
     .filter(({ id, state }) => state !== "Drained" && ids.includes(id))
     .map(({ id, state, needed_by: needs }) =>
@@ -105,7 +109,7 @@ async function findCalls(
     throw new AdminError("QUERY_UNAVAILABLE", "Counting calls needs a node that answers SQL");
   }
   const named = ids === undefined ? "" : `AND id IN ('${ids.join("', '")}')`;
-  const ask = rowQueryOf(introspection, signal);
+  const ask = createRowQuery(introspection, signal);
   return ask<Demand>(
     "SELECT kind, service, handler, type, pinned, count(*) AS count, min(id) AS example FROM (" +
       "SELECT id, target_service_name AS service, target_handler_name AS handler, " +
@@ -140,12 +144,12 @@ async function findSources(
     const target = parseSink(sink);
     // Skip subscriptions with the handler `*`, because each ingested record selects its own
     // handler.
-    if (target.handler !== ANY_NAME) add({ kind: "subscription", ...target, example: id });
+    if (target.handler !== SINK_WILDCARD) add({ kind: "subscription", ...target, example: id });
   }
   return [...found.values()];
 }
 
-function resolveNeed(schema: SchemaSnapshot, demand: Demand): CodeNeed {
+function resolveNeed(schema: SchemaSnapshot, demand: Demand): CodeDependents {
   const { kind, service, handler, type, count, example } = demand;
   const stored = schema.storedDeployment(deploymentOfCall(schema, demand) ?? "");
   const registeredType = stored?.services.find(({ name }) => name === service)?.type;
@@ -153,19 +157,19 @@ function resolveNeed(schema: SchemaSnapshot, demand: Demand): CodeNeed {
   return { kind, service, handler, ...target, count: Number(count), example };
 }
 
-function stateOf(id: string, isActive: boolean, needs: readonly CodeNeed[]): DeploymentState {
+function stateOf(id: string, isActive: boolean, needs: readonly CodeDependents[]): DeploymentState {
   const countOf = (...kinds: readonly string[]) =>
     sumOf(needs.filter(({ kind }) => kinds.includes(kind)));
-  const present = NEED_KINDS.filter((kind) => countOf(kind) > 0);
+  const present = CODE_DEPENDENT_KINDS.filter((kind) => countOf(kind) > 0);
   const old = needs.length > 0 ? "Draining" : "Drained";
   return {
     id,
     state: isActive ? "Active" : old,
     invocations: countOf("running", "queued", "delayed"),
-    needed_by: present.map((kind) => countedAs(kind, countOf(kind))).join(", "),
+    needed_by: present.map((kind) => formatDependentCount(kind, countOf(kind))).join(", "),
   };
 }
 
-function sumOf(needs: readonly CodeNeed[]): number {
+function sumOf(needs: readonly CodeDependents[]): number {
   return needs.reduce((sum, { count }) => sum + count, 0);
 }

@@ -8,7 +8,7 @@ import {
   ServiceReports,
   type StoredDeployment,
 } from "#runtime/schema/index";
-import { lastChangeOf } from "#runtime/schema/release";
+import { lastReleaseChange } from "#runtime/schema/release";
 import { currentReleaseOf } from "#runtime/schema/release-changes";
 import { formatNanoTimestamp } from "./nano-timestamp.ts";
 import { serviceBody } from "./service-body.ts";
@@ -82,7 +82,11 @@ export function deploymentDetails(
   snapshot: SchemaSnapshot,
   { hidesSecrets = false, rules }: { hidesSecrets?: boolean; rules?: readonly FlowRule[] },
 ): DeploymentReply<ServiceReply> {
-  const body = deploymentBody(deployment, servicesOf(deployment, snapshot, rules), hidesSecrets);
+  const body = deploymentBody(
+    deployment,
+    deploymentServiceBodies(deployment, snapshot, rules),
+    hidesSecrets,
+  );
   return { ...body, release: releaseOf(deployment, snapshot) };
 }
 
@@ -94,7 +98,7 @@ function releaseOf(
   // The registry drops old gradual releases. `isHeld` still records that the deployment takes no
   // calls, so report it as rolled back.
   if (release === undefined) return deployment.isHeld && { state: "rolled-back", percent: 0 };
-  const { state, percent } = lastChangeOf(release);
+  const { state, percent } = lastReleaseChange(release);
   return { state, percent };
 }
 
@@ -103,7 +107,7 @@ function releaseOf(
  *
  * @param rules the flow-control rules. Without them, the bodies do not mention rules.
  */
-export function servicesOf(
+export function deploymentServiceBodies(
   deployment: StoredDeployment,
   snapshot: SchemaSnapshot,
   rules: readonly FlowRule[] | undefined,

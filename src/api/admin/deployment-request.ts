@@ -2,7 +2,7 @@ import { z } from "zod";
 import { Secret } from "#base/secret";
 import {
   type DeploymentConnection,
-  guardUri,
+  maskUriSecrets,
   readDeploymentAddress,
   readFunctionArn,
   revealUri,
@@ -57,7 +57,7 @@ export interface ConnectionFields {
  *   omits
  * @throws AdminError if the fields are invalid
  */
-export function connectionOf(
+export function parseDeploymentConnection(
   fields: ConnectionFields,
   present?: DeploymentConnection,
 ): DeploymentConnection {
@@ -81,7 +81,7 @@ export function connectionOf(
   if (typeof role === "string" && present !== undefined) throw otherType("http", "lambda");
   const wasHttp1 = present?.httpVersion === "http1" && present.lambda === undefined;
   return {
-    ...guardUri(address),
+    ...maskUriSecrets(address),
     httpVersion: (useHttp11 ?? wasHttp1) ? "http1" : "h2",
     additionalHeaders,
   };

@@ -65,7 +65,7 @@ export function statusFailure(response: DiscoverResponse): DiscoveryFailure {
       : "final";
   const hint =
     "Make sure the provided URI has the correct path where the Restate SDK endpoint is mounted. ";
-  const reason = describeAnswer(response, hint);
+  const reason = describeErrorResponse(response, hint);
   return { kind, error: discoveryError("DEPLOYMENT_UNREACHABLE", reason) };
 }
 
@@ -147,7 +147,7 @@ function hintFor(error: unknown, uri: string): string {
 }
 
 /** Describes an unsuccessful response. `notFoundHint` is added for status 404. */
-export function describeAnswer(
+export function describeErrorResponse(
   { status, headers, body }: DiscoverResponse,
   notFoundHint: string,
 ): string {

@@ -58,14 +58,14 @@ export interface PostRequest extends DiscoverRequest {
 /** Sends one POST request to a deployment, with the same added headers and errors as `Discover`. */
 export type PostToDeployment = (request: PostRequest) => Promise<DiscoverResponse>;
 
-export interface DiscoveryTools {
+export interface DiscoveryDependencies {
   readonly discover: Discover;
   readonly clock: Clock;
   readonly pause: (durationMs: number) => Promise<void>;
 }
 
 /** The client that waits for a registration. */
-export interface DiscoveryClient {
+export interface RegistrationCaller {
   readonly userAgent: string | undefined;
   /** Aborted when the client disconnects. */
   readonly signal: AbortSignal;
@@ -108,9 +108,9 @@ const COMMAND_LINE_TIMEOUT_MS = 10_000;
  * @throws AdminError with the reason why discovery failed
  */
 export async function discoverDeployment(
-  { discover, clock, pause }: DiscoveryTools,
+  { discover, clock, pause }: DiscoveryDependencies,
   target: DeploymentConnection,
-  client: DiscoveryClient,
+  client: RegistrationCaller,
 ): Promise<DiscoveredDeployment> {
   const { uri, secretUri, httpVersion, lambda, additionalHeaders } = target;
   const headers = [["accept", DISCOVERY_ACCEPT] as const, ...revealHeaders(additionalHeaders)];
@@ -127,7 +127,10 @@ export async function discoverDeployment(
   }
 }
 
-function retryTimeoutOf(kind: DiscoveryFailureKind, { userAgent = "" }: DiscoveryClient): number {
+function retryTimeoutOf(
+  kind: DiscoveryFailureKind,
+  { userAgent = "" }: RegistrationCaller,
+): number {
   const timeoutMs = RETRY_TIMEOUT_MS[kind];
   return COMMAND_LINE.test(userAgent) ? Math.min(timeoutMs, COMMAND_LINE_TIMEOUT_MS) : timeoutMs;
 }

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
-import { wrongType } from "./shape-problem.ts";
+import { wrongTypeMessage } from "./shape-problem.ts";
 
 /**
  * Returns the schema of a duration in a request body. It yields milliseconds, or `undefined` for
@@ -9,7 +9,7 @@ import { wrongType } from "./shape-problem.ts";
  */
 export function durationSchema(): z.ZodType<number | undefined> {
   return z
-    .string({ error: (issue) => wrongType(issue.input, "a human-friendly duration string") })
+    .string({ error: (issue) => wrongTypeMessage(issue.input, "a human-friendly duration string") })
     .nullish()
     .transform((text, context) => {
       if (text === null || text === undefined) return undefined;

@@ -6,7 +6,7 @@ import { printJson } from "#base/json-text";
 import { awaitTimeSlice } from "#platform/listener/body-throttle";
 import type { HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import { AdminError } from "./admin-error.ts";
-import { type BodyReservation, tooLarge } from "./body-size.ts";
+import { type BodyReservation, bodyTooLargeError } from "./body-size.ts";
 import type { ReplyStream } from "./route.ts";
 
 /** Smaller bodies are not worth compressing. */
@@ -43,7 +43,8 @@ export async function readBody(
   request: HttpRequest,
   { bytesMax, hold, takesTurns }: BodyBounds,
 ): Promise<Uint8Array> {
-  if (Number(request.headers["content-length"]) > bytesMax) throw tooLarge(`${bytesMax} bytes`);
+  if (Number(request.headers["content-length"]) > bytesMax)
+    throw bodyTooLargeError(`${bytesMax} bytes`);
   const gathered = new ByteGatherer();
   const blocks: Uint8Array[] = [];
   let byteCount = 0;
@@ -52,7 +53,7 @@ export async function readBody(
   try {
     for await (const chunk of body) {
       byteCount += chunk.length;
-      if (byteCount > bytesMax) throw tooLarge(`${bytesMax} bytes`);
+      if (byteCount > bytesMax) throw bodyTooLargeError(`${bytesMax} bytes`);
       hold.growTo(byteCount);
       gathered.add(chunk);
       if (gathered.byteCount < BLOCK_BYTES) continue;

@@ -5,8 +5,8 @@
 
 import { formatDuration } from "#base/duration";
 import { decodeJson } from "#base/json-bytes";
-import { addCounts, type ExpiryCounts, type ExpiryForecast } from "#core/api-types/expiry";
-import { allows } from "#core/records/formats";
+import { addExpiryCounts, type ExpiryCounts, type ExpiryForecast } from "#core/api-types/expiry";
+import { formatAllows } from "#core/records/formats";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import { type ObjectSettings, objectSettingsOf } from "#runtime/schema/object-settings";
 import { AdminError } from "./admin-error.ts";
@@ -21,7 +21,7 @@ const PAGE_MS_MAX = 1_000;
 
 type Services = Pick<AdminServices, "inspection" | "clock" | "format">;
 
-export interface ForecastQuery extends Pick<ObjectSettings, "expiresAfterMs" | "handler"> {
+export interface ExpiryForecastQuery extends Pick<ObjectSettings, "expiresAfterMs" | "handler"> {
   readonly service: string;
   /** The `next_page` of the previous page. */
   readonly after?: string | undefined;
@@ -34,9 +34,9 @@ export interface ForecastQuery extends Pick<ObjectSettings, "expiresAfterMs" | "
  */
 export async function forecastExpiry(
   { inspection, clock, format }: Services,
-  { service, expiresAfterMs, handler, after }: ForecastQuery,
+  { service, expiresAfterMs, handler, after }: ExpiryForecastQuery,
 ): Promise<ExpiryForecast> {
-  if (!allows(format(), "object-catalogue")) {
+  if (!formatAllows(format(), "object-catalogue")) {
     const text = 'Objects can expire after "stet cluster finish-upgrade"';
     throw new AdminError("UPGRADE_UNFINISHED", text);
   }
@@ -49,7 +49,7 @@ export async function forecastExpiry(
     const request = { partitionId, service, expiresAfterMs: expiresAfterMs ?? null, after: next };
     const bytes = await queryPartition(inspection, "console.expiry", request);
     const answer = decodeJson<ExpiryResponse>(bytes as Uint8Array);
-    counts = addCounts(counts, answer);
+    counts = addExpiryCounts(counts, answer);
     rowCount += answer.rowCount;
     next = answer.next;
     if (next === null) partitionId = partitionIds[++index];
@@ -74,7 +74,7 @@ export function expiryMsOf(snapshot: SchemaSnapshot, name: string): number | und
  * Returns the first page of a forecast for each service whose objects would expire sooner after a
  * change of the registry, or `undefined` if there are no such objects.
  */
-export async function forecastChange(
+export async function forecastExpiryChange(
   services: Services,
   before: SchemaSnapshot,
   after: SchemaSnapshot,
@@ -95,7 +95,9 @@ export async function forecastChange(
  * expire sooner because of it. The objects are counted before the change, because the change starts
  * their deletion.
  */
-export async function changeWithForecast<Outcome extends { readonly snapshot: SchemaSnapshot }>(
+export async function changeWithExpiryForecast<
+  Outcome extends { readonly snapshot: SchemaSnapshot },
+>(
   services: Services & Pick<AdminServices, "registry">,
   { isDryRun, names }: { readonly isDryRun: boolean; readonly names: readonly string[] },
   change: (isDryRun: boolean) => Promise<Outcome>,
@@ -106,6 +108,6 @@ export async function changeWithForecast<Outcome extends { readonly snapshot: Sc
   const mayRemove = names.some((name) => expiryMsOf(before, name) !== undefined);
   if (!isDryRun && !mayRemove) return change(false);
   const planned = await change(true);
-  const expiry = await forecastChange(services, before, planned.snapshot);
+  const expiry = await forecastExpiryChange(services, before, planned.snapshot);
   return { ...(isDryRun ? planned : await change(false)), expiry };
 }

@@ -2,9 +2,9 @@
 import type { InvocationId } from "#core/model/index";
 import type { QueryRows } from "#runtime/replay-check/index";
 import { sqlListOf } from "#runtime/replay-check/recorded-calls";
-import { lastChangeOf, type Release } from "#runtime/schema/release";
+import { lastReleaseChange, type Release } from "#runtime/schema/release";
 
-export interface LeftInvocation {
+export interface RollbackLeftover {
   readonly id: InvocationId;
   readonly target: string;
   readonly service: string;
@@ -26,20 +26,20 @@ const COLUMNS =
  * is included only while its attempt runs on the new deployment, or if it was paused during the
  * release, because nothing records which deployment it was paused on.
  */
-export async function findLeftInvocations(
+export async function findRollbackLeftovers(
   ask: QueryRows,
   release: Release,
   { after = "", limit }: { readonly after?: string | undefined; readonly limit: number },
-): Promise<{ readonly page: readonly LeftInvocation[]; readonly remaining: number }> {
+): Promise<{ readonly page: readonly RollbackLeftover[]; readonly remaining: number }> {
   const id = sqlListOf([release.deploymentId]);
-  const [start, end] = [release.history[0], lastChangeOf(release)].map(({ atMs }) =>
+  const [start, end] = [release.history[0], lastReleaseChange(release)].map(({ atMs }) =>
     sqlListOf([new Date(atMs).toISOString()]),
   );
   const unpinned =
     `(status = 'running' AND last_attempt_deployment_id = ${id}) OR (status = 'paused' AND ` +
     `target_service_name IN (${sqlListOf(release.services)}) AND modified_at >= ${start} AND ` +
     `running_at <= ${end})`;
-  const rows = await ask<LeftInvocation & { readonly total: number }>(
+  const rows = await ask<RollbackLeftover & { readonly total: number }>(
     `SELECT ${COLUMNS}, count(*) OVER () AS total FROM sys_invocation ` +
       "WHERE status <> 'completed' AND id > " +
       `${sqlListOf([after])} AND (pinned_deployment_id = ${id} ` +
@@ -52,7 +52,7 @@ export async function findLeftInvocations(
 export function rereadInvocations(
   ask: QueryRows,
   ids: readonly InvocationId[],
-): Promise<readonly LeftInvocation[]> {
+): Promise<readonly RollbackLeftover[]> {
   return ask(
     `SELECT ${COLUMNS} FROM sys_invocation WHERE id ` +
       `IN (${sqlListOf(ids)}) AND status <> 'completed'`,

@@ -2,7 +2,7 @@ import { type IndexQuery, isPayloadField } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 import {
   type ChangeReader,
-  outsideLimits,
+  outsideRestrictionsError,
   type PartitionClient,
   type PartitionInspection,
   restrictClient,
@@ -14,20 +14,23 @@ import {
   mayAllowService,
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
-import { type ClientView, viewOf } from "#security/permissions/view";
+import { type ClientView, clientViewOf } from "#security/permissions/view";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices, AllAdminServices, QueryRunner } from "./admin-services.ts";
-import { CauseTrends } from "./views/cause-trends.ts";
+import { FailureCauseTrends } from "./views/cause-trends.ts";
 import type { InspectorQueries } from "./views/inspectors.ts";
-import { listObjectsWithinLimits } from "./views/object-list.ts";
+import { listPermittedObjects } from "./views/object-list.ts";
 
 /**
  * Wraps the admin API's dependencies for one client, so that they show only data that the client
  * may see, and change nothing outside its token's access restrictions. Restricted clients cannot
  * reach the routes that do not enforce restrictions.
  */
-export function servicesFor(services: AllAdminServices, identity: Identity): AllAdminServices {
-  const view = viewOf(identity);
+export function restrictAdminServices(
+  services: AllAdminServices,
+  identity: Identity,
+): AllAdminServices {
+  const view = clientViewOf(identity);
   const { limits } = view;
   const client = `${identity.proof} ${identity.name}`;
   const introspection =
@@ -49,7 +52,7 @@ export function servicesFor(services: AllAdminServices, identity: Identity): All
     changes: { subscribe: () => withoutIds(changes.subscribe()) },
     // Use empty failure trends, because the shared counts include invocations that the token may
     // not see.
-    trends: new CauseTrends(),
+    trends: new FailureCauseTrends(),
     // Add the token's restrictions to the cache key, because clients with different restrictions
     // get different results.
     live: {
@@ -62,7 +65,7 @@ export function servicesFor(services: AllAdminServices, identity: Identity): All
       }
     },
     async sendCall(call) {
-      if (!isWithinRestrictions(limits, call)) throw outsideLimits(limits);
+      if (!isWithinRestrictions(limits, call)) throw outsideRestrictionsError(limits);
       return sendCall(call);
     },
   };
@@ -160,11 +163,11 @@ function limitInspection(
         case "console.object":
         case "console.state-value":
           if (!isWithinRestrictions(limits, { service, key, scope: scope ?? undefined })) {
-            throw outsideLimits(limits);
+            throw outsideRestrictionsError(limits);
           }
           return inspection.inspect(limited);
         case "console.objects":
-          return listObjectsWithinLimits(inspection, limited, limits);
+          return listPermittedObjects(inspection, limited, limits);
         case "console.streams":
           return inspection.inspect({
             ...limited,
@@ -182,7 +185,7 @@ function limitInspection(
         case "console.sampled-times":
           return inspection.inspect(limited);
         default:
-          throw outsideLimits(limits);
+          throw outsideRestrictionsError(limits);
       }
     },
   };

@@ -2,10 +2,10 @@
  * Counts the unfinished calls that keep their old flow-control limit, cost or priority after a
  * service's settings have changed.
  */
-import type { ServiceReport } from "#core/api-types/registry";
+import type { ServiceMetadataReport } from "#core/api-types/registry";
 import { findFlowChanges, type SchemaSnapshot } from "#runtime/schema/index";
 import type { AdminServices } from "./admin-services.ts";
-import { rowQueryOf } from "./ask-rows.ts";
+import { createRowQuery } from "./ask-rows.ts";
 
 /** The timeout of the count. The change is already stored, so its response must not wait long. */
 const COUNT_MS_MAX = 5_000;
@@ -22,7 +22,9 @@ interface Count {
  * Adds `missed_calls` to each service body whose unfinished calls keep earlier flow-control values.
  * It runs no query if the change did not affect those values.
  */
-export async function withMissedCalls<Body extends ServiceReport & { readonly name: string }>(
+export async function withCallsOnOldLimits<
+  Body extends ServiceMetadataReport & { readonly name: string },
+>(
   services: Services,
   bodies: readonly Body[],
   { before, after }: Readonly<Record<"before" | "after", SchemaSnapshot>>,
@@ -60,7 +62,10 @@ async function countUnfinished(
     `AND target_service_name IN (${quoted}) ` +
     `AND created_at <= '${new Date(clock.nowMs()).toISOString()}' GROUP BY service, handler`;
   try {
-    const rows = await rowQueryOf(introspection, AbortSignal.timeout(COUNT_MS_MAX))<Count>(query);
+    const rows = await createRowQuery(
+      introspection,
+      AbortSignal.timeout(COUNT_MS_MAX),
+    )<Count>(query);
     return new Map(rows.map(({ service, handler, count }) => [`${service}/${handler}`, count]));
   } catch {
     // Ignore the failed count: the settings change has succeeded anyway, and the response reports

@@ -14,7 +14,11 @@ import type { DiscoveredDeployment, StoredDeployment } from "#runtime/schema/ind
 import type { AdminServices } from "./admin-services.ts";
 import { runInvocationOperation } from "./bulk/verbs.ts";
 import { discoverDeployment } from "./discovery.ts";
-import { findPausedByFailure, type LeftInvocation, rereadInvocations } from "./left-invocations.ts";
+import {
+  findPausedByFailure,
+  type RollbackLeftover,
+  rereadInvocations,
+} from "./left-invocations.ts";
 import { checkReplay } from "./replay-check.ts";
 import type { RouteRequest } from "./route.ts";
 
@@ -31,7 +35,7 @@ type Client = Pick<RouteRequest<unknown, unknown>, "identity" | "signal" | "user
 type Result = Pick<InvocationMove, "outcome" | "reason">;
 
 /** Carries out one request to move invocations back after a rollback. */
-export class MoveBack {
+export class RollbackInvocationMover {
   readonly #services: AdminServices;
   readonly #client: Client;
   readonly #ask: QueryRows;
@@ -56,7 +60,7 @@ export class MoveBack {
    * @throws AdminError only before anything has changed
    */
   async run(
-    page: readonly LeftInvocation[],
+    page: readonly RollbackLeftover[],
     options: MoveOptions,
   ): Promise<readonly InvocationMove[]> {
     const passed = await this.#check(page);
@@ -75,11 +79,11 @@ export class MoveBack {
     }));
   }
 
-  #destinationOf({ service }: LeftInvocation): StoredDeployment | undefined {
+  #destinationOf({ service }: RollbackLeftover): StoredDeployment | undefined {
     return this.#schema.latestRevision(service)?.deployment;
   }
 
-  #note({ id }: Pick<LeftInvocation, "id">, outcome: MoveOutcome, reason?: string): void {
+  #note({ id }: Pick<RollbackLeftover, "id">, outcome: MoveOutcome, reason?: string): void {
     this.#results.set(id, { outcome, reason });
   }
 
@@ -87,7 +91,7 @@ export class MoveBack {
    * Returns the invocations that pass the replay check, and records the reason for each that does
    * not.
    */
-  async #check(invocations: readonly LeftInvocation[]): Promise<readonly LeftInvocation[]> {
+  async #check(invocations: readonly RollbackLeftover[]): Promise<readonly RollbackLeftover[]> {
     const replayed = await this.#replay(invocations.filter((each) => each.journalLength > 1));
     return invocations.filter((each) => {
       const { id, service, handler } = each;
@@ -103,7 +107,7 @@ export class MoveBack {
     });
   }
 
-  async #replay(invocations: readonly LeftInvocation[]) {
+  async #replay(invocations: readonly RollbackLeftover[]) {
     const replayed = new Map<InvocationId, ReplayedCall>();
     for (const [to, calls] of Map.groupBy(invocations, (each) => this.#destinationOf(each))) {
       if (to === undefined) continue;
@@ -127,7 +131,7 @@ export class MoveBack {
    * Pauses, moves and resumes the invocations. It never throws, and once started it finishes even
    * if the client disconnects.
    */
-  async #moveAll(invocations: readonly LeftInvocation[]): Promise<void> {
+  async #moveAll(invocations: readonly RollbackLeftover[]): Promise<void> {
     if (this.#client.signal.aborted) return;
     const { clock, pause } = this.#services;
     const open = () => invocations.filter(({ id }) => !this.#results.has(id));
@@ -148,7 +152,7 @@ export class MoveBack {
     await Promise.all([...this.#paused].map((id) => this.#resumeUnmoved(id)));
   }
 
-  async #pause(invocation: LeftInvocation): Promise<void> {
+  async #pause(invocation: RollbackLeftover): Promise<void> {
     const { id } = invocation;
     const outcome = await runInvocationOperation(
       { kind: "pause-invocation", invocationId: id },
@@ -166,7 +170,7 @@ export class MoveBack {
   }
 
   /** Moves the invocations that have reached the paused state. */
-  async #moveStopped(invocations: readonly LeftInvocation[]): Promise<void> {
+  async #moveStopped(invocations: readonly RollbackLeftover[]): Promise<void> {
     const ids = invocations.map(({ id }) => id);
     const present = await rereadInvocations(this.#ask, ids);
     for (const id of ids) if (!present.some((each) => each.id === id)) this.#note({ id }, "ended");
@@ -180,7 +184,7 @@ export class MoveBack {
     await Promise.all((await this.#check(grown)).map((each) => this.#move(each)));
   }
 
-  async #move(invocation: LeftInvocation): Promise<void> {
+  async #move(invocation: RollbackLeftover): Promise<void> {
     const { id } = this.#destinationOf(invocation) as StoredDeployment;
     const to: DeploymentChoice = invocation.isPinned ? { kind: "id", id } : { kind: "latest" };
     const outcome = await this.#resume(invocation.id, to);
@@ -209,6 +213,6 @@ export class MoveBack {
   }
 }
 
-function isPaused({ status }: LeftInvocation): boolean {
+function isPaused({ status }: RollbackLeftover): boolean {
   return status === "paused";
 }

@@ -1,10 +1,10 @@
 /** Reads a request's query and body, according to its route's declaration. */
-import { explainStrayDryRun, findStrayDryRun } from "#base/dry-run";
+import { explainIgnoredDryRunFlag, findIgnoredDryRunFlag } from "#base/dry-run";
 import { isPublicOperation } from "#base/operation";
 import { enqueueBody, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-throttle";
 import type { HttpRequest } from "#platform/listener/http-server";
 import { AdminError } from "./admin-error.ts";
-import { BODY_SIZES, type BodyReservation, nodeBusyError } from "./body-size.ts";
+import { BODY_SIZE_LIMITS, type BodyReservation, nodeBusyError } from "./body-size.ts";
 import { readBody } from "./exchange.ts";
 import { parseBody, parseQuery, parseUnexpectedBody } from "./request-body.ts";
 import type { Route, RouteRequest } from "./route.ts";
@@ -33,7 +33,7 @@ export async function readRequest(
     request.resume();
     return { query, body: undefined };
   }
-  const { bytesMax } = BODY_SIZES[route.bodySize];
+  const { bytesMax } = BODY_SIZE_LIMITS[route.bodySize];
   const bytes = await readBody(request, { bytesMax, hold, takesTurns });
   if (route.takes === "bytes") return { query, body: bytes };
   if (takesTurns && bytes.length > UNTHROTTLED_BODY_BYTES) await waitInLine(route);
@@ -63,10 +63,10 @@ function refuseStrayDryRun(
   source: "headers" | keyof Read,
   members: unknown,
 ): void {
-  const stray = findStrayDryRun(members, dryRun?.in === source ? dryRun.as : undefined);
+  const stray = findIgnoredDryRunFlag(members, dryRun?.in === source ? dryRun.as : undefined);
   if (stray === undefined) return;
   const way =
     dryRun &&
     (dryRun.in === "body" ? `"${dryRun.as}": true in the body` : `${dryRun.as}=true in the query`);
-  throw new AdminError("INVALID_ARGUMENT", explainStrayDryRun(operation.name, stray, way));
+  throw new AdminError("INVALID_ARGUMENT", explainIgnoredDryRunFlag(operation.name, stray, way));
 }

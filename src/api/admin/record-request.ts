@@ -2,12 +2,12 @@ import { isPublicOperation } from "#base/operation";
 import type { Random } from "#base/random";
 import type { HttpRequest } from "#platform/listener/http-server";
 import { printAuditFields } from "#security/audit/audit-fields";
-import type { AuditEnd } from "#security/audit/audit-log";
+import type { AuditResponseInfo } from "#security/audit/audit-log";
 import { NO_AUDIT } from "#security/audit/no-audit";
 import type { Identity, RequestCredentials } from "#security/auth/identity";
 import type { AllAdminServices } from "./admin-services.ts";
 import { toAdminError } from "./error-mapping.ts";
-import { servicesFor } from "./limit-services.ts";
+import { restrictAdminServices } from "./limit-services.ts";
 import { isDryRun } from "./read-request.ts";
 import type { Route, RouteReply, RouteRequest } from "./route.ts";
 
@@ -32,7 +32,7 @@ export async function handleWithAudit(
   request: RouteRequest<unknown, unknown>,
 ): Promise<RouteReply> {
   const { audit = NO_AUDIT } = services;
-  const handle = async () => route.handle(request, servicesFor(services, identity));
+  const handle = async () => route.handle(request, restrictAdminServices(services, identity));
   const { operation, records } = route;
   // Write requests pass through the audit log even while it is off, because creating the first
   // token turns the log on and must be recorded.
@@ -62,7 +62,7 @@ interface Admitted {
   readonly credentials: RequestCredentials;
 }
 
-function endOf({ operation }: Route, { headers, recorded = {} }: RouteReply): AuditEnd {
+function endOf({ operation }: Route, { headers, recorded = {} }: RouteReply): AuditResponseInfo {
   const { details = {}, ...end } = recorded;
   // The `location` header ends with the id of the resource that the request has created.
   const created = operation.access === "change" && headers?.["location"]?.split("/").at(-1);

@@ -6,7 +6,7 @@ import type { SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
 import { deploymentOfCall } from "./code-needs.ts";
 
 /** The dependencies for finding the deployments that calls still need. */
-export interface CallInventory {
+export interface InvocationScanDependencies {
   readonly scanner: Pick<PartitionScanner, "invocations">;
   readonly scheduler: Scheduler;
 }
@@ -25,12 +25,12 @@ const NEXT_SCAN_MS = 600_000;
  */
 export class RemovedDeployments {
   readonly #registry: SchemaRegistry;
-  readonly #inventory: CallInventory;
+  readonly #inventory: InvocationScanDependencies;
   readonly #logger: Logger;
   #nextScan: ScheduledCall | undefined;
   #isClosed = false;
 
-  constructor(registry: SchemaRegistry, inventory: CallInventory, logger: Logger) {
+  constructor(registry: SchemaRegistry, inventory: InvocationScanDependencies, logger: Logger) {
     this.#registry = registry;
     this.#inventory = inventory;
     this.#logger = logger;
@@ -76,7 +76,7 @@ export class RemovedDeployments {
  */
 async function findNeeded(
   schema: SchemaSnapshot,
-  scanner: CallInventory["scanner"],
+  scanner: InvocationScanDependencies["scanner"],
 ): Promise<ReadonlySet<DeploymentId | undefined>> {
   const needed = new Set<DeploymentId | undefined>();
   // Scan the partitions instead of using SQL, because a node builds the SQL index only when clients

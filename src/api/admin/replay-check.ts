@@ -4,7 +4,7 @@
 
 import { revealHeaders } from "#base/secret";
 import type { ReplayReport } from "#core/api-types/replay-check";
-import { countedAs, hasSkippedAll } from "#core/api-types/replay-check";
+import { formatDependentCount, hasSkippedAllJournals } from "#core/api-types/replay-check";
 import type { InvocationId } from "#core/model/index";
 import type { CallSelection, ReplayRequest } from "#runtime/replay-check/index";
 import {
@@ -16,8 +16,8 @@ import {
 import { seesPayloads } from "#security/permissions/roles";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices, QueryRunner } from "./admin-services.ts";
-import { rowQueryOf } from "./ask-rows.ts";
-import { findCodeNeeds, type RequestCaller } from "./code-needs.ts";
+import { createRowQuery } from "./ask-rows.ts";
+import { findDeploymentDependents, type RequestCaller } from "./code-needs.ts";
 
 /** The deployment with the new code, and the selection of calls to replay against it. */
 export interface ReplayCheck extends DeploymentConnection, Partial<CallSelection> {
@@ -26,7 +26,7 @@ export interface ReplayCheck extends DeploymentConnection, Partial<CallSelection
   readonly onReplayed?: ReplayRequest["onReplayed"];
 }
 
-export const REPLAYED_CALLS = 1_000;
+export const REPLAY_SAMPLE_SIZE_DEFAULT = 1_000;
 /**
  * Calls that have not been replayed within this time are skipped, because proxies time out after a
  * minute.
@@ -78,7 +78,7 @@ export async function checkReplay(
 ): Promise<ReplayReport> {
   const { post, clock, registry } = services;
   const introspection = requireReplayCheckAllowed(services, identity);
-  const { ReplayTarget, ReplayUnanswered, replayCalls } = await import(
+  const { ReplayTarget, ReplayResponseError, replayCalls } = await import(
     "#runtime/replay-check/index"
   );
   const others = running.get(clock) ?? 0;
@@ -100,10 +100,10 @@ export async function checkReplay(
   try {
     return await replayCalls({
       ...choice,
-      needs: (await findCodeNeeds(services, { identity, signal }, choice.ids)).needs,
+      needs: (await findDeploymentDependents(services, { identity, signal }, choice.ids)).needs,
       replaces: findDeployment(registry.view().document, check, registry.routingHeaders)?.id,
-      count: choice.count ?? REPLAYED_CALLS,
-      ask: rowQueryOf(introspection, series),
+      count: choice.count ?? REPLAY_SAMPLE_SIZE_DEFAULT,
+      ask: createRowQuery(introspection, series),
       target: new ReplayTarget(discovered, ({ headers, ...request }) =>
         post({
           ...request,
@@ -117,7 +117,7 @@ export async function checkReplay(
     });
   } catch (cause) {
     if (signal.aborted) throw aborted();
-    if (!(cause instanceof ReplayUnanswered)) throw cause;
+    if (!(cause instanceof ReplayResponseError)) throw cause;
     throw new AdminError("DEPLOYMENT_UNREACHABLE", cause.message, { cause });
   } finally {
     ended.abort();
@@ -129,7 +129,7 @@ export async function checkReplay(
  * @throws AdminError `REPLAY_FAILED` unless all replayed calls take the same steps with the new
  *   code
  */
-export async function requireReplay(
+export async function requireReplaySuccess(
   services: AdminServices,
   check: ReplayCheck,
   caller: RequestCaller,
@@ -138,7 +138,7 @@ export async function requireReplay(
   const { calls, failures, skipped, handlers } = report;
   // An aborted check is incomplete, so it must not permit a change.
   if (caller.signal.aborted) throw aborted();
-  if (hasSkippedAll(report)) {
+  if (hasSkippedAllJournals(report)) {
     const text = `None of ${skipped} calls could be replayed within the limits: use "stet replay"`;
     throw new AdminError("REPLAY_FAILED", text);
   }
@@ -146,7 +146,7 @@ export async function requireReplay(
   const problems = handlers.flatMap(({ handler, problems: found }) =>
     found.map(
       ({ kind, count, example, problem }) =>
-        `${handler}, ${countedAs(kind, count)} such as ${example}: ${problem}`,
+        `${handler}, ${formatDependentCount(kind, count)} such as ${example}: ${problem}`,
     ),
   );
   const summary = `Nothing was changed: ${failures} of ${calls} calls would fail with this code`;

@@ -1,13 +1,13 @@
 import { z } from "zod";
-import { decodePieces, decodeText, TextEncodingError } from "#base/decode-text";
-import { keepText } from "#base/json-text";
+import { decodeText, decodeTextInChunks, TextEncodingError } from "#base/decode-text";
+import { keepJsonTextAtPath } from "#base/json-text";
 import { REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { AdminError, textError } from "./admin-error.ts";
-import { BODY_SIZES } from "./body-size.ts";
-import { parseBounded, parseLongStrings } from "./bounded-json.ts";
+import { BODY_SIZE_LIMITS } from "./body-size.ts";
+import { parseBoundedJson, parseJsonWithLongStrings } from "./bounded-json.ts";
 import { findMisspelledMember } from "./misspelled-member.ts";
 import type { Route } from "./route.ts";
-import { describeIssue, describeProblem } from "./shape-problem.ts";
+import { describeValidationError, describeValidationIssue } from "./shape-problem.ts";
 
 export interface RawBody {
   readonly contentType: string | undefined;
@@ -41,7 +41,7 @@ export async function parseBody(
 export function parseUnexpectedBody(bytes: Uint8Array): unknown {
   if (bytes.length === 0) return undefined;
   try {
-    return parseBounded(decodeText(bytes), BODY_SIZES.small.valuesMax);
+    return parseBoundedJson(decodeText(bytes), BODY_SIZE_LIMITS.small.valuesMax);
   } catch (error) {
     if (error instanceof AdminError) throw error;
     const word = /dry[-_. ]?run(?!\W{1,4}false)/i.exec(new TextDecoder().decode(bytes))?.[0];
@@ -63,12 +63,12 @@ async function parse(
   }
   const json = await parseJson(raw, route);
   inspect(json);
-  const parsed = route.body.safeParse(json, { error: describeIssue });
+  const parsed = route.body.safeParse(json, { error: describeValidationIssue });
   // Restate's routes ignore unknown fields, so only Stet's own routes check for misspellings.
   const isOurs = route.path.startsWith("/stet/");
   const detail = parsed.success
     ? isOurs && findMisspelledMember(route.body, json)
-    : describeProblem(parsed.error);
+    : describeValidationError(parsed.error);
   if (!detail) return parsed.data;
   throw textError(
     "UNPROCESSABLE",
@@ -79,11 +79,13 @@ async function parse(
 /** Parses and validates the query string; parameters that the route does not know are ignored. */
 export function parseQuery(route: Route, search: URLSearchParams): unknown {
   if (route.query === undefined) return undefined;
-  const parsed = route.query.safeParse(Object.fromEntries(search), { error: describeIssue });
+  const parsed = route.query.safeParse(Object.fromEntries(search), {
+    error: describeValidationIssue,
+  });
   if (parsed.success) return parsed.data;
   throw textError(
     "INVALID_ARGUMENT",
-    `Failed to deserialize query string: ${describeProblem(parsed.error)}`,
+    `Failed to deserialize query string: ${describeValidationError(parsed.error)}`,
   );
 }
 
@@ -106,17 +108,20 @@ export function isJson(contentType: string | undefined): boolean {
 }
 
 async function parseJson({ contentType, bytes }: RawBody, route: Route): Promise<unknown> {
-  const { valuesMax } = BODY_SIZES[route.bodySize];
+  const { valuesMax } = BODY_SIZE_LIMITS[route.bodySize];
   const charset = charsetOf(contentType);
   try {
     if (route.bodySize === "text" && bytes.length > REQUEST_BYTES_MAX) {
-      return await parseLongStrings(decodePieces(bytes, charset, REQUEST_BYTES_MAX), valuesMax);
+      return await parseJsonWithLongStrings(
+        decodeTextInChunks(bytes, charset, REQUEST_BYTES_MAX),
+        valuesMax,
+      );
     }
     const text = decodeText(bytes, charset);
     if (text.trim() === "") {
       throw notJson(`EOF while parsing a value at line 1 column ${text.length}`);
     }
-    return keepText(parseBounded(text, valuesMax), text, route.keeps);
+    return keepJsonTextAtPath(parseBoundedJson(text, valuesMax), text, route.keeps);
   } catch (error) {
     const isUnreadable = error instanceof SyntaxError || error instanceof TextEncodingError;
     throw isUnreadable ? notJson(error.message) : error;

@@ -1,8 +1,8 @@
 import type { z } from "zod";
-import type { Access, Operation, OperationSubject } from "#base/operation";
+import type { Operation, OperationAccess, OperationSubject } from "#base/operation";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { AuditFields } from "#security/audit/audit-fields";
-import type { AuditEnd } from "#security/audit/audit-log";
+import type { AuditResponseInfo } from "#security/audit/audit-log";
 import type { RequestCredentials, VerifiedIdentity } from "#security/auth/identity";
 import type { AdminServices, AllAdminServices } from "./admin-services.ts";
 import type { BodySize } from "./body-size.ts";
@@ -51,7 +51,9 @@ export interface RouteReply {
    * Audit details that only the handler has, such as the identity that signed in, or the reason why
    * a sign-in failed.
    */
-  readonly recorded?: Pick<AuditEnd, "identity" | "error"> & { readonly details?: AuditFields };
+  readonly recorded?: Pick<AuditResponseInfo, "identity" | "error"> & {
+    readonly details?: AuditFields;
+  };
 }
 
 /**
@@ -65,11 +67,11 @@ export interface RouteReply {
  * - `"identity"`: like `"nothing"`, but with an entry if the reply names an identity that has
  *   signed in or out.
  */
-type Records<Needs extends Access, Request, Services> = Needs extends "read"
+type Records<Needs extends OperationAccess, Request, Services> = Needs extends "read"
   ? "nothing" | "identity"
   : "path" | ((request: Request, services: Services) => AuditFields | Promise<AuditFields>);
 
-type SizeFor<Needs extends Access> = Needs extends "change" ? BodySize : "small" | "text";
+type SizeFor<Needs extends OperationAccess> = Needs extends "change" ? BodySize : "small" | "text";
 
 /** The body field or query parameter that selects a route's dry run. */
 interface DryRun {
@@ -104,7 +106,7 @@ export interface Route<Services = AllAdminServices> {
   readonly takes: "json" | "bytes";
   readonly bodySize: BodySize;
   readonly dryRun: DryRun | undefined;
-  readonly records: Records<Access, RouteRequest<unknown, unknown>, Services>;
+  readonly records: Records<OperationAccess, RouteRequest<unknown, unknown>, Services>;
   readonly refusesBodyIn: "json" | "text";
   readonly replies: Readonly<Record<number, string>>;
   readonly errors: readonly number[];
@@ -114,12 +116,15 @@ export interface Route<Services = AllAdminServices> {
   ) => RouteReply | Promise<RouteReply>;
 }
 
-/** A route with typed query and body, as a feature declares it. `routeWith` erases the types. */
+/**
+ * A route with typed query and body, as a feature declares it. `createRouteBuilder` erases the
+ * types.
+ */
 export interface RouteDefinition<
   Query extends z.ZodType,
   Body extends z.ZodType,
   Takes extends "json" | "bytes",
-  Needs extends Access,
+  Needs extends OperationAccess,
   Services,
 > {
   readonly method: RouteMethod;
@@ -174,18 +179,18 @@ export interface RouteDefinition<
 }
 
 /** Declares a route that uses the common services. */
-export const route = routeWith<AdminServices>();
+export const route = createRouteBuilder<AdminServices>();
 
 /**
  * Returns a function that declares routes for one feature. Their handlers can use only the
  * dependencies in `Services`, which the feature provides as `routeServices`
  * (`src/node/feature.ts`).
  */
-export function routeWith<Services>() {
+export function createRouteBuilder<Services>() {
   return <
     Query extends z.ZodType,
     Body extends z.ZodType,
-    Needs extends Access,
+    Needs extends OperationAccess,
     Takes extends "json" | "bytes" = "json",
   >({
     operationId: name,

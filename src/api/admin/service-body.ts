@@ -174,13 +174,13 @@ function settingsBody(
 ): Readonly<Record<string, unknown>> {
   const body = SERVICE_SETTINGS.map((setting) => {
     const value = valueFor(setting);
-    return [setting.name, value === undefined ? undefined : printSetting(setting, value)];
+    return [setting.name, value === undefined ? undefined : toSettingJson(setting, value)];
   });
   return Object.fromEntries(body);
 }
 
 /** Converts a setting's value to its form in the API. */
-export function printSetting(
+export function toSettingJson(
   { type }: Pick<(typeof SERVICE_SETTINGS)[number], "type">,
   value: SettingValue,
 ): SettingValue {

@@ -30,8 +30,8 @@ export function describeValue(value: unknown): string {
   }
 }
 
-export function wrongType(value: unknown, expected: string): string | undefined {
-  // Leave a missing field to `describeProblem`, which has its path and reports it by name.
+export function wrongTypeMessage(value: unknown, expected: string): string | undefined {
+  // Leave a missing field to `describeValidationError`, which has its path and reports it by name.
   if (value === undefined) return undefined;
   return `invalid type: ${describeValue(value)}, expected ${expected}`;
 }
@@ -40,13 +40,13 @@ export function wrongType(value: unknown, expected: string): string | undefined 
  * Returns the default message for a validation issue. It is passed as the validator's `error`
  * option.
  */
-export function describeIssue(issue: z.core.$ZodRawIssue): string | undefined {
+export function describeValidationIssue(issue: z.core.$ZodRawIssue): string | undefined {
   if (issue.code !== "invalid_type") return undefined;
-  return wrongType(issue.input, EXPECTED[issue.expected] ?? issue.expected);
+  return wrongTypeMessage(issue.input, EXPECTED[issue.expected] ?? issue.expected);
 }
 
 /** Describes the first validation issue, with the path of the invalid field. */
-export function describeProblem(error: z.ZodError): string {
+export function describeValidationError(error: z.ZodError): string {
   const issue = error.issues[0];
   if (issue === undefined) return "invalid value";
   const isMissing = issue.code === "invalid_type" && issue.message.endsWith("received undefined");

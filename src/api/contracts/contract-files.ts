@@ -39,7 +39,7 @@ const ANY_FILES: ReadonlySet<string> = new Set([
  *
  * @throws ServerError `CONTRACT_INVALID` if the types are inconsistent
  */
-export function registryOf(set: FileDescriptorSet): FileRegistry {
+export function buildProtobufRegistry(set: FileDescriptorSet): FileRegistry {
   for (const { messageType } of set.file) messageType.forEach(nameFields);
   try {
     return createFileRegistry(set);
@@ -65,7 +65,7 @@ function nameFields({ field, nestedType }: DescriptorProto): void {
  *
  * @throws ServerError `CONTRACT_INVALID`
  */
-export function readFiles(files: readonly RawDescriptorFile[]): FileDescriptorSet {
+export function decodeDescriptorFiles(files: readonly RawDescriptorFile[]): FileDescriptorSet {
   try {
     const file = files.map(({ bytes }) => fromBinary(FileDescriptorProtoSchema, bytes));
     return create(FileDescriptorSetSchema, { file });
@@ -81,13 +81,13 @@ export function readFiles(files: readonly RawDescriptorFile[]): FileDescriptorSe
  *
  * @throws ServerError `CONTRACT_INVALID` if imported files are missing
  */
-export function filesOf(
+export function decodeFileWithImports(
   all: readonly RawDescriptorFile[],
   start: RawDescriptorFile,
 ): FileDescriptorSet {
   const imported = filesWithImports(all, [start]);
   const holdsAny = imported.some(({ name }) => ANY_FILES.has(name));
-  return readFiles(holdsAny ? filesWithImports(all, all) : imported);
+  return decodeDescriptorFiles(holdsAny ? filesWithImports(all, all) : imported);
 }
 
 function filesWithImports(

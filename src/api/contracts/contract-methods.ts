@@ -15,18 +15,18 @@ import {
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { assert } from "#base/assert";
 import { printJson } from "#base/json-text";
-import type { HandlerMessages } from "#core/model/json/contract-path";
+import type { HandlerMessageLookups } from "#core/model/json/contract-path";
 import type { StoredContract } from "./contract-document.ts";
-import { registryOf } from "./contract-files.ts";
-import { DescribedFiles } from "./described-files.ts";
+import { buildProtobufRegistry } from "./contract-files.ts";
+import { FileDescriptorLookup } from "./described-files.ts";
 import { findContractPath } from "./field-paths.ts";
 import { findFieldPath } from "./key-field.ts";
 import { MessageJson } from "./message-json.ts";
 import { checkDecodedSize } from "./message-size.ts";
-import { withPlainMasks } from "./plain-masks.ts";
+import { withPlainFieldMasks } from "./plain-masks.ts";
 
 /** The encodings that the client and the handler use for a message. */
-export interface MessageForms {
+export interface MessageEncodings {
   /** The client writes messages as JSON. */
   readonly isJson: boolean;
   /**
@@ -50,12 +50,12 @@ export class ContractMethods {
   constructor({ descriptorSet, protobufService, keys }: StoredContract) {
     const bytes = Buffer.from(descriptorSet, "base64");
     const set = fromBinary(FileDescriptorSetSchema, bytes);
-    this.registry = registryOf(set);
+    this.registry = buildProtobufRegistry(set);
     const service = this.registry.getService(protobufService);
     assert(service !== undefined, "a contract holds its service");
     this.service = service;
-    const plainSet = withPlainMasks(set);
-    const registry = plainSet === undefined ? this.registry : registryOf(plainSet);
+    const plainSet = withPlainFieldMasks(set);
+    const registry = plainSet === undefined ? this.registry : buildProtobufRegistry(plainSet);
     const json = new MessageJson(registry);
     const forms = registry.getService(protobufService)?.method ?? {};
     this.#methods = new Map(
@@ -66,8 +66,8 @@ export class ContractMethods {
     );
   }
 
-  get files(): DescribedFiles {
-    return new DescribedFiles(this.registry);
+  get files(): FileDescriptorLookup {
+    return new FileDescriptorLookup(this.registry);
   }
 
   find(name: string): ContractMethod | undefined {
@@ -95,7 +95,7 @@ export class ContractMethod {
   readonly outputType: string;
   /** Path of the field that holds the key, with the names of the `.proto` file. */
   readonly key: string | undefined;
-  readonly messages: HandlerMessages;
+  readonly messages: HandlerMessageLookups;
   readonly #input: DescMessage;
   readonly #output: DescMessage;
   /** Path of the key field, with JSON names. */
@@ -125,7 +125,7 @@ export class ContractMethod {
   }
 
   /** @throws Error if the bytes are not a valid input message */
-  readRequest(received: Uint8Array, { isJson, isBinaryInside }: MessageForms): DecodedRequest {
+  readRequest(received: Uint8Array, { isJson, isBinaryInside }: MessageEncodings): DecodedRequest {
     const message = isJson
       ? this.#json.read(this.#input, received)
       : this.#decode(this.#input, received);
@@ -139,7 +139,7 @@ export class ContractMethod {
   }
 
   /** @throws Error if the handler's result does not fit the message */
-  writeResult(result: Uint8Array, { isJson, isBinaryInside }: MessageForms): Uint8Array {
+  writeResult(result: Uint8Array, { isJson, isBinaryInside }: MessageEncodings): Uint8Array {
     const message = isBinaryInside
       ? this.#decode(this.#output, result)
       : this.#json.read(this.#output, result);

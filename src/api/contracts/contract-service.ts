@@ -3,7 +3,7 @@
  */
 
 import type { Clock } from "#base/clock";
-import type { ContractReport, MethodReport } from "#core/api-types/operators";
+import type { ContractMethodReport, ContractReport } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
 import { checkContract, type SchemaSnapshot } from "#runtime/schema/index";
 import type { ContractsDocument, StoredContract } from "./contract-document.ts";
@@ -113,7 +113,7 @@ interface ServiceInfo {
 
 function remarksOn(
   { service, isKeyed, handlers }: ServiceInfo,
-  methods: readonly MethodReport[],
+  methods: readonly ContractMethodReport[],
 ): readonly string[] {
   const streaming = methods.filter(({ isStreaming }) => isStreaming).map(({ name }) => name);
   const remarks: string[] = [];

@@ -4,7 +4,7 @@ import { nestedTypes } from "@bufbuild/protobuf/reflect";
 import { FileDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 
 /** Finds files by name, or by something that they declare. */
-export class DescribedFiles {
+export class FileDescriptorLookup {
   readonly #registry: FileRegistry;
 
   constructor(registry: FileRegistry) {

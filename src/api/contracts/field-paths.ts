@@ -6,7 +6,7 @@ import { type DescEnum, type DescField, type DescMessage, ScalarType } from "@bu
 import { protoCamelCase } from "@bufbuild/protobuf/reflect";
 import { FeatureSet_FieldPresence, isWrapperDesc } from "@bufbuild/protobuf/wkt";
 import { shortenText } from "#core/model/encoding/shorten-text";
-import type { AboutPath } from "#core/model/index";
+import type { LabelledInputPath } from "#core/model/index";
 import type { ContractField, ContractPath } from "#core/model/json/contract-path";
 import { suggestKey } from "#platform/config/suggestion";
 
@@ -31,7 +31,7 @@ interface Position {
  * Resolves a path in a message type. From the first step that the message lacks, the path stays as
  * written, since JSON callers may send additional fields.
  */
-export function findContractPath(root: DescMessage, path: AboutPath["path"]): ContractPath {
+export function findContractPath(root: DescMessage, path: LabelledInputPath["path"]): ContractPath {
   const steps: ContractPath["steps"][number][] = [...path];
   // A request that is itself a wrapper type has no enclosing field, so it cannot be absent.
   let at: Position = { message: root, hasPresence: !isWrapperDesc(root) };

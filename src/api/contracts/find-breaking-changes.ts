@@ -16,7 +16,7 @@ import {
 const REQUIRED: DescField["presence"] = 3;
 
 /** A protobuf service, and the key field of each of its methods. */
-export interface KeyedService {
+export interface ServiceWithKeyFields {
   readonly service: DescService;
   readonly keys: Readonly<Record<string, string>>;
 }
@@ -26,7 +26,10 @@ export interface KeyedService {
  * fields and values are compatible. So are renamed messages, since clients do not send message
  * names.
  */
-export function findBreakingChanges(before: KeyedService, after: KeyedService): readonly string[] {
+export function findBreakingChanges(
+  before: ServiceWithKeyFields,
+  after: ServiceWithKeyFields,
+): readonly string[] {
   const problems: string[] = [];
   if (before.service.typeName !== after.service.typeName) {
     problems.push(`${before.service.typeName} is ${after.service.typeName}: no client finds it`);

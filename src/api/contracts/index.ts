@@ -4,7 +4,7 @@
  * is being set.
  */
 
-export type { ContractMethod, ContractMethods, MessageForms } from "./contract-methods.ts";
+export type { ContractMethod, ContractMethods, MessageEncodings } from "./contract-methods.ts";
 export type { Contract } from "./contract-registry.ts";
 export { ContractRegistry } from "./contract-registry.ts";
 export { ContractService } from "./contract-service.ts";

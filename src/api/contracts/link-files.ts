@@ -12,7 +12,7 @@ import {
 } from "@bufbuild/protobuf/wkt";
 
 /** Adds imports to a set in which no file has any, and makes type names fully qualified. */
-export function linkFiles(descriptorSet: Uint8Array): Uint8Array {
+export function linkDescriptorFiles(descriptorSet: Uint8Array): Uint8Array {
   const set = fromBinary(FileDescriptorSetSchema, descriptorSet);
   const filesByType = new Map<string, string>();
   for (const file of set.file) declare(file, file.package, file.name, filesByType);

@@ -24,9 +24,9 @@ import {
   file_google_protobuf_wrappers,
 } from "@bufbuild/protobuf/wkt";
 import { decodeText } from "#base/decode-text";
-import { JsonText, mayHaveLongNumbers, parseLongNumbers } from "#base/json-text";
+import { JsonText, mayHaveLongNumbers, parseJsonWithLongNumbers } from "#base/json-text";
 import { shortestFloat } from "#base/shortest-float";
-import { MaskNames } from "./plain-masks.ts";
+import { FieldMaskConverter } from "./plain-masks.ts";
 import { type JsonTransform, needsNoTransform, walkJson } from "./walk-json.ts";
 
 /** An `Any` may hold these well-known types, whether or not a file imports them. */
@@ -46,10 +46,10 @@ export class MessageJson {
   readonly #printed: JsonTransform;
   readonly #read: JsonTransform;
 
-  /** @param registry the types, with field masks rewritten by `withPlainMasks` */
+  /** @param registry the types, with field masks rewritten by `withPlainFieldMasks` */
   constructor(registry: FileRegistry) {
     this.#types = createRegistry(...KNOWN_TO_ALL, registry);
-    const masks = new MaskNames(registry);
+    const masks = new FieldMaskConverter(registry);
     this.#printed = { value: printNumber, mask: (json) => masks.toText(json) };
     this.#read = { value: readNumber, mask: (json) => masks.fromText(json) };
   }
@@ -71,7 +71,7 @@ export class MessageJson {
     const text = decodeText(bytes);
     const isNothing = /^\s*(?:null\s*)?$/.test(text);
     if (isNothing && type.typeName !== "google.protobuf.Value") return create(type);
-    const json = isNothing ? null : (parseLongNumbers(text) as JsonValue);
+    const json = isNothing ? null : (parseJsonWithLongNumbers(text) as JsonValue);
     const isFitting = needsNoTransform(type) && !mayHaveLongNumbers(text);
     const fitting = isFitting
       ? json

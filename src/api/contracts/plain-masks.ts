@@ -17,20 +17,21 @@ const MASK_NAME = "FieldMask";
 const MASK_TYPE = `${PACKAGE}.${MASK_NAME}`;
 const PATHS_NAME = "FieldMaskPaths";
 /** The type name that replaces `google.protobuf.FieldMask`. */
-export const PATHS_TYPE = `${PACKAGE}.${PATHS_NAME}`;
+export const PLAIN_FIELD_MASK_TYPE = `${PACKAGE}.${PATHS_NAME}`;
 
 /**
  * Returns a copy of the set in which field masks are ordinary messages, or undefined if it has no
  * masks.
  */
-export function withPlainMasks(set: FileDescriptorSet): FileDescriptorSet | undefined {
+export function withPlainFieldMasks(set: FileDescriptorSet): FileDescriptorSet | undefined {
   const changed = clone(FileDescriptorSetSchema, set);
   // Search by package, since not every tool preserves file names.
   const types = changed.file.flatMap((each) => (each.package === PACKAGE ? each.messageType : []));
   const mask = types.find(({ name }) => name === MASK_NAME);
   if (mask === undefined) return undefined;
   mask.name = PATHS_NAME;
-  const rename = (name: string): string => (name === `.${MASK_TYPE}` ? `.${PATHS_TYPE}` : name);
+  const rename = (name: string): string =>
+    name === `.${MASK_TYPE}` ? `.${PLAIN_FIELD_MASK_TYPE}` : name;
   const changeFields = (fields: readonly FieldDescriptorProto[]): void => {
     for (const field of fields) field.typeName = rename(field.typeName);
   };
@@ -50,7 +51,7 @@ export function withPlainMasks(set: FileDescriptorSet): FileDescriptorSet | unde
 }
 
 /** Converts field masks between their JSON string and a list of paths. */
-export class MaskNames {
+export class FieldMaskConverter {
   /** Field names that cannot be derived from their JSON names, keyed by JSON name. */
   readonly #odd = new Map<string, string>();
 

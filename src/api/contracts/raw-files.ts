@@ -28,7 +28,7 @@ export interface RawDescriptorFile {
  *
  * @throws WireFormatError if the bytes are malformed
  */
-export function readRawFiles(set: Uint8Array): readonly RawDescriptorFile[] {
+export function readRawDescriptorFiles(set: Uint8Array): readonly RawDescriptorFile[] {
   const reader = new ByteReader(set);
   const files: RawDescriptorFile[] = [];
   while (reader.position < set.length) {

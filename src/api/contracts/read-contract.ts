@@ -3,12 +3,16 @@ import type { DescService } from "@bufbuild/protobuf";
 import { WireFormatError } from "#base/byte-reader";
 import { ServerError } from "#core/errors/index";
 import type { StoredContract } from "./contract-document.ts";
-import { encodeNeededFiles, filesOf, registryOf } from "./contract-files.ts";
+import {
+  buildProtobufRegistry,
+  decodeFileWithImports,
+  encodeNeededFiles,
+} from "./contract-files.ts";
 import { ContractMethods } from "./contract-methods.ts";
 import { findBreakingChanges } from "./find-breaking-changes.ts";
 import { findKeyFields } from "./key-field.ts";
-import { linkFiles } from "./link-files.ts";
-import { type RawDescriptorFile, readRawFiles } from "./raw-files.ts";
+import { linkDescriptorFiles } from "./link-files.ts";
+import { type RawDescriptorFile, readRawDescriptorFiles } from "./raw-files.ts";
 
 /**
  * Maximum size of the descriptors that a service needs. Parsing this many bytes takes half a
@@ -46,7 +50,7 @@ export function readContract(
   const raw = readSet(request.descriptorSet);
   const protobufService = chooseService(raw, request, before?.protobufService);
   const file = raw.find(({ services }) => services.includes(protobufService)) as RawDescriptorFile;
-  const registry = registryOf(filesOf(raw, file));
+  const registry = buildProtobufRegistry(decodeFileWithImports(raw, file));
   const service = registry.getService(protobufService) as DescService;
   const keySettings = request.keys?.filter((key) => key !== "") ?? before?.keySettings ?? [];
   const isKept = request.keys === undefined;
@@ -80,9 +84,9 @@ function readSet(bytes: Uint8Array): readonly RawDescriptorFile[] {
     throw invalid("this is a .proto file, and not a descriptor set");
   }
   try {
-    const given = readRawFiles(bytes);
+    const given = readRawDescriptorFiles(bytes);
     const isLinked = given.some(({ dependencies }) => dependencies.length > 0);
-    const files = isLinked ? given : readRawFiles(linkFiles(bytes));
+    const files = isLinked ? given : readRawDescriptorFiles(linkDescriptorFiles(bytes));
     if (files.some(({ services }) => services.length > 0)) return files;
   } catch (error) {
     if (!(error instanceof WireFormatError)) throw error;

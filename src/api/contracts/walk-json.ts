@@ -7,7 +7,7 @@ import {
   ScalarType,
 } from "@bufbuild/protobuf";
 import { hasCustomJsonRepresentation } from "@bufbuild/protobuf/wkt";
-import { PATHS_TYPE } from "./plain-masks.ts";
+import { PLAIN_FIELD_MASK_TYPE } from "./plain-masks.ts";
 
 /** Transformations that `walkJson` applies to the values in a message's JSON. */
 export interface JsonTransform {
@@ -36,7 +36,7 @@ export function walkJson(
 
   const walkMessage = (message: DescMessage, value: JsonValue): JsonValue => {
     const { typeName, fields } = message;
-    if (typeName === PATHS_TYPE) return change.mask(value);
+    if (typeName === PLAIN_FIELD_MASK_TYPE) return change.mask(value);
     if (!hasCustomJsonRepresentation(message)) return walkFields(message, value);
     if (typeName === "google.protobuf.Any") return walkAny(value);
     if (/^google\.protobuf\.(Struct|Value|ListValue)$/.test(typeName)) return walkAnything(value);
@@ -104,7 +104,7 @@ const FRACTIONS: ReadonlySet<ScalarType> = new Set([ScalarType.FLOAT, ScalarType
 const CHANGED_TYPES: ReadonlySet<string> = new Set([
   "google.protobuf.Any",
   "google.protobuf.Value",
-  PATHS_TYPE,
+  PLAIN_FIELD_MASK_TYPE,
 ]);
 
 type JsonObject = { [name: string]: JsonValue };

@@ -6,7 +6,7 @@ import type { ServerExchange } from "#platform/listener/server-exchange";
 import { restrictClient } from "#runtime/partition/index";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
-import type { AuditEnd } from "#security/audit/audit-log";
+import type { AuditResponseInfo } from "#security/audit/audit-log";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { Identity, RequestCredentials } from "#security/auth/identity";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
@@ -52,7 +52,7 @@ export function admitRequest(
     }
     const { target, connection } = credentials;
     const event = { operation, identity, target, address: connection.remoteAddress };
-    return audit.record(event, () => answer(allowed), auditEndOf);
+    return audit.record(event, () => answer(allowed), auditOutcomeOf);
   };
   const admitted = admit(authorizer, operation, credentials);
   return admitted instanceof Promise ? admitted.then(goOn, refuse) : goOn(admitted);
@@ -125,9 +125,9 @@ function within(
 }
 
 /** Returns the outcome of a request as the audit log records it. */
-export function auditEndOf(
+export function auditOutcomeOf(
   outcome: { readonly value: RouteResponse } | { readonly error: unknown },
-): AuditEnd {
+): AuditResponseInfo {
   if ("error" in outcome) {
     return { error: outcome.error instanceof IngressError ? outcome.error.code : "INTERNAL" };
   }

@@ -3,7 +3,7 @@ import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError, methodNotAllowed } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { admitRequest } from "./admit-request.ts";
-import { answerGrpc, refusalOf } from "./grpc/answer-grpc.ts";
+import { answerGrpc, grpcRefusalResponse } from "./grpc/answer-grpc.ts";
 import { BUILT_IN_METHODS } from "./grpc/built-in-methods.ts";
 import { grpcFormatOf } from "./grpc/grpc-format.ts";
 import type { RouteAnswer, RouteEnvironment } from "./http/environment.ts";
@@ -73,5 +73,5 @@ export function refuseRequest(
   const format = grpcFormatOf(findHeader(headers, "content-type"));
   const isHeard = format !== undefined && (httpVersion === 2 || format.isWeb);
   if (!isHeard) return ingressErrorResponse(error);
-  return refusalOf(format, error, { headers: error.status === 429 ? error.headers : [] });
+  return grpcRefusalResponse(format, error, { headers: error.status === 429 ? error.headers : [] });
 }

@@ -1,6 +1,6 @@
 /** Sends calls that do not arrive through the ingress ports, such as calls from the console. */
 
-import { encodeSegment } from "#base/url-path";
+import { encodePathSegment } from "#base/url-path";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
@@ -12,12 +12,12 @@ import {
   prepareCall,
   requireSubmitted,
 } from "#runtime/submit/enter-call";
-import { findHeader, findTraceParent, recordHeaders } from "#runtime/submit/header-fields";
+import { buildHandlerHeaders, findHeader, findTraceParent } from "#runtime/submit/header-fields";
 import { handlerNotFound, IngressError, serviceNotFound } from "#runtime/submit/ingress-error";
 import { validateInput } from "#runtime/submit/input-rules";
 import type { Identity } from "#security/auth/identity";
 import type { FindProviderToken } from "#security/auth/without-credentials";
-import { inputTypeOf } from "./grpc/payload-form.ts";
+import { inputContentTypeOf } from "./grpc/payload-form.ts";
 
 /** A call that has been stored durably. */
 export interface SentCall {
@@ -92,7 +92,7 @@ function findEntry(
 }
 
 function contentTypeOf(payload: Uint8Array, entry: HandlerEntry): string | undefined {
-  return payload.length === 0 ? undefined : inputTypeOf(entry);
+  return payload.length === 0 ? undefined : inputContentTypeOf(entry);
 }
 
 async function send(
@@ -113,7 +113,8 @@ async function send(
       wayIn: "admin",
       mode: "send",
       contentType,
-      headers: () => recordHeaders([...typed, ...call.headers.flat()], pathOf(call), credentials),
+      headers: () =>
+        buildHandlerHeaders([...typed, ...call.headers.flat()], pathOf(call), credentials),
       startMs: () => call.startMs,
       traceParent: findTraceParent(call.headers.flat()),
       caller: undefined,
@@ -128,5 +129,5 @@ async function send(
 /** Returns the HTTP path of the equivalent call at the ingress. */
 function pathOf({ service, key, handler }: NamedCall): string {
   const parts = key === undefined ? [service, handler] : [service, key, handler];
-  return `/${parts.map(encodeSegment).join("/")}/send`;
+  return `/${parts.map(encodePathSegment).join("/")}/send`;
 }

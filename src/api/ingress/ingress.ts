@@ -35,11 +35,11 @@ import { ingressErrorResponse } from "./http/responses.ts";
 import { Http1Server } from "./http1/http1-server.ts";
 import { Http2Server } from "./http2/http2-server.ts";
 import type { IngressMetrics } from "./ingress-metrics.ts";
-import { ProbeWatch } from "./probe-watch.ts";
+import { LoadBalancerDetector } from "./probe-watch.ts";
 import { HEALTH_PATH, RequestHandler, type RequestHandlerOptions } from "./request-handler.ts";
-import { PortShares } from "./streams/port-shares.ts";
+import { PortReaderQuotas } from "./streams/port-shares.ts";
 import type { StreamOptions } from "./streams/stream-options.ts";
-import { StreamRequests } from "./streams/stream-requests.ts";
+import { StreamRequestHandler } from "./streams/stream-requests.ts";
 import { NodeHttp2Server } from "./transport/node-http2-server.ts";
 
 export interface IngressLimits {
@@ -161,9 +161,9 @@ export class Ingress {
   readonly #servers: ConnectionServer[] = [];
   readonly #listeners: Listener[] = [];
   readonly #stopping = new AbortController();
-  readonly #probes = new ProbeWatch();
+  readonly #probes = new LoadBalancerDetector();
   /** Undefined until the first request for a stream. */
-  #streams: StreamRequests | undefined;
+  #streams: StreamRequestHandler | undefined;
   #closing: Promise<void> | undefined;
 
   constructor(options: IngressOptions) {
@@ -179,13 +179,13 @@ export class Ingress {
     const budget = new ByteBudget(limits.bodiesBytesMax ?? BODIES_BYTES_MAX);
     const handler = requestHandlerOf(this.#options, {
       answers,
-      readerShares: new PortShares({ connectionsMax, answers, answersBytesMax }),
+      readerShares: new PortReaderQuotas({ connectionsMax, answers, answersBytesMax }),
       bodies: budget,
       stopping: this.#stopping.signal,
       streams:
         openStreams &&
         ((environment) => {
-          this.#streams ??= new StreamRequests(openStreams(), environment, logger);
+          this.#streams ??= new StreamRequestHandler(openStreams(), environment, logger);
           return this.#streams;
         }),
     });

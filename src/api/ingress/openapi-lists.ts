@@ -10,7 +10,7 @@ const VALUE = { type: ["string", "number", "boolean", "null"] };
 const BOUND = { type: ["string", "number"] };
 const CONDITIONS = { eq: VALUE, gt: BOUND, gte: BOUND, lt: BOUND, lte: BOUND, prefix: TEXT };
 
-export function listPathsOf(service: string, fields: readonly string[]): JsonObject {
+export function objectListOpenApiPaths(service: string, fields: readonly string[]): JsonObject {
   if (fields.length === 0) return {};
   const path = [OBJECTS_SERVICE, service];
   return {

@@ -8,7 +8,7 @@ import {
   OPENAPI_TAGS,
 } from "./openapi-components.ts";
 import { INVOCATION_PATHS } from "./openapi-invocations.ts";
-import { listPathsOf } from "./openapi-lists.ts";
+import { objectListOpenApiPaths } from "./openapi-lists.ts";
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -64,7 +64,7 @@ export function openApiOf(service: OpenApiService, options: OpenApiOptions): Jso
     },
     servers: [{ url: ingressUrl, description: "Ingress URL" }],
     tags: OPENAPI_TAGS,
-    paths: { ...calls, ...listPathsOf(service.name, indexFields), ...INVOCATION_PATHS },
+    paths: { ...calls, ...objectListOpenApiPaths(service.name, indexFields), ...INVOCATION_PATHS },
     components: { parameters: OPENAPI_PARAMETERS, responses: OPENAPI_RESPONSES, schemas },
   };
 }

@@ -5,7 +5,7 @@ const PAUSE_MS_MAX = 35_000;
 const PAUSES_MIN = 2;
 
 /** Detects whether a load balancer monitors this node, from the intervals between health checks. */
-export class ProbeWatch {
+export class LoadBalancerDetector {
   #lastMs: number | undefined;
   #pauses = 0;
 

@@ -2,7 +2,7 @@
 
 import type { ByteBudget } from "#async/byte-budget";
 import type { Logger } from "#base/logger";
-import { clientOf } from "#platform/listener/client-counts";
+import { clientKeyOf } from "#platform/listener/client-counts";
 import type { IngressResponse, ServerExchange } from "#platform/listener/server-exchange";
 import type { StreamedResponse } from "#platform/listener/streamed-response";
 import { findHeader } from "#runtime/submit/header-fields";
@@ -15,10 +15,10 @@ import type { Route, RouteEnvironment, RouteResponse } from "./http/environment.
 import type { CallMetricLabels, IngressRequest } from "./http/ingress-request.ts";
 import { parseRequestPath } from "./http/request-path.ts";
 import { emptyResponse } from "./http/responses.ts";
-import { type IngressMetrics, outcomeOf } from "./ingress-metrics.ts";
+import { classifyRequestOutcome, type IngressMetrics } from "./ingress-metrics.ts";
 import { LINKS_PATH } from "./links/answer-link.ts";
-import type { PortShares } from "./streams/port-shares.ts";
-import type { StreamRequests } from "./streams/stream-requests.ts";
+import type { PortReaderQuotas } from "./streams/port-shares.ts";
+import type { StreamRequestHandler } from "./streams/stream-requests.ts";
 import { STREAMS_PATH } from "./streams/stream-target.ts";
 
 export interface RequestHandlerOptions {
@@ -36,9 +36,9 @@ export interface RequestHandlerOptions {
    */
   readonly waitMsOf?: ((client: string) => number) | undefined;
   readonly answers: ByteBudget;
-  readonly readerShares: PortShares;
+  readonly readerShares: PortReaderQuotas;
   /** Called with each request for a stream. Without it, the port serves no streams. */
-  readonly streams?: ((environment: RouteEnvironment) => StreamRequests) | undefined;
+  readonly streams?: ((environment: RouteEnvironment) => StreamRequestHandler) | undefined;
   /**
    * Returns true once the node is about to stop. Health checks then fail while other requests are
    * still served.
@@ -86,7 +86,7 @@ export class RequestHandler {
     } else this.#handleCall(exchange);
   }
 
-  #handleStream(exchange: ServerExchange, streams: StreamRequests): void {
+  #handleStream(exchange: ServerExchange, streams: StreamRequestHandler): void {
     const { metrics, answers } = this.#options;
     if (exchange.method === "OPTIONS") {
       exchange.respond(preflightResponse(exchange.headers));
@@ -144,7 +144,7 @@ export class RequestHandler {
     const { waitMsOf } = this.#options;
     const { remoteAddress } = exchange.connection;
     if (waitMsOf === undefined || remoteAddress === undefined) return true;
-    const waitMs = waitMsOf(clientOf(remoteAddress));
+    const waitMs = waitMsOf(clientKeyOf(remoteAddress));
     if (waitMs === 0 || exchange.target === HEALTH_PATH) return true;
     const error = new IngressError("TOO_MANY_REQUESTS", "too many requests of this client");
     const refusal = refuseRequest(exchange, error);
@@ -275,6 +275,6 @@ function finishedOf(
 ): Parameters<IngressMetrics["onRequestFinished"]>[0] {
   if (call === undefined) return undefined;
   const errorSource = findHeader(response.headers, "x-restate-error-source");
-  const outcome = outcomeOf(response.status, errorSource);
+  const outcome = classifyRequestOutcome(response.status, errorSource);
   return { service: call.service, mode: call.mode, outcome, durationMs };
 }

@@ -10,11 +10,11 @@ export type CallTargets = Readonly<Record<string, CallTarget>>;
 /** A service that may be called. */
 export interface CallTarget {
   readonly type: ServiceType;
-  readonly handlers: Readonly<Record<string, CallHandler>>;
+  readonly handlers: Readonly<Record<string, TargetHandlerInfo>>;
 }
 
 /** A handler that may be called; retentions in milliseconds. */
-export interface CallHandler {
+export interface TargetHandlerInfo {
   readonly type: HandlerType;
   readonly journalMs: number;
   readonly idempotencyMs: number;
@@ -25,7 +25,7 @@ export interface CallHandler {
 export function callTargetsOf(snapshot: SchemaSnapshot): CallTargets {
   const targets: Record<string, CallTarget> = {};
   for (const service of snapshot.callableServices()) {
-    const handlers: Record<string, CallHandler> = {};
+    const handlers: Record<string, TargetHandlerInfo> = {};
     for (const { name } of service.handlers) {
       const resolved = snapshot.resolveHandler(service.name, name);
       if (resolved === undefined) continue;

@@ -8,19 +8,23 @@ import type { PartitionScanner, SqlIndexFeed } from "#runtime/partition/index";
 import { encodeInvocationIds, type LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 import type { RuleDocument, SchemaSnapshot } from "#runtime/schema/index";
 import type { KeySecrets } from "#security/encryption/index";
-import { type ClientView, WHOLE_VIEW } from "#security/permissions/view";
+import { type ClientView, UNRESTRICTED_VIEW } from "#security/permissions/view";
 import { memoryBudgetOf } from "./process/memory-budget.ts";
 import { type Environment, QueryProcess } from "./process/query-process.ts";
-import { CANCELLED, queueTimeoutError, UNAVAILABLE } from "./process/refusals.ts";
+import {
+  QUERY_CANCELLED_ERROR,
+  QUERY_UNAVAILABLE_ERROR,
+  queueTimeoutError,
+} from "./process/refusals.ts";
 import { RequestSlots } from "./process/request-slots.ts";
 import { QuerySupervisor, type SupervisedRequest } from "./process/supervisor.ts";
-import type { LookUpResult } from "./queries/look-up.ts";
+import type { PointQueryResult } from "./queries/look-up.ts";
 import { PageGate } from "./queries/page-gate.ts";
 import { type QueryAnswer, QueryHandle, type QueryHandleOptions } from "./queries/query-handle.ts";
 import {
   CONTENT_TYPES,
   type LostInvocations,
-  machineMs,
+  machineMonotonicMs,
   type QueryFormat,
   type ToSqlIndex,
 } from "./queries/worker-protocol.ts";
@@ -311,7 +315,7 @@ class WorkerIntrospection implements Introspection {
   }
 
   async query(sql: string, format: QueryFormat, caller: QueryCaller = {}): Promise<QueryAnswer> {
-    const { client = NODE, view = WHOLE_VIEW, signal } = caller;
+    const { client = NODE, view = UNRESTRICTED_VIEW, signal } = caller;
     const sources = {
       ...restrictSources(this.#sources, view.limits),
       revealsSecrets: view.seesAudit,
@@ -323,13 +327,13 @@ class WorkerIntrospection implements Introspection {
     return { contentType: CONTENT_TYPES[format], chunks: each([whole]), whole };
   }
 
-  async #lookUp(sql: string, format: QueryFormat, shown: VisibleData): Promise<LookUpResult> {
+  async #lookUp(sql: string, format: QueryFormat, shown: VisibleData): Promise<PointQueryResult> {
     if (this.#isClosed || this.#lookUpCount >= LOOK_UPS_MAX) return { statement: sql };
     this.#lookUpCount++;
     try {
-      const { lookUp } = await import("./queries/look-up.ts");
+      const { tryPointQuery } = await import("./queries/look-up.ts");
       const tableContext = { serverVersion: this.#options.serverVersion };
-      return await lookUp(sql, format, { tableContext, ...shown });
+      return await tryPointQuery(sql, format, { tableContext, ...shown });
     } catch (error) {
       if (error instanceof QueryError) throw error;
       // Leave the statement to the query process, which hits the same failure and reports it
@@ -344,14 +348,14 @@ class WorkerIntrospection implements Introspection {
     params: VisibleData & Pick<QueryHandleOptions, "client" | "statement" | "format">,
     signal: AbortSignal | undefined,
   ): Promise<QueryAnswer> {
-    if (this.#isClosed) throw UNAVAILABLE;
+    if (this.#isClosed) throw QUERY_UNAVAILABLE_ERROR;
     const freeSlot = await this.#acquireSlot(params.client, signal);
     const handle: QueryHandle = new QueryHandle({
       ...params,
       tableContext: { serverVersion: this.#options.serverVersion },
       rowsMax: this.#options.rowsMax ?? ROWS_MAX,
       gate: this.#gate,
-      onLeft: () => this.#supervisor.cancel(handle, CANCELLED),
+      onLeft: () => this.#supervisor.cancel(handle, QUERY_CANCELLED_ERROR),
       onGone: freeSlot,
     });
     this.#dispatch(handle, signal);
@@ -361,7 +365,7 @@ class WorkerIntrospection implements Introspection {
   /** Passes a request to the query process. The request is cancelled if its client disconnects. */
   #dispatch(request: SupervisedRequest, signal: AbortSignal | undefined): void {
     if (this.#isClosed || signal?.aborted) {
-      request.fail(this.#isClosed ? UNAVAILABLE : CANCELLED);
+      request.fail(this.#isClosed ? QUERY_UNAVAILABLE_ERROR : QUERY_CANCELLED_ERROR);
       request.onGone();
       return;
     }
@@ -369,9 +373,9 @@ class WorkerIntrospection implements Introspection {
   }
 
   async ask(query: IndexQuery, caller: QueryCaller = {}): Promise<Uint8Array> {
-    if (this.#isClosed || this.#sqlIndex === undefined) throw UNAVAILABLE;
+    if (this.#isClosed || this.#sqlIndex === undefined) throw QUERY_UNAVAILABLE_ERROR;
     const { client = NODE, view, signal } = caller;
-    const requestedAtMs = machineMs();
+    const requestedAtMs = machineMonotonicMs();
     const lost = isAboutLost(query) ? await this.#findLost() : undefined;
     const waiting = this.#supervisor.requests("question");
     if (
@@ -469,7 +473,7 @@ class WorkerIntrospection implements Introspection {
     const timer = setInterval(() => {
       const handles = this.#supervisor.requests("statement") as readonly QueryHandle[];
       const stalled = handles.find((handle) => handle.isStalled(stallMs));
-      if (stalled !== undefined) this.#supervisor.cancel(stalled, CANCELLED);
+      if (stalled !== undefined) this.#supervisor.cancel(stalled, QUERY_CANCELLED_ERROR);
     }, stallMs / STALL_CHECKS);
     // Wait at most twice the query timeout for a slot. Running queries end within that time, unless
     // they are waiting for the SQL index.
@@ -478,7 +482,7 @@ class WorkerIntrospection implements Introspection {
     try {
       return await slots.take(client, AbortSignal.any([late.signal, ...(signal ? [signal] : [])]));
     } catch {
-      throw late.signal.aborted ? queueTimeoutError(this.#timeoutMs) : CANCELLED;
+      throw late.signal.aborted ? queueTimeoutError(this.#timeoutMs) : QUERY_CANCELLED_ERROR;
     } finally {
       clearInterval(timer);
       clearTimeout(lateTimer);

@@ -1,4 +1,4 @@
-import { STATES } from "#core/filter-words/index";
+import { INVOCATION_STATES } from "#core/filter-words/index";
 import {
   formatTarget,
   futureJson,
@@ -8,13 +8,13 @@ import {
 } from "#core/model/index";
 import type { InvocationRow } from "#runtime/partition/index";
 import { formatAttemptFailure, formatFailure } from "./failure-text.ts";
-import { errorOf, holdsKey, problemOf } from "./lists/problem.ts";
+import { errorOf, holdsKeyLock, normalizedErrorOf } from "./lists/problem.ts";
 import {
-  ENTRY_STATUSES,
-  entryStatusOf,
+  QUEUE_ENTRY_STATUSES,
   QUEUE_STAGES,
+  queueEntryStatusOf,
   queueIdSql,
-  stageOf,
+  queueStageOf,
   WAIT_CAUSES,
   waitCauseOf,
 } from "./queue-values.ts";
@@ -93,8 +93,8 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
   ],
   queue_number: ["uint64", "Number in the id of its queue", queueNumberOf],
   sequence_number: ["uint64", "Position in the log where it was created", (row) => row.incarnation],
-  stage: ["text", QUEUE_STAGES.join(", "), stageOf, QUEUE_STAGES],
-  entry_status: ["text", ENTRY_STATUSES.join(", "), entryStatusOf, ENTRY_STATUSES],
+  stage: ["text", QUEUE_STAGES.join(", "), queueStageOf, QUEUE_STAGES],
+  entry_status: ["text", QUEUE_ENTRY_STATUSES.join(", "), queueEntryStatusOf, QUEUE_ENTRY_STATUSES],
   cause: ["text", "What it waits for, or has waited for", waitCauseOf, WAIT_CAUSES],
   target: [
     "text",
@@ -281,12 +281,12 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
       completionFailure === undefined ? undefined : formatFailure(completionFailure),
   ],
   // Only list queries use the following columns. No table shows them.
-  state: ["text", "A word of STATES", (row) => row.state, STATES],
+  state: ["text", "A word of STATES", (row) => row.state, INVOCATION_STATES],
   answered_by: ["text", "Run of its group whose result it has taken", (row) => row.answeredBy],
   failing_since: ["timestamp", "When its retries began", (row) => row.attempt?.failingSinceMs],
-  holds_key: ["boolean", "Whether others wait for their turn until it ends", holdsKey],
+  holds_key: ["boolean", "Whether others wait for their turn until it ends", holdsKeyLock],
   error: ["text", "First line of the last error, without its code", errorOf],
-  problem: ["text", "The same without what differs between invocations", problemOf],
+  problem: ["text", "The same without what differs between invocations", normalizedErrorOf],
 };
 
 /**

@@ -13,7 +13,7 @@ import {
 } from "#core/model/index";
 import type { AttachTarget, CallRequest } from "#core/service-protocol/index";
 import type { CallTargets } from "./call-targets.ts";
-import { type JsonLiteral, type JsonWriter, literalOf } from "./results/json-writer.ts";
+import { type JsonLiteral, type JsonWriter, toJsonLiteral } from "./results/json-writer.ts";
 
 /** The information that an entry's JSON needs, apart from the entry's own bytes. */
 export interface EntryContext {
@@ -68,7 +68,7 @@ function makeHeads(type: number) {
     ? `{"Notification":{"Completion":{${name}:{"completion_id":`
     : `{"Command":{${name}:`;
   const lite = `{"Notification":{"ty":{"Completion":${name}},"id":{"CompletionId":`;
-  const made = { whole: literalOf(whole), lite: literalOf(lite) };
+  const made = { whole: toJsonLiteral(whole), lite: toJsonLiteral(lite) };
   heads.set(type, made);
   return made;
 }

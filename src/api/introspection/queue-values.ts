@@ -17,7 +17,7 @@ export function queueIdSql(id: string, number: string): string {
 
 export const QUEUE_STAGES = ["inbox", "running", "suspended", "paused", "finished"] as const;
 
-export function stageOf({ status }: InvocationRow): (typeof QUEUE_STAGES)[number] {
+export function queueStageOf({ status }: InvocationRow): (typeof QUEUE_STAGES)[number] {
   switch (status) {
     case "pending":
     case "scheduled":
@@ -33,12 +33,12 @@ export function stageOf({ status }: InvocationRow): (typeof QUEUE_STAGES)[number
   }
 }
 
-export const ENTRY_STATUSES = [
+export const QUEUE_ENTRY_STATUSES = [
   ...["new", "scheduled", "started", "backing-off"],
   ...["succeeded", "failed", "killed", "cancelled"],
 ];
 
-export function entryStatusOf(row: InvocationRow): string {
+export function queueEntryStatusOf(row: InvocationRow): string {
   const { status, runningAtMs, completionFailure, wasCancelled } = row;
   if (status === "scheduled" || status === "backing-off") return status;
   if (status !== "completed") return runningAtMs === undefined ? "new" : "started";

@@ -10,10 +10,10 @@ import { filterSnapshot, type RuleDocument } from "#runtime/schema/index";
 import { type IsSharedLimit, seesLimit, seesRule } from "#security/permissions/rule-visibility";
 import { seesStream } from "#security/permissions/stream-visibility";
 import {
+  allowedScopes,
   isWithinRestrictions,
   mayAllowService,
   type RestrictedTarget,
-  scopesWithin,
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
 import type { TableSources } from "./table.ts";
@@ -28,7 +28,7 @@ export function restrictSources(
   if (limits === undefined) return sources;
   const shared = () => findSharedLimits(sources.schema());
   return {
-    scanner: limitScanner(inScopes(sources.scanner, scopesWithin(limits)), limits, shared),
+    scanner: limitScanner(inScopes(sources.scanner, allowedScopes(limits)), limits, shared),
     schema: () => filterSnapshot(sources.schema(), (name) => mayAllowService(limits, name)),
     rules: () => limitRules(sources.rules(), limits, shared()),
   };

@@ -62,7 +62,7 @@ export interface TableSources {
 }
 
 /** Columns whose equality with a constant can be pushed down to the scan. */
-export interface PushedColumns {
+export interface PushdownColumns {
   readonly invocationId?: string;
   readonly canonicalId?: string;
   readonly queueId?: string;
@@ -75,7 +75,7 @@ export interface PushedColumns {
 }
 
 /** True if the filter names both a service and a key, and so selects one object or workflow. */
-export function isWholeKey({ service, serviceKey }: ScanFilter): boolean {
+export function hasServiceAndKey({ service, serviceKey }: ScanFilter): boolean {
   return service !== undefined && serviceKey !== undefined;
 }
 
@@ -99,7 +99,7 @@ export interface Table<Row, Scanned = Row> {
   /** Describes the table's rows to users, without a final period. */
   readonly description: string;
   readonly columns: readonly Column<Row>[];
-  readonly pushed: PushedColumns;
+  readonly pushed: PushdownColumns;
   /**
    * Columns that hold handlers' inputs, state or results. They are null for clients that may not
    * see payloads.
@@ -160,7 +160,7 @@ type ShownField<Row> = {
  * A short column definition: `type name`, the description for users, and the field or function that
  * gives the value. Without a value, the column is always null.
  */
-export type ColumnLine<Row> = readonly [
+export type ColumnShorthand<Row> = readonly [
   head: `${ColumnType} ${string}`,
   description: string,
   value?: ShownField<Row> | ((row: Row, context: TableContext) => Cell),
@@ -169,7 +169,7 @@ export type ColumnLine<Row> = readonly [
 /** The value of columns that are always null. */
 export const NO_VALUE = (): Cell => undefined;
 
-export function columnsOf<Row>(lines: readonly ColumnLine<Row>[]): readonly Column<Row>[] {
+export function defineColumns<Row>(lines: readonly ColumnShorthand<Row>[]): readonly Column<Row>[] {
   return lines.map(([head, description, value]) => {
     const [type, name = ""] = head.split(" ") as [ColumnType, string];
     const read = typeof value === "function" ? value : fieldReader<Row>(value);

@@ -3,14 +3,19 @@ import { sleep } from "#async/sleep";
 import type { BackupFailure, BackupStatus, RunningBackup } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
 import { type BackupCatalog, type CatalogEntry, isoTime } from "./backup-format.ts";
-import { type BackupHost, isAutomatic } from "./backup-host.ts";
+import { type BackupHost, makesAutomaticBackups } from "./backup-host.ts";
 import type { CatalogEditor } from "./catalog.ts";
-import { Cutter, requireCuts } from "./cutter.ts";
+import { ConsistentCutMaker, requireBackupSupport } from "./cutter.ts";
 import { FolderMaintenance } from "./folder-maintenance.ts";
 import { LogArchiver } from "./log-archiver.ts";
 import { makeBackup } from "./make-backup.ts";
 import { FolderOwnership } from "./ownership.ts";
-import { findExpired, removeBackup, withoutBackups, withoutRunning } from "./retention.ts";
+import {
+  findExpiredBackups,
+  removeBackup,
+  withoutBackups,
+  withoutRunningBackup,
+} from "./retention.ts";
 
 export interface BackupRequest {
   readonly name: string;
@@ -46,7 +51,7 @@ export class BackupController {
   readonly #host: BackupHost;
   readonly #announce: () => Promise<void>;
   readonly #editor: CatalogEditor;
-  readonly #cutter: Cutter;
+  readonly #cutter: ConsistentCutMaker;
   readonly #maintenance: FolderMaintenance;
   readonly #closing = new AbortController();
   readonly #startMs: number;
@@ -76,7 +81,7 @@ export class BackupController {
     this.#announce = announce;
     this.ownership = new FolderOwnership(host);
     this.#editor = this.ownership.own.editor;
-    this.#cutter = new Cutter(host);
+    this.#cutter = new ConsistentCutMaker(host);
     const { signal } = this.#closing;
     this.#maintenance = new FolderMaintenance(host, this.ownership, { signal, announce });
     this.#startMs = host.clock.nowMs();
@@ -133,7 +138,7 @@ export class BackupController {
       this.#archiver = undefined;
       return;
     }
-    if (intervalMs !== undefined && isAutomatic(this.#host)) {
+    if (intervalMs !== undefined && makesAutomaticBackups(this.#host)) {
       this.#archiver ??= new LogArchiver(this.#host, {
         intervalMs,
         signal,
@@ -173,7 +178,7 @@ export class BackupController {
 
   /** Starts a backup. Resolves when the catalog lists it as running. */
   async create(request: BackupRequest): Promise<void> {
-    requireCuts(this.#host.cluster.format);
+    requireBackupSupport(this.#host.cluster.format);
     await this.load();
     if (this.ownership.isOwner === false) await this.ownership.require();
     // A backup with this name is already running, so treat the request as a retry.
@@ -200,7 +205,7 @@ export class BackupController {
       await ownership.own.newest.save(true);
       // Make a backup, because the newest backup in the folder is from the copy of the cluster that
       // owned it before. With log archiving, a backup starts automatically.
-      const isArchived = this.#host.settings.archiveIntervalMs && isAutomatic(this.#host);
+      const isArchived = this.#host.settings.archiveIntervalMs && makesAutomaticBackups(this.#host);
       if (!isArchived)
         await this.create({ name: backupNameAt(this.#host.clock.nowMs()), isFull: false });
     }
@@ -239,7 +244,7 @@ export class BackupController {
    */
   #dueMs(): number | undefined {
     const { intervalMs } = this.#host.settings;
-    const isOff = !isAutomatic(this.#host) || this.ownership.isOwner === false;
+    const isOff = !makesAutomaticBackups(this.#host) || this.ownership.isOwner === false;
     if (intervalMs === undefined || isOff) return undefined;
     const last = this.#editor.catalog.backups.findLast(({ isRepair }) => !isRepair);
     const lastMs = last && Date.parse(last.summary.time);
@@ -336,7 +341,7 @@ export class BackupController {
       }
       const id = Math.max(Math.floor(this.#host.clock.nowMs()), catalog.lastId + 1);
       const running = { id, name, isFull, isRepair };
-      return { ...withoutRunning(catalog), ...notes, lastId: id, running };
+      return { ...withoutRunningBackup(catalog), ...notes, lastId: id, running };
     });
   }
 
@@ -382,7 +387,7 @@ export class BackupController {
         const added = { ...catalog, backups, running: undefined, failure: undefined };
         return withoutBackups(
           { ...added, gap: gap ?? catalog.gap },
-          findExpired(backups, settings, clock.nowMs()),
+          findExpiredBackups(backups, settings, clock.nowMs()),
         );
       });
       this.#succeed(entry);
@@ -404,7 +409,9 @@ export class BackupController {
     const failure = this.#fail(name, error, Math.min(pauseMs, intervalMs));
     const note = (catalog: BackupCatalog): BackupCatalog => {
       this.#closing.signal.throwIfAborted();
-      return catalog.running?.name === name ? { ...withoutRunning(catalog), failure } : catalog;
+      return catalog.running?.name === name
+        ? { ...withoutRunningBackup(catalog), failure }
+        : catalog;
     };
     // Record the failure in the catalog. Ignore errors, since the object store itself may be the
     // cause of the failure.

@@ -8,8 +8,8 @@ import type { ObjectStore } from "#platform/object-store/object-store";
 /** The folder of a destination in which each cluster has a subfolder, named by its fingerprint. */
 export const CLUSTERS_FOLDER = "backups";
 export const CATALOG_KEY = "catalog.json";
-export const KEYS_KEY = "keys.json";
-export const OWNER_KEY = "owner.json";
+export const KEYS_FILE_KEY = "keys.json";
+export const OWNER_FILE_KEY = "owner.json";
 export const MANIFESTS_FOLDER = "manifests";
 export const PARTS_FOLDER = "parts";
 export const LOG_FOLDER = "log";
@@ -192,13 +192,13 @@ export function sha256Of(bytes: Uint8Array | string): string {
 const FILE = /^\{"version":(\d+),"sha256":"([0-9a-f]{64})","contents":(.*)\}\s*$/s;
 
 /** Encodes contents as JSON, in an envelope with a version and a checksum. */
-export function encodeFile(contents: unknown): Uint8Array {
+export function encodeBackupFile(contents: unknown): Uint8Array {
   const json = JSON.stringify(contents);
   return Buffer.from(`{"version":${VERSION},"sha256":"${sha256Of(json)}","contents":${json}}\n`);
 }
 
 /** @throws ServerError `BACKUP_DAMAGED`, `BACKUP_TOO_NEW` */
-export function decodeFile<T>(bytes: Uint8Array, key: string, schema: z.ZodType<T>): T {
+export function decodeBackupFile<T>(bytes: Uint8Array, key: string, schema: z.ZodType<T>): T {
   const [, version, sha256, json = ""] = FILE.exec(new TextDecoder().decode(bytes)) ?? [];
   if (Number(version) > VERSION) throw backupTooNewError(key);
   if (sha256 !== sha256Of(json)) throw backupDamagedError(key, "its checksum is wrong");
@@ -217,14 +217,14 @@ export async function getObject(store: ObjectStore, key: string, bytesMax = FILE
 }
 
 /** Reads and decodes a file. A missing file counts as damaged. */
-export async function readFile<T>(
+export async function readBackupFile<T>(
   store: ObjectStore,
   key: string,
   schema: z.ZodType<T>,
 ): Promise<T> {
   const object = await getObject(store, key);
   if (object === undefined) throw backupDamagedError(key, "it is missing");
-  return decodeFile(object.bytes, key, schema);
+  return decodeBackupFile(object.bytes, key, schema);
 }
 
 export function backupDamagedError(key: string, reason: string): ServerError {

@@ -2,7 +2,7 @@ import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { Cluster } from "#cluster";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { PartitionHost } from "#runtime/partition/index";
 import type { BackupOrigin } from "./backup-format.ts";
@@ -42,6 +42,6 @@ export interface BackupHost {
 }
 
 /** True if the cluster makes backups and archives its log automatically. */
-export function isAutomatic({ cluster, isPaused }: BackupHost): boolean {
-  return !isPaused() && allows(cluster.format, "cuts");
+export function makesAutomaticBackups({ cluster, isPaused }: BackupHost): boolean {
+  return !isPaused() && formatAllows(cluster.format, "cuts");
 }

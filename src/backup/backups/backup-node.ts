@@ -4,15 +4,15 @@ import { Heartbeat } from "#backup/snapshots/index";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { BackupList, BackupName, BackupStatus } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
-import { FOLLOWED_DOCUMENTS } from "#platform/documents/document-table";
-import { notLeader } from "#runtime/partition/inspection/leader-query";
+import { LATEST_BACKED_UP_DOCUMENTS } from "#platform/documents/document-table";
+import { notLeaderError } from "#runtime/partition/inspection/leader-query";
 import { BackupController, type BackupRequest, backupNameAt } from "./backup-controller.ts";
 import { isoTime } from "./backup-format.ts";
-import { type BackupHost, isAutomatic } from "./backup-host.ts";
+import { type BackupHost, makesAutomaticBackups } from "./backup-host.ts";
 import { readCatalog } from "./catalog.ts";
-import { folderOf, readFolderRegistry, readOwner } from "./folder-registry.ts";
+import { clusterBackupFolder, readFolderOwner, readFolderRegistry } from "./folder-registry.ts";
 import { LeaderCall } from "./leader-call.ts";
-import { MoveGate } from "./move-gate.ts";
+import { ReplicaMoveGate } from "./move-gate.ts";
 import { PartitionBackupWorker } from "./partition-work.ts";
 import { describeFolder } from "./restore-point.ts";
 
@@ -66,7 +66,7 @@ export class BackupNode {
   readonly #host: BackupHost;
   readonly #work: PartitionBackupWorker;
   readonly #heartbeat: Heartbeat;
-  readonly #moves: MoveGate;
+  readonly #moves: ReplicaMoveGate;
   #unwatch: readonly (() => void)[] = [];
   readonly #closing = new AbortController();
   readonly #startedAt: string;
@@ -78,7 +78,7 @@ export class BackupNode {
   constructor(host: BackupHost) {
     this.#host = host;
     this.#work = new PartitionBackupWorker(host);
-    this.#moves = new MoveGate(host);
+    this.#moves = new ReplicaMoveGate(host);
     this.#startedAt = isoTime(host.clock.nowMs());
     this.#heartbeat = new Heartbeat({
       ...host,
@@ -101,7 +101,7 @@ export class BackupNode {
    */
   get status(): BackupStatus {
     const { store, settings } = this.#host;
-    const intervalMs = isAutomatic(this.#host) ? settings.intervalMs : undefined;
+    const intervalMs = makesAutomaticBackups(this.#host) ? settings.intervalMs : undefined;
     const dueAt = intervalMs === undefined ? undefined : this.#startedAt;
     return this.#status ?? { location: store.location, count: 0, intervalMs, dueAt };
   }
@@ -124,7 +124,7 @@ export class BackupNode {
   }
 
   start(): void {
-    this.#unwatch = FOLLOWED_DOCUMENTS.map((name) =>
+    this.#unwatch = LATEST_BACKED_UP_DOCUMENTS.map((name) =>
       this.#host.cluster.metadata.watch(name, () => this.#controller()?.onDocument()),
     );
     void this.#run();
@@ -160,7 +160,8 @@ export class BackupNode {
   }
 
   #isArchived(): boolean {
-    const isOn = this.#host.settings.archiveIntervalMs !== undefined && isAutomatic(this.#host);
+    const isOn =
+      this.#host.settings.archiveIntervalMs !== undefined && makesAutomaticBackups(this.#host);
     return isOn && this.#status?.isTaken !== true;
   }
 
@@ -243,9 +244,9 @@ export class BackupNode {
       work: (controller: BackupController) => Promise<T>,
     ): Promise<T> => {
       const controller = this.#controller();
-      if (controller === undefined) throw notLeader(CONTROLLER_PARTITION);
+      if (controller === undefined) throw notLeaderError(CONTROLLER_PARTITION);
       return work(controller).catch((error: unknown) => {
-        throw controller === this.#controller() ? error : notLeader(CONTROLLER_PARTITION);
+        throw controller === this.#controller() ? error : notLeaderError(CONTROLLER_PARTITION);
       });
     };
     const done = () => undefined;
@@ -299,8 +300,8 @@ async function listKept({ root, store, origin, cluster }: BackupHost): Promise<B
   const { registry } = await readFolderRegistry(cluster.metadata);
   const inherited: BackupList[] = [];
   for (const fingerprint of new Set(registry.inherited?.map((each) => each.fingerprint))) {
-    const store = folderOf(root, fingerprint);
-    const [{ owner }, { catalog }] = [await readOwner(store), await readCatalog(store)];
+    const store = clusterBackupFolder(root, fingerprint);
+    const [{ owner }, { catalog }] = [await readFolderOwner(store), await readCatalog(store)];
     if (catalog === undefined || owner?.clusterFingerprint !== origin.clusterFingerprint) continue;
     inherited.push(await describeFolder({ store, catalog }));
   }

@@ -15,7 +15,7 @@ const QUIET_MS = 100;
  * The bytes and rows of a partition snapshot that a node has written since the last call of
  * `restAfter`.
  */
-export interface ImageWork {
+export interface ImageWriteCounts {
   readonly bytes: number;
   readonly rows: number;
 }
@@ -40,7 +40,10 @@ export class BackupPace {
   #calledAtMs = Number.NEGATIVE_INFINITY;
 
   /** Returns the milliseconds to pause before the next piece of work. */
-  restAfter({ bytes, rows }: ImageWork, { nowMs, busyShare, applied }: NodeLoadSample): number {
+  restAfter(
+    { bytes, rows }: ImageWriteCounts,
+    { nowMs, busyShare, applied }: NodeLoadSample,
+  ): number {
     if (applied !== (this.#applied ?? applied)) this.#calledAtMs = nowMs;
     this.#applied = applied;
     const pressure = (busyShare - CALM_SHARE) / (BUSY_SHARE - CALM_SHARE);

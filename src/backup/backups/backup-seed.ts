@@ -2,12 +2,12 @@ import { assertPresent } from "#base/assert";
 import { encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import type { ClusterSeed } from "#cluster";
-import { RESTORED_DOCUMENT, type RestoredBackup } from "#core/api-types/backups";
-import { baseBlock } from "#runtime/partition/backup/restore-image";
+import { RESTORED_BACKUP_DOCUMENT, type RestoredBackup } from "#core/api-types/backups";
+import { baseImageHeaderBlock } from "#runtime/partition/backup/restore-image";
 import { isoTime } from "./backup-format.ts";
 import { PartSpool } from "./part-spool.ts";
 import { readParts } from "./parts.ts";
-import { readArchived, walkArchive } from "./point-reader.ts";
+import { readArchivedLogParts, walkArchive } from "./point-reader.ts";
 import type { RestorePoint } from "./restore-point.ts";
 
 export interface BackupSeedOptions {
@@ -30,7 +30,7 @@ export function backupSeed(point: RestorePoint, options: BackupSeedOptions): Clu
   const { indexes, terms } = target?.cut ?? manifest.cut;
   const { name, partitionCount } = manifest.summary;
   const restored: RestoredBackup = { location: store.location, name, time: isoTime(timeMs) };
-  const report = { name: RESTORED_DOCUMENT, contents: encodeJson(restored) };
+  const report = { name: RESTORED_BACKUP_DOCUMENT, contents: encodeJson(restored) };
   const spool = new PartSpool(options.spoolFolder);
   let walking: Promise<ClusterSeed["documents"]> | undefined;
   let documents: ClusterSeed["documents"] | undefined;
@@ -50,9 +50,9 @@ export function backupSeed(point: RestorePoint, options: BackupSeedOptions): Clu
         if (walking === undefined) options.logger.info("Restoring a backup", { ...restored });
         walking ??= walkArchive(point, (parts) => spool.add(parts));
         documents = await walking;
-        yield baseBlock(index);
+        yield baseImageHeaderBlock(index);
         yield* readParts(store, [...image, ...records]);
-        yield* readArchived(store, spool.take(partitionId));
+        yield* readArchivedLogParts(store, spool.take(partitionId));
         options.logger.info("Read a partition", { partition: partitionId, partitionCount });
       },
     })),

@@ -11,12 +11,12 @@ import {
   type BackupOrigin,
   CATALOG_KEY,
   catalogSchema,
-  decodeFile,
-  encodeFile,
+  decodeBackupFile,
+  encodeBackupFile,
   getObject,
   MANIFESTS_FOLDER,
   manifestSchema,
-  readFile,
+  readBackupFile,
 } from "./backup-format.ts";
 
 const EDIT_TRIES_MAX = 5;
@@ -33,7 +33,8 @@ export async function readCatalog(store: ObjectStore): Promise<StoredCatalog> {
   const object = await getObject(store, CATALOG_KEY);
   const version = object?.version;
   try {
-    if (object) return { catalog: decodeFile(object.bytes, CATALOG_KEY, catalogSchema), version };
+    if (object)
+      return { catalog: decodeBackupFile(object.bytes, CATALOG_KEY, catalogSchema), version };
   } catch (error) {
     if (!hasCode(error, "BACKUP_DAMAGED")) throw error;
   }
@@ -54,7 +55,7 @@ export async function findManifest(
   key: string,
 ): Promise<BackupManifest | undefined> {
   try {
-    return await readFile(store, key, manifestSchema);
+    return await readBackupFile(store, key, manifestSchema);
   } catch (error) {
     if (hasCode(error, "BACKUP_DAMAGED")) return undefined;
     throw error;
@@ -99,7 +100,9 @@ export class CatalogEditor {
         const catalog = change(await this.#load());
         const replaces = { version: this.#version };
         try {
-          this.#version = await this.#store.put(CATALOG_KEY, encodeFile(catalog), { replaces });
+          this.#version = await this.#store.put(CATALOG_KEY, encodeBackupFile(catalog), {
+            replaces,
+          });
           this.#catalog = catalog;
           return catalog;
         } catch (error) {

@@ -4,14 +4,19 @@
  */
 
 import { forEachLimited } from "#async/for-each-limited";
-import { type Metadata, seedOriginOf } from "#cluster";
+import { type Metadata, readRestoreOrigin } from "#cluster";
 import type { CopyStatusByLocation } from "#platform/documents/document-copies";
-import type { FollowedDocumentName } from "#platform/documents/document-table";
+import type { LatestBackedUpDocumentName } from "#platform/documents/document-table";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { type BackupOrigin, CLUSTERS_FOLDER } from "./backup-format.ts";
 import { readCatalog } from "./catalog.ts";
-import { folderOf, knowsToken, readFolderRegistry, readOwner } from "./folder-registry.ts";
-import { keysIdOf, readFollowedDocuments, readNewestDocuments } from "./newest-documents.ts";
+import {
+  clusterBackupFolder,
+  isOwnerTokenKnown,
+  readFolderOwner,
+  readFolderRegistry,
+} from "./folder-registry.ts";
+import { keySetIdOf, readFollowedDocuments, readNewestDocuments } from "./newest-documents.ts";
 
 const FOLDERS_AT_ONCE = 8;
 
@@ -27,17 +32,17 @@ const MISSING = 'the backups are missing there: mount the folder, or run "stet b
  * Returns, for each backup folder, why it lacks the latest version of a document, or undefined if
  * it has that version. Rejects if the store or the metadata is unavailable.
  */
-export async function checkCopies(
+export async function checkDocumentInBackups(
   { root, origin }: BackupLocation,
   metadata: Metadata,
-  name: FollowedDocumentName,
+  name: LatestBackedUpDocumentName,
 ): Promise<CopyStatusByLocation> {
   const { inherited } = (await readFolderRegistry(metadata)).registry;
-  const sourceFingerprint = inherited === undefined ? await seedOriginOf(metadata) : undefined;
+  const sourceFingerprint = inherited === undefined ? await readRestoreOrigin(metadata) : undefined;
   const kept = (inherited ?? []).filter(({ isRemoved }) => !isRemoved);
   const read = async (fingerprint: string) => {
-    const store = folderOf(root, fingerprint);
-    const reads = [readOwner(store), readCatalog(store), readNewestDocuments(store)] as const;
+    const store = clusterBackupFolder(root, fingerprint);
+    const reads = [readFolderOwner(store), readCatalog(store), readNewestDocuments(store)] as const;
     const [{ owner }, { catalog }, { documents }] = await Promise.all(reads);
     return { location: store.location, owner, catalog, documents };
   };
@@ -49,7 +54,7 @@ export async function checkCopies(
   ]);
   const { registry } = await readFolderRegistry(metadata);
   const copies = new Map<string, string | undefined>();
-  if (!knowsToken(registry, own.owner)) return copies;
+  if (!isOwnerTokenKnown(registry, own.owner)) return copies;
   const latest = await metadata.get(name);
   const check = ({ location, documents }: typeof own) => {
     const stored = documents.find((each) => each.name === name);
@@ -74,11 +79,11 @@ export async function checkCopies(
  * Returns the locations of all folders that have a version of this cluster's keys: its own folder,
  * and those of any cluster that it descends from or that was restored from it.
  */
-export async function findKeyHolders(
+export async function findFoldersWithKeys(
   { root, origin }: BackupLocation,
   metadata: Metadata,
 ): Promise<string[]> {
-  const id = keysIdOf(await readFollowedDocuments(metadata));
+  const id = keySetIdOf(await readFollowedDocuments(metadata));
   const names = id === undefined ? [] : await root.listFolders(CLUSTERS_FOLDER);
   const { inherited = [] } = (await readFolderRegistry(metadata)).registry;
   // The cluster's own and inherited folders are known to hold its encryption keys. Skip reading
@@ -86,9 +91,9 @@ export async function findKeyHolders(
   const known = [origin.clusterFingerprint, ...inherited.map(({ fingerprint }) => fingerprint)];
   const found: string[] = [];
   await forEachLimited(names, FOLDERS_AT_ONCE, async (name) => {
-    const store = folderOf(root, name);
+    const store = clusterBackupFolder(root, name);
     const hasKeys =
-      known.includes(name) || keysIdOf((await readNewestDocuments(store)).documents) === id;
+      known.includes(name) || keySetIdOf((await readNewestDocuments(store)).documents) === id;
     if (hasKeys) found.push(store.location);
   });
   return found.sort();

@@ -20,7 +20,7 @@ export interface CutMark {
  * it.
  * @throws WireFormatError
  */
-export async function continuesFrom(
+export async function recordsContinueFromCut(
   { number, index }: CutMark,
   blocks: Uint8Array,
 ): Promise<boolean | undefined> {

@@ -1,13 +1,13 @@
 import { Semaphore } from "#async/semaphore";
-import { readDocuments, versionsOf } from "#backup/snapshots/index";
+import { documentVersionsKey, readDocuments } from "#backup/snapshots/index";
 import { encodeJson } from "#base/json-bytes";
 import { ServerError } from "#core/errors/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { restoresNewestVersion } from "#platform/documents/document-table";
 import { type Cut, encodeDocument } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
-import { KEY_DOCUMENT } from "./newest-documents.ts";
-import { MARK_CUT } from "./partition-work.ts";
+import { ENCRYPTION_KEYS_DOCUMENT } from "./newest-documents.ts";
+import { MARK_CUT_RPC } from "./partition-work.ts";
 
 /**
  * The cluster's metadata documents at a backup cut. Consecutive cuts share one instance until a
@@ -37,7 +37,7 @@ const SLOW_MS = 1_000;
  * sends a new cut number to the leader of each partition, which responds with the cut's log index.
  * If any partition already has a higher number, it retries with a number above that.
  */
-export class Cutter {
+export class ConsistentCutMaker {
   readonly #host: BackupHost;
   #lastNumber = 0;
   #documents: CutDocuments | undefined;
@@ -50,11 +50,11 @@ export class Cutter {
   /** Makes a cut that contains everything that was acknowledged before the call. */
   make(): Promise<CutWithDocuments> {
     return this.#turns.run(async () => {
-      requireCuts(this.#host.cluster.format);
+      requireBackupSupport(this.#host.cluster.format);
       const cut = await this.#mark();
       // Read the metadata documents after the cut, so that they include every deployment that an
       // invocation before the cut has used.
-      await this.#host.cluster.metadata.getLatest(KEY_DOCUMENT);
+      await this.#host.cluster.metadata.getLatest(ENCRYPTION_KEYS_DOCUMENT);
       return { cut, documents: await this.documents() };
     });
   }
@@ -66,7 +66,7 @@ export class Cutter {
   async documents(): Promise<CutDocuments> {
     const all = await readDocuments(this.#host.cluster.metadata);
     const documents = all.filter(({ name }) => !restoresNewestVersion(name));
-    const versions = versionsOf(documents);
+    const versions = documentVersionsKey(documents);
     if (this.#documents?.versions !== versions) {
       this.#documents = { versions, bytes: encodeJson(documents.map(encodeDocument)) };
     }
@@ -81,7 +81,7 @@ export class Cutter {
       const number = round * NODES + (cluster.membership.self.nodeId % NODES);
       this.#lastNumber = number;
       const marks = await Promise.all(
-        partitions.allPartitionIds.map((id) => MARK_CUT.ask(this.#host, id, number)),
+        partitions.allPartitionIds.map((id) => MARK_CUT_RPC.ask(this.#host, id, number)),
       );
       this.#lastNumber = Math.max(...marks.map((mark) => mark.number));
       const isSlow = tries === 1 && clock.monotonicMs() - startMs > SLOW_MS;
@@ -94,8 +94,8 @@ export class Cutter {
 }
 
 /** @throws ServerError `UPGRADE_UNFINISHED` */
-export function requireCuts(format: number): void {
-  if (allows(format, "cuts")) return;
+export function requireBackupSupport(format: number): void {
+  if (formatAllows(format, "cuts")) return;
   const text = 'The cluster makes backups after "stet cluster finish-upgrade"';
   throw new ServerError("UPGRADE_UNFINISHED", text);
 }

@@ -1,7 +1,7 @@
-import { type BackupHost, isAutomatic } from "./backup-host.ts";
-import { readOwner } from "./folder-registry.ts";
+import { type BackupHost, makesAutomaticBackups } from "./backup-host.ts";
+import { readFolderOwner } from "./folder-registry.ts";
 import type { FolderOwnership } from "./ownership.ts";
-import { findExpired, withoutBackups, withoutRunning } from "./retention.ts";
+import { findExpiredBackups, withoutBackups, withoutRunningBackup } from "./retention.ts";
 
 export interface FolderMaintenanceOptions {
   readonly signal: AbortSignal;
@@ -58,7 +58,7 @@ export class FolderMaintenance {
     const ownership = this.#ownership;
     try {
       await this.load();
-      if (isAutomatic(this.#host)) this.#inherit();
+      if (makesAutomaticBackups(this.#host)) this.#inherit();
       // Renew the ownership only of a backup folder that is in use. A cluster without one writes
       // nothing until its first backup.
       if (ownership.isOwner !== undefined) await ownership.check().catch(() => undefined);
@@ -84,11 +84,11 @@ export class FolderMaintenance {
         ...older.sort((left, right) => left.id - right.id),
         ...own.editor.catalog.backups,
       ];
-      const expired = findExpired(all, this.#host.settings, this.#host.clock.nowMs());
+      const expired = findExpiredBackups(all, this.#host.settings, this.#host.clock.nowMs());
       for (const { editor } of inherited) {
         const gone = editor.catalog.backups.filter((entry) => expired.includes(entry));
         if (gone.length === 0 && editor.catalog.running === undefined) continue;
-        await editor.edit((catalog) => withoutBackups(withoutRunning(catalog), gone));
+        await editor.edit((catalog) => withoutBackups(withoutRunningBackup(catalog), gone));
       }
     });
   }
@@ -113,7 +113,7 @@ export class FolderMaintenance {
     const { backups } = await editor.load();
     // An owner file alone also marks the folder as in use: a cluster that has inherited backups
     // claims its own folder before its first backup.
-    const isUsed = editor.isStored || backups.length > 0 || (await readOwner(store)).owner;
+    const isUsed = editor.isStored || backups.length > 0 || (await readFolderOwner(store)).owner;
     if (isUsed) await this.#ownership.check();
   }
 

@@ -7,23 +7,23 @@ import { observeHeartbeat } from "#backup/snapshots/index";
 import type { Clock } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Metadata } from "#cluster";
-import { type BackupFolderRegistry, FOLDERS_DOCUMENT } from "#core/api-types/backups";
+import { BACKUP_FOLDERS_DOCUMENT, type BackupFolderRegistry } from "#core/api-types/backups";
 import { hasCode } from "#core/errors/index";
 import { FolderStore } from "#platform/object-store/folder-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
   CLUSTERS_FOLDER,
-  decodeFile,
+  decodeBackupFile,
   type FolderOwner,
   getObject,
-  OWNER_KEY,
+  OWNER_FILE_KEY,
   ownerSchema,
 } from "./backup-format.ts";
 import { digestKeys } from "./newest-documents.ts";
 
 const EDIT_TRIES_MAX = 5;
 
-export function folderOf(root: ObjectStore, fingerprint: string): ObjectStore {
+export function clusterBackupFolder(root: ObjectStore, fingerprint: string): ObjectStore {
   return new FolderStore(root, `${CLUSTERS_FOLDER}/${fingerprint}`);
 }
 
@@ -33,13 +33,13 @@ export function folderOf(root: ObjectStore, fingerprint: string): ObjectStore {
 export async function initialFolderRegistry(store: ObjectStore, clock: Clock) {
   const [heartbeat, keysDigest] = [await observeHeartbeat(store, clock), await digestKeys(store)];
   return {
-    name: FOLDERS_DOCUMENT,
+    name: BACKUP_FOLDERS_DOCUMENT,
     contents: encodeJson({ tokens: {}, heartbeat, keysDigest } satisfies BackupFolderRegistry),
   };
 }
 
 export async function readFolderRegistry(metadata: Pick<Metadata, "getLatest">) {
-  const document = await metadata.getLatest(FOLDERS_DOCUMENT);
+  const document = await metadata.getLatest(BACKUP_FOLDERS_DOCUMENT);
   const registry =
     document === undefined ? { tokens: {} } : decodeJson<BackupFolderRegistry>(document.contents);
   return { registry: registry as BackupFolderRegistry, version: document?.version ?? 0 };
@@ -51,7 +51,9 @@ export async function editFolderRegistry(
 ): Promise<void> {
   for (let tries = 0; tries < EDIT_TRIES_MAX; tries++) {
     const { registry, version } = await readFolderRegistry(metadata);
-    if ((await metadata.put(FOLDERS_DOCUMENT, encodeJson(change(registry)), version)).isWritten)
+    if (
+      (await metadata.put(BACKUP_FOLDERS_DOCUMENT, encodeJson(change(registry)), version)).isWritten
+    )
       return;
   }
   throw new Error("Another node keeps the backups at the same time");
@@ -61,13 +63,16 @@ export async function editFolderRegistry(
  * Reads a folder's `owner.json`. There is no owner if the file is damaged, or if only earlier
  * versions have written to the folder.
  */
-export async function readOwner(
+export async function readFolderOwner(
   store: ObjectStore,
 ): Promise<{ readonly owner?: FolderOwner | undefined; readonly version: string | undefined }> {
-  const object = await getObject(store, OWNER_KEY);
+  const object = await getObject(store, OWNER_FILE_KEY);
   const version = object?.version;
   try {
-    return { owner: object && decodeFile(object.bytes, OWNER_KEY, ownerSchema), version };
+    return {
+      owner: object && decodeBackupFile(object.bytes, OWNER_FILE_KEY, ownerSchema),
+      version,
+    };
   } catch (error) {
     if (hasCode(error, "BACKUP_DAMAGED")) return { version };
     throw error;
@@ -79,7 +84,7 @@ export async function readOwner(
  * folder has no owner. Read that file before the folder registry, because each token is written to
  * the registry first.
  */
-export function knowsToken(
+export function isOwnerTokenKnown(
   { tokens }: BackupFolderRegistry,
   owner: FolderOwner | undefined,
 ): boolean {

@@ -6,21 +6,21 @@ import type { Scheduler } from "#base/clock";
 import { decodeJson } from "#base/json-bytes";
 import type { Cluster, Metadata } from "#cluster";
 import {
+  BACKUP_FOLDERS_DOCUMENT,
   type BackupFolderRegistry,
-  FOLDERS_DOCUMENT,
-  RESTORED_DOCUMENT,
+  RESTORED_BACKUP_DOCUMENT,
 } from "#core/api-types/backups";
 import type {
   CopyStatusByLocation,
-  DocumentCopies,
   DocumentCopyReport,
+  DocumentCopyWaiter,
 } from "#platform/documents/document-copies";
-import type { FollowedDocumentName } from "#platform/documents/document-table";
+import type { LatestBackedUpDocumentName } from "#platform/documents/document-table";
 
 /** A destination of backups or snapshots. */
 interface Destination {
   readonly location: string;
-  checkCopies(cluster: Cluster, name: FollowedDocumentName): Promise<CopyStatusByLocation>;
+  checkCopies(cluster: Cluster, name: LatestBackedUpDocumentName): Promise<CopyStatusByLocation>;
   /** Finds the folders that hold this cluster's keys, including those of other clusters. */
   findKeyHolders?(cluster: Cluster): Promise<readonly string[]>;
 }
@@ -36,9 +36,9 @@ export function openDocumentCopies(
   scheduler: Scheduler,
   cluster: Cluster,
   destinations: readonly Destination[],
-): DocumentCopies {
+): DocumentCopyWaiter {
   const follow = async (
-    name: FollowedDocumentName,
+    name: LatestBackedUpDocumentName,
     looksOnce = false,
   ): Promise<DocumentCopyReport> => {
     const ended = new AbortController();
@@ -91,9 +91,9 @@ async function knownLocations(metadata: Metadata): Promise<readonly string[]> {
     return document && decodeJson<T>(document.contents);
   };
   const { tokens = {}, inherited = [] } =
-    (await read<BackupFolderRegistry>(FOLDERS_DOCUMENT)) ?? {};
+    (await read<BackupFolderRegistry>(BACKUP_FOLDERS_DOCUMENT)) ?? {};
   const locations = new Set([...Object.keys(tokens), ...inherited.map(({ location }) => location)]);
-  for (const name of [RESTORED_DOCUMENT, REPORT_DOCUMENT]) {
+  for (const name of [RESTORED_BACKUP_DOCUMENT, REPORT_DOCUMENT]) {
     const origin = await read<{ readonly location: string }>(name);
     if (origin !== undefined) locations.add(origin.location);
   }

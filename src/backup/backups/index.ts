@@ -4,8 +4,8 @@
  */
 export { BackupNode } from "./backup-node.ts";
 export { backupSeed } from "./backup-seed.ts";
-export { checkCopies, findKeyHolders } from "./check-copies.ts";
-export { folderOf, initialFolderRegistry } from "./folder-registry.ts";
-export { KEY_DOCUMENT, readNewestDocuments } from "./newest-documents.ts";
+export { checkDocumentInBackups, findFoldersWithKeys } from "./check-copies.ts";
+export { clusterBackupFolder, initialFolderRegistry } from "./folder-registry.ts";
+export { ENCRYPTION_KEYS_DOCUMENT, readNewestDocuments } from "./newest-documents.ts";
 export { chooseRestorePoint, listBackups, type RestorePoint } from "./restore-point.ts";
 export { verifyRestorePoint } from "./verify.ts";

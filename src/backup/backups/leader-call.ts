@@ -1,6 +1,6 @@
 import { hasCode, ServerError } from "#core/errors/index";
 import { askLeader } from "#runtime/partition/inspection/inspectors";
-import { notLeader } from "#runtime/partition/inspection/leader-query";
+import { notLeaderError } from "#runtime/partition/inspection/leader-query";
 import type { PartitionProcessor } from "#runtime/partition/processor";
 import type { BackupHost } from "./backup-host.ts";
 
@@ -22,7 +22,7 @@ export class LeaderCall<Request, Answer> {
   ): void {
     partitions.addInspector(this.#name, async ({ partitionId }, request) => {
       const processor = partitions.processor(partitionId);
-      if (processor?.isLeader !== true) throw notLeader(partitionId);
+      if (processor?.isLeader !== true) throw notLeaderError(partitionId);
       try {
         return { value: await find(request as Request, processor) };
       } catch (error) {

@@ -5,20 +5,20 @@ import {
   type ArchiveSegment,
   type BackupPart,
   type Cut,
-  encodeFile,
+  encodeBackupFile,
   isoTime,
   segmentKey,
   segmentPrefix,
 } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
-import type { CutDocuments, Cutter, CutWithDocuments } from "./cutter.ts";
-import { type ArchivedCut, findChainEnd, listChains } from "./log-chain.ts";
+import type { ConsistentCutMaker, CutDocuments, CutWithDocuments } from "./cutter.ts";
+import { type ArchivedCut, findArchiveChainEnd, listArchiveChains } from "./log-chain.ts";
 import { writePart } from "./parts.ts";
 import { type MissingRecords, saveRecords } from "./save-records.ts";
 
 export interface LogArchiverOptions {
   readonly intervalMs: number;
-  readonly cutter: Cutter;
+  readonly cutter: ConsistentCutMaker;
   readonly signal: AbortSignal;
   /** Resolves when the store may be written to. */
   prepare(): Promise<void>;
@@ -191,8 +191,8 @@ export class LogArchiver {
 
   async #findEnd(): Promise<ArchivedCut | undefined> {
     const { store } = this.#host;
-    const chain = (await listChains(store)).at(-1);
-    return chain === undefined ? undefined : findChainEnd(store, chain);
+    const chain = (await listArchiveChains(store)).at(-1);
+    return chain === undefined ? undefined : findArchiveChainEnd(store, chain);
   }
 
   /**
@@ -267,7 +267,7 @@ export class LogArchiver {
     };
     this.#options.signal.throwIfAborted();
     try {
-      await store.put(segmentKey(position), encodeFile(segment), {
+      await store.put(segmentKey(position), encodeBackupFile(segment), {
         replaces: { version: undefined },
       });
     } catch (error) {

@@ -9,7 +9,7 @@ import {
   type Cut,
   isoTime,
   LOG_FOLDER,
-  readFile,
+  readBackupFile,
   segmentKey,
   segmentOfKey,
   segmentSchema,
@@ -21,7 +21,7 @@ export interface ArchivedCut extends ArchivePosition {
 }
 
 /** Returns the numbers of all chains, oldest first. */
-export async function listChains(store: ObjectStore): Promise<number[]> {
+export async function listArchiveChains(store: ObjectStore): Promise<number[]> {
   const names = await store.listFolders(LOG_FOLDER);
   const chains = names.map(Number).filter(Number.isSafeInteger);
   return chains.sort((left, right) => left - right);
@@ -31,7 +31,7 @@ export async function readSegment(
   store: ObjectStore,
   position: ArchivePosition,
 ): Promise<ArchiveSegment> {
-  const segment = await readFile(store, segmentKey(position), segmentSchema);
+  const segment = await readBackupFile(store, segmentKey(position), segmentSchema);
   if (segment.format > NEWEST_FORMAT) throw backupTooNewError(segmentKey(position));
   return segment;
 }
@@ -48,7 +48,7 @@ async function findLastSegment(store: ObjectStore, chain: number): Promise<numbe
 }
 
 /** The last cut of a chain; undefined if it has none, or its last segment is damaged. */
-export async function findChainEnd(
+export async function findArchiveChainEnd(
   store: ObjectStore,
   chain: number,
 ): Promise<ArchivedCut | undefined> {
@@ -98,7 +98,7 @@ export async function findCut(
 }
 
 /** Appends to an error's message the time up to which the archive was readable. */
-export function readableUntil(error: unknown, timeMs: number): unknown {
+export function addReadableTimeToError(error: unknown, timeMs: number): unknown {
   (error as Error).message += `. The archive could be read up to ${isoTime(timeMs)}`;
   return error;
 }

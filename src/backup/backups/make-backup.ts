@@ -5,7 +5,7 @@ import {
   type BackupManifest,
   type BackupPart,
   type CatalogEntry,
-  encodeFile,
+  encodeBackupFile,
   isoTime,
   manifestKey,
   partsPrefix,
@@ -13,9 +13,9 @@ import {
 } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { findManifest } from "./catalog.ts";
-import type { Cutter } from "./cutter.ts";
-import { IMAGE_SERVICE, type ImageRequest, OPEN_IMAGE } from "./partition-work.ts";
-import { bytesOf, keysOf, writePart } from "./parts.ts";
+import type { ConsistentCutMaker } from "./cutter.ts";
+import { SAVE_IMAGE_SERVICE, type SaveImageRequest, TAKE_IMAGE_RPC } from "./partition-work.ts";
+import { partObjectKeys, totalPartBytes, writePart } from "./parts.ts";
 import { saveRecords } from "./save-records.ts";
 
 export interface MakeBackupOptions {
@@ -25,7 +25,7 @@ export interface MakeBackupOptions {
   readonly parentId: number | undefined;
   /** The position of the log archive's next segment, taken before the backup started. */
   readonly log: ArchivePosition | undefined;
-  readonly cutter: Cutter;
+  readonly cutter: ConsistentCutMaker;
   /** Set if the backup is made only because the log archive has a gap. */
   readonly isRepair: true | undefined;
   readonly signal: AbortSignal;
@@ -54,7 +54,9 @@ export async function makeBackup(
   const ids = host.partitions.allPartitionIds;
   const parent =
     parentId === undefined ? undefined : await findManifest(store, manifestKey(parentId));
-  const images = await Promise.all(ids.map((partitionId) => OPEN_IMAGE.ask(host, partitionId, id)));
+  const images = await Promise.all(
+    ids.map((partitionId) => TAKE_IMAGE_RPC.ask(host, partitionId, id)),
+  );
   const { cut, documents } = await order.cutter.make();
   const partitions = await Promise.all(
     images.map(async ({ index, term }, partitionId) => {
@@ -72,19 +74,19 @@ export async function makeBackup(
         for (const partitionId of own) {
           const partition = partitions[partitionId] as BackupManifest["partitions"][number];
           const known = await stored(host, parent?.partitions[partitionId]?.image);
-          const request: ImageRequest = { id, partitionId, index: partition.index, known };
-          const target = { nodeId, service: IMAGE_SERVICE };
+          const request: SaveImageRequest = { id, partitionId, index: partition.index, known };
+          const target = { nodeId, service: SAVE_IMAGE_SERVICE };
           const { signal } = order;
           const answer = await cluster.calls.call(target, encodeJson(request), { signal });
           partition.image = decodeJson<BackupPart[]>(answer);
-          order.onPartition(bytesOf(partition.image));
+          order.onPartition(totalPartBytes(partition.image));
         }
       },
     ),
   );
   await forEachLimited(partitions.entries(), LISTINGS_AT_ONCE, async ([id, { image, records }]) => {
     const parts = [...image, ...records];
-    if ((await stored(host, parts)).length === keysOf(parts).length) return;
+    if ((await stored(host, parts)).length === partObjectKeys(parts).length) return;
     throw new Error(
       `What node ${images[id]?.nodeId} has written is not in ${store.location} as this node sees ` +
         "it. All nodes need the same backup.destination, and a folder has to be shared",
@@ -93,25 +95,25 @@ export async function makeBackup(
   const partOptions = { store, prefix: partsPrefix("documents", id), inlineBytesMax: INLINE_BYTES };
   const contents = { cut, partitions, documents: await writePart(partOptions, documents.bytes) };
   const hasKeys = await order.saveKeys();
-  const parts = partsOf(contents);
-  const before = new Set(parent && keysOf(partsOf(parent)));
+  const parts = manifestPartsOf(contents);
+  const before = new Set(parent && partObjectKeys(manifestPartsOf(parent)));
   const summary = {
     name,
     time: isoTime(cut.timeMs),
     durationMs: Math.round(clock.monotonicMs() - startMs),
-    bytes: bytesOf(parts),
-    writtenBytes: bytesOf(parts.filter((part) => !("key" in part && before.has(part.key)))),
+    bytes: totalPartBytes(parts),
+    writtenBytes: totalPartBytes(parts.filter((part) => !("key" in part && before.has(part.key)))),
     partitionCount: ids.length,
     build: host.build,
     format: cluster.format,
   };
   const entry = { id, summary, log, isRepair };
   const manifest: BackupManifest = { ...entry, ...host.origin, hasKeys, ...contents };
-  await store.put(manifestKey(id), encodeFile(manifest));
+  await store.put(manifestKey(id), encodeBackupFile(manifest));
   return entry;
 }
 
-export function partsOf({
+export function manifestPartsOf({
   partitions,
   documents,
 }: Pick<BackupManifest, "partitions" | "documents">) {
@@ -127,7 +129,7 @@ async function stored(
   // List the parts of each backup separately, since all backups together may have more parts than
   // one listing can return.
   await forEachLimited(
-    new Set(keysOf(parts).map(prefixOfPart)),
+    new Set(partObjectKeys(parts).map(prefixOfPart)),
     LISTINGS_AT_ONCE,
     async (prefix) => {
       for (const { key, bytes } of await store.list(prefix)) sizes.set(key, bytes);

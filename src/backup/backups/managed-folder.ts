@@ -1,10 +1,10 @@
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { CATALOG_KEY, OWNER_KEY } from "./backup-format.ts";
+import { CATALOG_KEY, OWNER_FILE_KEY } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { CatalogEditor } from "./catalog.ts";
-import { folderOf } from "./folder-registry.ts";
+import { clusterBackupFolder } from "./folder-registry.ts";
 import { NewestDocumentsWriter } from "./newest-documents.ts";
-import { deleteAll, removeBackup, removeLog } from "./retention.ts";
+import { deleteObjects, pruneLogArchive, removeBackup } from "./retention.ts";
 
 /** A backup folder that the controller manages: the cluster's own, or an inherited one. */
 export class ManagedFolder {
@@ -18,7 +18,7 @@ export class ManagedFolder {
   constructor(host: BackupHost, fingerprint: string, confirm: () => Promise<void>) {
     const { root, origin, scheduler, cluster } = host;
     this.fingerprint = fingerprint;
-    this.store = folderOf(root, fingerprint);
+    this.store = clusterBackupFolder(root, fingerprint);
     const named = { ...origin, clusterFingerprint: fingerprint };
     this.editor = new CatalogEditor(this.store, named, scheduler);
     this.newest = new NewestDocumentsWriter(this.store, cluster.metadata, confirm);
@@ -37,7 +37,7 @@ export class ManagedFolder {
       }));
     }
     signal.throwIfAborted();
-    await removeLog(this.store, this.editor.catalog, this.#isOwn);
+    await pruneLogArchive(this.store, this.editor.catalog, this.#isOwn);
   }
 
   /**
@@ -45,9 +45,9 @@ export class ManagedFolder {
    * continue.
    */
   async remove(): Promise<void> {
-    const last = [CATALOG_KEY, OWNER_KEY];
+    const last = [CATALOG_KEY, OWNER_FILE_KEY];
     const keys = (await this.store.list("")).map(({ key }) => key);
-    await deleteAll(
+    await deleteObjects(
       this.store,
       keys.filter((key) => !last.includes(key)),
     );

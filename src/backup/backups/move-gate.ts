@@ -16,7 +16,7 @@ interface WaitingMove {
  * Delays the removal of a replica from its partition until the archive has the records that new
  * replicas lack.
  */
-export class MoveGate {
+export class ReplicaMoveGate {
   /** The index up to which each partition's log is archived, as the controller last reported. */
   archived: readonly number[] = [];
   readonly #host: Pick<BackupHost, "clock" | "partitions">;

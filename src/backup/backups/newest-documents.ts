@@ -4,36 +4,36 @@
  */
 
 import { Semaphore } from "#async/semaphore";
-import { versionsOf } from "#backup/snapshots/index";
+import { documentVersionsKey } from "#backup/snapshots/index";
 import { decodeJson } from "#base/json-bytes";
 import type { ClusterSeed, Metadata } from "#cluster";
-import { withNewestWebhooks } from "#connectors/events/index";
+import { keepLatestWebhookSecrets } from "#connectors/events/index";
 import { hasCode } from "#core/errors/index";
 import {
-  FOLLOWED_DOCUMENTS,
-  type MergedDocumentName,
+  LATEST_BACKED_UP_DOCUMENTS,
+  type MergedOnRestoreDocumentName,
   restoresNewestVersion,
 } from "#platform/documents/document-table";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
+  decodeBackupFile,
   decodeDocument,
-  decodeFile,
   documentsSchema,
+  encodeBackupFile,
   encodeDocument,
-  encodeFile,
   getObject,
-  KEYS_KEY,
+  KEYS_FILE_KEY,
   sha256Of,
 } from "./backup-format.ts";
 
 type Documents = ClusterSeed["documents"];
 type Merge = (restored: Uint8Array, newest: Uint8Array) => Uint8Array;
 
-export const KEY_DOCUMENT = "schema/keys";
+export const ENCRYPTION_KEYS_DOCUMENT = "schema/keys";
 
 const MERGES: Readonly<Record<string, Merge>> = {
-  "schema/events": withNewestWebhooks,
-} satisfies Record<MergedDocumentName, Merge>;
+  "schema/events": keepLatestWebhookSecrets,
+} satisfies Record<MergedOnRestoreDocumentName, Merge>;
 
 /**
  * Returns the initial documents of a restored cluster, from those at the restore point and the
@@ -51,9 +51,10 @@ export function combineDocuments(restored: Documents, newest: Documents): Docume
 
 /** The documents in `keys.json`; none if it is missing or damaged. */
 export async function readNewestDocuments(store: ObjectStore) {
-  const object = await getObject(store, KEYS_KEY);
+  const object = await getObject(store, KEYS_FILE_KEY);
   try {
-    const listed = object === undefined ? [] : decodeFile(object.bytes, KEYS_KEY, documentsSchema);
+    const listed =
+      object === undefined ? [] : decodeBackupFile(object.bytes, KEYS_FILE_KEY, documentsSchema);
     return { object, documents: listed.map(decodeDocument) };
   } catch (error) {
     if (hasCode(error, "BACKUP_DAMAGED")) return { object, documents: [] };
@@ -70,16 +71,16 @@ export async function digestKeys(store: ObjectStore): Promise<string> {
 }
 
 /** Whether the backups of a folder are encrypted with other keys than those of this cluster. */
-export function hasOtherKeys(stored: Documents, own: Documents): boolean {
-  return keysIdOf(stored) !== undefined && keysIdOf(stored) !== keysIdOf(own);
+export function hasOtherEncryptionKeys(stored: Documents, own: Documents): boolean {
+  return keySetIdOf(stored) !== undefined && keySetIdOf(stored) !== keySetIdOf(own);
 }
 
 /**
  * Returns the id of a cluster's set of encryption keys: the public key for receipts, which is
  * created with the other keys and never changes.
  */
-export function keysIdOf(documents: Documents): string | undefined {
-  const found = documents.find(({ name }) => name === KEY_DOCUMENT);
+export function keySetIdOf(documents: Documents): string | undefined {
+  const found = documents.find(({ name }) => name === ENCRYPTION_KEYS_DOCUMENT);
   return found && decodeJson<{ readonly publicKey: string }>(found.contents).publicKey;
 }
 
@@ -87,10 +88,10 @@ export function keysIdOf(documents: Documents): string | undefined {
  * Returns the scopes whose encryption keys a backup folder lists as destroyed, but this cluster
  * does not.
  */
-export function findUndestroyed(stored: Documents, own: Documents): string[] {
+export function findScopesWithRevivedKeys(stored: Documents, own: Documents): string[] {
   type KeyDocument = { readonly destroyed: readonly { readonly scope: string }[] };
   const scopesOf = (documents: Documents) => {
-    const found = documents.find(({ name }) => name === KEY_DOCUMENT);
+    const found = documents.find(({ name }) => name === ENCRYPTION_KEYS_DOCUMENT);
     return new Set(
       found && decodeJson<KeyDocument>(found.contents).destroyed.map(({ scope }) => scope),
     );
@@ -99,7 +100,7 @@ export function findUndestroyed(stored: Documents, own: Documents): string[] {
 }
 
 export async function readFollowedDocuments(metadata: Pick<Metadata, "get">) {
-  const documents = await Promise.all(FOLLOWED_DOCUMENTS.map((name) => metadata.get(name)));
+  const documents = await Promise.all(LATEST_BACKED_UP_DOCUMENTS.map((name) => metadata.get(name)));
   return documents.filter((document) => document !== undefined);
 }
 
@@ -133,24 +134,24 @@ export class NewestDocumentsWriter {
   async #save(isChecked: boolean): Promise<boolean> {
     const known = await readFollowedDocuments(this.#metadata);
     if (known.length === 0) return false;
-    if (!isChecked && versionsOf(known) === this.#savedVersions) return true;
+    if (!isChecked && documentVersionsKey(known) === this.#savedVersions) return true;
     const { object: before, documents: stored } = await readNewestDocuments(this.#store);
     // Read the cluster's documents after `keys.json`, so that they are at least as new as that
     // file. Version numbers cannot show this, because a recovery resets them.
     const latest = await readFollowedDocuments({ get: (name) => this.#metadata.getLatest(name) });
-    if (hasOtherKeys(stored, latest)) {
+    if (hasOtherEncryptionKeys(stored, latest)) {
       throw new Error(
         `The backups in ${this.#store.location} are encrypted with keys that this cluster does ` +
           "not have. Move that folder elsewhere, or set another backup.destination",
       );
     }
-    const file = encodeFile(latest.map(encodeDocument));
+    const file = encodeBackupFile(latest.map(encodeDocument));
     if (before === undefined || Buffer.compare(before.bytes, file) !== 0) {
       this.#savedVersions = "";
       await this.#prepare();
-      await this.#store.put(KEYS_KEY, file, { replaces: { version: before?.version } });
+      await this.#store.put(KEYS_FILE_KEY, file, { replaces: { version: before?.version } });
     }
-    this.#savedVersions = versionsOf(latest);
+    this.#savedVersions = documentVersionsKey(latest);
     return true;
   }
 }

@@ -7,11 +7,16 @@ import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
 import type { Cluster } from "#cluster";
 import type { BackupStatus } from "#core/api-types/backups";
 import type { CopyStatusByLocation } from "#platform/documents/document-copies";
-import type { FollowedDocumentName } from "#platform/documents/document-table";
+import type { LatestBackedUpDocumentName } from "#platform/documents/document-table";
 import { openStore } from "#platform/object-store/configured-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { PartitionHost } from "#runtime/partition/index";
-import { BackupNode, checkCopies, findKeyHolders, folderOf } from "./index.ts";
+import {
+  BackupNode,
+  checkDocumentInBackups,
+  clusterBackupFolder,
+  findFoldersWithKeys,
+} from "./index.ts";
 
 export interface NodeBackupsOptions extends NodeSnapshotsOptions {
   readonly version?: string | undefined;
@@ -55,13 +60,16 @@ export class NodeBackups {
   }
 
   /** Checks in the store whether the backups have the latest change of a document. */
-  checkCopies(cluster: Cluster, name: FollowedDocumentName): Promise<CopyStatusByLocation> {
+  checkCopies(cluster: Cluster, name: LatestBackedUpDocumentName): Promise<CopyStatusByLocation> {
     const backupLocation = { root: this.#root, origin: this.#originOf(cluster) };
-    return checkCopies(backupLocation, cluster.metadata, name);
+    return checkDocumentInBackups(backupLocation, cluster.metadata, name);
   }
 
   findKeyHolders(cluster: Cluster): Promise<readonly string[]> {
-    return findKeyHolders({ root: this.#root, origin: this.#originOf(cluster) }, cluster.metadata);
+    return findFoldersWithKeys(
+      { root: this.#root, origin: this.#originOf(cluster) },
+      cluster.metadata,
+    );
   }
 
   start(cluster: Cluster, partitions: PartitionHost): void {
@@ -70,7 +78,7 @@ export class NodeBackups {
     this.#node = new BackupNode({
       ...this.#options,
       root: this.#root,
-      store: folderOf(this.#root, origin.clusterFingerprint),
+      store: clusterBackupFolder(this.#root, origin.clusterFingerprint),
       settings: configuration.backup,
       origin,
       build: version,

@@ -1,24 +1,29 @@
-import { hasStopped } from "#backup/snapshots/index";
-import { seedOriginOf } from "#cluster";
-import type { BackupFolderRegistry, InheritedFolder } from "#core/api-types/backups";
+import { hasSourceClusterStopped } from "#backup/snapshots/index";
+import { readRestoreOrigin } from "#cluster";
+import type { BackupFolderRegistry, InheritedBackupFolder } from "#core/api-types/backups";
 import { hasCode, ServerError } from "#core/errors/index";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { requireConditionalWrites } from "#platform/object-store/probe-conditions";
-import { CLUSTERS_FOLDER, encodeFile, type FolderOwner, OWNER_KEY } from "./backup-format.ts";
+import {
+  CLUSTERS_FOLDER,
+  encodeBackupFile,
+  type FolderOwner,
+  OWNER_FILE_KEY,
+} from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { readCatalog } from "./catalog.ts";
 import {
+  clusterBackupFolder,
   editFolderRegistry,
-  folderOf,
-  knowsToken,
+  isOwnerTokenKnown,
+  readFolderOwner,
   readFolderRegistry,
-  readOwner,
 } from "./folder-registry.ts";
 import { ManagedFolder } from "./managed-folder.ts";
 import {
   digestKeys,
-  findUndestroyed,
-  hasOtherKeys,
+  findScopesWithRevivedKeys,
+  hasOtherEncryptionKeys,
   readFollowedDocuments,
   readNewestDocuments,
 } from "./newest-documents.ts";
@@ -102,12 +107,13 @@ export class FolderOwnership {
    */
   async inherit(signal: AbortSignal): Promise<void> {
     const { root, cluster, origin, logger } = this.#host;
-    const sourceFingerprint = await seedOriginOf(cluster.metadata);
+    const sourceFingerprint = await readRestoreOrigin(cluster.metadata);
     if (sourceFingerprint === undefined) return;
     const { registry } = await readFolderRegistry(cluster.metadata);
     if (registry.inherited !== undefined) return;
-    const store = folderOf(root, sourceFingerprint);
-    const isAdopted = (await readOwner(store)).owner?.clusterFingerprint === this.own.fingerprint;
+    const store = clusterBackupFolder(root, sourceFingerprint);
+    const isAdopted =
+      (await readFolderOwner(store)).owner?.clusterFingerprint === this.own.fingerprint;
     const isNamesake = (await readCatalog(store)).catalog?.clusterName === origin.clusterName;
     const reason =
       isNamesake && !isAdopted ? await this.#findObjection(store, registry) : undefined;
@@ -132,28 +138,28 @@ export class FolderOwnership {
     // Make sure that this cluster's own folder has a catalog. Without one, nodes would assume that
     // the folder is not mounted.
     if (!this.own.editor.isStored) await this.own.editor.edit((catalog) => catalog);
-    const named = folderOf(root, fingerprint);
+    const named = clusterBackupFolder(root, fingerprint);
     if ((await readCatalog(named)).catalog === undefined) {
       throw new ServerError("BACKUP_NOT_FOUND", `There are no backups in ${named.location}`);
     }
     await this.#requireSameKeys(named);
     const ownerOf = async (name: string) =>
-      (await readOwner(folderOf(root, name))).owner?.clusterFingerprint ?? name;
+      (await readFolderOwner(clusterBackupFolder(root, name))).owner?.clusterFingerprint ?? name;
     const owners = [await ownerOf(fingerprint), this.own.fingerprint];
     const others = (await root.listFolders(CLUSTERS_FOLDER)).filter(
       (name) => name !== fingerprint && name !== this.own.fingerprint,
     );
-    const taken: InheritedFolder[] = [];
+    const taken: InheritedBackupFolder[] = [];
     // Take over the requested folder last. After an interruption, its unchanged owner file still
     // tells the next controller which other folders to take.
     for (const name of [...others, fingerprint]) {
       if (!owners.includes(await ownerOf(name))) continue;
-      const store = folderOf(root, name);
-      await this.#write(store, this.#newToken(), (await readOwner(store)).version);
+      const store = clusterBackupFolder(root, name);
+      await this.#write(store, this.#newToken(), (await readFolderOwner(store)).version);
       taken.push({ fingerprint: name, location: store.location });
     }
     await editFolderRegistry(cluster.metadata, ({ inherited = [], ...registry }) => {
-      const isKnown = (each: InheritedFolder) =>
+      const isKnown = (each: InheritedBackupFolder) =>
         taken.some(({ location }) => location === each.location);
       return { ...registry, inherited: [...inherited.filter((each) => !isKnown(each)), ...taken] };
     });
@@ -194,8 +200,8 @@ export class FolderOwnership {
     const { cluster, clock, random, logger } = this.#host;
     const { store } = this.own;
     const startMs = clock.monotonicMs();
-    const { owner, version } = await readOwner(store);
-    const isKnown = knowsToken((await readFolderRegistry(cluster.metadata)).registry, owner);
+    const { owner, version } = await readFolderOwner(store);
+    const isKnown = isOwnerTokenKnown((await readFolderRegistry(cluster.metadata)).registry, owner);
     // Do not renew the ownership token while the folder is not mounted. New tokens would push the
     // token that the folder still holds out of the registry.
     const isMissing = this.isOwner && !owner && (await readCatalog(store)).catalog === undefined;
@@ -236,9 +242,9 @@ export class FolderOwnership {
   }
 
   async #write(store: ObjectStore, token: string, version: string | undefined): Promise<void> {
-    const restoredFrom = await seedOriginOf(this.#host.cluster.metadata);
+    const restoredFrom = await readRestoreOrigin(this.#host.cluster.metadata);
     const owner: FolderOwner = { clusterFingerprint: this.own.fingerprint, token, restoredFrom };
-    await store.put(OWNER_KEY, encodeFile(owner), { replaces: { version } });
+    await store.put(OWNER_FILE_KEY, encodeBackupFile(owner), { replaces: { version } });
   }
 
   /**
@@ -252,7 +258,7 @@ export class FolderOwnership {
     for (const fingerprint of new Set(listed.map((each) => each.fingerprint))) {
       const known = this.inherited.find((each) => each.fingerprint === fingerprint);
       const folder = known ?? this.#manage(fingerprint);
-      const { owner } = await readOwner(folder.store);
+      const { owner } = await readFolderOwner(folder.store);
       if (owner?.clusterFingerprint !== this.own.fingerprint) continue;
       if (known === undefined) await folder.editor.load();
       found.push(folder);
@@ -268,7 +274,7 @@ export class FolderOwnership {
     store: ObjectStore,
     registry: BackupFolderRegistry,
   ): Promise<string | undefined> {
-    if (!(await hasStopped(store, registry.heartbeat, this.#host)))
+    if (!(await hasSourceClusterStopped(store, registry.heartbeat, this.#host)))
       return "The original still works";
     if (registry.keysDigest !== undefined && registry.keysDigest !== (await digestKeys(store))) {
       return "The original has changed its keys or tokens since the restore";
@@ -298,8 +304,9 @@ export class FolderOwnership {
     const { metadata } = this.#host.cluster;
     const own = await readFollowedDocuments({ get: (name) => metadata.getLatest(name) });
     const backups = `The backups in ${store.location}`;
-    if (hasOtherKeys(documents, own)) return `${backups} have the keys of another cluster`;
-    const scopes = findUndestroyed(documents, own);
+    if (hasOtherEncryptionKeys(documents, own))
+      return `${backups} have the keys of another cluster`;
+    const scopes = findScopesWithRevivedKeys(documents, own);
     if (scopes.length === 0) return undefined;
     const more = scopes.length > 1 ? ` and ${scopes.length - 1} more` : "";
     return (

@@ -16,7 +16,7 @@ const BYTES_MAX = 4096 * KIB;
  * rows. A change thus affects only its own part, and the next backup reuses the others. The first
  * row, which every record changes, is a part by itself.
  */
-export function partBounds(): (key: Uint8Array, rowBytes: number) => boolean {
+export function createPartSplitter(): (key: Uint8Array, rowBytes: number) => boolean {
   let [rows, bytes, table] = [0, 0, 0];
   return (key, rowBytes) => {
     const starts =

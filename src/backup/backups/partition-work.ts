@@ -7,16 +7,16 @@ import { sleep } from "#async/sleep";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { ServerError } from "#core/errors/index";
 import { readLog } from "#runtime/partition/backup/read-log";
-import { notLeader } from "#runtime/partition/inspection/leader-query";
+import { notLeaderError } from "#runtime/partition/inspection/leader-query";
 import type { PartitionProcessor } from "#runtime/partition/processor";
 import type { PartitionImage } from "#runtime/partition-store/index";
 import { type BackupPart, CATALOG_KEY, partsPrefix } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import { BackupPace, type NodeLoadSample } from "./backup-pace.ts";
 import { readCatalog } from "./catalog.ts";
-import { continuesFrom } from "./cut-marks.ts";
+import { recordsContinueFromCut } from "./cut-marks.ts";
 import { LeaderCall } from "./leader-call.ts";
-import { partBounds } from "./part-bounds.ts";
+import { createPartSplitter } from "./part-bounds.ts";
 import { PartWriter } from "./parts.ts";
 
 interface IndexAndTerm {
@@ -24,7 +24,7 @@ interface IndexAndTerm {
   readonly term: number;
 }
 
-export interface RecordsRequest {
+export interface SaveRecordsRequest {
   readonly after: number;
   /**
    * The number of the backup cut at the index `after`, if the log records have to continue from
@@ -38,9 +38,10 @@ export interface RecordsRequest {
 }
 
 /**
- * The response to a `RecordsRequest`. `parts` is missing if the replica cannot provide the records.
+ * The response to a `SaveRecordsRequest`. `parts` is missing if the replica cannot provide the
+ * records.
  */
-export interface RecordsResponse {
+export interface SaveRecordsResponse {
   readonly term: number;
   readonly parts?: BackupPart[];
   /** Set if the records in the log do not continue from the given cut. */
@@ -53,11 +54,11 @@ interface PartitionChoice {
   readonly partitionId: number;
 }
 
-export interface ImageRequest extends PartitionChoice {
+export interface SaveImageRequest extends PartitionChoice {
   readonly id: number;
   /**
-   * The log index of the partition snapshot that `OPEN_IMAGE` took. If that call was retried, the
-   * node may hold a later snapshot by now.
+   * The log index of the partition snapshot that `TAKE_IMAGE_RPC` took. If that call was retried,
+   * the node may hold a later snapshot by now.
    */
   readonly index: number;
   readonly known: readonly BackupPart[];
@@ -67,22 +68,24 @@ export interface ImageRequest extends PartitionChoice {
  * Marks a cut in a partition's log, and returns its latest cut. That has a higher number if another
  * node has made a cut meanwhile.
  */
-export const MARK_CUT = new LeaderCall<number, IndexAndTerm & { readonly number: number }>("mark");
+export const MARK_CUT_RPC = new LeaderCall<number, IndexAndTerm & { readonly number: number }>(
+  "mark",
+);
 /** Asks a partition's leader to write a range of its log records to the object store. */
-export const SAVE_RECORDS = new LeaderCall<RecordsRequest, RecordsResponse>("records");
+export const SAVE_RECORDS_RPC = new LeaderCall<SaveRecordsRequest, SaveRecordsResponse>("records");
 /**
- * Like `SAVE_RECORDS`, but served by any node. A node without a replica of the partition responds
- * with null.
+ * Like `SAVE_RECORDS_RPC`, but served by any node. A node without a replica of the partition
+ * responds with null.
  */
-export const RECORDS_SERVICE = "backups.records";
+export const SAVE_RECORDS_SERVICE = "backups.records";
 /**
  * Asks a partition's leader to take a snapshot for the backup with the given id. The node holds the
- * snapshot until `IMAGE_SERVICE` writes it.
+ * snapshot until `SAVE_IMAGE_SERVICE` writes it.
  */
-export const OPEN_IMAGE = new LeaderCall<number, IndexAndTerm & { readonly nodeId: number }>(
+export const TAKE_IMAGE_RPC = new LeaderCall<number, IndexAndTerm & { readonly nodeId: number }>(
   "open",
 );
-export const IMAGE_SERVICE = "backups.image";
+export const SAVE_IMAGE_SERVICE = "backups.image";
 
 const RECORDS_PART_BYTES = 4 * 1024 * 1024;
 const IMAGE_INLINE_BYTES = 1024;
@@ -102,8 +105,8 @@ interface OpenImage {
 
 /**
  * Serves the backup controller's requests for this node's replicas. An image is taken in two steps:
- * `OPEN_IMAGE` takes a snapshot of the engine and holds it under a lease, and `IMAGE_SERVICE` later
- * writes it to the store at a throttled pace.
+ * `TAKE_IMAGE_RPC` takes a snapshot of the engine and holds it under a lease, and
+ * `SAVE_IMAGE_SERVICE` later writes it to the store at a throttled pace.
  */
 export class PartitionBackupWorker {
   readonly #host: BackupHost;
@@ -119,22 +122,22 @@ export class PartitionBackupWorker {
 
   constructor(host: BackupHost) {
     this.#host = host;
-    MARK_CUT.answer(host, async (number, processor) => {
+    MARK_CUT_RPC.answer(host, async (number, processor) => {
       return { ...(await processor.markCut(number)), term: processor.log.term };
     });
-    SAVE_RECORDS.answer(host, (request, processor) =>
+    SAVE_RECORDS_RPC.answer(host, (request, processor) =>
       this.#track(this.#records(request, processor, () => processor.isLeader)),
     );
-    host.cluster.calls.register(RECORDS_SERVICE, async (payload) => {
-      const { partitionId, ...request } = decodeJson<RecordsRequest & PartitionChoice>(payload);
+    host.cluster.calls.register(SAVE_RECORDS_SERVICE, async (payload) => {
+      const { partitionId, ...request } = decodeJson<SaveRecordsRequest & PartitionChoice>(payload);
       const processor = host.partitions.processor(partitionId);
       if (processor === undefined || processor.isQuarantined) return encodeJson(null);
       const isThere = () => host.partitions.processor(partitionId) === processor;
       const range = { ...request, isFollowed: false };
       return encodeJson(await this.#track(this.#records(range, processor, isThere)));
     });
-    OPEN_IMAGE.answer(host, (id, processor) => this.#track(this.#open(id, processor)));
-    host.cluster.calls.register(IMAGE_SERVICE, async (payload, _node, call) => {
+    TAKE_IMAGE_RPC.answer(host, (id, processor) => this.#track(this.#open(id, processor)));
+    host.cluster.calls.register(SAVE_IMAGE_SERVICE, async (payload, _node, call) => {
       const caller = new AbortController();
       call.onAbandoned(() => caller.abort());
       return encodeJson(await this.#track(this.#write(decodeJson(payload), caller.signal)));
@@ -168,10 +171,10 @@ export class PartitionBackupWorker {
   }
 
   async #records(
-    request: RecordsRequest,
+    request: SaveRecordsRequest,
     processor: PartitionProcessor,
     mayGoOn: () => boolean,
-  ): Promise<RecordsResponse> {
+  ): Promise<SaveRecordsResponse> {
     const { store, scheduler } = this.#host;
     const { term } = processor.log;
     if (request.upTo > processor.log.appliedIndex) return { term, isBehind: true };
@@ -181,14 +184,14 @@ export class PartitionBackupWorker {
     let isFirst = true;
     for (const block of readLog(processor, request)) {
       if (block === undefined) return { term };
-      const continues = mark && (await continuesFrom(mark, block));
+      const continues = mark && (await recordsContinueFromCut(mark, block));
       if (continues === false) break;
       if (continues === true) mark = undefined;
       if (writer.bytes >= RECORDS_PART_BYTES) await writer.endPart();
       writer.add(block);
       if (!isFirst) await sleep(scheduler, 0);
       isFirst = false;
-      if (this.#isClosed || !mayGoOn()) throw notLeader(processor.partitionId);
+      if (this.#isClosed || !mayGoOn()) throw notLeaderError(processor.partitionId);
     }
     return mark === undefined ? { term, parts: await writer.finish() } : { term, isForeign: true };
   }
@@ -197,13 +200,13 @@ export class PartitionBackupWorker {
     const { partitionId, log } = processor;
     if (this.#sharing?.id !== id) this.#sharing = { id, checked: requireShared(this.#host, id) };
     await this.#sharing.checked;
-    if (this.#isClosed || !processor.isLeader) throw notLeader(partitionId);
+    if (this.#isClosed || !processor.isLeader) throw notLeaderError(partitionId);
     const { term } = log;
     const image = await processor.snapshot();
     const before = this.#images.get(partitionId);
     if (this.#isClosed || (before !== undefined && before.id > id)) {
       await image.close();
-      throw notLeader(partitionId);
+      throw notLeaderError(partitionId);
     }
     this.#drop((open) => open === before);
     const untilMs = this.#host.clock.monotonicMs() + IMAGE_LEASE_MS;
@@ -211,7 +214,7 @@ export class PartitionBackupWorker {
     return { nodeId: this.#host.cluster.membership.self.nodeId, index: image.index, term };
   }
 
-  async #write(request: ImageRequest, signal: AbortSignal): Promise<BackupPart[]> {
+  async #write(request: SaveImageRequest, signal: AbortSignal): Promise<BackupPart[]> {
     const { id, partitionId, index, known } = request;
     const { store } = this.#host;
     const open = this.#images.get(partitionId);
@@ -221,7 +224,7 @@ export class PartitionBackupWorker {
     this.#images.delete(partitionId);
     const prefix = partsPrefix(partitionId, id);
     const writer = new PartWriter({ store, prefix, known, inlineBytesMax: IMAGE_INLINE_BYTES });
-    const bounds = partBounds();
+    const bounds = createPartSplitter();
     let rows = 0;
     const startsPart = (key: Uint8Array, rowBytes: number): boolean => {
       rows++;

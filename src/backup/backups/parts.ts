@@ -130,12 +130,12 @@ function started<T>(work: Promise<T>): Promise<T> {
   return work;
 }
 
-export function bytesOf(parts: readonly BackupPart[]): number {
+export function totalPartBytes(parts: readonly BackupPart[]): number {
   const sizeOf = (part: BackupPart) =>
     "key" in part ? part.bytes : Buffer.byteLength(part.base64, "base64");
   return parts.reduce((sum, part) => sum + sizeOf(part), 0);
 }
 
-export function keysOf(parts: readonly BackupPart[]): string[] {
+export function partObjectKeys(parts: readonly BackupPart[]): string[] {
   return parts.flatMap((part) => ("key" in part ? [part.key] : []));
 }

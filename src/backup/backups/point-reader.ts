@@ -10,12 +10,12 @@ import {
   decodeDocument,
   documentsSchema,
   getObject,
-  KEYS_KEY,
-  readFile,
+  KEYS_FILE_KEY,
+  readBackupFile,
   segmentKey,
 } from "./backup-format.ts";
-import { type CutMark, continuesFrom } from "./cut-marks.ts";
-import { readableUntil, readSegment } from "./log-chain.ts";
+import { type CutMark, recordsContinueFromCut } from "./cut-marks.ts";
+import { addReadableTimeToError, readSegment } from "./log-chain.ts";
 import { combineDocuments } from "./newest-documents.ts";
 import { mapInOrder, readPart } from "./parts.ts";
 import type { RestorePoint } from "./restore-point.ts";
@@ -72,13 +72,13 @@ export async function walkArchive(
       reached = last;
     }
   } catch (error) {
-    throw readableUntil(error, reached.timeMs);
+    throw addReadableTimeToError(error, reached.timeMs);
   }
   const listed = documentsSchema.parse(decodeJson(await readPart(store, documents)));
   // Use `keys.json` if it exists, even if the cluster got its encryption keys or access tokens only
   // after the restore point.
-  const isProtected = hasKeys || (await getObject(store, KEYS_KEY)) !== undefined;
-  const keys = isProtected ? await readFile(store, KEYS_KEY, documentsSchema) : [];
+  const isProtected = hasKeys || (await getObject(store, KEYS_FILE_KEY)) !== undefined;
+  const keys = isProtected ? await readBackupFile(store, KEYS_FILE_KEY, documentsSchema) : [];
   return combineDocuments(listed.map(decodeDocument), keys.map(decodeDocument));
 }
 
@@ -87,7 +87,7 @@ export async function walkArchive(
  * @throws ServerError `BACKUP_DAMAGED` if a segment does not continue the log history of the
  *   segment before it
  */
-export async function* readArchived(
+export async function* readArchivedLogParts(
   store: ObjectStore,
   parts: Iterable<ArchivedPart> | AsyncIterable<ArchivedPart>,
 ): AsyncGenerator<Uint8Array> {
@@ -96,7 +96,7 @@ export async function* readArchived(
   for await (const [joint, bytes] of mapInOrder(parts, PARTS_AT_ONCE, read)) {
     if (open !== undefined && joint !== undefined) throw spliced(open);
     open ??= joint;
-    const continues = open && (await continuesFrom(open, bytes));
+    const continues = open && (await recordsContinueFromCut(open, bytes));
     if (open !== undefined && continues === false) throw spliced(open);
     if (continues === true) open = undefined;
     yield bytes;
@@ -116,5 +116,5 @@ function spliced({ key, timeMs }: Joint): unknown {
   const reason =
     "its records do not continue those before it. A copy of the cluster, or a node with an older " +
     "disk, has written to this archive";
-  return readableUntil(backupDamagedError(key, reason), timeMs);
+  return addReadableTimeToError(backupDamagedError(key, reason), timeMs);
 }

@@ -17,11 +17,16 @@ import {
   isoTime,
   manifestKey,
   manifestSchema,
-  readFile,
+  readBackupFile,
 } from "./backup-format.ts";
 import { readCatalog } from "./catalog.ts";
-import { folderOf, readOwner } from "./folder-registry.ts";
-import { type ArchivedCut, findChainEnd, findCut, readableUntil } from "./log-chain.ts";
+import { clusterBackupFolder, readFolderOwner } from "./folder-registry.ts";
+import {
+  type ArchivedCut,
+  addReadableTimeToError,
+  findArchiveChainEnd,
+  findCut,
+} from "./log-chain.ts";
 
 /** The folder of one cluster. */
 interface BackupFolder {
@@ -74,7 +79,7 @@ export async function listBackups(root: ObjectStore): Promise<BackupList[]> {
 export async function describeFolder({ store, catalog }: BackupFolder): Promise<BackupList> {
   const windows: RestoreWindow[] = [];
   for (const [chain, [first]] of Map.groupBy(catalog.backups, ({ log }) => log?.chain)) {
-    const end = chain === undefined ? chain : await findChainEnd(store, chain);
+    const end = chain === undefined ? chain : await findArchiveChainEnd(store, chain);
     if (first === undefined || end === undefined || end.cut.timeMs <= timeOf(first)) continue;
     windows.push({ from: first.summary.time, until: isoTime(end.cut.timeMs) });
   }
@@ -110,7 +115,7 @@ export async function chooseRestorePoint(
 }
 
 async function withOwner(folder: BackupFolder) {
-  const { owner } = await readOwner(folder.store);
+  const { owner } = await readFolderOwner(folder.store);
   const heir = owner?.clusterFingerprint ?? folder.catalog.clusterFingerprint;
   return { ...folder, heir, formerOrigin: owner?.restoredFrom };
 }
@@ -143,7 +148,7 @@ async function findFolders(root: ObjectStore): Promise<BackupFolder[]> {
   const own = await read(root);
   if (own.length > 0) return own;
   const names = await root.listFolders(CLUSTERS_FOLDER);
-  const stores = names.map((name) => folderOf(root, name));
+  const stores = names.map((name) => clusterBackupFolder(root, name));
   return (await Promise.all(stores.map(read))).flat();
 }
 
@@ -181,7 +186,7 @@ async function pointFrom(
 ): Promise<RestorePoint | undefined> {
   const untilMs = atMs ?? Number.POSITIVE_INFINITY;
   const key = manifestKey(base.id);
-  const manifest = await readFile(store, key, manifestSchema);
+  const manifest = await readBackupFile(store, key, manifestSchema);
   if (manifest.summary.format > NEWEST_FORMAT) throw backupTooNewError(key);
   const log = isFollowed ? manifest.log : undefined;
   const { found, next = "end" } = (log && (await findCut(store, log, untilMs))) ?? {};
@@ -189,7 +194,7 @@ async function pointFrom(
   const timeMs = Math.max(manifest.cut.timeMs, target?.cut.timeMs ?? 0);
   const point = { store, manifest, target, timeMs };
   if (next === "later" || untilMs < timeMs + NEAR_MS) return point;
-  if (next !== "end") throw readableUntil(next, timeMs);
+  if (next !== "end") throw addReadableTimeToError(next, timeMs);
   return atMs === undefined ? point : undefined;
 }
 

@@ -10,21 +10,21 @@ import {
   manifestSchema,
   PARTS_FOLDER,
   partsPrefix,
-  readFile,
+  readBackupFile,
   segmentOfKey,
 } from "./backup-format.ts";
 import type { BackupSettings } from "./backup-host.ts";
 import { findManifest } from "./catalog.ts";
-import { listChains } from "./log-chain.ts";
-import { partsOf } from "./make-backup.ts";
-import { keysOf } from "./parts.ts";
+import { listArchiveChains } from "./log-chain.ts";
+import { manifestPartsOf } from "./make-backup.ts";
+import { partObjectKeys } from "./parts.ts";
 
 /** The most backups that a catalog keeps, whatever their age. */
 const BACKUPS_MAX = 10_000;
 const DELETES_AT_ONCE = 8;
 
 /** Returns the backups that need not be kept. `backups` must be sorted oldest first. */
-export function findExpired(
+export function findExpiredBackups(
   backups: readonly CatalogEntry[],
   { keptCount, keptMs, archiveIntervalMs }: BackupSettings,
   nowMs: number,
@@ -54,7 +54,7 @@ export function withoutBackups(
   };
 }
 
-export function withoutRunning({ running, ...catalog }: BackupCatalog): BackupCatalog {
+export function withoutRunningBackup({ running, ...catalog }: BackupCatalog): BackupCatalog {
   return running ? { ...catalog, removing: [...catalog.removing, running.id] } : catalog;
 }
 
@@ -70,17 +70,18 @@ export async function removeBackup(
   id: number,
 ): Promise<void> {
   const manifest = await findManifest(store, manifestKey(id));
-  const keys = new Set(manifest && keysOf(partsOf(manifest)));
+  const keys = new Set(manifest && partObjectKeys(manifestPartsOf(manifest)));
   // A failed backup has no manifest, so find its parts by listing.
   for (const folder of manifest === undefined ? await store.listFolders(PARTS_FOLDER) : []) {
     for (const { key } of await store.list(partsPrefix(folder, id))) keys.add(key);
   }
   const neighbours = [backups.findLast((it) => it.id < id), backups.find((it) => it.id > id)];
   for (const entry of keys.size === 0 ? [] : neighbours) {
-    const other = entry && (await readFile(store, manifestKey(entry.id), manifestSchema));
-    for (const key of other === undefined ? [] : keysOf(partsOf(other))) keys.delete(key);
+    const other = entry && (await readBackupFile(store, manifestKey(entry.id), manifestSchema));
+    for (const key of other === undefined ? [] : partObjectKeys(manifestPartsOf(other)))
+      keys.delete(key);
   }
-  await deleteAll(store, keys);
+  await deleteObjects(store, keys);
   await store.delete(manifestKey(id));
 }
 
@@ -88,12 +89,12 @@ export async function removeBackup(
  * Removes the archived log that no backup needs.
  * @param isGrowing true if the newest chain is still being written, and so must keep its end
  */
-export async function removeLog(
+export async function pruneLogArchive(
   store: ObjectStore,
   { backups }: BackupCatalog,
   isGrowing: boolean,
 ): Promise<void> {
-  const chains = await listChains(store);
+  const chains = await listArchiveChains(store);
   for (const chain of chains) {
     const first = backups.find(({ log }) => log?.chain === chain)?.log?.segment;
     // Keep the newest chain of segments even if no backup refers to it, since its first backup may
@@ -104,11 +105,11 @@ export async function removeLog(
       if (Number(folder) >= keptFrom) continue;
       const objects = await store.list(`${LOG_FOLDER}/${chain}/${folder}/`);
       const keys = objects.map(({ key }) => key).filter((key) => segmentOfKey(key) < keptFrom);
-      await deleteAll(store, keys);
+      await deleteObjects(store, keys);
     }
   }
 }
 
-export async function deleteAll(store: ObjectStore, keys: Iterable<string>): Promise<void> {
+export async function deleteObjects(store: ObjectStore, keys: Iterable<string>): Promise<void> {
   await forEachLimited(keys, DELETES_AT_ONCE, (key) => store.delete(key));
 }

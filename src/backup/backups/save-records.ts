@@ -1,13 +1,13 @@
 /** Requests that a replica write a range of its log to the store. */
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import { historyOf } from "#cluster";
+import { recoveryEpochOfTerm } from "#cluster";
 import type { BackupPart } from "./backup-format.ts";
 import type { BackupHost } from "./backup-host.ts";
 import {
-  RECORDS_SERVICE,
-  type RecordsRequest,
-  type RecordsResponse,
-  SAVE_RECORDS,
+  SAVE_RECORDS_RPC,
+  SAVE_RECORDS_SERVICE,
+  type SaveRecordsRequest,
+  type SaveRecordsResponse,
 } from "./partition-work.ts";
 
 /** Describes why records could not be saved. */
@@ -27,10 +27,11 @@ const REPLICA_TIMEOUT_MS = 120_000;
 export async function saveRecords(
   host: BackupHost,
   { partitionId, term }: { readonly partitionId: number; readonly term: number },
-  request: RecordsRequest,
+  request: SaveRecordsRequest,
 ): Promise<BackupPart[] | MissingRecords> {
-  const isOfHistory = (answer: RecordsResponse) => historyOf(answer.term) === historyOf(term);
-  const first = await SAVE_RECORDS.ask(host, partitionId, request);
+  const isOfHistory = (answer: SaveRecordsResponse) =>
+    recoveryEpochOfTerm(answer.term) === recoveryEpochOfTerm(term);
+  const first = await SAVE_RECORDS_RPC.ask(host, partitionId, request);
   if (first.isBehind || !isOfHistory(first)) {
     return { reason: `partition ${partitionId} was recovered without its last records` };
   }
@@ -48,9 +49,9 @@ export async function saveRecords(
   for (const { nodeId, isAlive } of membership.nodes()) {
     try {
       if (!isAlive) throw new Error("The node is down");
-      const target = { nodeId, service: RECORDS_SERVICE };
+      const target = { nodeId, service: SAVE_RECORDS_SERVICE };
       const bytes = await calls.call(target, payload, { timeoutMs: REPLICA_TIMEOUT_MS });
-      const answer = decodeJson<RecordsResponse | null>(bytes);
+      const answer = decodeJson<SaveRecordsResponse | null>(bytes);
       if (answer?.parts !== undefined && isOfHistory(answer)) return answer.parts;
       mayAppear ||= answer?.isBehind === true;
     } catch {

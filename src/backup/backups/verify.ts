@@ -3,8 +3,8 @@ import { decodeRecord } from "#core/records/command-codec";
 import { readEntries } from "#runtime/partition/backup/log-blocks";
 import { countRows, readBlocks } from "#runtime/partition-store/index";
 import { backupDamagedError, manifestKey } from "./backup-format.ts";
-import { bytesOf } from "./parts.ts";
-import { type ArchivedPart, readArchived, walkArchive } from "./point-reader.ts";
+import { totalPartBytes } from "./parts.ts";
+import { type ArchivedPart, readArchivedLogParts, walkArchive } from "./point-reader.ts";
 import type { RestorePoint } from "./restore-point.ts";
 
 export interface VerifyProgress {
@@ -31,9 +31,9 @@ export async function verifyRestorePoint(
 ): Promise<VerifyCounts> {
   const { store, manifest } = point;
   const counts = { bytes: 0, parts: 0, rows: 0, records: 0 };
-  let totalBytes = manifest.summary.bytes - bytesOf([manifest.documents]);
+  let totalBytes = manifest.summary.bytes - totalPartBytes([manifest.documents]);
   const read = async function* (parts: readonly ArchivedPart[]) {
-    for await (const bytes of readArchived(store, parts)) {
+    for await (const bytes of readArchivedLogParts(store, parts)) {
       counts.parts++;
       counts.bytes += bytes.length;
       onProgress({ bytes: counts.bytes, totalBytes });
@@ -54,7 +54,7 @@ export async function verifyRestorePoint(
       await readRecords(records);
     }
     await walkArchive(point, (records) => {
-      totalBytes += bytesOf(records.flat());
+      totalBytes += totalPartBytes(records.flat());
       return readRecords(records.flat());
     });
   } catch (error) {

@@ -32,7 +32,7 @@ const RESULTS: readonly number[] = [call, attachInvocation, getInvocationOutput]
 const OWN_HANDLERS = { service: "shared", "virtual-object": "exclusive", workflow: "workflow" };
 
 /** @throws ServerError `INVALID_ARGUMENT` */
-export function readRows(body: Uint8Array): readonly ImportedRow[] {
+export function decodeImportRows(body: Uint8Array): readonly ImportedRow[] {
   let subject = "The rows";
   try {
     const { rows } = decode(importBatchCodec, body);
@@ -62,12 +62,12 @@ export function partitionKeyOfRow(
   return keyedPartitionKey(scope ?? key);
 }
 
-export function isInstance(text: string): boolean {
+export function isValidInstanceKey(text: string): boolean {
   return INSTANCE.test(text);
 }
 
 function checkRow(row: ImportedRow): void {
-  if ("instance" in row) need(isInstance(row.instance), "a valid scope and service");
+  if ("instance" in row) need(isValidInstanceKey(row.instance), "a valid scope and service");
   else checkId(row.id);
   if (row.kind === "invocation") checkInvocation(row);
   if (row.kind === "sleep") checkTimes(row.timeMs);
@@ -86,7 +86,7 @@ function checkInvocation(row: ImportedInvocation): void {
   const { target, limitKey, retention, invokedBy, createdAtMs, executionTimeMs } = row.metadata;
   const { serviceType, handlerType, service, key, scope } = target;
   checkNames(scope, ...(limitKey?.split("/") ?? []));
-  need(isInstance(instanceOf(target)) && !service.includes("/"), "a valid service");
+  need(isValidInstanceKey(instanceOf(target)) && !service.includes("/"), "a valid service");
   need((serviceType === "service") === (key === undefined), "a key exactly for keyed services");
   need(["shared", OWN_HANDLERS[serviceType]].includes(handlerType), "a handler of its service");
   const hasTargetKey = partitionKeyOfRow({ instance: instanceOf(target) }) === partitionKeyOf(id);

@@ -10,11 +10,11 @@ import type {
 } from "#core/api-types/import";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { Inspector, PartitionHost, PartitionScanner } from "#runtime/partition/index";
 import type { SchemaRegistry } from "#runtime/schema/index";
-import { partitionKeyOfRow, readRows } from "./check-rows.ts";
-import { digestOf, readRow } from "./row-digest.ts";
+import { decodeImportRows, partitionKeyOfRow } from "./check-rows.ts";
+import { importRowDigest, readImportedRow } from "./row-digest.ts";
 
 const DIGESTS_INSPECTOR = "import.digests";
 /**
@@ -35,8 +35,8 @@ export const IMPORT_INSPECTORS: Readonly<Record<string, Inspector>> = {
   [DIGESTS_INSPECTOR]: ({ read }, names) =>
     Promise.all(
       (names as readonly ImportRowKey<InvocationId>[]).map(async (name) => {
-        const row = await read((state) => readRow(state, name));
-        return row === undefined ? null : digestOf(row);
+        const row = await read((state) => readImportedRow(state, name));
+        return row === undefined ? null : importRowDigest(row);
       }),
     ),
 };
@@ -85,7 +85,7 @@ export class ImportService {
   /** Resolves with the number of rows when they are durable. Each partition keeps their order. */
   async store(id: string, body: Uint8Array): Promise<number> {
     await this.requireCopying(id);
-    const all = readRows(body);
+    const all = decodeImportRows(body);
     await this.#byPartition(all, async (rows, key) => {
       for (let from = 0; from < rows.length; from += RECORD_ROWS_MAX) {
         const some = rows.slice(from, from + RECORD_ROWS_MAX);
@@ -128,7 +128,8 @@ export class ImportService {
 
   async #findObstacle(): Promise<string | undefined> {
     const { cluster, registry, scanner } = this.#parts;
-    if (!allows(cluster.format, "import")) return 'it waits for "stet cluster finish-upgrade"';
+    if (!formatAllows(cluster.format, "import"))
+      return 'it waits for "stet cluster finish-upgrade"';
     const { document } = await registry.latest();
     if (document.deployments.length > 0) return "it has deployments";
     for await (const rows of scanner.invocations({})) if (rows.length) return "it has invocations";

@@ -7,7 +7,7 @@ import { encodeShared } from "#base/wire-codec";
 import type { ImportRowKey } from "#core/api-types/import";
 import type { InvocationId, InvocationStatus } from "#core/model/index";
 import { importedRowCodec } from "#core/records/import-codec";
-import type { CopiedRow, ImportedStage } from "#core/state-machine/imported-rows";
+import type { ComparableImportedRow, ImportedStage } from "#core/state-machine/imported-rows";
 import type { PartitionState } from "#core/state-machine/index";
 
 const QUEUED = { kind: "queued" } as const;
@@ -16,7 +16,7 @@ const QUEUED = { kind: "queued" } as const;
  * Returns the digest of a row, without the fields that change in a paused cluster when an
  * invocation becomes ready to run.
  */
-export function digestOf(row: CopiedRow): string {
+export function importRowDigest(row: ComparableImportedRow): string {
   const lasting =
     row.kind === "invocation"
       ? { ...row, runningAtMs: 0, stage: row.stage.kind === "suspended" ? QUEUED : row.stage }
@@ -24,17 +24,17 @@ export function digestOf(row: CopiedRow): string {
   return hash("sha256", encodeShared(importedRowCodec, lasting), "hex").slice(0, 16);
 }
 
-export function nameOf(row: CopiedRow): ImportRowKey {
+export function importRowKeyOf(row: ComparableImportedRow): ImportRowKey {
   if ("instance" in row) return { kind: row.kind, instance: row.instance, name: row.name };
   const from = row.kind === "entries" ? row.from : 0;
   return { kind: row.kind, id: row.id, from, count: row.entries.length };
 }
 
 /** Builds a row from the tables of its partition; undefined if it is not there. */
-export function readRow(
+export function readImportedRow(
   state: PartitionState,
   row: ImportRowKey<InvocationId>,
-): CopiedRow | undefined {
+): ComparableImportedRow | undefined {
   if ("instance" in row) {
     const { kind, instance, name } = row;
     if (kind === "state") {

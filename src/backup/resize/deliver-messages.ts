@@ -14,7 +14,7 @@ import {
   PartitionTables,
   StoreFlusher,
 } from "#runtime/partition-store/index";
-import { type PartitionedEngine, partitionIn, partitionOf } from "./transfer.ts";
+import { applyOptionsForPartition, type PartitionedEngine, partitionOf } from "./transfer.ts";
 
 /** The bytes of messages between two flushes, and the overhead that is counted for each message. */
 const UNWRITTEN_BYTES_MAX = 8 * 1024 * 1024;
@@ -44,7 +44,10 @@ export async function deliverMessages(
   const flusher = new StoreFlusher(engine);
   const stores: PartitionStore[] = [];
   for (let partitionId = 0; partitionId < partitionCount; partitionId++) {
-    const store = await PartitionStore.open({ ...shared, ...partitionIn(side, partitionId) });
+    const store = await PartitionStore.open({
+      ...shared,
+      ...applyOptionsForPartition(side, partitionId),
+    });
     flusher.add(store);
     stores.push(store);
   }

@@ -1,7 +1,7 @@
 /** Builds a new partition's catalogue of the services whose objects expire. */
 import type { CataloguedService } from "#core/state-machine/objects/catalogue";
 import { PartitionTables } from "#runtime/partition-store/index";
-import { CATALOGUED_SERVICES } from "#runtime/partition-store/rows/catalogue-rows";
+import { CATALOGUED_SERVICE_LAYOUT } from "#runtime/partition-store/rows/catalogue-rows";
 import { prefixOf } from "#runtime/partition-store/tables/row-layout";
 import type { RowTransfer } from "./transfer.ts";
 
@@ -14,7 +14,7 @@ export async function mergeCatalogue(transfer: RowTransfer, target: number): Pro
   const sources = transfer.sourcesOf(target);
   const found = new Map<string, CataloguedService[]>();
   for (const source of sources) {
-    const rows = new PartitionTables(transfer.from.engine, source).scan(CATALOGUED_SERVICES);
+    const rows = new PartitionTables(transfer.from.engine, source).scan(CATALOGUED_SERVICE_LAYOUT);
     for await (const [name, row] of rows) {
       if (row.expiresAfterMs !== undefined) found.set(name, [...(found.get(name) ?? []), row]);
     }
@@ -32,7 +32,7 @@ export async function mergeCatalogue(transfer: RowTransfer, target: number): Pro
       pass: { number: 0, after: undefined, enqueues: true },
       running: [],
     };
-    const key = CATALOGUED_SERVICES.key(prefixOf(CATALOGUED_SERVICES, target), name);
-    await transfer.put(key, CATALOGUED_SERVICES.encode(merged));
+    const key = CATALOGUED_SERVICE_LAYOUT.key(prefixOf(CATALOGUED_SERVICE_LAYOUT, target), name);
+    await transfer.put(key, CATALOGUED_SERVICE_LAYOUT.encode(merged));
   }
 }

@@ -12,14 +12,14 @@ import { ServerError } from "#core/errors/index";
 import { partitionKeyOf } from "#core/model/index";
 import { changeHeadCodec, changeRowCodec } from "#core/records/change-codec";
 import {
+  addRowToSegments,
   type ChangeLogHead,
   type ChangeLogSettings,
   type ChangePosition,
   type ChangeSegment,
   endOfChanges,
   type FeedChange,
-  nextRow,
-  segmentsWith,
+  nextChangeRow,
 } from "#core/state-machine/index";
 import {
   concat,
@@ -30,7 +30,7 @@ import {
   tablePrefix,
   uint64Key,
 } from "#runtime/partition-store/keys";
-import { type PartitionedEngine, type RowTransfer, readRows } from "./transfer.ts";
+import { type PartitionedEngine, type RowTransfer, scanRowsWithPrefix } from "./transfer.ts";
 
 /** Names of the feed's current destinations. Positions of former destinations are dropped. */
 export interface FeedDestinations {
@@ -147,12 +147,12 @@ export async function mergeChanges(transfer: RowTransfer, target: number, feed: 
   const stops: { export?: ChangePosition; kafka?: ChangePosition } = {};
   let segments: readonly ChangeSegment[] = [];
   let end: ChangePosition = start;
-  for await (const { key, value } of readRows(transfer.to.engine, prefix)) {
+  for await (const { key, value } of scanRowsWithPrefix(transfer.to.engine, prefix)) {
     if (key[prefix.length] === 1) stops.export ??= end;
     if (key.at(-1) === 1) stops.kafka ??= end;
     const { change, timeMs: nowMs, origin } = decode(changeRowCodec, value);
-    const row = { ...nextRow(end, change, { nowMs, logIndex: origin?.mark ?? 0 }), origin };
-    if (settings !== undefined) segments = segmentsWith(segments, row, settings);
+    const row = { ...nextChangeRow(end, change, { nowMs, logIndex: origin?.mark ?? 0 }), origin };
+    if (settings !== undefined) segments = addRowToSegments(segments, row, settings);
     end = { number: row.number, mark: row.mark };
     const numbered = sequenceKey(tablePrefix(target, TABLES.change), row.number);
     await transfer.put(numbered, encode(changeRowCodec, row));

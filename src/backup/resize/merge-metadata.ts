@@ -1,7 +1,7 @@
 /** Merges the counters and rules of the old partitions into those of a new partition. */
 
 import { areSameRules } from "#core/records/row-codec";
-import { type PartitionRule, QUEUE_MARK } from "#core/state-machine/index";
+import { PAUSED_QUEUE_PREFIX, type PartitionRule } from "#core/state-machine/index";
 import {
   INITIAL_METADATA,
   type PartitionMetadata,
@@ -11,7 +11,7 @@ import {
  * A dummy rule that pauses no queue and is in no rule list of the cluster. It makes the first
  * leader propose the cluster's rules.
  */
-const OUTDATED: PartitionRule = { kind: "pause", path: QUEUE_MARK };
+const OUTDATED: PartitionRule = { kind: "pause", path: PAUSED_QUEUE_PREFIX };
 
 /**
  * Builds a new partition's metadata from that of its source partitions. The return type requires

@@ -13,7 +13,7 @@ import {
   resumeOffsetOf,
   type SourceStreamOffset,
 } from "#core/state-machine/index";
-import { equalKeyRange, type PartitionKeyRange } from "#partitioning";
+import { type PartitionKeyRange, uniformPartitionKeyRange } from "#partitioning";
 import {
   concat,
   readTextKey,
@@ -31,14 +31,17 @@ interface Share {
 }
 
 export async function mergeProducers(transfer: RowTransfer, target: number): Promise<void> {
-  const own = equalKeyRange(target, transfer.to.partitionCount);
+  const own = uniformPartitionKeyRange(target, transfer.to.partitionCount);
   const shares: Share[] = [];
   for (const source of transfer.sourcesOf(target)) {
     const rows = new Map<string, ProducerRow>();
     for await (const { key, value } of transfer.rows(source, TABLES.producer)) {
       rows.set(readTextKey(key.subarray(TABLE_PREFIX_BYTES)), decode(producerRowCodec, value));
     }
-    shares.push({ keys: clip(equalKeyRange(source, transfer.from.partitionCount), own), rows });
+    shares.push({
+      keys: clip(uniformPartitionKeyRange(source, transfer.from.partitionCount), own),
+      rows,
+    });
   }
   for (const id of new Set(shares.flatMap(({ rows }) => [...rows.keys()]))) {
     const row = mergeRows(shares, id);

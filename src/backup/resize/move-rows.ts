@@ -19,7 +19,7 @@ import {
   TABLES,
   tablePrefix,
 } from "#runtime/partition-store/keys";
-import { statusIn } from "#runtime/partition-store/rows/ended-rows";
+import { statusInRow } from "#runtime/partition-store/rows/ended-rows";
 import { readTimerKey } from "#runtime/partition-store/rows/timer-keys";
 import type { RowTransfer } from "./transfer.ts";
 
@@ -148,7 +148,7 @@ export class RowMover {
       return encode(promiseCodec, { ...promise, listenerPage });
     }
     if (table !== TABLES.invocation) return value;
-    const status = decode(statusCodec, statusIn(value));
+    const status = decode(statusCodec, statusInRow(value));
     if (status.kind === "completed") return value;
     return encode(statusCodec, { ...status, sinks: await this.#moveSinks(route, status.sinks) });
   }

@@ -3,7 +3,7 @@
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { ClusterSeed } from "#cluster";
-import { SETTINGS_FORMAT, sinkNames } from "#connectors/change-feed/settings";
+import { FEED_DOCUMENT_FORMAT, sinkNames } from "#connectors/change-feed/settings";
 import type { RecordPosition } from "#core/state-machine/index";
 import type { KeyValueEngine } from "#engine";
 import { restoreImage } from "#runtime/partition/backup/restore-image";
@@ -19,7 +19,7 @@ import { type FeedDestinations, mergeChanges, moveChanges, readFeed } from "./me
 import { mergePartitionMetadata } from "./merge-metadata.ts";
 import { mergeProducers } from "./merge-producers.ts";
 import { RowMover } from "./move-rows.ts";
-import { partitionIn, RowTransfer } from "./transfer.ts";
+import { applyOptionsForPartition, RowTransfer } from "./transfer.ts";
 
 /** A temporary engine. */
 export interface ScratchEngine {
@@ -93,7 +93,7 @@ async function resize(
     for (const partition of seed.partitions) {
       signal?.throwIfAborted();
       const image = { index: partition.index, chunks: partition.chunks() };
-      await restoreImage(partitionIn(from, partition.partitionId), image);
+      await restoreImage(applyOptionsForPartition(from, partition.partitionId), image);
     }
     const counts = { from: from.partitionCount, to: partitionCount };
     logger.info("Changing the number of partitions", counts);
@@ -144,7 +144,7 @@ async function transferAll(
 }
 
 async function destinationsOf({ documents }: ClusterSeed): Promise<FeedDestinations> {
-  const document = documents.find(({ name }) => name === SETTINGS_FORMAT.name);
-  const settings = document && (await SETTINGS_FORMAT.decode(document.contents))?.settings;
+  const document = documents.find(({ name }) => name === FEED_DOCUMENT_FORMAT.name);
+  const settings = document && (await FEED_DOCUMENT_FORMAT.decode(document.contents))?.settings;
   return settings === undefined ? { kafka: undefined, export: undefined } : sinkNames(settings);
 }

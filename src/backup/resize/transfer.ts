@@ -1,6 +1,6 @@
 import { type InvocationId, partitionKeyOf } from "#core/model/index";
 import { type KeyValueEngine, type KeyValueRow, WriteBatch } from "#engine";
-import { equalKeyRange, equalPartitionOf } from "#partitioning";
+import { uniformPartitionKeyRange, uniformPartitionOfKey } from "#partitioning";
 import { concat, prefixEnd, TABLE_PREFIX_BYTES, tablePrefix } from "#runtime/partition-store/keys";
 
 /** Bytes of rows that are written together. */
@@ -14,11 +14,11 @@ export interface PartitionedEngine {
 
 /** The partition that an invocation belongs to. */
 export function partitionOf({ partitionCount }: PartitionedEngine, id: InvocationId): number {
-  return equalPartitionOf(partitionKeyOf(id), partitionCount);
+  return uniformPartitionOfKey(partitionKeyOf(id), partitionCount);
 }
 
 /** Returns the options for applying records to one of the partitions. */
-export function partitionIn(side: PartitionedEngine, partitionId: number) {
+export function applyOptionsForPartition(side: PartitionedEngine, partitionId: number) {
   const isLocal = (id: InvocationId) => partitionOf(side, id) === partitionId;
   return { engine: side.engine, partitionId, isLocal };
 }
@@ -38,20 +38,20 @@ export class RowTransfer {
 
   /** The new partition of a partition key. */
   targetOf(partitionKey: bigint): number {
-    return equalPartitionOf(partitionKey, this.to.partitionCount);
+    return uniformPartitionOfKey(partitionKey, this.to.partitionCount);
   }
 
   /** Returns the old partitions whose key ranges overlap that of a new partition. */
   sourcesOf(target: number): readonly number[] {
-    const { start, end } = equalKeyRange(target, this.to.partitionCount);
-    const first = equalPartitionOf(start, this.from.partitionCount);
-    const last = equalPartitionOf(end, this.from.partitionCount);
+    const { start, end } = uniformPartitionKeyRange(target, this.to.partitionCount);
+    const first = uniformPartitionOfKey(start, this.from.partitionCount);
+    const last = uniformPartitionOfKey(end, this.from.partitionCount);
     return Array.from({ length: last - first + 1 }, (_, i) => first + i);
   }
 
   /** Reads one table of an old partition. */
   rows(source: number, table: number): AsyncIterable<KeyValueRow> {
-    return readRows(this.from.engine, tablePrefix(source, table));
+    return scanRowsWithPrefix(this.from.engine, tablePrefix(source, table));
   }
 
   /** Writes a row of an old partition to the same table of a new one. */
@@ -79,7 +79,7 @@ export class RowTransfer {
  * Yields all rows with a prefix. It reads from a snapshot, whose iteration limits its batches in
  * bytes as well as in rows.
  */
-export async function* readRows(
+export async function* scanRowsWithPrefix(
   engine: KeyValueEngine,
   prefix: Uint8Array,
 ): AsyncIterable<KeyValueRow> {

@@ -2,7 +2,7 @@ import type { ConditionFinding } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster, Metadata } from "#cluster";
 import type { ImportProgress } from "#core/api-types/import";
-import type { ClusterResumeReply, PauseView } from "#core/api-types/server";
+import type { ClusterPauseView, ClusterResumeReply } from "#core/api-types/server";
 import { listNames } from "#core/cluster-status/index";
 import { ServerError } from "#core/errors/index";
 import { shortenText } from "#core/model/index";
@@ -39,7 +39,7 @@ export interface PauseRecord {
 }
 
 /** Builds the metadata document that makes a restored cluster start paused. */
-export function pauseDocument(
+export function createPauseDocument(
   reason: PauseReason,
   nowMs: number,
 ): { readonly name: string; readonly contents: Uint8Array } {
@@ -212,7 +212,7 @@ function isNames(value: unknown): value is readonly string[] {
   return Array.isArray(value) && value.every((name) => typeof name === "string");
 }
 
-function viewOf(record: PauseRecord | undefined, schema: SchemaView): PauseView | undefined {
+function viewOf(record: PauseRecord | undefined, schema: SchemaView): ClusterPauseView | undefined {
   if (record === undefined) return undefined;
   const { released = [] } = record;
   const running = new Set(released);

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { decodeReport, REPORT_DOCUMENT } from "#backup/snapshots/restore-report";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
-import { RESTORED_DOCUMENT, type RestoredBackup } from "#core/api-types/backups";
+import { RESTORED_BACKUP_DOCUMENT, type RestoredBackup } from "#core/api-types/backups";
 import type { RestoreReply } from "#core/api-types/operators";
 import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 
@@ -46,6 +46,6 @@ export function registerRestoreReport(
 export async function readRestoredBackup(
   metadata: Pick<Cluster["metadata"], "get">,
 ): Promise<RestoredBackup | undefined> {
-  const document = await metadata.get(RESTORED_DOCUMENT);
+  const document = await metadata.get(RESTORED_BACKUP_DOCUMENT);
   return document && decodeJson<RestoredBackup>(document.contents);
 }

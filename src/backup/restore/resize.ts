@@ -9,7 +9,7 @@ import type { ClusterSeed } from "#cluster";
 import { MemoryEngine } from "#engine";
 import { scratchFolderOf } from "./scratch-folder.ts";
 
-export function resized(
+export function repartitionClusterSeed(
   seed: ClusterSeed,
   partitionCount: number,
   options: NodeSnapshotsOptions,

@@ -6,10 +6,10 @@ import {
   initialFolderRegistry,
   type RestorePoint,
 } from "#backup/backups/index";
-import { partitionIn } from "#backup/resize/transfer";
-import { findLatest, isStillWorking, readSeed } from "#backup/snapshots/index";
+import { applyOptionsForPartition } from "#backup/resize/transfer";
+import { findLatest, isSourceClusterAlive, readSeedFromSnapshots } from "#backup/snapshots/index";
 import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
-import type { ClusterSeed, PartitionSeed, SeedSource } from "#cluster";
+import type { ClusterSeed, PartitionSeed, RestoreDataSource } from "#cluster";
 import { hasCode, ServerError } from "#core/errors/index";
 import type { KeyValueEngine } from "#engine";
 import { STORE_URLS } from "#platform/config/index";
@@ -17,9 +17,9 @@ import { openStore } from "#platform/object-store/configured-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { restoreImage } from "#runtime/partition/backup/restore-image";
 import { verifyImage } from "#runtime/partition-store/index";
-import { pauseDocument } from "./pause.ts";
+import { createPauseDocument } from "./pause.ts";
 import { scratchFolderOf } from "./scratch-folder.ts";
-import { seedAfterLoss } from "./seed-after-loss.ts";
+import { prepareSnapshotSeed } from "./seed-after-loss.ts";
 
 /**
  * The folder for lists of archive parts that do not fit into memory. It is inside the node's own
@@ -30,7 +30,7 @@ const UNCOMPARED =
   "Restoring the last backup, although the snapshots may be newer: they cannot be read. To " +
   "compare them, repair their store and restore again with an empty data directory";
 
-export class NodeRestore implements SeedSource {
+export class NodeRestore implements RestoreDataSource {
   readonly #options: NodeSnapshotsOptions;
   readonly #stores: ObjectStore[] = [];
 
@@ -60,7 +60,7 @@ export class NodeRestore implements SeedSource {
   }
 
   write(engine: KeyValueEngine, partition: PartitionSeed, partitionCount: number): Promise<void> {
-    const target = partitionIn({ engine, partitionCount }, partition.partitionId);
+    const target = applyOptionsForPartition({ engine, partitionCount }, partition.partitionId);
     return restoreImage(target, { index: partition.index, chunks: partition.chunks() });
   }
 
@@ -131,14 +131,14 @@ export class NodeRestore implements SeedSource {
     });
     const { restorePartitions = seed.partitionCount } = configuration.snapshots;
     if (restorePartitions === seed.partitionCount) return seed;
-    const { resized } = await import("./resize.ts");
-    return resized(seed, restorePartitions, this.#options);
+    const { repartitionClusterSeed } = await import("./resize.ts");
+    return repartitionClusterSeed(seed, restorePartitions, this.#options);
   }
 
   async #fromSnapshots(store: ObjectStore): Promise<ClusterSeed> {
     const { configuration, clock, logger, metrics } = this.#options;
     const { restore, restoreFrom } = configuration.snapshots;
-    const seed = await readSeed({
+    const seed = await readSeedFromSnapshots({
       store,
       isNamed: restoreFrom !== undefined,
       clusterName: configuration.node.clusterName,
@@ -151,17 +151,17 @@ export class NodeRestore implements SeedSource {
     });
     const { restorePartitions = seed.partitionCount } = configuration.snapshots;
     if (restorePartitions !== seed.partitionCount) throw notOfOneMoment(seed, restorePartitions);
-    return seedAfterLoss(seed, Math.max(clock.nowMs(), seed.newestMs));
+    return prepareSnapshotSeed(seed, Math.max(clock.nowMs(), seed.newestMs));
   }
 
   /** Returns the document that starts the cluster paused, or none if it may run right away. */
   async #pause(source: ObjectStore): Promise<ClusterSeed["documents"]> {
     const { configuration, clock, scheduler, logger } = this.#options;
     const isRequested = configuration.snapshots.restore.endsWith("paused");
-    if (isRequested) return [pauseDocument("restored", clock.nowMs())];
-    if (!(await isStillWorking(source, { clock, scheduler }))) return [];
+    if (isRequested) return [createPauseDocument("restored", clock.nowMs())];
+    if (!(await isSourceClusterAlive(source, { clock, scheduler }))) return [];
     logger.warn("The cluster that the snapshots are from still works: this one starts paused");
-    return [pauseDocument("original-works", clock.nowMs())];
+    return [createPauseDocument("original-works", clock.nowMs())];
   }
 }
 

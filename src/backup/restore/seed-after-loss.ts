@@ -8,7 +8,7 @@ import { emptyImageAfterLoss, imageAfterLoss } from "#runtime/partition-store/in
  *
  * @param timeMs now, or when the newest of the snapshots was taken
  */
-export function seedAfterLoss(seed: ClusterSeed, timeMs: number): ClusterSeed {
+export function prepareSnapshotSeed(seed: ClusterSeed, timeMs: number): ClusterSeed {
   const partitions = Array.from({ length: seed.partitionCount }, (_, partitionId) => {
     const found = seed.partitions.find((partition) => partition.partitionId === partitionId);
     return found === undefined ? emptySeed(partitionId, timeMs) : seedOf(found, timeMs);

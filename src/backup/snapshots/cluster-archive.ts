@@ -1,6 +1,6 @@
 import { hasCode } from "#core/errors/index";
 import type { ClusterSnapshotFolder } from "./cluster-snapshot-folder.ts";
-import type { StoredLatest } from "./read-snapshots.ts";
+import type { StoredLatestSnapshot } from "./read-snapshots.ts";
 import {
   type ExportedImage,
   SnapshotArchive,
@@ -30,7 +30,7 @@ export class ClusterArchive implements ExportArchive {
     return this.#folder.location;
   }
 
-  latest(partitionId: number): Promise<StoredLatest | undefined> {
+  latest(partitionId: number): Promise<StoredLatestSnapshot | undefined> {
     return this.#retryInOtherFolder(async () => {
       const archive = await this.#open("find");
       return archive.latest(partitionId);

@@ -7,8 +7,8 @@ import type { ObjectStore } from "#platform/object-store/object-store";
 import { requireConditionalWrites } from "#platform/object-store/probe-conditions";
 import { findLatestForExport } from "./read-snapshots.ts";
 import {
-  CLUSTER_BYTES_MAX,
-  CLUSTER_KEY,
+  CLUSTER_FILE_BYTES_MAX,
+  CLUSTER_FILE_KEY,
   clusterFolder,
   decodeClusterDocuments,
 } from "./snapshot-format.ts";
@@ -138,7 +138,7 @@ export class ClusterSnapshotFolder {
       if (isClaimed) return this.#trust(store);
       const bytes = await this.#options.documents();
       try {
-        await store.put(CLUSTER_KEY, bytes, { replaces: { version } });
+        await store.put(CLUSTER_FILE_KEY, bytes, { replaces: { version } });
         return this.#trust(store);
       } catch (error) {
         // Another writer came first, or this cluster's own write succeeded and its response was
@@ -188,11 +188,11 @@ export class ClusterSnapshotFolder {
  * that claims the folder replaces it.
  */
 async function ownerOf(store: ObjectStore): Promise<Owner> {
-  const object = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
+  const object = await store.get(CLUSTER_FILE_KEY, CLUSTER_FILE_BYTES_MAX);
   if (object === undefined) return { fingerprint: undefined, version: undefined };
   const { version } = object;
   try {
-    const file = decodeClusterDocuments(object.bytes, CLUSTER_KEY);
+    const file = decodeClusterDocuments(object.bytes, CLUSTER_FILE_KEY);
     return { fingerprint: BigInt(file.cluster_fingerprint), version };
   } catch (error) {
     if (!hasCode(error, "SNAPSHOT_DAMAGED")) throw error;

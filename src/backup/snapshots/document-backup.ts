@@ -1,16 +1,16 @@
 import { createHash } from "node:crypto";
 import type { Metadata, MetadataDocument } from "#cluster";
 import { hasCode } from "#core/errors/index";
-import { FOLLOWED_DOCUMENTS } from "#platform/documents/document-table";
+import { LATEST_BACKED_UP_DOCUMENTS } from "#platform/documents/document-table";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { ClusterSnapshotFolder } from "./cluster-snapshot-folder.ts";
 import type { ArchiveIdentity } from "./snapshot-archive.ts";
 import {
-  CLUSTER_BYTES_MAX,
-  CLUSTER_KEY,
+  CLUSTER_FILE_BYTES_MAX,
+  CLUSTER_FILE_KEY,
   type ClusterDocumentsFile,
   decodeClusterDocuments,
-  encodeFile,
+  encodeSnapshotJson,
 } from "./snapshot-format.ts";
 
 /**
@@ -42,7 +42,7 @@ export class DocumentBackup {
   /** Encodes the current contents of `cluster.json`. */
   async encode(): Promise<Uint8Array> {
     const { identity, partitionCount, nowMs } = this.#options;
-    return encodeFile<ClusterDocumentsFile>({
+    return encodeSnapshotJson<ClusterDocumentsFile>({
       cluster_name: identity.clusterName,
       cluster_fingerprint: identity.clusterFingerprint.toString(),
       node_name: identity.nodeName,
@@ -64,9 +64,12 @@ export class DocumentBackup {
     isChecked = false,
   ): Promise<void> {
     const store = await folder.claim();
-    const state = [store.location, versionsOf(await readDocuments(this.#options.metadata))].join();
+    const state = [
+      store.location,
+      documentVersionsKey(await readDocuments(this.#options.metadata)),
+    ].join();
     if (state === this.#written && !isChecked) return;
-    const before = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
+    const before = await store.get(CLUSTER_FILE_KEY, CLUSTER_FILE_BYTES_MAX);
     if (before !== undefined && !this.#isOwn(before.bytes)) {
       // Another cluster has taken over the folder, which clusters of earlier versions do. Forget
       // the folder, so that the next write claims another.
@@ -74,7 +77,7 @@ export class DocumentBackup {
       return;
     }
     try {
-      await store.put(CLUSTER_KEY, await this.encode(), {
+      await store.put(CLUSTER_FILE_KEY, await this.encode(), {
         replaces: { version: before?.version },
       });
     } catch (error) {
@@ -87,15 +90,15 @@ export class DocumentBackup {
 
   /** True if a folder has the same version of a document as this node. */
   async isIn(store: ObjectStore, name: string): Promise<boolean> {
-    const object = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
-    const stored = object && decodeClusterDocuments(object.bytes, CLUSTER_KEY).documents;
+    const object = await store.get(CLUSTER_FILE_KEY, CLUSTER_FILE_BYTES_MAX);
+    const stored = object && decodeClusterDocuments(object.bytes, CLUSTER_FILE_KEY).documents;
     const known = await this.#options.metadata.get(name);
     const contents = known && Buffer.from(known.contents).toString("base64");
     return stored?.find((each) => each.name === name)?.contents === contents;
   }
 
   #isOwn(bytes: Uint8Array): boolean {
-    const { cluster_fingerprint: owner } = decodeClusterDocuments(bytes, CLUSTER_KEY);
+    const { cluster_fingerprint: owner } = decodeClusterDocuments(bytes, CLUSTER_FILE_KEY);
     return BigInt(owner) === this.#options.identity.clusterFingerprint;
   }
 
@@ -118,18 +121,20 @@ export async function readDocuments(
   metadata: Pick<Metadata, "list" | "get">,
 ): Promise<readonly MetadataDocument[]> {
   const read = async () => {
-    const names = [...new Set([...(await metadata.list(DOCUMENT_PREFIX)), ...FOLLOWED_DOCUMENTS])];
+    const names = [
+      ...new Set([...(await metadata.list(DOCUMENT_PREFIX)), ...LATEST_BACKED_UP_DOCUMENTS]),
+    ];
     const documents = await Promise.all(names.map((name) => metadata.get(name)));
     return documents.filter((document) => document !== undefined);
   };
   for (let before = await read(); ; ) {
     const documents = await read();
-    if (versionsOf(documents) === versionsOf(before)) return documents;
+    if (documentVersionsKey(documents) === documentVersionsKey(before)) return documents;
     before = documents;
   }
 }
 
 /** A text that changes whenever one of the documents does. */
-export function versionsOf(documents: readonly MetadataDocument[]): string {
+export function documentVersionsKey(documents: readonly MetadataDocument[]): string {
   return documents.map(({ name, version }) => `${name}@${version}`).join();
 }

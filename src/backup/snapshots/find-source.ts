@@ -4,9 +4,9 @@ import { FolderStore } from "#platform/object-store/folder-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { findLatest } from "./read-snapshots.ts";
 import {
-  CLUSTER_BYTES_MAX,
+  CLUSTER_FILE_BYTES_MAX,
+  CLUSTER_FILE_KEY,
   CLUSTER_FOLDERS,
-  CLUSTER_KEY,
   clusterFolder,
   decodeClusterDocuments,
 } from "./snapshot-format.ts";
@@ -29,7 +29,7 @@ interface Source {
  * @param isNamed true if `restore-from` names the location, false if it is only the destination
  * @throws ServerError `SNAPSHOT_MISSING`, or `SNAPSHOT_MISMATCH` with the choices
  */
-export async function findSource(
+export async function findSnapshotsToRestore(
   root: ObjectStore,
   { isNamed, logger }: { readonly isNamed: boolean; readonly logger: Logger },
 ): Promise<ObjectStore> {
@@ -47,8 +47,8 @@ export async function findSource(
   const all = first === undefined ? others : [first, ...others];
   const [only, ...rest] = all;
   if (only === undefined) {
-    const message = `There is nothing to restore from: no ${CLUSTER_KEY} (${root.location})`;
-    throw new ServerError("SNAPSHOT_MISSING", message, { details: { key: CLUSTER_KEY } });
+    const message = `There is nothing to restore from: no ${CLUSTER_FILE_KEY} (${root.location})`;
+    throw new ServerError("SNAPSHOT_MISSING", message, { details: { key: CLUSTER_FILE_KEY } });
   }
   if (rest.length === 0) return only.store;
   if (first !== undefined && others.every(({ newest }) => newest < first.newest)) {
@@ -62,9 +62,9 @@ export async function findSource(
 }
 
 async function readSource(store: ObjectStore): Promise<Source | undefined> {
-  const object = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
+  const object = await store.get(CLUSTER_FILE_KEY, CLUSTER_FILE_BYTES_MAX);
   if (object === undefined) return undefined;
-  const file = decodeClusterDocuments(object.bytes, CLUSTER_KEY);
+  const file = decodeClusterDocuments(object.bytes, CLUSTER_FILE_KEY);
   let newest = "";
   for (let partitionId = 0; partitionId < file.num_partitions; partitionId++) {
     const created = (await findLatest(store, partitionId))?.latest.created_at ?? "";
@@ -87,6 +87,6 @@ function ambiguous(root: ObjectStore, sources: readonly Source[]): ServerError {
     "SNAPSHOT_MISMATCH",
     `${sources.length} clusters keep snapshots in ${root.location}. Say which one is meant ` +
       `by worker.snapshots.restore-from = one of ${choices.join(", ")}`,
-    { details: { key: CLUSTER_KEY, clusterName: sources[0]?.clusterName ?? "" } },
+    { details: { key: CLUSTER_FILE_KEY, clusterName: sources[0]?.clusterName ?? "" } },
   );
 }

@@ -2,9 +2,9 @@ import type { ScheduledCall, Scheduler } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { NodeCalls } from "#cluster";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { CLUSTER_BYTES_MAX, CLUSTER_KEY } from "./snapshot-format.ts";
+import { CLUSTER_FILE_BYTES_MAX, CLUSTER_FILE_KEY } from "./snapshot-format.ts";
 
-export interface FolderCheckOptions {
+export interface SharedFolderCheckOptions {
   readonly calls: NodeCalls;
   readonly scheduler: Scheduler;
   /** The folder of this cluster as this node sees it. */
@@ -16,7 +16,7 @@ export interface FolderCheckOptions {
 }
 
 /** A node that exports its snapshots to another location than the other nodes, or not at all. */
-export interface StrayNode {
+export interface NodeExportingElsewhere {
   readonly nodeId: number;
   /** The node's export location, or `undefined` if it has no destination. */
   readonly location: string | undefined;
@@ -45,19 +45,19 @@ const CHECKS_MIN = 2;
  *
  * One node regularly asks the others which version of `cluster.json` they see.
  */
-export class FolderCheck {
-  readonly #options: FolderCheckOptions;
+export class SharedSnapshotFolderCheck {
+  readonly #options: SharedFolderCheckOptions;
   readonly #mismatchCounts = new Map<number, number>();
-  #strays: readonly StrayNode[] = [];
+  #strays: readonly NodeExportingElsewhere[] = [];
   #timer: ScheduledCall | undefined;
   #isClosed = false;
 
-  constructor(options: FolderCheckOptions) {
+  constructor(options: SharedFolderCheckOptions) {
     this.#options = options;
   }
 
   /** Nodes that were found to write elsewhere. */
-  get strays(): readonly StrayNode[] {
+  get strays(): readonly NodeExportingElsewhere[] {
     return this.#strays;
   }
 
@@ -99,12 +99,12 @@ export class FolderCheck {
     );
   }
 
-  async #askAll(nodes: readonly number[], version: string): Promise<StrayNode[]> {
+  async #askAll(nodes: readonly number[], version: string): Promise<NodeExportingElsewhere[]> {
     const strays = await Promise.all(nodes.map((nodeId) => this.#ask(nodeId, version)));
     return strays.filter((stray) => stray !== undefined);
   }
 
-  async #ask(nodeId: number, version: string): Promise<StrayNode | undefined> {
+  async #ask(nodeId: number, version: string): Promise<NodeExportingElsewhere | undefined> {
     const { calls } = this.#options;
     const options = { timeoutMs: CALL_TIMEOUT_MS };
     try {
@@ -132,7 +132,7 @@ export class FolderCheck {
 
   async #read(): Promise<FolderReply> {
     const store = await this.#options.folder();
-    const file = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
+    const file = await store.get(CLUSTER_FILE_KEY, CLUSTER_FILE_BYTES_MAX);
     return { location: store.location, version: file?.version ?? null };
   }
 }

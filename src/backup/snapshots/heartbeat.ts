@@ -2,7 +2,12 @@ import { sleep, withTimeout } from "#async/sleep";
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import { hasCode } from "#core/errors/index";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { ALIVE_KEY, encodeHeartbeat, JSON_BYTES_MAX, timeOfHeartbeat } from "./snapshot-format.ts";
+import {
+  encodeHeartbeat,
+  HEARTBEAT_FILE_KEY,
+  JSON_BYTES_MAX,
+  timeOfHeartbeat,
+} from "./snapshot-format.ts";
 
 export interface HeartbeatOptions {
   readonly clock: Pick<Clock, "nowMs">;
@@ -81,7 +86,8 @@ export class Heartbeat {
     this.#timer?.cancel();
     const { scheduler, isWriting } = this.#options;
     const gracefulClose = this.#beating.then(async () => {
-      for (const store of isWriting() ? await this.#folders() : []) await store.delete(ALIVE_KEY);
+      for (const store of isWriting() ? await this.#folders() : [])
+        await store.delete(HEARTBEAT_FILE_KEY);
     });
     await withTimeout(scheduler, CLOSE_TIMEOUT_MS, Promise.allSettled([gracefulClose]));
   }
@@ -96,7 +102,7 @@ export class Heartbeat {
 
   async #beat(): Promise<void> {
     for (const store of await this.#folders()) {
-      await store.put(ALIVE_KEY, encodeHeartbeat(this.#options.clock.nowMs()));
+      await store.put(HEARTBEAT_FILE_KEY, encodeHeartbeat(this.#options.clock.nowMs()));
       this.#hasBeaten = true;
     }
   }
@@ -111,7 +117,7 @@ export class Heartbeat {
  * True if the cluster that wrote this folder still runs. If its last heartbeat is recent, waits for
  * the next one. Clusters of earlier versions write no heartbeat, and count as stopped.
  */
-export async function isStillWorking(
+export async function isSourceClusterAlive(
   store: ObjectStore,
   { clock, scheduler }: Watcher,
 ): Promise<boolean> {
@@ -122,7 +128,7 @@ export async function isStillWorking(
   const endMs = clock.monotonicMs() + WATCH_MS;
   while (clock.monotonicMs() < endMs) {
     await sleep(scheduler, POLL_MS);
-    const next = await store.get(ALIVE_KEY, JSON_BYTES_MAX);
+    const next = await store.get(HEARTBEAT_FILE_KEY, JSON_BYTES_MAX);
     // The file is gone, so the cluster has just stopped.
     if (next === undefined) return false;
     if (next.version !== first.version) return true;
@@ -130,7 +136,7 @@ export async function isStillWorking(
   return false;
 }
 
-/** The last heartbeat in a folder, for `hasStopped`; undefined if there is none. */
+/** The last heartbeat in a folder, for `hasSourceClusterStopped`; undefined if there is none. */
 export async function observeHeartbeat(
   store: ObjectStore,
   clock: Clock,
@@ -143,18 +149,18 @@ export async function observeHeartbeat(
  * True if the cluster that wrote this folder has stopped. If the heartbeat is unchanged since
  * `before`, and that was long enough ago, it returns without waiting for another heartbeat.
  */
-export async function hasStopped(
+export async function hasSourceClusterStopped(
   store: ObjectStore,
   before: SeenBeat | undefined,
   watcher: Watcher,
 ): Promise<boolean> {
   const isLongAgo = before !== undefined && watcher.clock.nowMs() - before.seenAtMs >= WATCH_MS;
   if (isLongAgo && (await readBeat(store))?.version === before.version) return true;
-  return !(await isStillWorking(store, watcher));
+  return !(await isSourceClusterAlive(store, watcher));
 }
 
 function readBeat(store: ObjectStore) {
-  return store.get(ALIVE_KEY, JSON_BYTES_MAX).catch((error: unknown) => {
+  return store.get(HEARTBEAT_FILE_KEY, JSON_BYTES_MAX).catch((error: unknown) => {
     // Some buckets deny access to a missing object if the caller may read but not list.
     if (hasCode(error, "OBJECT_STORE_REFUSED")) return undefined;
     throw error;

@@ -7,13 +7,18 @@
  */
 export { ClusterArchive } from "./cluster-archive.ts";
 export { ClusterSnapshotFolder } from "./cluster-snapshot-folder.ts";
-export { DocumentBackup, readDocuments, versionsOf } from "./document-backup.ts";
+export { DocumentBackup, documentVersionsKey, readDocuments } from "./document-backup.ts";
 export type { SnapshotMetrics } from "./export-metrics.ts";
-export { FolderCheck } from "./folder-check.ts";
-export { Heartbeat, hasStopped, isStillWorking, observeHeartbeat } from "./heartbeat.ts";
+export { SharedSnapshotFolderCheck } from "./folder-check.ts";
+export {
+  Heartbeat,
+  hasSourceClusterStopped,
+  isSourceClusterAlive,
+  observeHeartbeat,
+} from "./heartbeat.ts";
 export { findLatest } from "./read-snapshots.ts";
 export { reportSnapshots } from "./report-snapshots.ts";
-export { readSeed } from "./restore-cluster.ts";
+export { readSeedFromSnapshots } from "./restore-cluster.ts";
 export { decodeReport, REPORT_DOCUMENT, type RestoreReport } from "./restore-report.ts";
 export { type ArchiveIdentity, ORIGIN_DOCUMENT } from "./snapshot-archive.ts";
 export { type ExportedPartition, SnapshotExporter } from "./snapshot-exporter.ts";

@@ -11,7 +11,10 @@ import type { Conditions } from "#core/conditions/condition-table";
 import type { openRocksDbEngine } from "#engine";
 import type { StetConfiguration } from "#platform/config/index";
 import type { CopyStatusByLocation } from "#platform/documents/document-copies";
-import { openStore, type StoreHost } from "#platform/object-store/configured-store";
+import {
+  type ConfiguredStoreDependencies,
+  openStore,
+} from "#platform/object-store/configured-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { Metrics } from "#platform/telemetry/index";
 import { quantilesOf } from "#platform/telemetry/quantiles";
@@ -22,10 +25,10 @@ import {
   ClusterSnapshotFolder,
   DocumentBackup,
   type ExportedPartition,
-  FolderCheck,
   Heartbeat,
   ORIGIN_DOCUMENT,
   reportSnapshots,
+  SharedSnapshotFolderCheck,
   SnapshotExporter,
   type SnapshotMetrics,
   SnapshotServices,
@@ -49,7 +52,7 @@ export interface NodeSnapshotsOptions {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly conditions: Conditions;
-  readonly world: StoreHost["world"] & { readonly scratch?: ScratchDisk };
+  readonly world: ConfiguredStoreDependencies["world"] & { readonly scratch?: ScratchDisk };
   /** Aborts when the node is to stop. */
   readonly signal?: AbortSignal | undefined;
   /** True while the cluster is paused: the node then exports only on request. */
@@ -67,7 +70,7 @@ export class NodeSnapshots {
   #documents:
     | { readonly snapshotFolder: ClusterSnapshotFolder; readonly documents: DocumentBackup }
     | undefined;
-  #folders: FolderCheck | undefined;
+  #folders: SharedSnapshotFolderCheck | undefined;
   #heartbeat: Heartbeat | undefined;
 
   /** @throws ServerError `OBJECT_STORE_REFUSED`, `INVALID_ARGUMENT` */
@@ -171,7 +174,7 @@ export class NodeSnapshots {
       trimLog: (id, index) => host.cutLog(id, Math.min(index, neededAfter(id) ?? index)),
     }).register();
     exporter.start();
-    this.#folders = new FolderCheck({
+    this.#folders = new SharedSnapshotFolderCheck({
       calls: cluster.calls,
       scheduler,
       folder: () => snapshotFolder.find(),

@@ -9,10 +9,10 @@ import {
   decodeLatest,
   decodeMetadata,
   IMAGE_FORMAT,
-  indexOfFolder,
   JSON_BYTES_MAX,
   type LatestSnapshot,
-  latestKey,
+  latestFileKey,
+  logIndexOfSnapshotFolder,
   type RetainedSnapshot,
   type SnapshotMetadata,
   snapshotDamagedError,
@@ -21,7 +21,7 @@ import {
 import { isNewer, positionOf } from "./snapshot-order.ts";
 
 /** `latest.json`, with the version it was read at. */
-export interface StoredLatest<Latest = LatestSnapshot> {
+export interface StoredLatestSnapshot<Latest = LatestSnapshot> {
   readonly latest: Latest;
   /** `undefined` if there is no such object. */
   readonly version: string | undefined;
@@ -42,8 +42,8 @@ export type SnapshotLocation = Pick<LatestSnapshot, "partition_id" | "snapshot_i
 export async function readLatest(
   store: ObjectStore,
   partitionId: number,
-): Promise<StoredLatest | undefined> {
-  const objectKey = latestKey(partitionId);
+): Promise<StoredLatestSnapshot | undefined> {
+  const objectKey = latestFileKey(partitionId);
   const object = await store.get(objectKey, JSON_BYTES_MAX);
   return object && { latest: checkedLatest(object.bytes, partitionId), version: object.version };
 }
@@ -57,9 +57,9 @@ export async function findLatest(
   store: ObjectStore,
   partitionId: number,
   isWanted: (metadata: SnapshotMetadata) => boolean = () => true,
-): Promise<StoredLatest | undefined> {
-  const object = await store.get(latestKey(partitionId), JSON_BYTES_MAX);
-  let damage = `there is no "${latestKey(partitionId)}"`;
+): Promise<StoredLatestSnapshot | undefined> {
+  const object = await store.get(latestFileKey(partitionId), JSON_BYTES_MAX);
+  let damage = `there is no "${latestFileKey(partitionId)}"`;
   if (object !== undefined) {
     try {
       return { latest: checkedLatest(object.bytes, partitionId), version: object.version };
@@ -81,13 +81,13 @@ export async function findLatestForExport(
   store: ObjectStore,
   partitionId: number,
   isWanted?: (metadata: SnapshotMetadata) => boolean,
-): Promise<StoredLatest | undefined> {
+): Promise<StoredLatestSnapshot | undefined> {
   try {
     return await findLatest(store, partitionId, isWanted);
   } catch (error) {
     if (!isListingRefused(error)) throw error;
     // A damaged `latest.json` has to be repaired, which requires listing.
-    if ((await store.get(latestKey(partitionId), JSON_BYTES_MAX)) !== undefined) throw error;
+    if ((await store.get(latestFileKey(partitionId), JSON_BYTES_MAX)) !== undefined) throw error;
     return undefined;
   }
 }
@@ -105,7 +105,7 @@ export async function listSnapshots(
   const found: { readonly metadata: SnapshotMetadata; readonly entry: RetainedSnapshot }[] = [];
   for (const { key } of objects) {
     const path = key.split("/")[1] ?? "";
-    if (!key.endsWith("/metadata.json") || indexOfFolder(path) === undefined) continue;
+    if (!key.endsWith("/metadata.json") || logIndexOfSnapshotFolder(path) === undefined) continue;
     const metadata = await readMetadataIfIntact(store, key);
     if (metadata?.partition_id !== partitionId || !isWanted(metadata)) continue;
     const { snapshot_id, min_applied_lsn, term, created_at, image } = metadata;
@@ -169,7 +169,7 @@ export async function readMetadataIfIntact(
 }
 
 function checkedLatest(bytes: Uint8Array, partitionId: number): LatestSnapshot {
-  const objectKey = latestKey(partitionId);
+  const objectKey = latestFileKey(partitionId);
   const latest = decodeLatest(bytes, objectKey);
   if (latest.partition_id !== partitionId)
     throw snapshotDamagedError(objectKey, "it is of another partition");

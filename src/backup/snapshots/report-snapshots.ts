@@ -1,11 +1,11 @@
 import { formatDuration } from "#base/duration";
 import type { Conditions } from "#core/conditions/condition-table";
-import type { StrayNode } from "./folder-check.ts";
+import type { NodeExportingElsewhere } from "./folder-check.ts";
 import type { ExportProblem } from "./snapshot-exporter.ts";
 
 export interface SnapshotFindings {
   readonly problems: readonly ExportProblem[];
-  readonly strays: readonly StrayNode[];
+  readonly strays: readonly NodeExportingElsewhere[];
 }
 
 /** Reports the current snapshot problems as conditions, and clears the others. */

@@ -4,16 +4,16 @@ import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { ClusterSeed, PartitionSeed } from "#cluster";
 import { ServerError } from "#core/errors/index";
-import { equalKeyRange, PARTITION_COUNT_MAX } from "#partitioning";
+import { PARTITION_COUNT_MAX, uniformPartitionKeyRange } from "#partitioning";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { type ChosenSnapshot, SnapshotChoice } from "./choose-snapshot.ts";
 import type { SnapshotMetrics } from "./export-metrics.ts";
-import { findSource } from "./find-source.ts";
+import { findSnapshotsToRestore } from "./find-source.ts";
 import { readSnapshotImage } from "./read-snapshots.ts";
 import { encodeReport } from "./restore-report.ts";
 import {
-  CLUSTER_BYTES_MAX,
-  CLUSTER_KEY,
+  CLUSTER_FILE_BYTES_MAX,
+  CLUSTER_FILE_KEY,
   type ClusterDocumentsFile,
   decodeClusterDocuments,
   type SnapshotMetadata,
@@ -65,19 +65,19 @@ interface FoundPartition {
  * applied is not undone.
  * @throws ServerError `SNAPSHOT_MISSING`, `SNAPSHOT_MISMATCH`, `SNAPSHOT_DAMAGED`
  */
-export async function readSeed(given: RestoreOptions): Promise<RestoredSeed> {
-  const store = await findSource(given.store, given);
+export async function readSeedFromSnapshots(given: RestoreOptions): Promise<RestoredSeed> {
+  const store = await findSnapshotsToRestore(given.store, given);
   const options = { ...given, store };
   const { logger } = options;
-  const object = await store.get(CLUSTER_KEY, CLUSTER_BYTES_MAX);
+  const object = await store.get(CLUSTER_FILE_KEY, CLUSTER_FILE_BYTES_MAX);
   if (object === undefined) {
-    throw missing(options, CLUSTER_KEY, "There is nothing to restore from: no cluster.json");
+    throw missing(options, CLUSTER_FILE_KEY, "There is nothing to restore from: no cluster.json");
   }
-  const cluster = decodeClusterDocuments(object.bytes, CLUSTER_KEY);
-  checkOrigin(options, CLUSTER_KEY, cluster);
+  const cluster = decodeClusterDocuments(object.bytes, CLUSTER_FILE_KEY);
+  checkOrigin(options, CLUSTER_FILE_KEY, cluster);
   const partitionCount = cluster.num_partitions;
   if (partitionCount < 1 || partitionCount > PARTITION_COUNT_MAX) {
-    throw snapshotDamagedError(CLUSTER_KEY, `a cluster has no ${partitionCount} partitions`);
+    throw snapshotDamagedError(CLUSTER_FILE_KEY, `a cluster has no ${partitionCount} partitions`);
   }
   const documents: ClusterSeed["documents"][number][] = cluster.documents.map(readDocument);
   const partitions: FoundPartition[] = [];
@@ -159,7 +159,7 @@ async function findPartition(
  * forced restore can accept a difference.
  */
 function checkKeys(key: string, metadata: SnapshotMetadata, partitionCount: number): void {
-  const { start, end } = equalKeyRange(metadata.partition_id, partitionCount);
+  const { start, end } = uniformPartitionKeyRange(metadata.partition_id, partitionCount);
   const { key_range: keys } = metadata;
   if (BigInt(keys.start) === start && BigInt(keys.end) === end) return;
   throw mismatch(key, metadata, "its keys are those of another number of partitions");
@@ -183,7 +183,7 @@ function readDocument({ name, contents, sha256 }: ClusterDocumentsFile["document
   const bytes = Buffer.from(contents, "base64");
   const found = createHash("sha256").update(bytes).digest("hex");
   if (found !== sha256)
-    throw snapshotDamagedError(CLUSTER_KEY, `the checksum of "${name}" is wrong`);
+    throw snapshotDamagedError(CLUSTER_FILE_KEY, `the checksum of "${name}" is wrong`);
   return { name, contents: new Uint8Array(bytes) };
 }
 

@@ -4,13 +4,17 @@ import type { Random } from "#base/random";
 import { hasCode, ServerError } from "#core/errors/index";
 import { isListingRefused, type ObjectStore } from "#platform/object-store/object-store";
 import { writeImage } from "./image-parts.ts";
-import { findLatestForExport, readMetadataIfIntact, type StoredLatest } from "./read-snapshots.ts";
 import {
-  encodeFile,
+  findLatestForExport,
+  readMetadataIfIntact,
+  type StoredLatestSnapshot,
+} from "./read-snapshots.ts";
+import {
+  encodeSnapshotJson,
   IMAGE_FORMAT,
-  indexOfFolder,
   type LatestSnapshot,
-  latestKey,
+  latestFileKey,
+  logIndexOfSnapshotFolder,
   type RetainedSnapshot,
   type SnapshotMetadata,
   type SnapshotOrigin,
@@ -86,13 +90,13 @@ export class SnapshotArchive {
    * Returns the snapshots of a partition that can be restored.
    * @throws ServerError `SNAPSHOT_MISMATCH` if another cluster has written them
    */
-  async latest(partitionId: number): Promise<StoredLatest | undefined> {
+  async latest(partitionId: number): Promise<StoredLatestSnapshot | undefined> {
     const { store } = this.#options;
     const stored = await findLatestForExport(store, partitionId, (metadata) =>
       this.#isOwn(metadata),
     );
     if (stored === undefined) return undefined;
-    this.#assertOwn(stored.latest, latestKey(partitionId));
+    this.#assertOwn(stored.latest, latestFileKey(partitionId));
     return { ...stored, latest: await withTerm(store, stored.latest) };
   }
 
@@ -140,7 +144,7 @@ export class SnapshotArchive {
     const path = `${partitionId}/${folder}`;
     const origin = this.#origin();
     const stored = await writeImage(store, path, image.chunks());
-    const metadata = encodeFile<SnapshotMetadata>({
+    const metadata = encodeSnapshotJson<SnapshotMetadata>({
       ...origin,
       partition_id: partitionId,
       snapshot_id: snapshotId,
@@ -164,7 +168,7 @@ export class SnapshotArchive {
   async #publish(image: ExportedImage, snapshot: RetainedSnapshot): Promise<LatestSnapshot> {
     const { store, retainedCount } = this.#options;
     const { partitionId } = image;
-    const objectKey = latestKey(partitionId);
+    const objectKey = latestFileKey(partitionId);
     for (let tries = 1; ; tries++) {
       const before = await this.latest(partitionId);
       const named = before?.latest.retained_snapshots ?? [];
@@ -182,7 +186,7 @@ export class SnapshotArchive {
       };
       const replaces = { version: before?.version };
       try {
-        await store.put(objectKey, encodeFile<LatestSnapshot>(contents), { replaces });
+        await store.put(objectKey, encodeSnapshotJson<LatestSnapshot>(contents), { replaces });
         return { version: 1, ...contents };
       } catch (error) {
         // The conflict may be this node's own write, whose acknowledgement was lost. The retry
@@ -200,7 +204,7 @@ export class SnapshotArchive {
     const kept = new Set(latest.retained_snapshots.map(({ path }) => path));
     try {
       await this.#removeFolders(latest.partition_id, async (folder, keys) => {
-        const index = indexOfFolder(folder);
+        const index = logIndexOfSnapshotFolder(folder);
         return index !== undefined && !kept.has(folder) && this.#isOutdated(keys, index, latest);
       }).catch((error: unknown) => {
         if (!isListingRefused(error)) throw error;

@@ -3,9 +3,9 @@ import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import { errorMessage } from "#base/error-message";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
-import { historyOf, type SnapshotSource } from "#cluster";
+import { recoveryEpochOfTerm, type SnapshotSource } from "#cluster";
 import { hasCode } from "#core/errors/index";
-import { notLeader } from "#runtime/partition/inspection/leader-query";
+import { notLeaderError } from "#runtime/partition/inspection/leader-query";
 import type { ExportArchive } from "./cluster-archive.ts";
 import type { SnapshotMetrics } from "./export-metrics.ts";
 import type { LatestSnapshot } from "./snapshot-format.ts";
@@ -184,7 +184,7 @@ export class SnapshotExporter {
     const { partitions } = this.#options;
     const partition = partitions().find((candidate) => candidate.partitionId === partitionId);
     if (partition?.isLeader !== true || this.#isClosed) {
-      return Promise.reject(notLeader(partitionId));
+      return Promise.reject(notLeaderError(partitionId));
     }
     const running = this.#running.get(partitionId);
     if (running !== undefined) return running;
@@ -236,7 +236,7 @@ export class SnapshotExporter {
     const startMs = clock.monotonicMs();
     const assertCurrent = () => {
       const isCurrent = partition.isLeader && partition.term === term && !this.#isClosed;
-      if (!isCurrent) throw notLeader(partitionId);
+      if (!isCurrent) throw notLeaderError(partitionId);
     };
     try {
       const source = await partition.snapshot();
@@ -378,7 +378,9 @@ function isOfHistory(
   { term, isLeader, appliedIndex }: ExportedPartition,
 ): boolean {
   const { term: since, index } = positionOf(latest);
-  return historyOf(since) === historyOf(term) && !(isLeader && index > appliedIndex);
+  return (
+    recoveryEpochOfTerm(since) === recoveryEpochOfTerm(term) && !(isLeader && index > appliedIndex)
+  );
 }
 
 /** Passes chunks through, and throws once `assertCurrent` shows that the export is obsolete. */

@@ -24,7 +24,7 @@ export const IMAGE_FORMAT = "stet-partition-1";
 /** The maximum size of a JSON object other than `cluster.json`. */
 export const JSON_BYTES_MAX = 16 * 1024 * 1024;
 /** The maximum size of `cluster.json`, whose registry of services may be large. */
-export const CLUSTER_BYTES_MAX = 256 * 1024 * 1024;
+export const CLUSTER_FILE_BYTES_MAX = 256 * 1024 * 1024;
 const INDEX_DIGITS = 20;
 
 const count = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
@@ -93,9 +93,9 @@ export type ClusterDocumentsFile = z.infer<typeof clusterSchema>;
 /** The fields that identify the writer of a snapshot file, and the time of writing. */
 export type SnapshotOrigin = Omit<z.infer<z.ZodObject<typeof origin>>, "version">;
 
-export const CLUSTER_KEY = "cluster.json";
+export const CLUSTER_FILE_KEY = "cluster.json";
 
-export const ALIVE_KEY = "alive.json";
+export const HEARTBEAT_FILE_KEY = "alive.json";
 
 /** The parent folder for clusters that were not the first at a destination. */
 export const CLUSTER_FOLDERS = "clusters";
@@ -105,7 +105,7 @@ export function clusterFolder(fingerprint: bigint | string): string {
   return `${CLUSTER_FOLDERS}/${fingerprint}`;
 }
 
-export function latestKey(partitionId: number): string {
+export function latestFileKey(partitionId: number): string {
   return `${partitionId}/latest.json`;
 }
 
@@ -115,7 +115,7 @@ export function snapshotFolder(index: number, snapshotId: string): string {
 }
 
 /** Index of the snapshot in a folder; `undefined` for other names. */
-export function indexOfFolder(folder: string): number | undefined {
+export function logIndexOfSnapshotFolder(folder: string): number | undefined {
   const digits = /^lsn_(\d{20})-/.exec(folder)?.[1];
   return digits === undefined ? undefined : Number(digits);
 }
@@ -124,7 +124,7 @@ export function partName(position: number): string {
   return `image-${`${position}`.padStart(5, "0")}.bin`;
 }
 
-export function encodeFile<T extends object>(contents: Omit<T, "version">): Uint8Array {
+export function encodeSnapshotJson<T extends object>(contents: Omit<T, "version">): Uint8Array {
   const text = JSON.stringify({ version: FORMAT_VERSION, ...contents }, undefined, 2);
   return new TextEncoder().encode(`${text}\n`);
 }
@@ -147,12 +147,12 @@ export function decodeClusterDocuments(bytes: Uint8Array, objectKey: string): Cl
 
 export function encodeHeartbeat(nowMs: number): Uint8Array {
   const seenAt = new Date(nowMs).toISOString();
-  return encodeFile<z.infer<typeof heartbeatSchema>>({ seen_at: seenAt });
+  return encodeSnapshotJson<z.infer<typeof heartbeatSchema>>({ seen_at: seenAt });
 }
 
 /** Returns the time of a heartbeat, in milliseconds since the epoch. */
 export function timeOfHeartbeat(bytes: Uint8Array): number {
-  return Date.parse(decodeFile(heartbeatSchema, bytes, ALIVE_KEY).seen_at);
+  return Date.parse(decodeFile(heartbeatSchema, bytes, HEARTBEAT_FILE_KEY).seen_at);
 }
 
 function decodeFile<T>(schema: z.ZodType<T>, bytes: Uint8Array, objectKey: string): T {

@@ -3,7 +3,7 @@ import { urlPath } from "#base/url-path";
 import type { CreatedToken, TokenLimits, TokenList, TokenReply } from "#core/api-types/access";
 import { RESTRICTION_KINDS, ROLE_NAMES, type Role } from "#core/model/security/role-names";
 import { describeRights } from "#security/permissions/grants";
-import { parseRate, RATE_FORM } from "#security/permissions/rate";
+import { parseRate, RATE_SYNTAX_HELP } from "#security/permissions/rate";
 import { describeRestrictions } from "#security/permissions/token-restrictions";
 import {
   type CommandRun,
@@ -130,7 +130,8 @@ function repeated(text: string, before: readonly string[] = []): readonly string
 }
 
 function checkRate(text: string): string {
-  if (parseRate(text) === undefined) throw new InvalidArgumentError(`It has to be ${RATE_FORM}.`);
+  if (parseRate(text) === undefined)
+    throw new InvalidArgumentError(`It has to be ${RATE_SYNTAX_HELP}.`);
   return text;
 }
 

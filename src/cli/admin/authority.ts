@@ -1,7 +1,7 @@
 /** `stet access authority`: renews the cluster's own certificate authority without downtime. */
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import { listPending, type RenewalStatus } from "#security/ca/renewal-status";
+import { describePendingNodes, type RenewalStatus } from "#security/ca/renewal-status";
 import {
   type CommandRun,
   changingCommand,
@@ -63,7 +63,7 @@ function stepCommand(step: keyof typeof STEPS): Command {
     if (!(await run.agreeTo({ step }, () => plan, prompt))) return 0;
     const request = { method: "POST", body: { force: run.options.force } } as const;
     const status = await run.client.call<RenewalStatus>(AUTHORITY + urlPath`/${step}`, request);
-    const pending = listPending(status);
+    const pending = describePendingNodes(status);
     if (pending !== "") {
       run.show(render(run, status));
       throw new OperatorError("RENEWAL_PENDING", `Not all nodes have taken this step: ${pending}`);

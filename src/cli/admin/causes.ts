@@ -2,9 +2,9 @@
 
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { KnownNote, ProblemCause, Summary } from "#core/api-types/lists";
-import type { FailingSchedule, Outlook } from "#core/api-types/overview";
-import type { KnownCauseList } from "#core/api-types/saved-views";
+import type { KnownCauseNote, ProblemCause, Summary } from "#core/api-types/lists";
+import type { FailingSchedule, StartPageOutlook } from "#core/api-types/overview";
+import type { KnownFailureCauseList } from "#core/api-types/saved-views";
 import {
   type CommandRun,
   changingCommand,
@@ -14,7 +14,7 @@ import {
 } from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
 import { queryIndex } from "./invocations/list-page.ts";
-import { inScope } from "./scope-option.ts";
+import { appendScopeToName } from "./scope-option.ts";
 
 /** A row of the list: a cause, or a failing schedule. */
 interface CauseRow {
@@ -25,7 +25,7 @@ interface CauseRow {
   readonly trend: string;
   readonly since: string;
   readonly why: string;
-  readonly known?: KnownNote | undefined;
+  readonly known?: KnownCauseNote | undefined;
 }
 
 const CHANGES_SHOWN = 5;
@@ -86,7 +86,7 @@ function unmarkCommand(): Command {
   return withAction(command, async (run) => {
     // A cause stays marked as known after it has disappeared, so search the known causes instead of
     // the current causes.
-    const { known_causes } = await run.client.call<KnownCauseList>("/stet/known-causes");
+    const { known_causes } = await run.client.call<KnownFailureCauseList>("/stet/known-causes");
     const { fingerprint } = pick(known_causes, run, "known cause");
     if (run.options.dryRun === true) {
       run.report({ fingerprint, dry_run: true }, `Would remove the mark of ${fingerprint}`);
@@ -100,7 +100,7 @@ function unmarkCommand(): Command {
 async function readCauses(run: CommandRun) {
   const [summary, outlook] = await Promise.all([
     queryIndex<Summary>(run, "/stet/summary"),
-    run.client.call<Outlook>("/stet/outlook"),
+    run.client.call<StartPageOutlook>("/stet/outlook"),
   ]);
   const causes = [...(outlook.stalls ?? []), ...summary.causes];
   const lines = [...causes.map(lineOf), ...outlook.failing_schedules.map(scheduleLineOf)];
@@ -111,7 +111,7 @@ function lineOf(cause: ProblemCause): CauseRow {
   const { service, key, handler, step, message, held_by } = cause;
   const why =
     held_by === null || cause.stalled ? [step, message] : [`behind ${handler} ${held_by}`];
-  const target = inScope(`${service}/${key ?? handler}`, cause.scope);
+  const target = appendScopeToName(`${service}/${key ?? handler}`, cause.scope);
   const state = cause.stalled ? "stalled" : cause.state;
   return { ...cause, state, target, why: why.filter(Boolean).join(": ") };
 }

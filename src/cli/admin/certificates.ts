@@ -5,10 +5,10 @@
 import { existsSync, writeFileSync } from "node:fs";
 import type { Command } from "commander";
 import type {
-  CreatedAuthority,
+  CreatedCertAuthority,
   CreatedCertificate,
   CreatedJoinToken,
-  ReplacedAuthority,
+  ReplacedCertAuthority,
 } from "#core/api-types/access";
 import { ROLE_NAMES, type Role } from "#core/model/security/role-names";
 import { type CommandRun, changingCommand, withAction } from "../command.ts";
@@ -26,8 +26,8 @@ const AUTHORITY = "/stet/access/authority";
 const REVOKED = "/stet/access/revoked-certificates";
 
 /** Creates the certificate authority on the node that receives the request, unless one exists. */
-export function createAuthority({ client }: CommandRun): Promise<CreatedAuthority> {
-  return client.call<CreatedAuthority>(AUTHORITY, { method: "POST", body: {} });
+export function createAuthority({ client }: CommandRun): Promise<CreatedCertAuthority> {
+  return client.call<CreatedCertAuthority>(AUTHORITY, { method: "POST", body: {} });
 }
 
 /** Replaces the certificate authority of a cluster whose `ca.key` is lost. */
@@ -37,7 +37,7 @@ export async function replaceAuthority(run: CommandRun): Promise<0> {
     "restarted them with new join tokens, and clients have to trust the new ca.crt";
   if (!(await run.agreeTo({}, () => plan, "Replace the authority?"))) return 0;
   const request = { method: "PUT", body: {} } as const;
-  const { ca } = await run.client.call<ReplacedAuthority>(AUTHORITY, request);
+  const { ca } = await run.client.call<ReplacedCertAuthority>(AUTHORITY, request);
   run.report({ ca }, () => `The certificate of the new authority is ${ca}`);
   run.note(`${BACK_UP_KEY_ADVICE}. Then run "stet access invite" for each other node`);
   return 0;

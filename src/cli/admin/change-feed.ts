@@ -4,8 +4,8 @@ import type {
   DestinationStatus,
   ExportedFile,
   ExportProgress,
+  FeedPageTrailer,
   FeedStatus,
-  PageEnd,
   SkippedChanges,
 } from "#core/api-types/change-feed";
 import type { ServiceList } from "#core/api-types/registry";
@@ -18,7 +18,7 @@ import {
   withRequestTimeout,
 } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
-import { damagedCursor, readCursor, saveCursor } from "./cursor-file.ts";
+import { damagedCursorError, readCursor, saveCursor } from "./cursor-file.ts";
 
 const PATH = "/stet/change-feed";
 const RETRY_MS = 1_000;
@@ -181,7 +181,7 @@ function followCommand(): Command {
         page = await run.client.fetch(`${PATH}/changes`, { query: pageQuery });
       } catch (error) {
         const isInvalid = error instanceof OperatorError && error.code === "INVALID_ARGUMENT";
-        if (isInvalid && cursorFile && cursor === saved) throw damagedCursor(cursorFile);
+        if (isInvalid && cursorFile && cursor === saved) throw damagedCursorError(cursorFile);
         const isTemporary = error instanceof OperatorError && TEMPORARY.has(error.exitCode);
         if (state === "new" || once || !isTemporary) throw error;
         if (state === "reading") run.note(`${error.message}. Trying again`);
@@ -191,7 +191,7 @@ function followCommand(): Command {
       }
       state = "reading";
       const lines = page.toString().trimEnd().split("\n");
-      const end = JSON.parse(lines.pop() ?? "") as PageEnd;
+      const end = JSON.parse(lines.pop() ?? "") as FeedPageTrailer;
       if (lines.length > 0) run.terminal.print(lines.join("\n"));
       if (cursorFile !== undefined && end.cursor !== cursor)
         await saveCursor(cursorFile, end.cursor);

@@ -39,14 +39,14 @@ export async function readCursor(
   if (isMissing(file)) return undefined;
   const text = textOf(path, await readInput(file, LIMIT));
   if (CURSOR.test(text)) return text;
-  if (!BLANK.test(text)) throw damagedCursor(path);
+  if (!BLANK.test(text)) throw damagedCursorError(path);
   if (from === "now") throw refusal(path, "is empty");
   warn(`The cursor file "${path}" is empty: beginning at ${from}, so changes may repeat`);
   return undefined;
 }
 
 /** Builds the error for a file that holds no valid cursor. */
-export function damagedCursor(path: string): OperatorError {
+export function damagedCursorError(path: string): OperatorError {
   return refusal(path, "holds no whole cursor");
 }
 
@@ -95,7 +95,7 @@ function textOf(path: string, bytes: Buffer): string {
   try {
     return decodeText(bytes).trim();
   } catch {
-    throw damagedCursor(path);
+    throw damagedCursorError(path);
   }
 }
 

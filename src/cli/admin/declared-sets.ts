@@ -7,7 +7,7 @@ import { basename, extname } from "node:path";
 import type { Command } from "commander";
 import { decodeText } from "#base/decode-text";
 import { parseJsonKeepingText } from "#base/json-text";
-import type { SetChange } from "#core/api-types/schedules";
+import type { DeclaredSetChange } from "#core/api-types/schedules";
 import { adminCommand, type CommandRun, withConfirmation } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
 import { renderTable } from "../operator/table.ts";
@@ -39,7 +39,7 @@ const SHOWN_MAX = 100;
 const DAMAGED = "\uFFFD";
 
 /** Creates an `apply` command without an action. */
-export function applyingCommand({ noun }: DeclaredSetKind): Command {
+export function createApplyCommand({ noun }: DeclaredSetKind): Command {
   const purpose =
     `create and change ${noun}s as a file declares them; ` +
     "delete those that it no longer declares";
@@ -57,7 +57,7 @@ export function applyingCommand({ noun }: DeclaredSetKind): Command {
 export async function applyFile(
   run: CommandRun<ApplyOptions>,
   kind: DeclaredSetKind,
-  send: (set: string, body: SetDeclaration) => Promise<readonly SetChange[]>,
+  send: (set: string, body: SetDeclaration) => Promise<readonly DeclaredSetChange[]>,
 ): Promise<undefined> {
   const [file = ""] = run.parameters;
   const list = `${kind.noun}s`;
@@ -104,7 +104,7 @@ function rewordForFile(
 
 /** Prints a table of the changed entries, and the number of unchanged entries. */
 function describe(
-  changes: readonly SetChange[],
+  changes: readonly DeclaredSetChange[],
   { noun }: DeclaredSetKind,
   isDryRun: boolean,
 ): string {

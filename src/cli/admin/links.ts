@@ -1,6 +1,6 @@
 /** `stet links`, and the rotation of the key that signs them. */
 import type { Command } from "commander";
-import type { CreatedLink, RotatedSigningKey } from "#core/api-types/access";
+import type { CreatedSignedLink, RotatedSigningKey } from "#core/api-types/access";
 import {
   adminCommand,
   type CommandRun,
@@ -77,7 +77,7 @@ async function create(run: CommandRun<LinkOptions>, own: Target): Promise<undefi
   const { scope, expires, title, button, fromBody } = run.options;
   const body = { ...own, scope, title, button, from_body: fromBody, expires_in: expires };
   const link = await run.client
-    .call<CreatedLink>("/stet/links", { method: "POST", body })
+    .call<CreatedSignedLink>("/stet/links", { method: "POST", body })
     .catch(async (error: OperatorError) => {
       throw await withScopes(run, own, error);
     });

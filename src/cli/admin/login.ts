@@ -4,7 +4,7 @@ import type {
   DeviceSignInStart,
   Provider,
   ProviderList,
-  SignedIn,
+  SignInSession,
   SignInStart,
 } from "#core/api-types/access";
 import { describeRights } from "#security/permissions/grants";
@@ -113,7 +113,7 @@ async function finishOnDevice(
   { client, note, environment }: CommandRun,
   { name: provider, title }: Provider,
   begun: DeviceSignInStart,
-): Promise<SignedIn | undefined> {
+): Promise<SignInSession | undefined> {
   const { user_code: code, address, whole_address: whole, interval_ms, lifetime_ms } = begun;
   const steps = whole === undefined ? `${address} and enter` : `${whole} and confirm`;
   note(`Sign in with ${title}: on any device, open ${steps} the code ${code}`);
@@ -139,7 +139,7 @@ async function finishOnDevice(
 async function signInWithBrowser(
   { client, note, options }: CommandRun<LoginOptions>,
   { name, title }: Provider,
-): Promise<SignedIn> {
+): Promise<SignInSession> {
   const callback = await startCallbackServer(portOf(options.port));
   try {
     const body = { provider: name, address: callback.address };
@@ -148,7 +148,7 @@ async function signInWithBrowser(
       `Sign in with ${title}: open this address in a browser on this machine\n${begun.location}`,
     );
     return await callback.answer((query) =>
-      client.call<SignedIn>("/stet/access/callback", {
+      client.call<SignInSession>("/stet/access/callback", {
         query,
         headers: { cookie: `stet-sign-in=${begun.attempt}` },
       }),

@@ -39,7 +39,7 @@ export function readDeployment(
   return client.call(urlPath`/deployments/${id}`);
 }
 
-export function handlerRows(service: Pick<ServiceReply, "handlers">): readonly string[][] {
+export function handlerTableRows(service: Pick<ServiceReply, "handlers">): readonly string[][] {
   return service.handlers.map((each) => [
     each.name,
     each.input_description,

@@ -1,12 +1,12 @@
 import {
-  countedAs,
-  hasSkippedAll,
+  formatDependentCount,
+  hasSkippedAllJournals,
   type ReplayProblem,
   type ReplayReport,
 } from "#core/api-types/replay-check";
 import type { CommandRun } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
-import { readNeeds, STARTED_CALLS_ONLY } from "./deployments/deployment-states.ts";
+import { OLD_NODE_USAGE_WARNING, readDeploymentUsage } from "./deployments/deployment-states.ts";
 import { readDeployments } from "./registry.ts";
 
 /** The calls to replay, and the deployment to replay them against. */
@@ -33,7 +33,7 @@ export async function replayOnNode(
   const timeoutMs = Math.max(client.timeoutMs, REPLAY_MS_MAX);
   const request = { method: "POST", body, timeoutMs } as const;
   const report = await client.call<ReplayReport>("/stet/replay", request);
-  if (report.unstarted === undefined) note(STARTED_CALLS_ONLY);
+  if (report.unstarted === undefined) note(OLD_NODE_USAGE_WARNING);
   return report;
 }
 
@@ -44,7 +44,7 @@ export async function replayLocally(
   { client, note }: Pick<CommandRun, "client" | "note">,
   { deployment, usesHttp1, services, ids, count }: LocalReplayOptions,
 ): Promise<ReplayReport> {
-  const { ReplayTarget, ReplayUnanswered, replayCalls } = await import(
+  const { ReplayTarget, ReplayResponseError, replayCalls } = await import(
     "#runtime/replay-check/index"
   );
   const refuse = (problem: string) => new OperatorError("DEPLOYMENT_UNREACHABLE", problem);
@@ -54,13 +54,13 @@ export async function replayLocally(
   try {
     return await replayCalls({
       ...{ target, services, ids, count },
-      needs: (await readNeeds({ client, note }, ids))?.needs,
+      needs: (await readDeploymentUsage({ client, note }, ids))?.needs,
       replaces: await findDeploymentAt(client, deployment),
       ask: (...query) => client.rows(...query),
       onProgress: (done) => note(`${done} calls replayed`),
     });
   } catch (error) {
-    throw error instanceof ReplayUnanswered ? refuse(error.message) : error;
+    throw error instanceof ReplayResponseError ? refuse(error.message) : error;
   } finally {
     await target.close();
   }
@@ -90,7 +90,7 @@ export function hasReplayPassed({ note }: Pick<CommandRun, "note">, report: Repl
   if (old > 0) note(`${old} of the calls fail without this code, too, and do not count against it`);
   if (skipped > 0)
     note(`${skipped} more were skipped: their journals are too long, or time ran out`);
-  return failures === 0 && !hasSkippedAll(report);
+  return failures === 0 && !hasSkippedAllJournals(report);
 }
 
 export function describeReplay(run: Pick<CommandRun, "table">, report: ReplayReport): string {
@@ -115,6 +115,6 @@ export function describeReplay(run: Pick<CommandRun, "table">, report: ReplayRep
 
 function describeProblem(handler: string, found: ReplayProblem, remark: string): string {
   const { problem, example, count, kind } = found;
-  const title = `${handler}, ${countedAs(kind, count)} such as ${example}${remark}`;
+  const title = `${handler}, ${formatDependentCount(kind, count)} such as ${example}${remark}`;
   return `\n${title}\n${problem.replace(/^/gm, "  ")}`;
 }

@@ -24,7 +24,7 @@ const NAMED_MAX = 5;
  * @param mayRepeat lets the last `--scope` win, for compatibility with earlier versions of the
  *   command
  */
-export function withScope(command: Command, { mayRepeat = false } = {}): Command {
+export function withScopeOptions(command: Command, { mayRepeat = false } = {}): Command {
   const once = (scope: string | undefined, before: ScopeChoice): ScopeChoice => {
     const choice = scope ?? false;
     if ((before ?? choice) === choice || (mayRepeat && before && choice)) return choice;
@@ -55,18 +55,18 @@ export function scopeCondition(choice: ScopeChoice): string | undefined {
 }
 
 /** Returns the choice as ` AND …`, to append to other SQL conditions. */
-export function andScope(choice: ScopeChoice): string {
+export function andScopeCondition(choice: ScopeChoice): string {
   return choice === undefined ? "" : ` AND ${scopeCondition(choice)}`;
 }
 
 /** Returns the choice as a filter word, or an empty list if any scope matches. */
-export function scopeWords(choice: ScopeChoice): readonly string[] {
+export function scopeFilterWords(choice: ScopeChoice): readonly string[] {
   if (choice === undefined) return [];
   return [choice === false ? "-scope:*" : printWord("scope", [choice])];
 }
 
 /** Appends the scope to a name: `Basket/7 in the scope acme`. */
-export function inScope(name: string, scope: ScopeChoice | null): string {
+export function appendScopeToName(name: string, scope: ScopeChoice | null): string {
   return scope ? `${name} in the scope ${scope}` : name;
 }
 
@@ -84,7 +84,7 @@ export async function findScopes(
 }
 
 /** Lists scopes for a message: `the scope acme`, or `the scopes acme, globex`. */
-export function nameScopes(scopes: readonly string[]): string {
+export function formatScopeList(scopes: readonly string[]): string {
   const names = scopes.slice(0, NAMED_MAX).join(", ");
   if (scopes.length === 1) return `the scope ${names}`;
   return `the scopes ${names}${scopes.length > NAMED_MAX ? " and others" : ""}`;
@@ -96,7 +96,7 @@ export function nameScopes(scopes: readonly string[]): string {
  */
 export function adviceOnScopes(scopes: readonly string[]): string | undefined {
   if (scopes.length === 0) return undefined;
-  return `It exists in ${nameScopes(scopes)}: add --scope ${scopes[0]}`;
+  return `It exists in ${formatScopeList(scopes)}: add --scope ${scopes[0]}`;
 }
 
 /**

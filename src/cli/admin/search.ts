@@ -3,7 +3,7 @@ import type { ListedInvocation } from "#core/api-types/lists";
 import { printWord } from "#core/filter-words/index";
 import { type CommandRun, watchedCommand, withAction } from "../command.ts";
 import { parseCount } from "../operator/operator-values.ts";
-import { listPage } from "./invocations/list-page.ts";
+import { fetchInvocationPage } from "./invocations/list-page.ts";
 import { printInputSummary, shorten } from "./invocations/print-about.ts";
 import { withPayloads } from "./invocations/read-payloads.ts";
 import { findExplanations, stateOfStatus } from "./invocations/reasons.ts";
@@ -94,7 +94,7 @@ async function searchPayloads(run: CommandRun, text: string, limit: number) {
   const show = printWord("contains", [text]);
   for (let after: string | undefined; ; ) {
     const rest = Math.min(PAGE_MAX, limit - found.size);
-    const page = await listPage(run, { show, about: true, after, limit: rest });
+    const page = await fetchInvocationPage(run, { show, about: true, after, limit: rest });
     for (const row of page.invocations) found.set(row.id, row);
     after = page.next_page ?? undefined;
     if (after !== undefined && found.size < limit) continue;

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { layOutJson, readJsonText, splitList, splitObject } from "#base/json-text";
+import { readJsonText, reformatJson, splitJsonArray, splitJsonObject } from "#base/json-text";
 import { plural } from "#base/plural";
 import { type CommandRun, watchedCommand, withAction } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
@@ -55,8 +55,8 @@ function describeCommand(): Command {
  * double.
  */
 function printJson({ options, terminal }: CommandRun<{ jsonl?: true }>, text: string): number {
-  const answer = new Map(splitObject(readJsonText(text).text));
-  const rows = splitList(answer.get("rows") ?? "[]").map((row) => layOutJson(row));
+  const answer = new Map(splitJsonObject(readJsonText(text).text));
+  const rows = splitJsonArray(answer.get("rows") ?? "[]").map((row) => reformatJson(row));
   if (options.jsonl !== true) terminal.print(`[${rows.join(",")}]`);
   else if (rows.length > 0) terminal.print(rows.join("\n"));
   return rows.length;

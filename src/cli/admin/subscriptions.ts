@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import {
+  createOutboxTableSql,
   DEFAULT_TABLE,
-  defineTable,
   TABLE_NAME_RULE,
 } from "#connectors/postgres-outbox/table-definition";
 import type {
@@ -278,7 +278,7 @@ function outboxSqlCommand(): Command {
     DEFAULT_TABLE,
   );
   return withAction<{ readonly table: string }>(command, async (run) => {
-    const sql = defineTable(run.options.table);
+    const sql = createOutboxTableSql(run.options.table);
     if (sql === undefined) throw usageError(`--table: ${TABLE_NAME_RULE}`);
     run.report({ sql }, sql);
   });

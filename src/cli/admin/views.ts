@@ -14,7 +14,7 @@ import {
 import { notFound, usageError } from "../operator/operator-error.ts";
 import { parseCount } from "../operator/operator-values.ts";
 import { joinFilterWords } from "./invocations/invocation-filter.ts";
-import { listByWords } from "./invocations/list-by-words.ts";
+import { listInvocationsByFilter } from "./invocations/list-by-words.ts";
 import { printQuery } from "./sql-command.ts";
 
 const PATH = "/stet/views";
@@ -102,7 +102,7 @@ function showCommand(): Command {
     const limit = parseCount(run.options.limit, { min: 1, name: "limit" });
     // As in the console, a filter without a state also matches completed invocations.
     const options = { ...run.options, all: true } as const;
-    return listByWords({ ...run, options, parameters: words.match(WORD) ?? [] }, limit);
+    return listInvocationsByFilter({ ...run, options, parameters: words.match(WORD) ?? [] }, limit);
   });
 }
 

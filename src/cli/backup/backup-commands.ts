@@ -27,13 +27,13 @@ function listCommand(): Command {
     "show the backups, and the moments that can be restored",
   ).alias("ls");
   return withAction<BackupSourceOptions>(command, async (run) => {
-    const { askCluster, findBackupLocation, listBackups, withStore } = await import(
+    const { queryClusterBackups, findBackupLocation, listBackups, withStore } = await import(
       "./backup-source.ts"
     );
     const location = await findBackupLocation(run);
     const clusters =
       location === undefined
-        ? foldersOf(await askCluster<BackupList>(run, "list"))
+        ? foldersOf(await queryClusterBackups<BackupList>(run, "list"))
         : await withStore(run, location, listBackups);
     const texts = clusters.map((list) => describeBackupList(list, readLocalTime()));
     run.report({ clusters }, texts.join("\n\n") || `There are no backups at ${location}.`);

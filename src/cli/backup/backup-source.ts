@@ -8,7 +8,7 @@ import { pathToFileURL } from "node:url";
 import { systemScheduler } from "#async/timers";
 import {
   chooseRestorePoint,
-  KEY_DOCUMENT,
+  ENCRYPTION_KEYS_DOCUMENT,
   type RestorePoint,
   readNewestDocuments,
 } from "#backup/backups/index";
@@ -138,7 +138,8 @@ export async function withRestorePoint<T>(
   const { at } = run.options;
   const atMs = at === undefined ? undefined : parsePointInTime(at, readLocalTime());
   const given = await findBackupLocation(run);
-  const status = given === undefined ? await askCluster<BackupStatus>(run, "status") : undefined;
+  const status =
+    given === undefined ? await queryClusterBackups<BackupStatus>(run, "status") : undefined;
   const { destination: location = given ?? status?.location ?? "", heir } = status?.inherited ?? {};
   return await withStore(run, location, async (root) => {
     const point = await chooseRestorePoint(root, { name, atMs, heir });
@@ -158,7 +159,7 @@ export async function tryMasterKey(
   { store }: RestorePoint,
 ): Promise<string | undefined> {
   const keys = (await readNewestDocuments(store)).documents.find(
-    ({ name }) => name === KEY_DOCUMENT,
+    ({ name }) => name === ENCRYPTION_KEYS_DOCUMENT,
   );
   if (keys === undefined) return undefined;
   const { decodeKeyDocument, openMasterKeys } = await import("#security/encryption/index");
@@ -176,7 +177,10 @@ export async function tryMasterKey(
 }
 
 /** Queries the cluster when no option gives the location of the backups. */
-export async function askCluster<T>(run: CommandRun, service: "status" | "list"): Promise<T> {
+export async function queryClusterBackups<T>(
+  run: CommandRun,
+  service: "status" | "list",
+): Promise<T> {
   try {
     return await callBackupService<T>(run, service);
   } catch (error) {

@@ -82,7 +82,7 @@ export function describeOrigin(
   return `backup "${name}" at ${location}, as of ${formatPointInTime(time, zone)}`;
 }
 
-export function describeContents(contents: RestoredContents): string {
+export function describeRestoredContents(contents: RestoredContents): string {
   const byStatus = Object.entries(contents.invocations).sort();
   return renderTable(
     ["RESTORED", "COUNT"],

@@ -51,7 +51,7 @@ const APART = { "bind-ip": "127.0.0.1", "advertised-host": "127.0.0.1", "listen-
 const FREE_PORTS = { "bind-port": "0", "admin.bind-port": "0", "ingress.bind-port": "0" };
 
 /** Returns a predicate for the configuration keys that a node with this purpose ignores. */
-export function omitsFor(purpose: RestorePurpose): NodeSettings["omits"] {
+export function ignoredConfigKeysFor(purpose: RestorePurpose): NodeSettings["omits"] {
   return (key) => OMITTED[purpose].some((pattern) => pattern.test(key));
 }
 
@@ -72,7 +72,7 @@ export function restoredNodeSettings({
 }: RestoredNodeOptions): NodeSettings {
   const given = Object.entries(overrides).filter(([, value]) => value !== undefined);
   return {
-    omits: omitsFor(purpose),
+    omits: ignoredConfigKeysFor(purpose),
     flags: {
       ...(purpose === "replace" ? {} : { ...APART, ...FREE_PORTS }),
       "auto-provision": true,

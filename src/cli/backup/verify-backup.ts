@@ -8,7 +8,7 @@ import type { RestoredBackup, RestoredContents } from "#core/api-types/backups";
 import { type CommandRun, withAction } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { type RestorePointOptions, restorePointCommand } from "./backup-options.ts";
-import { describeContents, describeOrigin } from "./describe-backups.ts";
+import { describeOrigin, describeRestoredContents } from "./describe-backups.ts";
 import { readLocalTime } from "./point-in-time.ts";
 import { showProgress } from "./progress.ts";
 import { runRestoredNode } from "./restored-node.ts";
@@ -49,7 +49,7 @@ export function verifyCommand(): Command {
         : `The checksums are right. A restore needs the master key ${untriedMasterKey}, which ` +
           "was not tried: give --config-file with encryption.master-key-file.";
     run.report({ ...origin, ...read, contents, untriedMasterKey }, () =>
-      [...(contents ? [`\n${describeContents(contents)}\n`] : []), verdict].join("\n"),
+      [...(contents ? [`\n${describeRestoredContents(contents)}\n`] : []), verdict].join("\n"),
     );
   });
 }

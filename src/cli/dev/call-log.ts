@@ -7,7 +7,7 @@ import {
   type InvocationChanges,
   type InvocationProgress,
   type PartitionHost,
-  progressMarkOf,
+  progressTokenOf,
 } from "#runtime/partition/index";
 
 export interface CallLogOptions {
@@ -72,7 +72,7 @@ export class CallLog {
   #report(id: InvocationId, progress: InvocationProgress): void {
     const { state, nextStartAtMs = 0 } = progress;
     const before = this.#reported.get(id);
-    const mark = `${progress.incarnation} ${progressMarkOf(progress)}`;
+    const mark = `${progress.incarnation} ${progressTokenOf(progress)}`;
     if (before?.mark === mark) return;
     const isFailure = state === "backing-off" && progress.failure !== undefined;
     if (isFailure && progress.failureCode === UNREACHABLE_CODE && this.#options.isRestarting())

@@ -1,7 +1,11 @@
 /** Reports which unfinished calls the changed code would break, before they are retried on it. */
 
-import { countedAs, type ReplayProblem, type ReplayReport } from "#core/api-types/replay-check";
-import { findRegistered } from "#libraries/endpoint/registration";
+import {
+  formatDependentCount,
+  type ReplayProblem,
+  type ReplayReport,
+} from "#core/api-types/replay-check";
+import { findRegisteredServices } from "#libraries/endpoint/registration";
 
 interface Check {
   /** URL of the admin API. */
@@ -25,7 +29,7 @@ export async function checkWaitingCalls(check: Check): Promise<readonly string[]
   try {
     // Skip the check for a new project, which has no calls and should not wait for the SQL engine
     // to load.
-    if ((await findRegistered(check)).length === 0) return [];
+    if ((await findRegisteredServices(check)).length === 0) return [];
     const response = await fetch(`${admin}/stet/replay`, {
       method: "POST",
       headers: { "content-type": "application/json" },
@@ -46,7 +50,7 @@ function describe({ calls, failures, handlers }: ReplayReport): readonly string[
     ...handlers.flatMap(({ handler, problems }) =>
       problems.map((found) => {
         const { kind, count, example } = found;
-        const which = kind === undefined ? count : countedAs(kind, count);
+        const which = kind === undefined ? count : formatDependentCount(kind, count);
         return `  ${handler}, ${which} such as ${example}: ${how(found)}`;
       }),
     ),

@@ -8,9 +8,14 @@ import type { PartitionHost } from "#runtime/partition/index";
 import { CallLog } from "./call-log.ts";
 import { describeLogLine } from "./describe-log-line.ts";
 import { exampleCall } from "./example-call.ts";
-import { findCommand, givenCommand, type ServiceCommand, usualCommand } from "./find-command.ts";
+import {
+  findServiceCommand,
+  guessServiceCommand,
+  type ServiceCommand,
+  toServiceCommand,
+} from "./find-command.ts";
 import { killLeftoverService } from "./leftover.ts";
-import { findFault, RegisteredService } from "./registered-service.ts";
+import { diagnoseRegistration, RegisteredService } from "./registered-service.ts";
 import { chooseNodeJs } from "./service-node.ts";
 import { ServiceProcess } from "./service-process.ts";
 import { DEBOUNCE_MS, watchSources } from "./source-watch.ts";
@@ -82,7 +87,7 @@ const UNRESPONSIVE_MS = 30_000;
 const SERVICE_TIMEOUT_MS = 5_000;
 
 /** Runs `stet dev`. Resolves with the exit code once the node and the service have stopped. */
-export async function develop(options: DevOptions): Promise<number> {
+export async function runDevSession(options: DevOptions): Promise<number> {
   return await new DevSession(options).run();
 }
 
@@ -135,8 +140,8 @@ class DevSession {
       );
       return 1;
     }
-    const found = !isTaken && temporaryNode === undefined ? findCommand(folder) : undefined;
-    const chosen = command.length > 0 ? givenCommand(command) : found;
+    const found = !isTaken && temporaryNode === undefined ? findServiceCommand(folder) : undefined;
+    const chosen = command.length > 0 ? toServiceCommand(command) : found;
     if (chosen !== undefined && !(await this.#start(chosen))) {
       this.#stopping.abort();
       return 1;
@@ -304,7 +309,7 @@ class DevSession {
   async #warnIfMissing(service: RegisteredService, port: number): Promise<void> {
     const { signal } = this.#stopping;
     const url = `http://localhost:${port}`;
-    const fault = await findFault(service, () =>
+    const fault = await diagnoseRegistration(service, () =>
       sleep(SERVICE_TIMEOUT_MS / 2, undefined, { signal }),
     ).catch(() => undefined);
     if (fault === undefined) return;
@@ -313,7 +318,7 @@ class DevSession {
         `What listens at ${url} is no service of an SDK: say --port if yours is elsewhere`,
       );
     } else if (this.#process === undefined) {
-      const usual = usualCommand(this.#options.folder, port);
+      const usual = guessServiceCommand(this.#options.folder, port);
       this.#warn(
         `No service found at ${url}. Start yours, and it is registered. If it listens on ` +
           "another port: stet dev --port 9081; to start it together with the node: " +

@@ -5,8 +5,8 @@ import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { LocalHandlers } from "#libraries/endpoint/local-handlers";
 import {
-  findRegistered,
-  listServices,
+  findRegisteredServices,
+  formatServiceList,
   printMetadataEffects,
   type RegisteredServiceInfo,
   register,
@@ -175,7 +175,7 @@ export class RegisteredService {
   async #findKnown(digest: string): Promise<readonly RegisteredServiceInfo[]> {
     try {
       if (readFileSync(this.#options.noteFile, "utf8") !== digest) return [];
-      return await findRegistered(this.#options);
+      return await findRegisteredServices(this.#options);
     } catch {
       return [];
     }
@@ -224,7 +224,7 @@ export class RegisteredService {
     const isFirst = this.#registered === undefined;
     this.#registered = served;
     this.#note(digest);
-    print(`Registered ${uri}: ${listServices(result.services)}`);
+    print(`Registered ${uri}: ${formatServiceList(result.services)}`);
     printMetadataEffects(result.services, this.#options);
     if (isFirst) onFirst(result.services);
     await this.#retryCalls();
@@ -236,7 +236,7 @@ export class RegisteredService {
  * responds, `stranger` if the server has no handlers, and undefined once the service is registered.
  * @param pause waits for the time that a fault must last
  */
-export async function findFault(
+export async function diagnoseRegistration(
   service: Pick<RegisteredService, "isRegistered" | "isThere">,
   pause: () => Promise<unknown>,
 ): Promise<"absent" | "stranger" | undefined> {

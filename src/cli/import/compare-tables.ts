@@ -7,16 +7,16 @@ import { hash } from "node:crypto";
 import { sqlLiteral, sqlOneOf } from "../admin/sql-text.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import {
-  COMPARED_PARTS,
-  type ComparedPart,
+  COMPARED_CATEGORIES,
+  type ComparedCategory,
   type ComparedRow,
   type ComparedTable,
   type ComparisonContext,
   INVOCATION_TABLE,
   JOURNAL_TABLE,
-  JOURNALS_LEFT_BEHIND,
   PROMISE_TABLE,
   RULE_TABLE,
+  SELECT_SKIPPED_JOURNALS,
   STATE_TABLE,
 } from "./compared-tables.ts";
 import { formatCount, StepProgress } from "./progress.ts";
@@ -45,7 +45,7 @@ class Tally {
   }
 }
 
-type Comparison = Readonly<Record<ComparedPart, Record<"restate" | "stet", Tally["result"]>>>;
+type Comparison = Readonly<Record<ComparedCategory, Record<"restate" | "stet", Tally["result"]>>>;
 
 type Server = Pick<SqlClient, "rows" | "stream">;
 
@@ -59,7 +59,7 @@ export class TableComparer {
   readonly #context: ComparisonContext;
   readonly #columns = new Map<ComparedTable, readonly string[]>();
   readonly #tallies = new Map(
-    COMPARED_PARTS.map((part) => [part, [new Tally(), new Tally()] as const]),
+    COMPARED_CATEGORIES.map((part) => [part, [new Tally(), new Tally()] as const]),
   );
   count = 0;
 
@@ -182,7 +182,7 @@ export async function compareTables({ run, source, file }: ImportContext, delaye
     compare(INVOCATION_TABLE, isOneOfIds(page)),
   );
   const journals = `SELECT id, count(*) AS n, sum(raw_length) AS bytes FROM sys_journal
-    WHERE id NOT IN (${JOURNALS_LEFT_BEHIND}) GROUP BY id`;
+    WHERE id NOT IN (${SELECT_SKIPPED_JOURNALS}) GROUP BY id`;
   await source.eachPage<Size & { id: string }>(journals, async (page) => {
     for (const some of inQueryGroups(page)) await compare(JOURNAL_TABLE, isOneOfIds(some));
   });

@@ -13,17 +13,17 @@ export const COMPLETED_JOURNAL_LIMITS = { entriesMax: 16_384, bytesMax: 15 * 102
  * A SQL query for the completed invocations whose journal is too large or too old to import. Only
  * their results are imported.
  */
-export const JOURNALS_LEFT_BEHIND = `SELECT id FROM (SELECT id FROM sys_journal GROUP BY id
+export const SELECT_SKIPPED_JOURNALS = `SELECT id FROM (SELECT id FROM sys_journal GROUP BY id
     HAVING min(version) < 2 OR count(*) > ${COMPLETED_JOURNAL_LIMITS.entriesMax}
       OR sum(raw_length) > ${COMPLETED_JOURNAL_LIMITS.bytesMax})
   WHERE id IN (SELECT id FROM sys_invocation_status WHERE status = 'completed')`;
 
-export const COMPARED_PARTS = [
+export const COMPARED_CATEGORIES = [
   ...(["started invocations", "queued calls", "delayed calls", "retained results"] as const),
   ...(["journal entries", "state values", "promises", "rules"] as const),
 ];
 
-export type ComparedPart = (typeof COMPARED_PARTS)[number];
+export type ComparedCategory = (typeof COMPARED_CATEGORIES)[number];
 export type ComparedRow = Readonly<Record<string, unknown>>;
 
 export interface ComparisonContext {
@@ -51,7 +51,7 @@ export interface ComparedTable {
    */
   readonly comesLater?: (restate: ComparedRow, stet: ComparedRow | undefined) => boolean;
   nameOf(row: ComparedRow): string;
-  partOf(stet: ComparedRow, restate: ComparedRow): ComparedPart;
+  partOf(stet: ComparedRow, restate: ComparedRow): ComparedCategory;
 }
 
 function always(...columns: readonly string[]): ComparedTable["differences"] {

@@ -3,21 +3,21 @@
  * invocations.
  */
 import { Semaphore } from "#async/semaphore";
-import { digestOf, nameOf } from "#backup/import/row-digest";
+import { importRowDigest, importRowKeyOf } from "#backup/import/row-digest";
 import { encode } from "#base/wire-codec";
 import { type DigestsReply, IMPORT_PATH, IMPORT_ROWS_MAX } from "#core/api-types/import";
 import { importedBytesOf } from "#core/records/command-kinds";
 import { importBatchCodec } from "#core/records/import-codec";
-import type { CopiedRow, ImportedRow } from "#core/state-machine/imported-rows";
+import type { ComparableImportedRow, ImportedRow } from "#core/state-machine/imported-rows";
 import { mismatchError } from "./compare-tables.ts";
 import { StepProgress } from "./progress.ts";
-import { readCompleted, readPromises, readState } from "./read-retained.ts";
+import { readCompletedInvocations, readPromises, readState } from "./read-retained.ts";
 import {
   type EmitRow,
-  readDelayed,
-  readQueued,
-  readStarted,
-  readWaits,
+  readDelayedCalls,
+  readInvocationWaits,
+  readQueuedCalls,
+  readStartedInvocations,
 } from "./read-unfinished.ts";
 import type { RestateClient } from "./source.ts";
 import { withRetries } from "./sql-client.ts";
@@ -31,10 +31,10 @@ type Copy = ImportContext & { readonly ingress: RestateClient };
  * that no state is orphaned if Restate's retention removes the workflow in between.
  */
 const PARTS = {
-  "started invocations": readStarted,
-  "queued calls": readQueued,
-  "delayed calls": readDelayed,
-  "retained results": readCompleted,
+  "started invocations": readStartedInvocations,
+  "queued calls": readQueuedCalls,
+  "delayed calls": readDelayedCalls,
+  "retained results": readCompletedInvocations,
   "state values": readState,
   promises: readPromises,
 };
@@ -54,7 +54,7 @@ export async function copyRows(move: Copy, totals: ImportCounts): Promise<void> 
   const progress = new StepProgress(move.run, "Copying");
   for (const part of PART_NAMES) {
     let count = 0;
-    const send = async (rows: readonly CopiedRow[]): Promise<void> => {
+    const send = async (rows: readonly ComparableImportedRow[]): Promise<void> => {
       await store(move, rows);
       await readBack(move, rows);
       count += rows.filter(({ kind }) => kind !== "entries").length;
@@ -69,9 +69,12 @@ export async function copyRows(move: Copy, totals: ImportCounts): Promise<void> 
  * seeds, and results without a journal. A mismatch is possible because the cluster keeps
  * conflicting rows from an earlier run.
  */
-async function readBack(move: ImportContext, rows: readonly CopiedRow[]): Promise<void> {
-  const { digests } = await post<DigestsReply>(move, "digests", { rows: rows.map(nameOf) });
-  const at = rows.findIndex((row, index) => digests[index] !== digestOf(row));
+async function readBack(
+  move: ImportContext,
+  rows: readonly ComparableImportedRow[],
+): Promise<void> {
+  const { digests } = await post<DigestsReply>(move, "digests", { rows: rows.map(importRowKeyOf) });
+  const at = rows.findIndex((row, index) => digests[index] !== importRowDigest(row));
   const row = rows[at];
   if (row === undefined) return;
   const name = "id" in row ? row.id : `The ${row.kind} ${row.name} of ${row.instance}`;
@@ -87,7 +90,7 @@ export async function wakeInvocations(move: ImportContext, totals: ImportCounts)
     count += rows.filter(({ kind }) => kind === "wake").length;
     progress.show(`${count} of ${totals["started invocations"]}`);
   };
-  await inBatches((emit) => readWaits(move, emit), send);
+  await inBatches((emit) => readInvocationWaits(move, emit), send);
 }
 
 /** Sends batches one at a time, and reads the next batch while the previous one is in flight. */

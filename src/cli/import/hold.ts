@@ -9,7 +9,8 @@ import { futureFromJson, futureJson } from "#core/model/journal/future-json";
 const PREFIX = "stet-import:";
 
 /** The SQL condition for a held invocation, on `sys_invocation` or `sys_invocation_status`. */
-export const IS_HELD = `coalesce(suspended_waiting_future_json, '') LIKE '%"${PREFIX}%'`;
+export const HELD_INVOCATION_SQL =
+  "coalesce(suspended_waiting_future_json, " + `'') LIKE '%"${PREFIX}%'`;
 
 /** The data that is encoded in the name of the signal that holds an invocation. */
 export interface HoldSignalData {
@@ -25,7 +26,7 @@ export interface HoldSignalData {
   readonly awaiting?: Future | undefined;
 }
 
-export function signalNameOf(hold: HoldSignalData): string {
+export function encodeHoldSignalName(hold: HoldSignalData): string {
   return PREFIX + JSON.stringify(hold);
 }
 
@@ -34,8 +35,8 @@ export function signalNameOf(hold: HoldSignalData): string {
  * Returns undefined if there is no such signal.
  * @param json the column `suspended_waiting_future_json`
  */
-export function parseHold(json: string | undefined): HoldSignalData | undefined {
-  const name = parseFuture(json)?.namedSignals.find((each) => each.startsWith(PREFIX));
+export function parseHoldSignalData(json: string | undefined): HoldSignalData | undefined {
+  const name = parseAwaitedFuture(json)?.namedSignals.find((each) => each.startsWith(PREFIX));
   return name === undefined ? undefined : JSON.parse(name.slice(PREFIX.length));
 }
 
@@ -44,7 +45,7 @@ export function parseHold(json: string | undefined): HoldSignalData | undefined 
  * Returns undefined unless every part is understood, since a dropped part could never wake the
  * invocation. Without a future, the invocation is replayed and reports its future again.
  */
-export function parseFuture(json: string | undefined): Future | undefined {
+export function parseAwaitedFuture(json: string | undefined): Future | undefined {
   if (json === undefined) return undefined;
   const leavesIn = (text: string) => text.split('{"Single":').length - 1;
   try {

@@ -58,7 +58,7 @@ export interface ImportFile {
   readonly stoppedAt?: string;
 }
 
-export async function describeSource(
+export async function buildImportFile(
   source: RestateClient,
   id: string = randomUUID(),
 ): Promise<ImportFile> {
@@ -101,7 +101,7 @@ export async function listSubscriptions(server: Server): Promise<readonly Source
 }
 
 /** Returns the fields of a request that give a deployment's address. */
-export function addressOf({ uri, arn, assume_role_arn, http_version }: SourceDeployment) {
+export function deploymentAddressOf({ uri, arn, assume_role_arn, http_version }: SourceDeployment) {
   if (arn !== undefined) return { arn, assume_role_arn };
   return { uri, use_http_11: http_version === "HTTP/1.1" };
 }
@@ -111,7 +111,7 @@ export function readImportFile(path: string): ImportFile | undefined {
   try {
     const file = JSON.parse(decodeText(readFileSync(path))) as ImportFile;
     if (file.stetImport !== 1) throw new Error("stet import did not write it");
-    const member = findDamage(file);
+    const member = findInvalidImportField(file);
     if (member !== undefined) throw new Error(`its member ${member} is missing or damaged`);
     return file;
   } catch (error) {
@@ -123,7 +123,7 @@ export function readImportFile(path: string): ImportFile | undefined {
  * Returns the name of a missing or malformed member. A repeated run and `--undo` rely on these
  * members, so none may default to false or empty.
  */
-export function findDamage(file: ImportFile): string | undefined {
+export function findInvalidImportField(file: ImportFile): string | undefined {
   const isText = (value: unknown) => typeof value === "string";
   const isFlag = (value: unknown) => typeof value === "boolean";
   const all = <T>(list: readonly T[], test: (item: T) => boolean) =>

@@ -14,7 +14,7 @@ import {
   TIME_MS_MAX,
 } from "#core/model/index";
 import { decodeCommand } from "#core/service-protocol/index";
-import type { WakingRow } from "#core/state-machine/imported-rows";
+import type { ImportedWaitRow } from "#core/state-machine/imported-rows";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { sqlOneOf } from "../admin/sql-text.ts";
 import { OperatorError } from "../operator/operator-error.ts";
@@ -41,14 +41,14 @@ interface EntryRow {
   readonly appended_at?: string;
 }
 
-export const SELECT_ENTRIES =
+export const SELECT_JOURNAL_ENTRIES =
   "SELECT id, index, entry_type, raw, appended_at FROM sys_journal WHERE version = 2";
 
 /**
  * Converts a row of Restate's `sys_journal` to a journal entry.
  * @throws UnreadableValue
  */
-export function entryOf(row: EntryRow): JournalEntry {
+export function parseJournalEntryRow(row: EntryRow): JournalEntry {
   const index = new ColumnReader(`an entry in the journal of ${row.id}`, row).get("index");
   const columns = new ColumnReader(`entry ${index} in the journal of ${row.id}`, row);
   return {
@@ -60,13 +60,13 @@ export function entryOf(row: EntryRow): JournalEntry {
 
 type Owner = Pick<StatusRow, "id" | "journal_size">;
 
-export type WithJournal<Row> = readonly [row: Row, journal: readonly JournalEntry[]];
+export type RowWithJournal<Row> = readonly [row: Row, journal: readonly JournalEntry[]];
 
 /** Passes rows with their journals to `take`, in order, in groups that fit into memory. */
-export async function withJournals<Row extends Owner>(
+export async function loadJournalsInBatches<Row extends Owner>(
   source: RestateClient,
   rows: readonly Row[],
-  take: (some: readonly WithJournal<Row>[]) => Promise<void>,
+  take: (some: readonly RowWithJournal<Row>[]) => Promise<void>,
 ): Promise<void> {
   for (let [from, count] = [0, rows.length]; from < rows.length; ) {
     const some = rows.slice(from, from + count);
@@ -86,9 +86,9 @@ async function readJournals(source: RestateClient, rows: readonly Owner[]) {
   const ids = rows.filter((row) => row.journal_size !== 0).map(({ id }) => id);
   if (ids.length === 0) return journals;
   let bytes = 0;
-  await source.stream<EntryRow>(`${SELECT_ENTRIES} AND ${sqlOneOf("id", ids)}`, (page) => {
+  await source.stream<EntryRow>(`${SELECT_JOURNAL_ENTRIES} AND ${sqlOneOf("id", ids)}`, (page) => {
     for (const row of page) {
-      const [entry, journal] = [entryOf(row), journals.get(row.id) ?? []];
+      const [entry, journal] = [parseJournalEntryRow(row), journals.get(row.id) ?? []];
       journal[row.index] = entry;
       journals.set(row.id, journal);
       bytes += entry.body.length + ENTRY_OVERHEAD_BYTES;
@@ -96,11 +96,11 @@ async function readJournals(source: RestateClient, rows: readonly Owner[]) {
     if (bytes > HELD_BYTES_MAX && ids.length > 1) throw TOO_MUCH;
   });
   for (const [id, journal] of journals)
-    if (journal.includes(undefined as never)) throw unreadableJournal(id, "has a gap");
+    if (journal.includes(undefined as never)) throw unreadableJournalError(id, "has a gap");
   return journals;
 }
 
-export function unreadableJournal(id: string, problem: string): OperatorError {
+export function unreadableJournalError(id: string, problem: string): OperatorError {
   const advice = "Repeat the command. If it fails again, go back with --undo";
   return new OperatorError("IMPORT_REFUSED", `The journal of ${id} ${problem}`, { advice });
 }
@@ -109,10 +109,10 @@ export function unreadableJournal(id: string, problem: string): OperatorError {
  * Yields the timers and waits of an invocation. Restate's SQL shows neither, so they are derived
  * from the journal's uncompleted commands.
  */
-export function* openCommands(
+export function* pendingTimersAndWaits(
   id: InvocationId,
   journal: readonly JournalEntry[],
-): Iterable<WakingRow> {
+): Iterable<ImportedWaitRow> {
   const results = new Map<number, NotificationResult>();
   for (const { body } of journal.filter(({ type }) => isNotificationType(type))) {
     const { id: named, result } = decodeNotification(body);
@@ -141,7 +141,7 @@ export function* openCommands(
       const callee =
         command.kind === "call" ? results.get(command.invocationIdCompletionId) : undefined;
       if (callee?.kind !== "invocation-id")
-        throw unreadableJournal(id, `lacks the answer to a ${entryTypeName(type)}`);
+        throw unreadableJournalError(id, `lacks the answer to a ${entryTypeName(type)}`);
       yield { ...awaiting, targetId: callee.invocationId as InvocationId };
     }
   }

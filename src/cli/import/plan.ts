@@ -5,14 +5,14 @@
 import { errorMessage } from "#base/error-message";
 import { urlPath } from "#base/url-path";
 import { IMPORT_PATH, type ImportStatus } from "#core/api-types/import";
-import { checkValues } from "./check-values.ts";
+import { findUnreadableValues } from "./check-values.ts";
 import { ColumnReader } from "./columns.ts";
-import { JOURNALS_LEFT_BEHIND } from "./compared-tables.ts";
+import { SELECT_SKIPPED_JOURNALS } from "./compared-tables.ts";
 import { BATCH_BYTES_MAX, type ImportCounts } from "./copy-rows.ts";
 import { listDeployments, listSubscriptions } from "./import-file.ts";
-import { formatCount, NAMED_MAX } from "./progress.ts";
+import { formatCount, LISTED_ROWS_MAX } from "./progress.ts";
 import { fetchResult } from "./read-retained.ts";
-import { planRegistry } from "./registry.ts";
+import { planRegistryImport } from "./registry.ts";
 import { describeAttempts, readAttempts } from "./running-attempts.ts";
 import type { RestateClient } from "./source.ts";
 import { STAND_IN_PATH, type StandInServer } from "./stand-in.ts";
@@ -77,7 +77,7 @@ const CHECKS: readonly (readonly [kind: keyof ImportFindings, text: string, quer
   [
     "notes",
     "Completed invocations that keep only their result, since the journal is too large or too old",
-    JOURNALS_LEFT_BEHIND,
+    SELECT_SKIPPED_JOURNALS,
   ],
   [
     "notes",
@@ -99,16 +99,16 @@ export async function planImport(
   standIn: StandInServer,
 ) {
   const { run, source, file } = move;
-  const findings = await checkRows(source);
+  const findings = await runPreImportChecks(source);
   // Skip the check for unreadable values once an earlier run has changed Restate, since attempts
   // may be failing there meanwhile. The copy stops at such values anyway.
   if (run.options.dryRun || !file.hasChangedSource) {
-    const unreadable = await checkValues(move);
+    const unreadable = await findUnreadableValues(move);
     findings.obstacles.push(...unreadable);
     if (unreadable.length === 0) findings.notes.push(...(await warnOfAttempts(move)));
   }
   findings.obstacles.unshift(...(await checkServers(move, standIn)));
-  const { steps, counts } = await planRegistry(move, findings);
+  const { steps, counts } = await planRegistryImport(move, findings);
   findings.notes.push(...ALWAYS, ...(file.subscriptions.length > 0 ? [OF_KAFKA] : []));
   findings.notes.push(...warnOfKills(move));
   const open = file.services.filter((service) => service.public).length;
@@ -165,18 +165,21 @@ export async function countRows(source: RestateClient): Promise<ImportCounts> {
   };
 }
 
-export async function checkRows(source: RestateClient, checks = CHECKS): Promise<ImportFindings> {
+export async function runPreImportChecks(
+  source: RestateClient,
+  checks = CHECKS,
+): Promise<ImportFindings> {
   const findings: ImportFindings = { obstacles: [], losses: [], notes: [] };
   for (const [kind, text, query] of checks) {
     const examples: string[] = [];
     let count = 0;
     await source.stream<{ id: string }>(query, (page) => {
-      examples.push(...page.slice(0, NAMED_MAX - examples.length).map(({ id }) => id));
+      examples.push(...page.slice(0, LISTED_ROWS_MAX - examples.length).map(({ id }) => id));
       count += page.length;
     });
-    const more = ` and ${count - NAMED_MAX} more, from: ${query.replace(/\s+/g, " ")}`;
+    const more = ` and ${count - LISTED_ROWS_MAX} more, from: ${query.replace(/\s+/g, " ")}`;
     if (count === 0) continue;
-    findings[kind].push(`${text}: ${examples.join(", ")}${count > NAMED_MAX ? more : ""}`);
+    findings[kind].push(`${text}: ${examples.join(", ")}${count > LISTED_ROWS_MAX ? more : ""}`);
   }
   return findings;
 }

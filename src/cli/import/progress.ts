@@ -3,7 +3,7 @@ import type { ImportRun } from "./import-command.ts";
 
 const LINE_EVERY_MS = 5_000;
 /** Maximum number of rows that a message lists. */
-export const NAMED_MAX = 10;
+export const LISTED_ROWS_MAX = 10;
 
 /**
  * Shows the progress of a step: in the status line of a terminal, or otherwise as an occasional
@@ -37,6 +37,6 @@ export function formatCount(count: number, word: string): string {
 
 /** Joins the first few items, and says how many of the `count` items are left out. */
 export function formatList(items: readonly string[], count = items.length): string {
-  const more = count > NAMED_MAX ? `; and ${count - NAMED_MAX} more` : "";
-  return items.slice(0, NAMED_MAX).join("; ") + more;
+  const more = count > LISTED_ROWS_MAX ? `; and ${count - LISTED_ROWS_MAX} more` : "";
+  return items.slice(0, LISTED_ROWS_MAX).join("; ") + more;
 }

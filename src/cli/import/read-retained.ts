@@ -9,15 +9,20 @@ import {
   instanceOf,
   type JournalEntry,
 } from "#core/model/index";
-import type { CopiedRow } from "#core/state-machine/imported-rows";
+import type { ComparableImportedRow } from "#core/state-machine/imported-rows";
 import { sqlLiteral } from "../admin/sql-text.ts";
 import { ColumnReader, UnreadableValue } from "./columns.ts";
 import { COMPLETED_JOURNAL_LIMITS } from "./compared-tables.ts";
-import { withJournals } from "./journals.ts";
+import { loadJournalsInBatches } from "./journals.ts";
 import type { EmitRow } from "./read-unfinished.ts";
 import type { RestateClient } from "./source.ts";
 import { withRetries } from "./sql-client.ts";
-import { endOf, invocationOf, SELECT_STATUS, type StatusRow } from "./status-row.ts";
+import {
+  parseInvocationOutcome,
+  parseInvocationRow,
+  SELECT_INVOCATION_STATUS,
+  type StatusRow,
+} from "./status-row.ts";
 import type { ImportContext } from "./stop-source.ts";
 
 const FETCHES_MAX = 8;
@@ -27,13 +32,13 @@ const FETCHES_MAX = 8;
  */
 const OF_INGRESS = { expectedHeader: "x-restate-id" };
 
-export async function readCompleted(
+export async function readCompletedInvocations(
   move: ImportContext & { ingress: RestateClient },
   emit: EmitRow,
 ): Promise<void> {
   const { run, source, ingress, file } = move;
   const take = async (row: StatusRow, journal: readonly JournalEntry[]): Promise<void> => {
-    const { atMs, failure } = endOf(row);
+    const { atMs, failure } = parseInvocationOutcome(row);
     const result =
       resultIn(journal, failure) ??
       (await withRetries(run, () => fetchResult(ingress, row.id, failure)).catch(async (error) => {
@@ -47,10 +52,14 @@ export async function readCompleted(
       journal.length <= COMPLETED_JOURNAL_LIMITS.entriesMax &&
       bytes <= COMPLETED_JOURNAL_LIMITS.bytesMax;
     const stage = { kind: "completed", atMs, result } as const;
-    await emit({ ...invocationOf(row, file), entries: fits ? journal : [], stage });
+    await emit({ ...parseInvocationRow(row, file), entries: fits ? journal : [], stage });
   };
-  await source.eachPage<StatusRow>(`${SELECT_STATUS} WHERE status = 'completed'`, (page) =>
-    withJournals(source, page, (some) => forEachLimited(some, FETCHES_MAX, (one) => take(...one))),
+  await source.eachPage<StatusRow>(
+    `${SELECT_INVOCATION_STATUS} WHERE status = 'completed'`,
+    (page) =>
+      loadJournalsInBatches(source, page, (some) =>
+        forEachLimited(some, FETCHES_MAX, (one) => take(...one)),
+      ),
   );
 }
 
@@ -107,13 +116,13 @@ export const SELECT_PROMISES = `SELECT ${NAMES}, completion_success_value, compl
 
 export async function readState({ source }: ImportContext, emit: EmitRow): Promise<void> {
   await source.stream<ValueRow>(SELECT_STATE, async (page) => {
-    for (const row of page) await emit(stateOf(row));
+    for (const row of page) await emit(parseStateRow(row));
   });
 }
 
 export async function readPromises({ source }: ImportContext, emit: EmitRow): Promise<void> {
   await source.stream<ValueRow>(SELECT_PROMISES, async (page) => {
-    for (const row of page) await emit(promiseOf(row));
+    for (const row of page) await emit(parsePromiseRow(row));
   });
 }
 
@@ -121,7 +130,7 @@ export async function readPromises({ source }: ImportContext, emit: EmitRow): Pr
  * Converts a row of Restate's `state` table to a row to import.
  * @throws UnreadableValue
  */
-export function stateOf(row: ValueRow): CopiedRow {
+export function parseStateRow(row: ValueRow): ComparableImportedRow {
   const { columns, ...names } = namesOf("state", row);
   return { kind: "state", ...names, value: columns.bytes("value") };
 }
@@ -130,7 +139,7 @@ export function stateOf(row: ValueRow): CopiedRow {
  * Converts a completed promise from Restate's `sys_promise` to a row to import.
  * @throws UnreadableValue
  */
-export function promiseOf(row: ValueRow): CopiedRow {
+export function parsePromiseRow(row: ValueRow): ComparableImportedRow {
   const { columns, ...names } = namesOf("promise", row);
   const result: InvocationResult =
     row.completion_failure === undefined

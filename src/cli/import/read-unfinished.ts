@@ -8,16 +8,20 @@ import {
   NOTIFICATION_TYPES,
   TIME_MS_MAX,
 } from "#core/model/index";
-import type { CopiedRow, ImportedRow } from "#core/state-machine/imported-rows";
+import type { ComparableImportedRow, ImportedRow } from "#core/state-machine/imported-rows";
 import { sqlLiteral, sqlOneOf } from "../admin/sql-text.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { ColumnReader, UnreadableValue } from "./columns.ts";
-import { type HoldSignalData, parseHold } from "./hold.ts";
-import { openCommands, unreadableJournal, withJournals } from "./journals.ts";
-import { invocationOf, SELECT_STATUS, type StatusRow } from "./status-row.ts";
+import { type HoldSignalData, parseHoldSignalData } from "./hold.ts";
+import {
+  loadJournalsInBatches,
+  pendingTimersAndWaits,
+  unreadableJournalError,
+} from "./journals.ts";
+import { parseInvocationRow, SELECT_INVOCATION_STATUS, type StatusRow } from "./status-row.ts";
 import type { ImportContext } from "./stop-source.ts";
 
-export type EmitRow<Row = CopiedRow> = (row: Row) => Promise<void> | undefined;
+export type EmitRow<Row = ComparableImportedRow> = (row: Row) => Promise<void> | undefined;
 
 const RUN_ENTRIES_MAX = 2_048;
 const RUN_BYTES_MAX = 1024 * 1024;
@@ -41,13 +45,13 @@ interface QueuedRow extends StatusRow {
   readonly needsLock: boolean;
 }
 
-export async function readStarted(move: ImportContext, emit: EmitRow): Promise<void> {
+export async function readStartedInvocations(move: ImportContext, emit: EmitRow): Promise<void> {
   const paused = new Set(move.file.pausedInvocations);
   await eachUnfinished(move, STARTED, async (row, whole) => {
     const { seed, awaiting = ONLY_CANCEL } = requireHold(row);
     if (seed === undefined) throw new UnreadableValue(`the attempt of ${row.id}`, "random seed");
     const randomSeed = seed ?? undefined;
-    const { metadata, ...invocation } = invocationOf(row, move.file, row.needsLock);
+    const { metadata, ...invocation } = parseInvocationRow(row, move.file, row.needsLock);
     const { id, scope } = row;
     const stage = paused.has(id)
       ? ({ kind: "paused" } as const)
@@ -64,14 +68,17 @@ export async function readStarted(move: ImportContext, emit: EmitRow): Promise<v
  * row that wakes it. Also resends the notifications at the end of its journal, which may have
  * arrived after the copy.
  */
-export async function readWaits(move: ImportContext, emit: EmitRow<ImportedRow>): Promise<void> {
+export async function readInvocationWaits(
+  move: ImportContext,
+  emit: EmitRow<ImportedRow>,
+): Promise<void> {
   await eachUnfinished(move, STARTED, async (row, journal) => {
     const { id, scope } = row;
     const tail = journal.findLastIndex(({ type }) => !isNotificationType(type)) + 1;
     for (const { from, entries } of chunksOf(journal.slice(tail)))
       if (entries.length > 0)
         await emit({ kind: "entries", id, scope, from: tail + from, entries });
-    for (const open of openCommands(id, settled(journal))) await emit(open);
+    for (const open of pendingTimersAndWaits(id, settled(journal))) await emit(open);
     await emit({ kind: "wake", id, isReady: requireHold(row).awaiting === undefined });
   });
 }
@@ -82,14 +89,14 @@ function settled(journal: readonly JournalEntry[]): readonly JournalEntry[] {
   return journal.slice(0, last + 1);
 }
 
-export async function readQueued(move: ImportContext, emit: EmitRow): Promise<void> {
+export async function readQueuedCalls(move: ImportContext, emit: EmitRow): Promise<void> {
   const choice = `stage = 'inbox' AND NOT (${isDelayed(move)}) ORDER BY run_at`;
   await eachUnfinished(move, choice, async (row, entries) => {
     await emit({ ...unstarted(move, row), entries, stage: { kind: "queued" } });
   });
 }
 
-export async function readDelayed(move: ImportContext, emit: EmitRow): Promise<void> {
+export async function readDelayedCalls(move: ImportContext, emit: EmitRow): Promise<void> {
   const choice = `stage = 'inbox' AND ${isDelayed(move)} ORDER BY id, run_at`;
   let before = { queue: "", timeMs: 0 };
   await eachUnfinished(move, choice, async (row, entries) => {
@@ -111,7 +118,7 @@ function isDelayed({ file }: ImportContext): string {
 
 function unstarted({ file }: ImportContext, row: QueuedRow) {
   if (row.status !== "inboxed" && row.status !== "scheduled") throw hasMoved(row.id);
-  return { ...invocationOf(row, file, row.needsLock), pin: undefined };
+  return { ...parseInvocationRow(row, file, row.needsLock), pin: undefined };
 }
 
 /**
@@ -128,7 +135,7 @@ async function eachUnfinished(
   await source.eachPage<{ entry_id: string; id: string }>(query, async (page) => {
     const [ids, queues] = [page.map((row) => row.entry_id), new Set(page.map((row) => row.id))];
     const [statuses, metas] = await Promise.all([
-      source.rows<StatusRow>(`${SELECT_STATUS} WHERE ${sqlOneOf("id", ids)}`),
+      source.rows<StatusRow>(`${SELECT_INVOCATION_STATUS} WHERE ${sqlOneOf("id", ids)}`),
       source.rows<{ id: string; lock_name?: string }>(
         `SELECT id, lock_name FROM sys_vqueue_meta WHERE ${sqlOneOf("id", [...queues])}`,
       ),
@@ -141,10 +148,10 @@ async function eachUnfinished(
       if (needsLock === undefined) throw new UnreadableValue(id, "row in sys_vqueue_meta");
       return { ...status, queue, needsLock };
     });
-    await withJournals(source, rows, async (some) => {
+    await loadJournalsInBatches(source, rows, async (some) => {
       for (const [row, journal] of some) {
         if (journal.length < (row.journal_size || 1))
-          throw unreadableJournal(row.id, "is incomplete");
+          throw unreadableJournalError(row.id, "is incomplete");
         await take(row, journal);
       }
     });
@@ -165,7 +172,7 @@ function* chunksOf(journal: readonly JournalEntry[]) {
 }
 
 function requireHold({ id, suspended_waiting_future_json: future }: StatusRow): HoldSignalData {
-  const hold = parseHold(future);
+  const hold = parseHoldSignalData(future);
   if (hold === undefined) throw hasMoved(id);
   return hold;
 }

@@ -15,7 +15,7 @@ import type { AdminRequest } from "../admin/admin-client.ts";
 import { EXIT_FORBIDDEN, EXIT_NETWORK, type OperatorError } from "../operator/operator-error.ts";
 import { ColumnReader } from "./columns.ts";
 import {
-  addressOf,
+  deploymentAddressOf,
   listDeployments,
   listSubscriptions,
   type SourceDeployment,
@@ -38,7 +38,7 @@ const SETTINGS = SERVICE_SETTINGS.filter(
 const TIMEOUTS = SETTINGS.filter((name) => name.endsWith("_timeout"));
 const DISCOVERIES_MAX = 8;
 
-export async function planRegistry(move: ImportContext, findings: ImportFindings) {
+export async function planRegistryImport(move: ImportContext, findings: ImportFindings) {
   const { source, file } = move;
   const listed = new Map((await listDeployments(source)).map((each) => [each.id, each]));
   const planned: RegistryRequest[][] = [];
@@ -87,7 +87,7 @@ async function planDeployment(
   findings: ImportFindings,
 ) {
   const { id, additional_headers, metadata, isNeeded } = deployment;
-  const address = { ...addressOf(deployment), additional_headers };
+  const address = { ...deploymentAddressOf(deployment), additional_headers };
   const found = await discover(move, deployment, address);
   if (typeof found === "string") {
     if (isNeeded) findings.obstacles.push(`The deployment ${id} is needed, but ${found}`);

@@ -8,13 +8,18 @@ import { parseTimeoutMs } from "../operator/operator-values.ts";
 import { compareTables } from "./compare-tables.ts";
 import { copyRows, wakeInvocations } from "./copy-rows.ts";
 import type { ImportRun } from "./import-command.ts";
-import { describeSource, listDeployments, readImportFile, writeImportFile } from "./import-file.ts";
 import {
-  checkRows,
+  buildImportFile,
+  listDeployments,
+  readImportFile,
+  writeImportFile,
+} from "./import-file.ts";
+import {
   countRows,
   type ImportFindings,
   KILLED_INVOCATIONS_CHECK,
   planImport,
+  runPreImportChecks,
 } from "./plan.ts";
 import type { RegistryRequest } from "./registry.ts";
 import { RestateClient } from "./source.ts";
@@ -23,7 +28,7 @@ import { STAND_IN_PATH, StandInServer } from "./stand-in.ts";
 import {
   type ImportContext,
   listPublicHandlers,
-  requireStandstill,
+  requireRestateStopped,
   restartSource,
   stopSource,
 } from "./stop-source.ts";
@@ -41,7 +46,7 @@ export async function runImport(run: ImportRun): Promise<ExitCode> {
     return undo({ run, source, file: saved });
   }
   run.note(saved ? `Continuing the import of ${options.file}` : `Reading ${source.url}`);
-  const file = saved?.hasChangedSource ? saved : await describeSource(source, saved?.id);
+  const file = saved?.hasChangedSource ? saved : await buildImportFile(source, saved?.id);
   const standIn = await StandInServer.open(options);
   try {
     const { steps, plan } = await planImport({ run, source, ingress, file }, standIn);
@@ -113,13 +118,13 @@ async function transfer(given: ImportContext & { ingress: RestateClient }, stand
   const { file, interrupted } = await stop(given, standIn);
   const move = { ...given, file };
   // Check again, since Restate has kept running after the plan was made.
-  requireMovable(run, await checkRows(source));
-  await advance(move, { stage: "copying", standstill: (await requireStandstill(move)).text });
+  requireMovable(run, await runPreImportChecks(source));
+  await advance(move, { stage: "copying", standstill: (await requireRestateStopped(move)).text });
   const totals = await countRows(source);
   await copyRows(move, totals);
   const { compared, sampled } = await compareTables(move, totals["delayed calls"]);
   await wakeInvocations(move, totals);
-  const { unfinished, text: standstill } = await requireStandstill(move);
+  const { unfinished, text: standstill } = await requireRestateStopped(move);
   const parts = ["started invocations", "queued calls", "delayed calls"] as const;
   const copied = parts.reduce((sum, part) => sum + compared[part].stet.count, 0);
   if (copied !== unfinished) {
@@ -133,7 +138,7 @@ async function transfer(given: ImportContext & { ingress: RestateClient }, stand
 async function stop({ run, source, file: planned }: ImportContext, standIn: StandInServer) {
   const path = run.options.file;
   // Read the paused invocations again, since the user may have taken long to confirm.
-  const { pausedInvocations } = planned.hasChangedSource ? planned : await describeSource(source);
+  const { pausedInvocations } = planned.hasChangedSource ? planned : await buildImportFile(source);
   const file = writeImportFile(path, { ...planned, pausedInvocations, hasChangedSource: true });
   const interruption = run.environment.awaitInterrupt();
   void interruption.happened.then(() =>
@@ -159,7 +164,7 @@ async function undo(move: ImportContext): Promise<ExitCode> {
     throw new OperatorError("IMPORT_REFUSED", text, { advice });
   });
   if (file.hasChangedSource) await restartSource(move);
-  const { losses } = await checkRows(source, [KILLED_INVOCATIONS_CHECK]);
+  const { losses } = await runPreImportChecks(source, [KILLED_INVOCATIONS_CHECK]);
   rmSync(run.options.file);
   run.terminal.status("");
   const lines = [...losses, "Restate works again. Another import needs an empty cluster"];

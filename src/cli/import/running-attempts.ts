@@ -14,9 +14,9 @@ import { isResolved } from "#core/state-machine/resolve-future";
 import { sqlOneOf } from "../admin/sql-text.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
 import { ColumnReader } from "./columns.ts";
-import { parseFuture } from "./hold.ts";
+import { parseAwaitedFuture } from "./hold.ts";
 import type { ImportRun } from "./import-command.ts";
-import { openCommands, withJournals } from "./journals.ts";
+import { loadJournalsInBatches, pendingTimersAndWaits } from "./journals.ts";
 import { formatCount, formatList } from "./progress.ts";
 import type { RestateClient } from "./source.ts";
 import type { StatusRow } from "./status-row.ts";
@@ -59,14 +59,17 @@ export async function readAttempts(source: RestateClient): Promise<readonly Rest
   const query = `SELECT id, target, journal_size, pinned_service_protocol_version AS protocol,
     last_awaiting_on_future_json AS future FROM sys_invocation WHERE status = 'running'`;
   await source.eachPage<RunningRow>(query, (page) =>
-    withJournals(source, page, async (some) => {
-      for (const [row, journal] of some) attempts.push(attemptOf(row, journal));
+    loadJournalsInBatches(source, page, async (some) => {
+      for (const [row, journal] of some) attempts.push(toRestateAttempt(row, journal));
     }),
   );
   return attempts;
 }
 
-export function attemptOf(row: RunningRow, journal: readonly JournalEntry[]): RestateAttempt {
+export function toRestateAttempt(
+  row: RunningRow,
+  journal: readonly JournalEntry[],
+): RestateAttempt {
   const { id, target, protocol = REPORTS_FUTURE } = row;
   const heads = journal.flatMap(({ type, body }) =>
     isNotificationType(type) ? readNotificationHead(body) : [],
@@ -75,9 +78,9 @@ export function attemptOf(row: RunningRow, journal: readonly JournalEntry[]): Re
   const step = journal
     .flatMap(({ type, body }) => (type === COMMAND_TYPES.run ? readStep(body) : []))
     .find(({ completionId }) => !results.has(completionId));
-  const open = [...openCommands(id, journal)];
+  const open = [...pendingTimersAndWaits(id, journal)];
   // Restate keeps showing what the attempt last waited for, even after that wait has ended.
-  const future = parseFuture(row.future);
+  const future = parseAwaitedFuture(row.future);
   const waits =
     protocol >= REPORTS_FUTURE
       ? future !== undefined && !isResolved(future, results)
@@ -100,7 +103,7 @@ export function attemptOf(row: RunningRow, journal: readonly JournalEntry[]): Re
  */
 function endsWithOpenCommand({ id }: RunningRow, journal: readonly JournalEntry[]): boolean {
   const last = journal.findLastIndex(({ type }) => type !== NOTIFICATION_TYPES.callInvocationId);
-  return last > 0 && [...openCommands(id, journal.slice(last))].length > 0;
+  return last > 0 && [...pendingTimersAndWaits(id, journal.slice(last))].length > 0;
 }
 
 function readStep(body: Uint8Array) {

@@ -9,7 +9,7 @@ import { RowSplitter } from "../admin/row-splitter.ts";
 import {
   describeFailure,
   EXIT_NETWORK,
-  isTemporary,
+  isTemporaryFailure,
   OperatorError,
   usageError,
 } from "../operator/operator-error.ts";
@@ -159,7 +159,8 @@ export async function withRetries<T>(
     } catch (error) {
       const { code, message } = describeFailure(error);
       const isBusy = code === "PARTITION_OVERLOADED" || message.endsWith("Rate limited");
-      if (!(isBusy || isTemporary(error)) || !mayRepeat() || retries === RETRIES_MAX) throw error;
+      if (!(isBusy || isTemporaryFailure(error)) || !mayRepeat() || retries === RETRIES_MAX)
+        throw error;
       if (retries === 3) run.note(`Trying again: ${message}`);
       await run.environment.pause(backoffMs(RETRY, retries));
     }

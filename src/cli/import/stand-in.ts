@@ -9,7 +9,7 @@ import { encode, field, message, string } from "#base/wire-codec";
 import type { Future, Uint64Halves } from "#core/model/index";
 import { CONTROL_TYPES, encodeFrame, FrameDecoder } from "#core/service-protocol/index";
 import { usageError } from "../operator/operator-error.ts";
-import { signalNameOf } from "./hold.ts";
+import { encodeHoldSignalName } from "./hold.ts";
 import type { ImportRun } from "./import-command.ts";
 import type { SourceDeployment } from "./import-file.ts";
 
@@ -100,7 +100,7 @@ export class StandInServer {
     const type = request.headers["content-type"] ?? "";
     // Before protocol version 6, an SDK derives the seed from the invocation ID.
     const absent = /\.v[45]$/.test(type) ? null : undefined;
-    const name = signalNameOf({ seed: seed ?? absent, awaiting: this.expected.get(id) });
+    const name = encodeHoldSignalName({ seed: seed ?? absent, awaiting: this.expected.get(id) });
     this.expected.delete(id);
     this.heldCount++;
     // From protocol version 7 on, the Suspension message wraps its signals in a `Future` message.

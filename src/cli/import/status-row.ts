@@ -51,7 +51,7 @@ export interface StatusRow {
  * Selects all columns, because Restate fills some only together with others: 1.8.1 leaves
  * `scheduled_start_at` null unless the query also selects `scheduled_at`.
  */
-export const SELECT_STATUS = "SELECT * FROM sys_invocation_status";
+export const SELECT_INVOCATION_STATUS = "SELECT * FROM sys_invocation_status";
 
 type Named = Pick<InvocationTarget, "service" | "handler" | "key">;
 
@@ -61,7 +61,7 @@ type Named = Pick<InvocationTarget, "service" | "handler" | "key">;
  *   invocations, the registered handler type decides
  * @throws UnreadableValue
  */
-export function invocationOf(
+export function parseInvocationRow(
   row: StatusRow,
   file: ImportFile,
   needsLock?: boolean,
@@ -99,7 +99,10 @@ export function invocationOf(
  * Returns the completion time of a completed invocation, and its failure if any.
  * @throws UnreadableValue
  */
-export function endOf(row: StatusRow): { atMs: number; failure: Failure | undefined } {
+export function parseInvocationOutcome(row: StatusRow): {
+  atMs: number;
+  failure: Failure | undefined;
+} {
   const columns = new ColumnReader(row.id, row);
   const hasFailed = columns.oneOf("completion_result", ["success", "failure"]) === "failure";
   const failure = hasFailed ? columns.failure("completion_failure") : undefined;

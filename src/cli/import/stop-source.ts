@@ -6,9 +6,14 @@ import { urlPath } from "#base/url-path";
 import type { ServiceList } from "#core/api-types/registry";
 import { OperatorError } from "../operator/operator-error.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
-import { IS_HELD, parseFuture } from "./hold.ts";
+import { HELD_INVOCATION_SQL, parseAwaitedFuture } from "./hold.ts";
 import type { ImportRun } from "./import-command.ts";
-import { addressOf, type ImportFile, listDeployments, listSubscriptions } from "./import-file.ts";
+import {
+  deploymentAddressOf,
+  type ImportFile,
+  listDeployments,
+  listSubscriptions,
+} from "./import-file.ts";
 import { formatCount, StepProgress } from "./progress.ts";
 import { AttemptDrainer, describeAttempts } from "./running-attempts.ts";
 import type { RestateClient } from "./source.ts";
@@ -36,7 +41,8 @@ const ARRIVAL_POLL_MS = 20;
 const FUTURE_JSON_MAX = 4_096;
 const REQUESTS_MAX = 16;
 
-const NOT_HELD = `status NOT IN ('completed', 'pending', 'scheduled') AND NOT (${IS_HELD})`;
+const NOT_HELD =
+  "status NOT IN ('completed', 'pending', " + `'scheduled') AND NOT (${HELD_INVOCATION_SQL})`;
 const OPEN_QUEUES = "num_inbox > 0 AND NOT queue_is_paused";
 /**
  * A SQL expression that hashes the key of a state entry, to detect entries that were removed from
@@ -113,7 +119,7 @@ async function holdRemaining(move: ImportContext, standIn: StandInServer, progre
     for (const { id, status, future } of rows) {
       const isKept = future !== undefined && future.length <= FUTURE_JSON_MAX;
       if (status === "running") continue;
-      expected.set(id, isKept ? parseFuture(future) : undefined);
+      expected.set(id, isKept ? parseAwaitedFuture(future) : undefined);
     }
     await source.operate("resume", [...expected.keys()]);
     for (let idleMs = 0; expected.size > 0 && idleMs < SETTLE_MS; ) {
@@ -143,7 +149,7 @@ function stillRunning(attempts: string): OperatorError {
  * Retention may still remove results and the state of completed workflows, as it will in the new
  * cluster.
  */
-export async function requireStandstill({ source, file }: ImportContext) {
+export async function requireRestateStopped({ source, file }: ImportContext) {
   const fenced = (await listDeployments(source)).every(({ id, uri }) => {
     const known = file.deployments.find((each) => each.id === id);
     return known !== undefined && (!known.isNeeded || uri?.includes(STAND_IN_PATH));
@@ -170,7 +176,7 @@ export async function restartSource(move: ImportContext): Promise<void> {
   const { run, source, file } = move;
   const progress = new StepProgress(run, "Letting Restate work again");
   await source.operate("pause", file.pausedInvocations);
-  await redirect(move, addressOf);
+  await redirect(move, deploymentAddressOf);
   await run.environment.pause(SETTLE_MS);
   await changeQueues(move, "resume", "queue_is_paused");
   const paused = new Set(file.pausedInvocations);
@@ -178,7 +184,7 @@ export async function restartSource(move: ImportContext): Promise<void> {
   // Resume paused invocations too: they include calls that had only been waiting for a concurrency
   // limit.
   const query = `SELECT entry_id AS id FROM sys_vqueues WHERE entry_id IN
-    (SELECT id FROM sys_invocation_status WHERE status = 'paused' OR ${IS_HELD})
+    (SELECT id FROM sys_invocation_status WHERE status = 'paused' OR ${HELD_INVOCATION_SQL})
     ORDER BY first_runnable_at, sequence_number`;
   await source.eachPage<{ id: string }>(query, async (rows) => {
     const ids = idsOf(rows).filter((id) => !paused.has(id));
@@ -191,7 +197,7 @@ export async function restartSource(move: ImportContext): Promise<void> {
   for (const body of file.subscriptions) {
     if (!present.includes(body.id)) await source.call("/subscriptions", { method: "POST", body });
   }
-  const heldCount = await source.count(`sys_invocation_status WHERE ${IS_HELD}`);
+  const heldCount = await source.count(`sys_invocation_status WHERE ${HELD_INVOCATION_SQL}`);
   if (heldCount === 0) return;
   const text = `Restate has not resumed ${formatCount(heldCount, "invocation")}`;
   throw new OperatorError("IMPORT_REFUSED", text, { advice: "Repeat the command" });

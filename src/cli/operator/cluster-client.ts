@@ -2,7 +2,7 @@ import { urlPath } from "#base/url-path";
 import type { NodeReply, OperatorReplies, StatusReply } from "#cluster";
 import { ADMIN_TARGET, type OperatorTarget } from "../admin/admin-address.ts";
 import type { AdminClient, AdminRequest } from "../admin/admin-client.ts";
-import { findNodePort, readOlderStatus } from "./older-admin.ts";
+import { findNodePort, readLegacyClusterStatus } from "./older-admin.ts";
 import {
   connectionFailureReason,
   EXIT_FORBIDDEN,
@@ -11,7 +11,7 @@ import {
 } from "./operator-error.ts";
 
 /** The part of the node transport that tools use: calls to a node by its address. */
-export interface OperatorCalls {
+export interface OperatorTransport {
   callAddress(
     target: { readonly address: string; readonly service: string },
     payload: Uint8Array,
@@ -29,7 +29,7 @@ export interface ClusterClientOptions {
   /** Returns the client of the admin API, for use when that API is one of the endpoints. */
   openAdmin(): AdminClient;
   /** Loads and opens the transport for calls to node ports. It is called at most once. */
-  openCalls(options: { readonly connectTimeoutMs: number }): Promise<OperatorCalls>;
+  openCalls(options: { readonly connectTimeoutMs: number }): Promise<OperatorTransport>;
 }
 
 /** The endpoint that responded, and whether its node is a member of a cluster. */
@@ -62,7 +62,7 @@ const ADMIN_PROBE_MS = 1_000;
 export class ClusterClient {
   readonly #configure: () => ClusterClientOptions;
   #options: ClusterClientOptions | undefined;
-  #calls: Promise<OperatorCalls> | undefined;
+  #calls: Promise<OperatorTransport> | undefined;
   #found: Promise<FoundEndpoint> | undefined;
   /** The node port that is used instead of the admin API of a node that is not upgraded yet. */
   #nodePort: Promise<string> | undefined;
@@ -199,7 +199,7 @@ export class ClusterClient {
       if (!isOlder) throw error;
     }
     // Read the status from the admin API if possible: the node port may be unreachable from here.
-    const status = service === STATUS ? await readOlderStatus(openAdmin()) : undefined;
+    const status = service === STATUS ? await readLegacyClusterStatus(openAdmin()) : undefined;
     if (status !== undefined) return status;
     const ask = (address: string) => this.#callNode(address, STATUS, { request: {}, timeoutMs });
     this.#nodePort ??= findNodePort(openAdmin(), (address) => ask(address) as Promise<StatusReply>);

@@ -1,13 +1,13 @@
 /** Interprets the cluster's status replies for the commands that display them. */
-import type { MemberReply, NodeReply, PartitionReply } from "#cluster";
+import type { NodeReply, PartitionReplicaReply, PartitionReply } from "#cluster";
 import { OperatorError, usageError } from "./operator-error.ts";
 import { splitList } from "./operator-values.ts";
 
 /** Returns a replica's role in its Raft group, for the MODE column. */
-export function modeOf(partition: PartitionReply, member: MemberReply): string {
+export function replicaRoleLabel(partition: PartitionReply, member: PartitionReplicaReply): string {
   if (member.role === undefined) return "-";
   if (member.role === "leader") return "Leader";
-  const leader = leaderOf(partition);
+  const leader = findLeaderMember(partition);
   const { replicaId } = member;
   if (leader?.learners?.includes(replicaId) === true) return "Learner";
   if (leader?.voters?.includes(replicaId) === true) return "Voter";
@@ -15,7 +15,10 @@ export function modeOf(partition: PartitionReply, member: MemberReply): string {
 }
 
 /** Returns whether and how a replica takes part in its group, for the STATUS column. */
-export function statusOf(partition: PartitionReply, member: MemberReply): string {
+export function replicaStatusLabel(
+  partition: PartitionReply,
+  member: PartitionReplicaReply,
+): string {
   if (member.role === undefined) return "Unreachable";
   if (member.isStopped === true) return "Stopped";
   if (member.isRestoring === true) return "Restoring";
@@ -26,15 +29,22 @@ export function statusOf(partition: PartitionReply, member: MemberReply): string
 /**
  * Returns the leader's member entry, provided that it reports itself as leader of the current term.
  */
-export function leaderOf({ leaderNode, members, term }: PartitionReply): MemberReply | undefined {
+export function findLeaderMember({
+  leaderNode,
+  members,
+  term,
+}: PartitionReply): PartitionReplicaReply | undefined {
   return members.find(
     (member) => member.nodeId === leaderNode && member.role === "leader" && member.term === term,
   );
 }
 
 /** Returns the index up to which the replica's log is known to match the leader's. */
-export function matchOf(partition: PartitionReply, member: MemberReply): number | undefined {
-  const known = leaderOf(partition)?.members?.find(({ replicaId }) => {
+export function matchIndexOf(
+  partition: PartitionReply,
+  member: PartitionReplicaReply,
+): number | undefined {
+  const known = findLeaderMember(partition)?.members?.find(({ replicaId }) => {
     return replicaId === member.replicaId;
   });
   return known?.match;

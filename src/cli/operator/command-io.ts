@@ -1,4 +1,4 @@
-import { layOutJson, printJson } from "#base/json-text";
+import { printJson, reformatJson } from "#base/json-text";
 import { describeFailure, type ExitCode, OperatorError, usageError } from "./operator-error.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -54,7 +54,7 @@ export function createCommandIo(terminal: Terminal, options: CommandIoOptions): 
   };
   return {
     report: (value, text) => {
-      if (isJson) terminal.print(layOutJson(printJson(value), 2));
+      if (isJson) terminal.print(reformatJson(printJson(value), 2));
       else terminal.print(typeof text === "string" ? text : text());
     },
     confirm,

@@ -33,7 +33,7 @@ function charactersOf(text: string): readonly string[] {
 }
 
 /** Returns the number of terminal columns that a text occupies. */
-export function widthOf(text: string): number {
+export function displayWidthOf(text: string): number {
   if (PLAIN.test(text)) return text.length;
   return charactersOf(text).reduce((sum, character) => sum + columnsOf(character), 0);
 }
@@ -44,17 +44,17 @@ function columnsOf(character: string): number {
 }
 
 export function pad(text: string, width: number, isRight = false): string {
-  const spaces = " ".repeat(Math.max(0, width - widthOf(text)));
+  const spaces = " ".repeat(Math.max(0, width - displayWidthOf(text)));
   return isRight ? spaces + text : text + spaces;
 }
 
 /** Wraps a text at spaces. A word is split only if it is longer than a line. */
 export function wrap(text: string, width: number): string[] {
-  if (widthOf(text) <= width) return [text];
+  if (displayWidthOf(text) <= width) return [text];
   const lines: string[] = [];
   let line = "";
   for (const word of text.split(" ")) {
-    if (line !== "" && widthOf(`${line} ${word}`) <= width) {
+    if (line !== "" && displayWidthOf(`${line} ${word}`) <= width) {
       line += ` ${word}`;
       continue;
     }
@@ -81,7 +81,7 @@ export interface WidthRange {
 
 export function widthRangeOf(texts: readonly string[]): WidthRange {
   const widest = (all: readonly string[]) =>
-    all.reduce((most, it) => Math.max(most, widthOf(it)), 0);
+    all.reduce((most, it) => Math.max(most, displayWidthOf(it)), 0);
   const most = widest(texts);
   const word = Math.min(WORD_WIDTH_MAX, widest(texts.flatMap((text) => text.split(" "))));
   return { most, least: Math.min(most, Math.max(word, TEXT_WIDTH_MIN)) };
@@ -91,7 +91,7 @@ export function widthRangeOf(texts: readonly string[]): WidthRange {
  * Narrows the widest columns until all fit, and returns their widths. Returns undefined if they
  * cannot fit.
  */
-export function shareWidth(
+export function allocateColumnWidths(
   needs: readonly WidthRange[],
   availableWidth: number,
 ): number[] | undefined {
@@ -141,7 +141,7 @@ function fitColumns(table: Table, width: number): string {
   const needs = widthRangesOf(table);
   const band = (from: number, to: number, indent: string) => {
     const availableWidth = width - indent.length - gap.length * (to - from - 1);
-    const widths = shareWidth(needs.slice(from, to), availableWidth);
+    const widths = allocateColumnWidths(needs.slice(from, to), availableWidth);
     return widths && { from, widths, indent };
   };
   for (let cut = needs.length; cut > 0; cut--) {
@@ -161,15 +161,18 @@ function fitColumns(table: Table, width: number): string {
     );
     return drawn.join("\n");
   }
-  return printRecords(lines, width);
+  return renderRowsVertically(lines, width);
 }
 
 /** Renders each row as a paragraph, with one line per column. */
-export function printRecords([headers = [], ...rows]: Table["lines"], width: number): string {
+export function renderRowsVertically(
+  [headers = [], ...rows]: Table["lines"],
+  width: number,
+): string {
   const left = Math.min(Math.floor(width / 2), widthRangeOf(headers).most) + 2;
   const field = (header: string, text: string) => {
     const lines = text.split("\n").flatMap((line) => wrap(line, Math.max(1, width - left)));
-    const own = widthOf(header) + 2 > left ? [header] : [];
+    const own = displayWidthOf(header) + 2 > left ? [header] : [];
     const first = own.length > 0 ? "" : header;
     return [...own, ...lines.map((line, at) => pad(at === 0 ? first : "", left) + line)];
   };

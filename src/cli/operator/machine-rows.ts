@@ -33,7 +33,7 @@ export function renderMachines(
 }
 
 /** Orders nodes so that those of one machine are adjacent, with the machine's first node on top. */
-export function byMachine<Node extends NodeRow>(nodes: readonly Node[]): readonly Node[] {
+export function sortNodesByMachine<Node extends NodeRow>(nodes: readonly Node[]): readonly Node[] {
   const machines = groupByMachine(nodes);
   return hasSharedMachine(machines) ? machines.flatMap((machine) => machine.nodes) : nodes;
 }

@@ -21,7 +21,7 @@ export function describeNodes(nodes: readonly NamedNode[], nodeIds: readonly num
  * Appends a legend of node names to a table that shows ids. `nodes` is undefined if the server's
  * version does not send them.
  */
-export function withNames(text: string, nodes: readonly NamedNode[] | undefined): string {
+export function appendNodeLegend(text: string, nodes: readonly NamedNode[] | undefined): string {
   if (nodes === undefined || nodes.length === 0) return text;
   const names = nodes.map(({ nodeId, nodeName }) => `${formatNode(nodeId)} ${nodeName}`);
   return `${text}\n\nNodes: ${names.join(", ")}`;

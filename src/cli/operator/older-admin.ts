@@ -11,7 +11,7 @@ const USUAL_ADMIN_PORT = "9070";
 const USUAL_NODE_PORT = "5122";
 
 /** Returns the status of the cluster, or undefined if the admin API is too old to serve it. */
-export function readOlderStatus(admin: AdminClient): Promise<StatusReply | undefined> {
+export function readLegacyClusterStatus(admin: AdminClient): Promise<StatusReply | undefined> {
   return admin.find<StatusReply>("/stet/cluster");
 }
 
@@ -49,7 +49,7 @@ interface Candidates {
 }
 
 async function findCandidates(admin: AdminClient): Promise<Candidates> {
-  const known = await readOlderStatus(admin);
+  const known = await readLegacyClusterStatus(admin);
   if (known !== undefined) {
     return {
       addresses: known.nodes.filter(({ isAlive }) => isAlive).map(({ address }) => address),

@@ -1,19 +1,19 @@
 import { systemScheduler } from "#async/timers";
 import { type LinkSecurity, systemClock, systemRandom } from "#cluster";
 import { GrpcNodeTransport } from "#transport";
-import type { OperatorCalls } from "./cluster-client.ts";
+import type { OperatorTransport } from "./cluster-client.ts";
 
 /** The transport logs nothing, because commands print failures themselves. */
 const silent = () => undefined;
 
 /** Opens a node transport for the command line, which is not a member of any cluster. */
-export function openOperatorCalls({
+export function openOperatorTransport({
   connectTimeoutMs,
   security,
 }: {
   readonly connectTimeoutMs: number;
   readonly security?: LinkSecurity;
-}): OperatorCalls {
+}): OperatorTransport {
   const logger = {
     debug: silent,
     info: silent,

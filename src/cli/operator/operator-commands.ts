@@ -13,7 +13,7 @@ import { leadershipCommands } from "./commands/partition-leadership.ts";
 import { placementCommands } from "./commands/partition-placement.ts";
 import { listPartitionsCommand, verifyPartitionsCommand } from "./commands/partitions.ts";
 import { provisionCommand } from "./commands/provision-cluster.ts";
-import { releaseCommand } from "./commands/release-cluster.ts";
+import { resumeClusterCommand } from "./commands/release-cluster.ts";
 import { snapshotsCommands } from "./commands/snapshots.ts";
 import { unsafeRecoverCommand } from "./commands/unsafe-recover.ts";
 
@@ -24,7 +24,7 @@ export function createOperatorCommands(): Command[] {
       provisionCommand(),
       statusCommand(),
       healthCommand(),
-      releaseCommand(),
+      resumeClusterCommand(),
       finishUpgradeCommand(),
     ]),
     nodesCommands(),

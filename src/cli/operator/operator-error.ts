@@ -46,7 +46,7 @@ export class OperatorError extends Error {
 }
 
 /** Returns whether the node is unreachable or cannot respond now, so that a retry may succeed. */
-export function isTemporary(error: unknown): boolean {
+export function isTemporaryFailure(error: unknown): boolean {
   const { code, exitCode } = error as Partial<OperatorError>;
   return exitCode === EXIT_NETWORK || exitCode === EXIT_SERVER || code === "TOO_MANY_REQUESTS";
 }

@@ -1,5 +1,9 @@
 import { formatDuration, parseDurationMs } from "#base/duration";
-import { formatReplication, REPLICATION_FORMS, readReplication } from "#base/replication-text";
+import {
+  formatReplication,
+  parseReplicationSetting,
+  REPLICATION_SYNTAX_HINT,
+} from "#base/replication-text";
 import type { Replication } from "#cluster";
 import { usageError } from "./operator-error.ts";
 
@@ -12,9 +16,9 @@ export function splitList(values: readonly string[]): string[] {
 
 /** Reads `2`, `{node: 2}`, `{zone: 2, node: 3}` or `zone=2,node=3`. */
 export function parseReplication(text: string): Replication {
-  const replication = readReplication(text);
+  const replication = parseReplicationSetting(text);
   if (replication !== undefined) return replication;
-  throw usageError(`"${text}" is no replication: expected ${REPLICATION_FORMS}`);
+  throw usageError(`"${text}" is no replication: expected ${REPLICATION_SYNTAX_HINT}`);
 }
 
 export { formatReplication };

@@ -1,12 +1,12 @@
-import type { MemberReply, PartitionReply } from "#cluster";
-import { matchOf, modeOf, statusOf } from "./cluster-replies.ts";
+import type { PartitionReplicaReply, PartitionReply } from "#cluster";
+import { matchIndexOf, replicaRoleLabel, replicaStatusLabel } from "./cluster-replies.ts";
 import { formatNode } from "./operator-values.ts";
 import { renderTable, type TableCell } from "./table.ts";
 
 /** The sort orders for the table of replicas. */
-export const PARTITION_ORDERS = ["partition", "node", "mode", "status", "lag"] as const;
+export const PARTITION_SORT_ORDERS = ["partition", "node", "mode", "status", "lag"] as const;
 
-export type PartitionOrder = (typeof PARTITION_ORDERS)[number];
+export type PartitionSortOrder = (typeof PARTITION_SORT_ORDERS)[number];
 
 const HEADERS = [
   "ID",
@@ -25,7 +25,7 @@ const HEADERS = [
 
 interface Row {
   readonly partition: PartitionReply;
-  readonly member: MemberReply;
+  readonly member: PartitionReplicaReply;
   readonly mode: string;
   readonly status: string;
   readonly lag: number | undefined;
@@ -34,7 +34,7 @@ interface Row {
 /** Renders a table with one row per replica. */
 export function renderPartitions(
   partitions: readonly PartitionReply[],
-  order: PartitionOrder,
+  order: PartitionSortOrder,
 ): string {
   const rows = partitions.flatMap((partition) =>
     partition.members.map((member) => rowOf(partition, member)),
@@ -43,18 +43,21 @@ export function renderPartitions(
 }
 
 /** Returns the number of committed entries that a replica has not applied yet. */
-export function lagOf(partition: PartitionReply, member: MemberReply): number | undefined {
+export function replicaApplyLag(
+  partition: PartitionReply,
+  member: PartitionReplicaReply,
+): number | undefined {
   if (partition.commit === undefined || member.applied === undefined) return undefined;
   return Math.max(0, partition.commit - member.applied);
 }
 
-function rowOf(partition: PartitionReply, member: MemberReply): Row {
+function rowOf(partition: PartitionReply, member: PartitionReplicaReply): Row {
   return {
     partition,
     member,
-    mode: modeOf(partition, member),
-    status: statusOf(partition, member),
-    lag: lagOf(partition, member),
+    mode: replicaRoleLabel(partition, member),
+    status: replicaStatusLabel(partition, member),
+    lag: replicaApplyLag(partition, member),
   };
 }
 
@@ -68,7 +71,7 @@ function cellsOf({ partition, member, mode, status, lag }: Row): TableCell[] {
     term,
     applied,
     commit,
-    matchOf(partition, member),
+    matchIndexOf(partition, member),
     lag,
     firstIndex === undefined ? undefined : firstIndex - 1,
     lastIndex,
@@ -84,7 +87,7 @@ function byPartition(left: Row, right: Row): number {
   );
 }
 
-const comparators: Readonly<Record<PartitionOrder, (left: Row, right: Row) => number>> = {
+const comparators: Readonly<Record<PartitionSortOrder, (left: Row, right: Row) => number>> = {
   partition: byPartition,
   node: (left, right) => left.member.nodeId - right.member.nodeId || byPartition(left, right),
   mode: (left, right) => compareTexts(left.mode, right.mode) || byPartition(left, right),

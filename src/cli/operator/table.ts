@@ -1,11 +1,11 @@
 import process from "node:process";
 import {
+  allocateColumnWidths,
+  displayWidthOf,
   EMPTY_CELL,
   fitTable,
   pad,
-  printRecords,
-  shareWidth,
-  widthOf,
+  renderRowsVertically,
   widthRangeOf,
   wrap,
 } from "./fit-table.ts";
@@ -50,7 +50,7 @@ export function renderTable(
     lines.reduce((most, line) => {
       const cell = line[column] ?? "";
       if (cell.length > MEASURED_LENGTH_MAX) return most;
-      const width = widthOf(cell);
+      const width = displayWidthOf(cell);
       return width > ALIGNED_WIDTH_MAX ? most : Math.max(most, width);
     }, 0),
   );
@@ -79,8 +79,10 @@ export function renderBorderedTable(
     widthRangeOf(texts.flatMap((row) => row[at]?.split("\n") ?? [])),
   );
   const availableWidth = widthMax - 3 * headers.length - 1;
-  const widths = isFitted ? shareWidth(needs, availableWidth) : needs.map(({ most }) => most);
-  if (widths === undefined) return printRecords(texts, widthMax);
+  const widths = isFitted
+    ? allocateColumnWidths(needs, availableWidth)
+    : needs.map(({ most }) => most);
+  if (widths === undefined) return renderRowsVertically(texts, widthMax);
   const lines = texts.map((row) =>
     row.map((text, at) => text.split("\n").flatMap((line) => wrap(line, widths[at] ?? 0))),
   );

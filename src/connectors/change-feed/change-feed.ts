@@ -4,29 +4,29 @@ import { Semaphore } from "#async/semaphore";
 import type { Random } from "#base/random";
 import type { ExportedFile, ExportProgress, FeedStatus } from "#core/api-types/change-feed";
 import { ServerError } from "#core/errors/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { type ChangePosition, endOfChanges } from "#core/state-machine/index";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { parseCursor, printCursor } from "./cursor.ts";
+import { encodeFeedCursor, parseCursor } from "./cursor.ts";
 import { type ExportTask, exportFile } from "./export-files.ts";
 import { FeedController, type FeedControllerOptions } from "./feed-controller.ts";
 import {
+  changeSinkAtPosition,
   FeedPartitions,
   type FeedPartitionsOptions,
   feedOffError,
+  findChangeSink,
   foreignCursorError,
   LONG_POLL_MS,
-  sinkAt,
-  sinkOf,
 } from "./feed-partitions.ts";
 import { FeedReader, type FollowRequest } from "./feed-reader.ts";
-import { statusOf } from "./feed-status.ts";
+import { computeFeedStatus } from "./feed-status.ts";
 import {
   DEFAULT_FEED_SETTINGS,
+  FEED_DOCUMENT_FORMAT,
   type FeedSettings,
   type FeedUserSettings,
-  SETTINGS_FORMAT,
   type SettingsDocument,
   sinkNames,
 } from "./settings.ts";
@@ -54,7 +54,7 @@ export interface ChangeFeedOptions extends FeedPartitionsOptions, FeedController
 export class ChangeFeed {
   readonly partitions: FeedPartitions;
   /** This node's cached copy of the settings. */
-  document: SettingsDocument = SETTINGS_FORMAT.empty;
+  document: SettingsDocument = FEED_DOCUMENT_FORMAT.empty;
   readonly #options: ChangeFeedOptions;
   readonly #stored: VersionedDocument<SettingsDocument>;
   readonly #closing = new AbortController();
@@ -75,7 +75,7 @@ export class ChangeFeed {
     this.#stored = new VersionedDocument({
       store: options.documents,
       logger: options.logger,
-      format: SETTINGS_FORMAT,
+      format: FEED_DOCUMENT_FORMAT,
       onChange: (document) => {
         this.document = document;
       },
@@ -89,7 +89,7 @@ export class ChangeFeed {
   /** Turns the feed on, or changes its settings. Resolves when every partition has applied them. */
   async enable(choices: Partial<FeedUserSettings>): Promise<void> {
     const { format, random, producer } = this.#options;
-    if (!allows(format(), "change-feed")) {
+    if (!formatAllows(format(), "change-feed")) {
       const text = 'The change feed can be turned on after "stet cluster finish-upgrade"';
       throw new ServerError("UPGRADE_UNFINISHED", text);
     }
@@ -97,7 +97,10 @@ export class ChangeFeed {
       const text = `There is no Kafka cluster "${choices.kafka.cluster}"`;
       throw new ServerError("KAFKA_CLUSTER_NOT_FOUND", `${text}: see "stet kafka-clusters list"`);
     }
-    if (/^(gs|az):/.test(choices.export?.destination ?? "") && !allows(format(), "cloud-exports")) {
+    if (
+      /^(gs|az):/.test(choices.export?.destination ?? "") &&
+      !formatAllows(format(), "cloud-exports")
+    ) {
       const text = 'Exports can go to Google or Azure after "stet cluster finish-upgrade"';
       throw new ServerError("UPGRADE_UNFINISHED", text);
     }
@@ -122,7 +125,7 @@ export class ChangeFeed {
   async status(): Promise<FeedStatus> {
     const { settings } = await this.latest();
     if (settings === undefined) return { enabled: false };
-    return statusOf(settings, await this.partitions.heads(settings.feedId));
+    return computeFeedStatus(settings, await this.partitions.heads(settings.feedId));
   }
 
   /**
@@ -184,7 +187,7 @@ export class ChangeFeed {
         timeMs: Number.POSITIVE_INFINITY,
       };
       while (await this.exportNext(id, bound, files)) {
-        if (clock.monotonicMs() > endMs) return { files, until: printCursor(until) };
+        if (clock.monotonicMs() > endMs) return { files, until: encodeFeedCursor(until) };
       }
     }
     return { files, until: null };
@@ -225,13 +228,13 @@ export class ChangeFeed {
     let skipped = 0;
     for (const id of partitions.ids) {
       const { head } = await partitions.read(id, { feedId: settings.feedId });
-      for (const sink of names.map((name) => sinkOf(head, name))) {
+      for (const sink of names.map((name) => findChangeSink(head, name))) {
         const lost = head.start.number - sink.position.number;
         if (lost <= 0) continue;
         // Also skip the changes of an export file that was already planned. That file may exist,
         // and no change may be exported twice.
         const to = await this.#positionAfter(id, settings.feedId, head.start, sink.plannedUpTo);
-        if (await partitions.move(id, settings.feedId, sink, sinkAt(sink.name, to))) {
+        if (await partitions.move(id, settings.feedId, sink, changeSinkAtPosition(sink.name, to))) {
           skipped += to.number - sink.position.number;
         }
       }

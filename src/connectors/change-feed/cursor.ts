@@ -12,7 +12,7 @@ export interface FeedCursor {
   readonly positions: readonly ChangePosition[];
 }
 
-export function printCursor({ feedId, positions }: FeedCursor): string {
+export function encodeFeedCursor({ feedId, positions }: FeedCursor): string {
   const writer = new ByteWriter();
   for (const value of [FORMAT, feedId, positions.length]) writer.writeVarint(value);
   for (const { number, mark } of positions) {
@@ -32,7 +32,7 @@ export function parseCursor(text: string): FeedCursor {
     for (let left = reader.readVarint(); left > 0; left--) {
       positions.push({ number: reader.readVarint(), mark: reader.readVarint() });
     }
-    if (printCursor({ feedId, positions }) === text) return { feedId, positions };
+    if (encodeFeedCursor({ feedId, positions }) === text) return { feedId, positions };
   } catch (error) {
     if (!(error instanceof WireFormatError)) throw error;
   }

@@ -8,7 +8,12 @@ import {
   endOfChanges,
 } from "#core/state-machine/index";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { type FeedPartitions, LONG_POLL_MS, sinkAt, sinkOf } from "./feed-partitions.ts";
+import {
+  changeSinkAtPosition,
+  type FeedPartitions,
+  findChangeSink,
+  LONG_POLL_MS,
+} from "./feed-partitions.ts";
 
 const DAY_MS = 24 * 60 * 60_000;
 /**
@@ -40,7 +45,7 @@ export async function exportFile(
 ): Promise<ExportedFile | "again" | "done"> {
   const { partitions, store, feedId, sinkName } = task;
   const { head } = await partitions.read(partitionId, { feedId });
-  const sink = sinkOf(head, sinkName);
+  const sink = findChangeSink(head, sinkName);
   const { plannedUpTo } = sink;
   const upTo = plannedUpTo ?? Math.min(task.until.number, endOfChanges(head).number);
   const rows = await readFileRows(partitionId, task, { sink, upTo });
@@ -57,10 +62,15 @@ export async function exportFile(
   // restored cluster cannot overwrite a file with different contents.
   const name = [partitionId, `${first.number}`.padStart(12, "0"), last.mark.toString(16)];
   const path = `date=${day}/${name.join("-")}.parquet`;
-  const { parquetOf } = await import("./parquet-file.ts");
-  const bytes = await parquetOf(events);
+  const { encodeAsParquet } = await import("./parquet-file.ts");
+  const bytes = await encodeAsParquet(events);
   await store.put(path, bytes);
-  const isMoved = await partitions.move(partitionId, feedId, planned, sinkAt(sinkName, last));
+  const isMoved = await partitions.move(
+    partitionId,
+    feedId,
+    planned,
+    changeSinkAtPosition(sinkName, last),
+  );
   return isMoved ? { path, changes: events.length, bytes: bytes.length } : "again";
 }
 
@@ -95,7 +105,7 @@ function dayOf({ timeMs }: ChangeRow): number {
 }
 
 /** Returns the most recent time, not after `nowMs`, at which the UTC time of day was `at`. */
-export function lastDueMs(at: string, nowMs: number): number {
+export function lastExportDueMs(at: string, nowMs: number): number {
   const offsetMs = Date.parse(`1970-01-01T${at}:00Z`);
   return Math.floor((nowMs - offsetMs) / DAY_MS) * DAY_MS + offsetMs;
 }
@@ -106,7 +116,7 @@ export function lastDueMs(at: string, nowMs: number): number {
  */
 export function isExportUrgent(head: ChangeLogHead, sinkName: string, nowMs: number): boolean {
   const { settings, segments } = head;
-  const { position } = sinkOf(head, sinkName);
+  const { position } = findChangeSink(head, sinkName);
   const waiting = segments.filter(({ number }) => number > position.number);
   if (settings === undefined || waiting[0] === undefined) return false;
   const bytes = waiting.reduce((sum, segment) => sum + segment.bytes, 0);

@@ -10,8 +10,8 @@ import type { KafkaSender } from "#connectors/kafka/index";
 import type { Conditions } from "#core/conditions/condition-table";
 import { hasCode } from "#core/errors/index";
 import type { ChangeLogHead } from "#core/state-machine/index";
-import { type ExportTask, isExportUrgent, lastDueMs } from "./export-files.ts";
-import { type FeedPartitions, newSinks } from "./feed-partitions.ts";
+import { type ExportTask, isExportUrgent, lastExportDueMs } from "./export-files.ts";
+import { type FeedPartitions, untrackedChangeSinks } from "./feed-partitions.ts";
 import { destinationStatus, type FeedMetrics, storedBytes } from "./feed-status.ts";
 import { publishPage } from "./publish-to-kafka.ts";
 import { type FeedSettings, type SettingsDocument, sinkNames } from "./settings.ts";
@@ -74,7 +74,7 @@ export class FeedController {
     if (revision === 0) return;
     const keepFromMs = this.#options.clock.nowMs() - (settings?.retentionMs ?? 0);
     const hasOld = (head?.segments[0]?.endMs ?? keepFromMs) < keepFromMs;
-    const hasNewSink = head && settings && newSinks(head, settings).length > 0;
+    const hasNewSink = head && settings && untrackedChangeSinks(head, settings).length > 0;
     if (head?.revision !== revision || hasOld || hasNewSink) {
       void this.#start("settings", id, () => this.#feed.converge(id));
     }
@@ -101,7 +101,7 @@ export class FeedController {
     { destination, at }: NonNullable<FeedSettings["export"]>,
   ): void {
     const nowMs = this.#options.clock.nowMs();
-    const dueMs = lastDueMs(at, nowMs);
+    const dueMs = lastExportDueMs(at, nowMs);
     const night = `${destination} ${dueMs}`;
     const isEarly = isExportUrgent(head, destination, nowMs);
     const isUnfinished = head.sinks.some((sink) => sink.name === destination && sink.plannedUpTo);

@@ -31,7 +31,7 @@ export interface FeedEvent {
  * Decrypts a stored change. Returns undefined if its scope's key was destroyed, since nothing of
  * such a scope may be shown.
  */
-export function eventOf(
+export function toFeedEvent(
   partitionId: number,
   row: ChangeRow,
   encryption: Encryption | undefined,
@@ -70,7 +70,7 @@ export function eventOf(
  * Encodes an event as one line of JSON. The value's text is copied unparsed, so that large numbers
  * keep their digits.
  */
-export function printEvent(event: FeedEvent): string {
+export function encodeFeedEvent(event: FeedEvent): string {
   const { createdAtMs, failure, value } = event;
   const text = JSON.stringify({
     id: event.id,

@@ -11,12 +11,12 @@ import type {
 } from "#core/state-machine/index";
 import type { PartitionHost } from "#runtime/partition/index";
 import type { Encryption } from "#security/encryption/index";
-import { eventOf, type FeedEvent } from "./feed-event.ts";
+import { type FeedEvent, toFeedEvent } from "./feed-event.ts";
 import {
+  FEED_READ_QUERY_NAME,
   type FeedReadQuery,
   type FeedReadResponse,
   feedReadResponseCodec,
-  READ_INSPECTOR,
   readPartition,
 } from "./read-partition.ts";
 import { type FeedUserSettings, type SettingsDocument, sinkNames } from "./settings.ts";
@@ -54,7 +54,7 @@ export class FeedPartitions {
     this.#options = options;
     this.#latest = latest;
     this.ids = [...partitionKeys.keys()];
-    host.addInspector(READ_INSPECTOR, async ({ partitionId }, query) => {
+    host.addInspector(FEED_READ_QUERY_NAME, async ({ partitionId }, query) => {
       const table = host.processor(partitionId)?.store.changes;
       if (table === undefined) throw new ServerError("PARTITION_NOT_LEADER", "The replica is gone");
       return encode(
@@ -106,7 +106,7 @@ export class FeedPartitions {
 
   /** Decrypts a change. Returns undefined if it may not be shown. */
   open(partitionId: number, row: ChangeRow): FeedEvent | undefined {
-    return eventOf(partitionId, row, this.#options.encryption());
+    return toFeedEvent(partitionId, row, this.#options.encryption());
   }
 
   /**
@@ -129,7 +129,7 @@ export class FeedPartitions {
     // delivery are noticed as lost.
     const { feedId } = settings;
     const { head } = await this.#query(partitionId, { feedId });
-    for (const sink of head === undefined ? [] : newSinks(head, settings)) {
+    for (const sink of head === undefined ? [] : untrackedChangeSinks(head, settings)) {
       await this.move(partitionId, feedId, sink, sink);
     }
     return true;
@@ -149,26 +149,38 @@ export class FeedPartitions {
   }
 
   async #query(partitionId: number, request: FeedReadQuery): Promise<FeedReadResponse> {
-    const answer = await this.#options.host.inspect({ partitionId, name: READ_INSPECTOR, request });
+    const answer = await this.#options.host.inspect({
+      partitionId,
+      name: FEED_READ_QUERY_NAME,
+      request,
+    });
     return decode(feedReadResponseCodec, answer ?? new Uint8Array());
   }
 }
 
 /** Returns a destination's position. A new destination starts at the oldest change. */
-export function sinkOf({ sinks, start }: ChangeLogHead, name: string): ChangeSink {
+export function findChangeSink({ sinks, start }: ChangeLogHead, name: string): ChangeSink {
   return (
     sinks.find((sink) => sink.name === name) ?? { name, position: start, plannedUpTo: undefined }
   );
 }
 
 /** The destinations for which a partition has no position yet. */
-export function newSinks(head: ChangeLogHead, choices: FeedUserSettings): readonly ChangeSink[] {
+export function untrackedChangeSinks(
+  head: ChangeLogHead,
+  choices: FeedUserSettings,
+): readonly ChangeSink[] {
   const names = Object.values(sinkNames(choices)).filter((name) => name !== undefined);
-  return names.map((name) => sinkOf(head, name)).filter((sink) => !head.sinks.includes(sink));
+  return names
+    .map((name) => findChangeSink(head, name))
+    .filter((sink) => !head.sinks.includes(sink));
 }
 
 /** Returns the state of a destination that has received everything up to a position. */
-export function sinkAt(name: string, { number, mark }: ChangeSink["position"]): ChangeSink {
+export function changeSinkAtPosition(
+  name: string,
+  { number, mark }: ChangeSink["position"],
+): ChangeSink {
   return { name, position: { number, mark }, plannedUpTo: undefined };
 }
 

@@ -9,7 +9,7 @@ import {
   isWithinRestrictions,
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
-import { parseCursor, printCursor } from "./cursor.ts";
+import { encodeFeedCursor, parseCursor } from "./cursor.ts";
 import type { FeedEvent } from "./feed-event.ts";
 import { type FeedPartitions, foreignCursorError, LONG_POLL_MS } from "./feed-partitions.ts";
 
@@ -89,7 +89,7 @@ export class FeedReader {
 
   /** The cursor after the last change that was consumed. */
   get cursor(): string {
-    return printCursor({ feedId: this.#parts.feedId, positions: this.#positions });
+    return encodeFeedCursor({ feedId: this.#parts.feedId, positions: this.#positions });
   }
 
   /** Whether the reader has passed all changes that existed when it was opened. */

@@ -6,8 +6,8 @@ import { formatDuration } from "#base/duration";
 import type { Counter, Gauge } from "#base/metric";
 import type { DestinationStatus, FeedStatus } from "#core/api-types/change-feed";
 import { type ChangeLogHead, endOfChanges } from "#core/state-machine/index";
-import { printCursor } from "./cursor.ts";
-import { sinkOf } from "./feed-partitions.ts";
+import { encodeFeedCursor } from "./cursor.ts";
+import { findChangeSink } from "./feed-partitions.ts";
 import { type FeedSettings, sinkNames } from "./settings.ts";
 
 export interface FeedMetrics {
@@ -17,7 +17,10 @@ export interface FeedMetrics {
   readonly waiting: { with(destination: string): Gauge };
 }
 
-export function statusOf(settings: FeedSettings, heads: readonly ChangeLogHead[]): FeedStatus {
+export function computeFeedStatus(
+  settings: FeedSettings,
+  heads: readonly ChangeLogHead[],
+): FeedStatus {
   const { kafka, export: files, feedId } = settings;
   const names = sinkNames(settings);
   const starts = heads.flatMap(({ segments }) => segments[0]?.startMs ?? []);
@@ -30,7 +33,7 @@ export function statusOf(settings: FeedSettings, heads: readonly ChangeLogHead[]
     changes: sum(heads, (head) => endOfChanges(head).number - head.start.number),
     bytes: storedBytes(heads),
     oldest_time: starts.length === 0 ? null : new Date(Math.min(...starts)).toISOString(),
-    cursor: printCursor({ feedId, positions: heads.map(endOfChanges) }),
+    cursor: encodeFeedCursor({ feedId, positions: heads.map(endOfChanges) }),
     kafka: kafka ? { ...kafka, ...destinationStatus(heads, names.kafka ?? "") } : null,
     export: files ? { ...files, ...destinationStatus(heads, files.destination) } : null,
   };
@@ -40,7 +43,7 @@ export function destinationStatus(
   heads: readonly ChangeLogHead[],
   name: string,
 ): DestinationStatus {
-  const reached = (head: ChangeLogHead): number => sinkOf(head, name).position.number;
+  const reached = (head: ChangeLogHead): number => findChangeSink(head, name).position.number;
   const lost = sum(heads, (head) => Math.max(0, head.start.number - reached(head)));
   return { waiting: sum(heads, (head) => endOfChanges(head).number - reached(head)) - lost, lost };
 }

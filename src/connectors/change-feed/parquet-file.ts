@@ -44,7 +44,7 @@ const COLUMNS: readonly Column[] = [
   ["failure_message", "VARCHAR", (event) => event.failure?.message],
 ];
 
-export async function parquetOf(events: readonly FeedEvent[]): Promise<Uint8Array> {
+export async function encodeAsParquet(events: readonly FeedEvent[]): Promise<Uint8Array> {
   const instance = await DuckDBInstance.create(":memory:", {
     threads: "1",
     temp_directory: "",

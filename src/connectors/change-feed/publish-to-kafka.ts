@@ -2,8 +2,13 @@
 
 import type { KafkaMessage, KafkaSender } from "#connectors/kafka/index";
 import { hasCode } from "#core/errors/index";
-import { type FeedEvent, printEvent } from "./feed-event.ts";
-import { type FeedPartitions, LONG_POLL_MS, sinkAt, sinkOf } from "./feed-partitions.ts";
+import { encodeFeedEvent, type FeedEvent } from "./feed-event.ts";
+import {
+  changeSinkAtPosition,
+  type FeedPartitions,
+  findChangeSink,
+  LONG_POLL_MS,
+} from "./feed-partitions.ts";
 import type { KafkaDestination } from "./settings.ts";
 
 export interface KafkaPublishTask {
@@ -22,14 +27,14 @@ export async function publishPage(
   publication: KafkaPublishTask,
 ): Promise<number> {
   const { partitions, feedId, sinkName } = publication;
-  const sink = sinkOf((await partitions.read(partitionId, { feedId })).head, sinkName);
+  const sink = findChangeSink((await partitions.read(partitionId, { feedId })).head, sinkName);
   const query = { feedId, after: sink.position, waitMs: LONG_POLL_MS };
   const { rows } = await partitions.read(partitionId, query);
   const last = rows.at(-1);
   if (last === undefined || !partitions.leads(partitionId)) return 0;
   const events = rows.flatMap((row) => partitions.open(partitionId, row) ?? []);
   if (events.length > 0) await send(events, publication);
-  await partitions.move(partitionId, feedId, sink, sinkAt(sinkName, last));
+  await partitions.move(partitionId, feedId, sink, changeSinkAtPosition(sinkName, last));
   return events.length;
 }
 
@@ -73,5 +78,5 @@ function messageOf(event: FeedEvent): KafkaMessage {
   const { id, type, scope, service, key, invocationId } = event;
   const names = [scope, service, key ?? invocationId].filter((name) => name !== undefined);
   const headers = { "stet-change-id": id, "stet-change-type": type };
-  return { key: names.join("/"), value: printEvent(event), headers };
+  return { key: names.join("/"), value: encodeFeedEvent(event), headers };
 }

@@ -5,9 +5,9 @@ import type { Scheduler } from "#base/clock";
 import { bytes, decode, field, message, optional, repeated, uint, word } from "#base/wire-codec";
 import { changeHeadCodec, changeRowCodec } from "#core/records/change-codec";
 import { type ChangeLogHead, type ChangePosition, endOfChanges } from "#core/state-machine/index";
-import type { ChangeRows } from "#runtime/partition-store/index";
+import type { ChangeFeedRows } from "#runtime/partition-store/index";
 
-export const READ_INSPECTOR = "change-feed.read";
+export const FEED_READ_QUERY_NAME = "change-feed.read";
 
 export interface FeedReadQuery {
   readonly feedId: number;
@@ -43,7 +43,7 @@ export const feedReadResponseCodec = message<FeedReadResponse>({
  * readable with the next regular write.
  */
 export async function readPartition(
-  table: ChangeRows,
+  table: ChangeFeedRows,
   query: FeedReadQuery,
   scheduler: Scheduler,
 ): Promise<FeedReadResponse> {
@@ -75,7 +75,7 @@ function findProblem(
 }
 
 async function whenWritten(
-  table: ChangeRows,
+  table: ChangeFeedRows,
   number: number,
   { waitMs, scheduler }: { readonly waitMs: number; readonly scheduler: Scheduler },
 ): Promise<void> {

@@ -2,7 +2,7 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { DocumentFormat } from "#platform/documents/versioned-document";
 
-export const SETTINGS_DOCUMENT = "schema/change-feed";
+export const FEED_DOCUMENT_NAME = "schema/change-feed";
 
 /** The settings that an operator can choose. */
 export interface FeedUserSettings {
@@ -45,8 +45,8 @@ export interface SettingsDocument {
   readonly settings?: FeedSettings | undefined;
 }
 
-export const SETTINGS_FORMAT: DocumentFormat<SettingsDocument> = {
-  name: SETTINGS_DOCUMENT,
+export const FEED_DOCUMENT_FORMAT: DocumentFormat<SettingsDocument> = {
+  name: FEED_DOCUMENT_NAME,
   empty: { version: 1, revision: 0 },
   bytesMax: 256 * 1024,
   encode: encodeJson,

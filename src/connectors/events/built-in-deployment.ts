@@ -13,7 +13,10 @@ export const EVENTS_PROTOCOL_VERSION = 6;
  * Builds a destination's deployment. Its id is derived from the name, so pending events still find
  * a destination that was deleted and created again.
  */
-export function deploymentOf({ name, retentionMs }: EventDestination): StoredDeployment {
+export function deploymentForDestination({
+  name,
+  retentionMs,
+}: EventDestination): StoredDeployment {
   const service = eventServiceOf(name);
   const options = {
     public: false,

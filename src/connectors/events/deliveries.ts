@@ -8,7 +8,7 @@ import type { Random } from "#base/random";
 import { revealHeaders, type Secret } from "#base/secret";
 import type { KafkaSender } from "#connectors/kafka/index";
 import { hasCode } from "#core/errors/index";
-import { failureOf, RESPONSE_METADATA } from "#core/model/index";
+import { DEAD_LETTER_RESPONSE_KEY, failureOf } from "#core/model/index";
 import type { Transport } from "#runtime/invoker/index";
 import { type DeliveryOutcome, deliveryTransport } from "./delivery-transport.ts";
 import {
@@ -41,7 +41,7 @@ export interface DeliveryOptions {
   onAttempt(report: AttemptReport): void;
 }
 
-export class Deliveries {
+export class EventDeliverer {
   readonly #options: DeliveryOptions;
   readonly #document: () => EventsDocument;
   /**
@@ -90,7 +90,9 @@ export class Deliveries {
       const delayMs = nextDelayMs(refusal, { ...progress, ageMs }, destination, random);
       // Put the receiver's response body into the failure's metadata. That is visible only in the
       // journal, which requires permission to read payloads.
-      const metadata = refusal.answer ? [[RESPONSE_METADATA, refusal.answer] as const] : undefined;
+      const metadata = refusal.answer
+        ? [[DEAD_LETTER_RESPONSE_KEY, refusal.answer] as const]
+        : undefined;
       outcome =
         delayMs === undefined
           ? { kind: "dead_letter", failure: { ...failure, metadata } }

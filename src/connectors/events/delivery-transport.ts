@@ -26,7 +26,7 @@ import {
 } from "#core/service-protocol/index";
 import type { OpenRequest, RequestStream, StreamHandlers, Transport } from "#runtime/invoker/index";
 import { EVENTS_PROTOCOL_VERSION } from "./built-in-deployment.ts";
-import { eventOf, type OutgoingEvent } from "./outgoing-event.ts";
+import { type OutgoingEvent, toOutgoingEvent } from "./outgoing-event.ts";
 import type { RetryProgress } from "./retry.ts";
 
 /** The result of one delivery attempt. */
@@ -36,7 +36,7 @@ export type DeliveryOutcome =
   | { readonly kind: "dead_letter"; readonly failure: Failure };
 
 /** Makes one delivery attempt. The signal aborts when the invoker abandons the attempt. */
-export type Deliver = (
+export type AttemptDelivery = (
   event: OutgoingEvent,
   progress: RetryProgress,
   signal: AbortSignal,
@@ -48,7 +48,7 @@ const END = encodeFrame(CONTROL_TYPES.end, new Uint8Array(0));
 const DELIVERED = encodeFrame(COMMAND_TYPES.output, Uint8Array.of(0x72, 0));
 
 /** Creates the in-process transport for one destination. */
-export function deliveryTransport(deliver: Deliver): Transport {
+export function deliveryTransport(deliver: AttemptDelivery): Transport {
   const running = new Set<AbortController>();
   return {
     open: (request, handlers) => openStream({ request, handlers, deliver, running }),
@@ -68,7 +68,7 @@ export function deliveryTransport(deliver: Deliver): Transport {
 interface StreamParts {
   readonly request: OpenRequest;
   readonly handlers: StreamHandlers;
-  readonly deliver: Deliver;
+  readonly deliver: AttemptDelivery;
   readonly running: Set<AbortController>;
 }
 
@@ -123,7 +123,7 @@ async function answerTo(
   const { id, key, ...progress } = readStart(start.body);
   const { headers, payload } = decodeInput(input.body);
   const trace = context.request.headers.filter(([name]) => name === "traceparent");
-  const event = eventOf({ id, key }, { headers: [...trace, ...headers], payload });
+  const event = toOutgoingEvent({ id, key }, { headers: [...trace, ...headers], payload });
   const outcome = await context.deliver(event, progress, context.signal);
   if (outcome.kind === "retried") return [errorFrame(outcome.failure, outcome.delayMs)];
   return [outcome.kind === "delivered" ? DELIVERED : failedOutput(outcome.failure), END];

@@ -7,18 +7,18 @@ import type { Logger } from "#base/logger";
 import { Secret, type SecretHeader } from "#base/secret";
 import { ServerError } from "#core/errors/index";
 import { eventServiceOf, type Header } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { EventRule } from "#core/state-machine/index";
 import type { DocumentName } from "#platform/documents/document-table";
 import type { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import type { Transport } from "#runtime/invoker/index";
 import type { StoredDeployment } from "#runtime/schema/index";
-import { deploymentOf } from "./built-in-deployment.ts";
-import { Deliveries, type DeliveryOptions } from "./deliveries.ts";
+import { deploymentForDestination } from "./built-in-deployment.ts";
+import { type DeliveryOptions, EventDeliverer } from "./deliveries.ts";
 import {
   changeSecrets,
-  DEFAULT_SETTINGS,
+  DEFAULT_DELIVERY_SETTINGS,
   type DeliverySettings,
   EVENTS_DOCUMENT_FORMAT,
   type EventDestination,
@@ -71,13 +71,13 @@ export interface ChangedDestination {
 export class EventService {
   readonly #options: EventServiceOptions;
   readonly #document: VersionedDocument<EventsDocument>;
-  readonly #deliveries: Deliveries;
+  readonly #deliveries: EventDeliverer;
   #current = EVENTS_DOCUMENT_FORMAT.empty;
   #byService: ReadonlyMap<string, EventDestination> = new Map();
 
   constructor(options: EventServiceOptions) {
     this.#options = options;
-    this.#deliveries = new Deliveries(options, () => this.#current);
+    this.#deliveries = new EventDeliverer(options, () => this.#current);
     const codec = options.secrets.codecFor(options.documentName, changeSecrets);
     options.secrets.onRenew(() => this.#document.renew());
     this.#document = new VersionedDocument<EventsDocument>({
@@ -136,7 +136,7 @@ export class EventService {
   /** Creates or changes a destination. Pending events are delivered with the new settings. */
   async setDestination(name: string, change: DestinationChange): Promise<ChangedDestination> {
     const { format, isRegistered, kafka, random } = this.#options;
-    if (!allows(format(), "outgoing-events")) {
+    if (!formatAllows(format(), "outgoing-events")) {
       const text = 'Events can be sent after "stet cluster finish-upgrade"';
       throw new ServerError("UPGRADE_UNFINISHED", text);
     }
@@ -151,7 +151,13 @@ export class EventService {
     return await this.#document.change((document) => {
       const old = document.destinations.find((each) => each.name === name);
       const receiver = this.#receiverOf(old?.receiver, change, secret);
-      const destination = { ...DEFAULT_SETTINGS, ...old, ...change.settings, name, receiver };
+      const destination = {
+        ...DEFAULT_DELIVERY_SETTINGS,
+        ...old,
+        ...change.settings,
+        name,
+        receiver,
+      };
       const isNewWebhook = receiver.type === "webhook" && old?.receiver.type !== "webhook";
       const generatedSecret = isNewWebhook && change.secret === undefined ? secret : undefined;
       const result = { destination, isNew: old === undefined, generatedSecret };
@@ -188,7 +194,7 @@ export class EventService {
   /** Stores a rule. Resolves once the rule applies to every invocation that ends afterwards. */
   async setRule(rule: StoredEventRule): Promise<void> {
     const isRecent = rule.onPaused || rule.onPromoted || rule.onRolledBack;
-    if (isRecent && !allows(this.#options.format(), "releases")) {
+    if (isRecent && !formatAllows(this.#options.format(), "releases")) {
       const text = 'Rules can name pauses and releases after "stet cluster finish-upgrade"';
       throw new ServerError("UPGRADE_UNFINISHED", text);
     }
@@ -239,7 +245,10 @@ export class EventService {
     this.#deliveries.retain(document.destinations).catch((error: unknown) => {
       this.#options.logger.warn("Connections to former webhooks stay open", { error });
     });
-    this.#options.onChange(document.destinations.map(deploymentOf), partitionRulesOf(document));
+    this.#options.onChange(
+      document.destinations.map(deploymentForDestination),
+      partitionRulesOf(document),
+    );
   }
 }
 

@@ -46,7 +46,7 @@ export interface DeliverySettings {
   readonly retentionMs: number;
 }
 
-export const DEFAULT_SETTINGS: DeliverySettings = {
+export const DEFAULT_DELIVERY_SETTINGS: DeliverySettings = {
   timeoutMs: 15_000,
   concurrency: 64,
   retryInitialMs: 1_000,
@@ -171,7 +171,7 @@ export function rotateSecrets(
  * Returns the restored document with each webhook's URL, headers and secrets taken from the newest
  * version, because the receivers were not rolled back with the cluster.
  */
-export function withNewestWebhooks(restored: Uint8Array, newest: Uint8Array): Uint8Array {
+export function keepLatestWebhookSecrets(restored: Uint8Array, newest: Uint8Array): Uint8Array {
   // Secrets are copied in their stored form, without decryption.
   const decode = decodeJson<EventsDocument>;
   const [document, { destinations: later }] = [decode(restored), decode(newest)];

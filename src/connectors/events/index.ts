@@ -3,6 +3,6 @@
 export type { ChangedDestination } from "./event-service.ts";
 export { EventService } from "./event-service.ts";
 export type { DeliverySettings, EventDestination, StoredEventRule } from "./events-document.ts";
-export { validSecrets, withNewestWebhooks } from "./events-document.ts";
+export { keepLatestWebhookSecrets, validSecrets } from "./events-document.ts";
 export { findHeaderProblem } from "./outgoing-event.ts";
 export { findSecretProblem } from "./webhook.ts";

@@ -6,8 +6,8 @@ import { isUtf8 } from "node:buffer";
 import {
   END_ERROR_HEADER,
   END_NOTICE_HEADER,
-  type EndNotice,
   type Header,
+  type InvocationEndNotice,
 } from "#core/model/index";
 
 export interface OutgoingEvent {
@@ -61,7 +61,7 @@ export function findHeaderProblem(name: string, value: string): string | undefin
  * Builds the event from the input of a call to a destination. Headers that cannot be sent are
  * dropped.
  */
-export function eventOf(
+export function toOutgoingEvent(
   identity: Pick<OutgoingEvent, "id" | "key">,
   input: { readonly headers: readonly Header[]; readonly payload: Uint8Array },
 ): OutgoingEvent {
@@ -72,7 +72,7 @@ export function eventOf(
   const given = new Map(input.headers);
   const notice = given.get(END_NOTICE_HEADER);
   if (notice === undefined) return { ...identity, headers, body: input.payload };
-  const ended: EndNotice = JSON.parse(notice);
+  const ended: InvocationEndNotice = JSON.parse(notice);
   const body = describeEnd(ended, input.payload, given.get(END_ERROR_HEADER));
   // Prefer the key or id of the invocation that the event reports. For a service without keys, the
   // event's own key may instead be the id of that invocation's lineage.
@@ -80,7 +80,11 @@ export function eventOf(
   return { id: identity.id, key, headers, body: Buffer.from(body) };
 }
 
-function describeEnd(notice: EndNotice, result: Uint8Array, message: string | undefined): string {
+function describeEnd(
+  notice: InvocationEndNotice,
+  result: Uint8Array,
+  message: string | undefined,
+): string {
   const { rule, invocationId, service, handler, key, scope, failure } = notice;
   const outcome = notice.isPaused ? "paused" : failure === undefined ? "completed" : "failed";
   const json = JSON.stringify({

@@ -2,15 +2,20 @@ import type { Clock } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import {
-  changeSecrets,
-  type GuardedOptions,
-  guardOptions,
-  revealOptions,
+  mapWrappedSecrets,
+  type OptionsWithSecrets,
+  revealSecretOptions,
+  wrapSecretOptions,
 } from "#base/secret-options";
 import { ServerError } from "#core/errors/index";
 import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
-import { checkProperties, type KafkaProperties, textOf, unmaskSecrets } from "./properties.ts";
+import {
+  checkProperties,
+  type KafkaProperties,
+  textProperty,
+  unmaskSecrets,
+} from "./properties.ts";
 
 const DOCUMENT_NAME = "schema/kafka-clusters";
 const DOCUMENT_BYTES_MAX = 1024 * 1024;
@@ -25,17 +30,17 @@ export interface KafkaCluster {
 }
 
 /** A Kafka cluster with its secrets wrapped, as the node stores and lists it. */
-export interface GuardedKafkaCluster extends Omit<KafkaCluster, "properties"> {
-  readonly properties: GuardedOptions;
+export interface StoredKafkaCluster extends Omit<KafkaCluster, "properties"> {
+  readonly properties: OptionsWithSecrets;
 }
 
 interface Content {
-  readonly clusters: readonly GuardedKafkaCluster[];
+  readonly clusters: readonly StoredKafkaCluster[];
 }
 
 export interface KafkaClustersOptions {
   readonly documents: DocumentStore;
-  readonly configured: readonly Pick<GuardedKafkaCluster, "name" | "properties">[];
+  readonly configured: readonly Pick<StoredKafkaCluster, "name" | "properties">[];
   /** If this is omitted, secrets are stored unencrypted. */
   readonly secrets?: SecretEncryptor;
   readonly clock: Clock;
@@ -45,9 +50,9 @@ export interface KafkaClustersOptions {
 /** The registry of named Kafka clusters, from the node's configuration and from the admin API. */
 export class KafkaClusters {
   readonly #options: KafkaClustersOptions;
-  readonly #configured: readonly GuardedKafkaCluster[];
+  readonly #configured: readonly StoredKafkaCluster[];
   readonly #document: VersionedDocument<Content>;
-  #stored: readonly GuardedKafkaCluster[] = [];
+  #stored: readonly StoredKafkaCluster[] = [];
 
   private constructor(options: KafkaClustersOptions) {
     this.#options = options;
@@ -59,7 +64,7 @@ export class KafkaClusters {
     const codec = secrets.codecFor<Content>(DOCUMENT_NAME, (content, change) => ({
       ...content,
       clusters: content.clusters.map((each) => {
-        return { ...each, properties: changeSecrets(each.properties, change) };
+        return { ...each, properties: mapWrappedSecrets(each.properties, change) };
       }),
     }));
     secrets.onRenew(() => this.#document.renew());
@@ -94,7 +99,7 @@ export class KafkaClusters {
     await this.#document.refresh().catch(() => undefined);
   }
 
-  list(): readonly GuardedKafkaCluster[] {
+  list(): readonly StoredKafkaCluster[] {
     const names = new Set([...this.#configured, ...this.#stored].map(({ name }) => name));
     return [...names].sort().flatMap((name) => this.#find(name) ?? []);
   }
@@ -102,11 +107,11 @@ export class KafkaClusters {
   /** Returns a cluster with its secrets revealed, for creating a Kafka client. */
   find(name: string): KafkaCluster | undefined {
     const found = this.#find(name);
-    return found && { ...found, properties: revealOptions(found.properties) };
+    return found && { ...found, properties: revealSecretOptions(found.properties) };
   }
 
   /** A registered cluster hides a configured one of the same name. */
-  #find(name: string): GuardedKafkaCluster | undefined {
+  #find(name: string): StoredKafkaCluster | undefined {
     return [...this.#stored, ...this.#configured].find((each) => each.name === name);
   }
 
@@ -156,7 +161,7 @@ export class KafkaClusters {
 
   #change(
     name: string,
-    change: (present: GuardedKafkaCluster | undefined) => GuardedKafkaCluster | undefined,
+    change: (present: StoredKafkaCluster | undefined) => StoredKafkaCluster | undefined,
   ): Promise<void> {
     return this.#document.change((content) => {
       const present = content.clusters.find((each) => each.name === name);
@@ -173,17 +178,17 @@ export class KafkaClusters {
   }
 
   /** Validates new properties, and returns the form to store. */
-  #keep(name: string, given: KafkaProperties, stored: GuardedOptions = {}): GuardedOptions {
-    if (textOf(given, "bootstrap.servers") === undefined) {
+  #keep(name: string, given: KafkaProperties, stored: OptionsWithSecrets = {}): OptionsWithSecrets {
+    if (textProperty(given, "bootstrap.servers") === undefined) {
       throw new ServerError(
         "KAFKA_PROPERTIES_INVALID",
         `kafka cluster '${name}' properties must contain either 'bootstrap.servers' or ` +
           "'metadata.broker.list'",
       );
     }
-    const properties = unmaskSecrets(given, revealOptions(stored));
+    const properties = unmaskSecrets(given, revealSecretOptions(stored));
     checkProperties(properties);
-    return guardOptions(properties);
+    return wrapSecretOptions(properties);
   }
 }
 

@@ -81,7 +81,7 @@ const REASONS: readonly (readonly [names: RegExp, reason: string])[] = [
   [/^(schema\.registry|basic\.auth)\.|serializer$/, "handlers get the bytes of each record"],
 ];
 
-export function textOf(properties: KafkaProperties, name: Name): string | undefined {
+export function textProperty(properties: KafkaProperties, name: Name): string | undefined {
   const other = OTHER_NAMES[name];
   return properties[name] ?? (other === undefined ? undefined : properties[other]);
 }
@@ -91,12 +91,12 @@ export function textOf(properties: KafkaProperties, name: Name): string | undefi
  *
  * @throws ServerError `KAFKA_PROPERTIES_INVALID`
  */
-export function choiceOf<Key extends keyof typeof CHOICES>(
+export function enumProperty<Key extends keyof typeof CHOICES>(
   properties: KafkaProperties,
   name: Key,
 ): (typeof CHOICES)[Key][number] {
   const choices: readonly (typeof CHOICES)[Key][number][] = CHOICES[name];
-  const given = textOf(properties, name);
+  const given = textProperty(properties, name);
   const choice = choices.find((each) => given === undefined || each === given.trim().toLowerCase());
   if (choice !== undefined) return choice;
   const hint = given === "AWS_MSK_IAM" ? MSK_HINT : "";
@@ -108,9 +108,9 @@ export function choiceOf<Key extends keyof typeof CHOICES>(
  * Returns a numeric property, or its default if it is unset.
  * @throws ServerError `KAFKA_PROPERTIES_INVALID`
  */
-export function numberOf(properties: KafkaProperties, name: keyof typeof NUMBERS): number {
+export function numberProperty(properties: KafkaProperties, name: keyof typeof NUMBERS): number {
   const [usual, min, max] = NUMBERS[name];
-  const given = textOf(properties, name);
+  const given = textProperty(properties, name);
   const number = Number(given ?? usual);
   if (Number.isInteger(number) && number >= min && number <= max) return number;
   throw invalidProperty(name, `is '${given}'; it takes a whole number from ${min} to ${max}`);
@@ -129,8 +129,12 @@ export function oauthSettingOf(properties: KafkaProperties, name: string): strin
  *
  * @throws ServerError `KAFKA_PROPERTIES_INVALID`
  */
-export function bootstrapOf(properties: KafkaProperties): { host: string; port: number }[] {
-  const listed = (textOf(properties, "bootstrap.servers") ?? "").split(/[\s,]+/).filter(Boolean);
+export function parseBootstrapBrokers(
+  properties: KafkaProperties,
+): { host: string; port: number }[] {
+  const listed = (textProperty(properties, "bootstrap.servers") ?? "")
+    .split(/[\s,]+/)
+    .filter(Boolean);
   if (listed.length === 0) throw invalidProperty("bootstrap.servers", "names no broker");
   return listed.map((text) => {
     const [, bracketed, name, port = "9092"] =
@@ -151,9 +155,9 @@ export function checkProperties(properties: KafkaProperties): void {
     const text = `The properties are larger than the limit of ${PROPERTIES_BYTES_MAX} bytes`;
     throw new ServerError("KAFKA_PROPERTIES_INVALID", text);
   }
-  bootstrapOf(properties);
-  for (const name of Object.keys(CHOICES)) choiceOf(properties, name as keyof typeof CHOICES);
-  for (const name of Object.keys(NUMBERS)) numberOf(properties, name as keyof typeof NUMBERS);
+  parseBootstrapBrokers(properties);
+  for (const name of Object.keys(CHOICES)) enumProperty(properties, name as keyof typeof CHOICES);
+  for (const name of Object.keys(NUMBERS)) numberProperty(properties, name as keyof typeof NUMBERS);
 }
 
 /** Merges two sets of properties. If both have a property, under any of its names, `upper` wins. */

@@ -12,7 +12,7 @@ export interface AuthenticationRules {
 }
 
 /** The methods that a value of `require_auth` allows. @throws ServerError */
-export function readMethods(requireAuth = ""): readonly string[] {
+export function parseAuthMethods(requireAuth = ""): readonly string[] {
   if (requireAuth === "") return METHODS;
   const items = requireAuth.split(",");
   if (items.every((item) => METHODS.includes(item))) return items;
@@ -28,7 +28,10 @@ export function readMethods(requireAuth = ""): readonly string[] {
  * Returns a client class that sends neither a password nor a statement to a server that breaks the
  * rules.
  */
-export function strictClient(rules: AuthenticationRules, usesTls: boolean): typeof pg.Client {
+export function authEnforcingClientClass(
+  rules: AuthenticationRules,
+  usesTls: boolean,
+): typeof pg.Client {
   const refusalOf = (method: string, isBound = false): Error | undefined => {
     const demand = method === "none" ? "asks for no password" : `asks for the method ${method}`;
     if (!rules.methods.includes(method)) {

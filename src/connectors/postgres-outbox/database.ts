@@ -3,7 +3,7 @@ import { isIP, type LookupFunction, Socket } from "node:net";
 import { type ConnectionOptions, checkServerIdentity, type PeerCertificate } from "node:tls";
 import pg from "pg";
 import { errorMessage } from "#base/error-message";
-import { strictClient } from "./authentication.ts";
+import { authEnforcingClientClass } from "./authentication.ts";
 import type { OutboxSettings, Server } from "./outbox-settings.ts";
 
 /**
@@ -65,7 +65,7 @@ export class Database {
         application_name: options["application_name"] || "stet",
         ...(options["options"] && { options: options["options"] }),
         ...{ enableChannelBinding: usesTls && options["channel_binding"] !== undefined },
-        Client: strictClient(settings.authentication, usesTls),
+        Client: authEnforcingClientClass(settings.authentication, usesTls),
         max: CONNECTIONS_MAX,
         connectionTimeoutMillis: settings.connectMs,
         query_timeout: QUERY_TIMEOUT_MS,
@@ -107,7 +107,7 @@ export class Database {
         return pool;
       } catch (error) {
         if (!this.#hasReachedServer || this.#ended !== undefined) throw error;
-        reasons.add(reasonOf(error));
+        reasons.add(databaseErrorMessage(error));
       }
     }
     throw new Error([...reasons].join("; "));
@@ -164,7 +164,7 @@ function checkName(host: string, certificate: PeerCertificate): Error | undefine
  * Returns an error's message for operators. A host with several addresses fails with one error per
  * address, and the first is used.
  */
-export function reasonOf(error: unknown): string {
+export function databaseErrorMessage(error: unknown): string {
   const [first = error] = error instanceof AggregateError ? error.errors : [];
   return errorMessage(first);
 }

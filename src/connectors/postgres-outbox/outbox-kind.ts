@@ -1,16 +1,16 @@
 import { invalidSubscription } from "#connectors/subscriptions/sink";
 import type { SourceKind } from "#connectors/subscriptions/source";
 import { ServerError } from "#core/errors/index";
-import { allows } from "#core/records/formats";
-import { reasonOf } from "./database.ts";
+import { formatAllows } from "#core/records/formats";
+import { databaseErrorMessage } from "./database.ts";
 import { OUTBOX_STREAM, type OutboxOptions, OutboxReader } from "./outbox-reader.ts";
-import { type OutboxSettings, readSettings } from "./outbox-settings.ts";
+import { type OutboxSettings, parseOutboxSettings } from "./outbox-settings.ts";
 import { OutboxTable } from "./outbox-table.ts";
 import { FORMAT_GATED_OPTIONS } from "./parameters.ts";
 import { findPrimary } from "./primary.ts";
 
 /** Creates the source kind for outboxes: PostgreSQL tables whose rows become calls. */
-export function outboxKind(options: OutboxOptions): SourceKind {
+export function createOutboxSourceKind(options: OutboxOptions): SourceKind {
   const count = async (settings: OutboxSettings) => {
     const primary = await findPrimary(settings, options.network);
     try {
@@ -27,14 +27,18 @@ export function outboxKind(options: OutboxOptions): SourceKind {
     runsOn: "one-node",
     namesTargets: true,
     async check(wanted, format) {
-      const settings = readSettings(wanted);
+      const settings = parseOutboxSettings(wanted);
       const { servers, sslMode } = settings;
-      if (servers.length > 1 && !allows(format, "outbox-hosts")) throw tooEarly("Several hosts");
-      if ((sslMode === "allow" || sslMode === "prefer") && !allows(format, "outbox-fallbacks")) {
+      if (servers.length > 1 && !formatAllows(format, "outbox-hosts"))
+        throw tooEarly("Several hosts");
+      if (
+        (sslMode === "allow" || sslMode === "prefer") &&
+        !formatAllows(format, "outbox-fallbacks")
+      ) {
         throw tooEarly("The modes allow and prefer of sslmode");
       }
       const later = FORMAT_GATED_OPTIONS.filter((name) => name in settings.options);
-      if (later.length > 0 && !allows(format, "outbox-parameters")) {
+      if (later.length > 0 && !formatAllows(format, "outbox-parameters")) {
         throw tooEarly(`Options such as ${later.join(" and ")}`);
       }
       if (sslMode === "verify-ca" && settings.options["sslrootcert"] === undefined) {
@@ -44,14 +48,19 @@ export function outboxKind(options: OutboxOptions): SourceKind {
         );
       }
       await count(settings).catch((error: unknown) => {
-        throw invalidSubscription(`cannot use ${settings.source}: ${reasonOf(error)}`);
+        throw invalidSubscription(`cannot use ${settings.source}: ${databaseErrorMessage(error)}`);
       });
       return settings;
     },
-    start: (subscription, intake) => new OutboxReader(readSettings(subscription), intake, options),
+    start: (subscription, intake) =>
+      new OutboxReader(parseOutboxSettings(subscription), intake, options),
     async measure(subscription) {
       return [
-        { stream: OUTBOX_STREAM, offset: undefined, ...(await count(readSettings(subscription))) },
+        {
+          stream: OUTBOX_STREAM,
+          offset: undefined,
+          ...(await count(parseOutboxSettings(subscription))),
+        },
       ];
     },
   };

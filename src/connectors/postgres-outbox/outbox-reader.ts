@@ -7,7 +7,7 @@ import type {
   StreamRecord,
   StreamStatus,
 } from "#connectors/subscriptions/source";
-import { type OutboxNetwork, reasonOf } from "./database.ts";
+import { databaseErrorMessage, type OutboxNetwork } from "./database.ts";
 import { type OutboxRow, recordOfRow } from "./outbox-row.ts";
 import type { OutboxSettings } from "./outbox-settings.ts";
 import { type OutboxPoll, OutboxTable } from "./outbox-table.ts";
@@ -103,7 +103,7 @@ export class OutboxReader implements RunningSource {
         const problem = this.#hiddenRowsReason ?? this.#noPrimaryReason;
         intake.reportProblem("", problem && `PostgreSQL: ${problem}`);
       } catch (error) {
-        intake.reportProblem("", `PostgreSQL: ${reasonOf(error)}`);
+        intake.reportProblem("", `PostgreSQL: ${databaseErrorMessage(error)}`);
         await this.#disconnect();
       }
       if (restMs > 0) await sleep(this.#options.scheduler, restMs, intake.signal);
@@ -141,7 +141,7 @@ export class OutboxReader implements RunningSource {
       await sleep(scheduler, Math.min(polls * this.#settings.pollMs, msMax), signal);
       const known = this.#primary;
       if (known === undefined) continue;
-      const found = await findPrimary(this.#settings, network, signal).catch(reasonOf);
+      const found = await findPrimary(this.#settings, network, signal).catch(databaseErrorMessage);
       this.#noPrimaryReason = typeof found === "string" ? found : undefined;
       if (typeof found === "string") continue;
       await found.database.close();

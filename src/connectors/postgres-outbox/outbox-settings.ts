@@ -1,10 +1,10 @@
 /** Reads the source and the options of an outbox subscription. */
-import { revealOptions } from "#base/secret-options";
+import { revealSecretOptions } from "#base/secret-options";
 import { invalidSubscription } from "#connectors/subscriptions/sink";
 import type { NewSubscription, SourceOptions } from "#connectors/subscriptions/source";
-import { type AuthenticationRules, readMethods } from "./authentication.ts";
-import { PEM_OPTIONS, sortParameters } from "./parameters.ts";
-import { parseSource, type Server } from "./source-url.ts";
+import { type AuthenticationRules, parseAuthMethods } from "./authentication.ts";
+import { classifyUrlParameters, PEM_OPTIONS } from "./parameters.ts";
+import { parseDatabaseUrl, type Server } from "./source-url.ts";
 import { DEFAULT_TABLE, quoteTable, TABLE_NAME_RULE } from "./table-definition.ts";
 
 export type { Server };
@@ -45,12 +45,14 @@ export interface OutboxSettings {
  *
  * @throws ServerError `SUBSCRIPTION_INVALID`, whose message contains no value that may be a secret
  */
-export function readSettings(wanted: Pick<NewSubscription, "source" | "options">): OutboxSettings {
-  const { address, parameters, ...location } = parseSource(
+export function parseOutboxSettings(
+  wanted: Pick<NewSubscription, "source" | "options">,
+): OutboxSettings {
+  const { address, parameters, ...location } = parseDatabaseUrl(
     wanted.source,
-    revealOptions(wanted.options),
+    revealSecretOptions(wanted.options),
   );
-  const sorted = sortParameters(parameters, wanted.source.startsWith("jdbc:"));
+  const sorted = classifyUrlParameters(parameters, wanted.source.startsWith("jdbc:"));
   const given = sorted.options;
   checkValues(given);
   const { sslrootcert: root, ...others } = given;
@@ -80,7 +82,7 @@ export function readSettings(wanted: Pick<NewSubscription, "source" | "options">
     source: `${address}?table=${tableName}`,
     options: { ...rest, sslmode },
     notes: sorted.withoutEffect.map((name) => `The parameter ${name} has no effect`),
-    authentication: { methods: readMethods(rest["require_auth"]), needsBinding },
+    authentication: { methods: parseAuthMethods(rest["require_auth"]), needsBinding },
     connectMs: 1_000 * readConnectSeconds(rest["connect_timeout"]),
   };
 }

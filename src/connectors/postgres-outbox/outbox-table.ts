@@ -2,7 +2,7 @@ import type { PoisonRecord } from "#connectors/subscriptions/source";
 import type { Database } from "./database.ts";
 import type { OutboxRow } from "./outbox-row.ts";
 import type { OutboxSettings } from "./outbox-settings.ts";
-import { IS_WRITABLE, type Primary, SERVER_ID } from "./primary.ts";
+import { IS_WRITABLE_SQL, type Primary, SERVER_ID_SQL } from "./primary.ts";
 
 /** Maximum number of rows in one claim and delivery, and maximum bytes to read of them. */
 const ROWS_MAX = 2_000;
@@ -88,7 +88,7 @@ export class OutboxTable {
 
   private constructor({ database, id }: Primary, table: string, isBinary: boolean) {
     this.#database = database;
-    this.#isSameServer = `${SERVER_ID} = ${id}`;
+    this.#isSameServer = `${SERVER_ID_SQL} = ${id}`;
     this.#table = table;
     this.#payload = isBinary ? "payload" : "convert_to(payload::text, 'UTF8')";
   }
@@ -130,7 +130,7 @@ export class OutboxTable {
   async poll(): Promise<OutboxPoll> {
     const pages = `pg_stat_get_xact_blocks_fetched('${this.#table}'::regclass)::float8`;
     const [result] = await this.#database.query<OutboxPoll & { before: number; after: number }>(
-      `SELECT ${IS_WRITABLE} AND ${this.#isSameServer} AS "isPrimary",
+      `SELECT ${IS_WRITABLE_SQL} AND ${this.#isSameServer} AS "isPrimary",
          row_security_active('${this.#table}') AS "hasRowSecurity", ${pages} AS before,
          (SELECT true FROM ${this.#table} WHERE error IS NULL ORDER BY stet_offset, id LIMIT 1)
            IS NOT NULL AS "hasRows", ${pages} AS after`,

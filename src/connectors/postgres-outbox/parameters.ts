@@ -79,7 +79,7 @@ const SSL_MODES: ReadonlyMap<string, string> = new Map([
   ["sslaccept=accept_invalid_certs", "require"],
 ]);
 
-export interface SortedParameters {
+export interface ClassifiedUrlParameters {
   /** The parameters that an outbox supports, under their standard names. */
   readonly options: SourceOptions;
   /** The names of the parameters that were ignored. */
@@ -92,7 +92,10 @@ export interface SortedParameters {
  * @param isJdbc true for a JDBC URL, where `ssl=true` also verifies the certificate
  * @throws ServerError `SUBSCRIPTION_INVALID`, whose message contains no value
  */
-export function sortParameters(parameters: SourceOptions, isJdbc: boolean): SortedParameters {
+export function classifyUrlParameters(
+  parameters: SourceOptions,
+  isJdbc: boolean,
+): ClassifiedUrlParameters {
   const options: Record<string, string> = {};
   const withoutEffect: string[] = [];
   const modes: string[] = [];

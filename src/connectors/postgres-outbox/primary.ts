@@ -1,19 +1,19 @@
 /** Finds the server of an outbox that accepts writes. */
-import { Database, type OutboxNetwork, reasonOf } from "./database.ts";
+import { Database, databaseErrorMessage, type OutboxNetwork } from "./database.ts";
 import type { OutboxSettings, Server } from "./outbox-settings.ts";
 
 /**
  * An SQL condition that holds on a writable server. `transaction_read_only` is also on in every
  * standby.
  */
-export const IS_WRITABLE = "current_setting('transaction_read_only') = 'off'";
+export const IS_WRITABLE_SQL = "current_setting('transaction_read_only') = 'off'";
 /** An SQL expression that identifies a server, even behind a proxy or a pooler. */
-export const SERVER_ID = "(extract(epoch FROM pg_postmaster_start_time()) * 1e6)::bigint";
+export const SERVER_ID_SQL = "(extract(epoch FROM pg_postmaster_start_time()) * 1e6)::bigint";
 
 export interface Primary {
   /** The caller must close this database. */
   readonly database: Database;
-  /** The server's `SERVER_ID`. */
+  /** The server's `SERVER_ID_SQL`. */
   readonly id: bigint;
 }
 
@@ -42,7 +42,8 @@ export async function findPrimary(
       is_standby: boolean;
       is_writable: boolean;
     }>(
-      `SELECT ${SERVER_ID} AS id, pg_is_in_recovery() AS is_standby, ${IS_WRITABLE} AS is_writable`,
+      `SELECT ${SERVER_ID_SQL} AS id, pg_is_in_recovery() ` +
+        `AS is_standby, ${IS_WRITABLE_SQL} AS is_writable`,
     );
     if (status?.is_writable === true) return { database, id: BigInt(status.id), name: server.name };
     throw new Error(
@@ -64,7 +65,7 @@ export async function findPrimary(
     throw new Error(`${names} each take writes. Stop the one that is no longer the primary`);
   }
   const reasons = answers.map((answer, index) => {
-    const reason = reasonOf("reason" in answer ? answer.reason : signal?.reason);
+    const reason = databaseErrorMessage("reason" in answer ? answer.reason : signal?.reason);
     return servers.length === 1 ? reason : `${servers[index]?.name}: ${reason}`;
   });
   throw new Error(reasons.join("; "));

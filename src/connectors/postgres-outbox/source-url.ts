@@ -33,7 +33,7 @@ export interface SourceUrl {
  * @param options override the URL's parameters, which in turn override its other parts
  * @throws ServerError `SUBSCRIPTION_INVALID`, whose message contains no part of the URL
  */
-export function parseSource(source: string, options: SourceOptions): SourceUrl {
+export function parseDatabaseUrl(source: string, options: SourceOptions): SourceUrl {
   const [, login = "", hosts = "", path = "", query = ""] = PARTS.exec(source.trim()) ?? [];
   // An unescaped "/" in a password would move the rest of the password into the path.
   if (/[/@#]/.test(path)) throw malformed();

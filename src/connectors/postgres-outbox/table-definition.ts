@@ -19,7 +19,7 @@ export function quoteTable(name: string, suffix = ""): string | undefined {
 }
 
 /** Returns the statements that create the table, or undefined if the name is not allowed. */
-export function defineTable(name: string): string | undefined {
+export function createOutboxTableSql(name: string): string | undefined {
   const table = quoteTable(name);
   if (table === undefined) return undefined;
   return `CREATE TABLE ${table} (

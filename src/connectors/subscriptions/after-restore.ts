@@ -17,7 +17,7 @@ const SHARED_SOURCE =
  * subscription that reads in a consumer group gets a separate group. Any other subscription deletes
  * records from its source, so it is paused until an operator resumes it.
  */
-export function inheritSubscription<Stored extends Subscription>(
+export function adaptRestoredSubscription<Stored extends Subscription>(
   stored: Stored,
   fingerprint: string,
 ): Stored {

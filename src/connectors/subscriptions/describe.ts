@@ -9,7 +9,7 @@ import type {
 import type { SubscriptionReport } from "./running-subscription.ts";
 import type { CheckedSubscription, StreamStatus, Subscription } from "./source.ts";
 
-export interface NodeReport extends SubscriptionReport {
+export interface NodeSubscriptionReport extends SubscriptionReport {
   readonly node: number;
 }
 
@@ -26,9 +26,9 @@ export function subscriptionBody(
  * @param reports the reports of the nodes that read this subscription
  * @param measured the progress of its streams as measured at the source, if no node reads them
  */
-export function statusOf(
+export function toSubscriptionStatus(
   subscription: Subscription,
-  reports: readonly NodeReport[],
+  reports: readonly NodeSubscriptionReport[],
   measured: readonly StreamStatus[],
 ): SubscriptionStatus {
   // Deduplicate by name: while a source stream moves from one node to another, both nodes may

@@ -3,16 +3,20 @@ import { backoffMs } from "#async/backoff";
 import { Semaphore } from "#async/semaphore";
 import { sleep } from "#async/sleep";
 import type { Scheduler } from "#base/clock";
-import { type InvocationRequest, RECORD_ORDER, type SourceRecordPosition } from "#core/model/index";
-import type { NumberedCall } from "#core/state-machine/index";
-import type { WayIn } from "#runtime/calls/ways-in";
 import {
-  type GatePartitions,
+  type InvocationRequest,
+  SOURCE_ORDER_LIMITS,
+  type SourceRecordPosition,
+} from "#core/model/index";
+import type { CallWithOffset } from "#core/state-machine/index";
+import type { CallEntryPoint } from "#runtime/calls/ways-in";
+import {
   RecordGate,
-  refusingGroupOf,
-  withPosition,
+  type RecordGatePartitions,
+  refusingSingletonIdOf,
+  withRecordPosition,
 } from "#runtime/submit/record-gate";
-import { type PartitionAccess, ProducerLink } from "./producer-link.ts";
+import { type PartitionAccess, PartitionBatchSender } from "./producer-link.ts";
 import { type ReaderOptions, RecordReader } from "./record-reader.ts";
 import {
   nameOfStream,
@@ -53,11 +57,11 @@ const CHECKS_MAX = 64;
  */
 const UNREGISTERED = new Set(["SERVICE_NOT_FOUND", "HANDLER_NOT_FOUND"]);
 
-export interface RecordFeederOptions {
-  readonly wayIn: WayIn;
+export interface SourceRecordIngesterOptions {
+  readonly wayIn: CallEntryPoint;
   readonly reader: ReaderOptions;
   readonly partitions: PartitionAccess;
-  readonly leaders: GatePartitions;
+  readonly leaders: RecordGatePartitions;
   readonly scheduler: Scheduler;
   readonly signal: AbortSignal;
   refreshSchema(): Promise<unknown>;
@@ -78,13 +82,13 @@ interface Delivery {
   readonly admitted: Map<number, SourceRecordPosition | undefined>;
 }
 
-interface ReadRecord extends NumberedCall {
+interface ReadRecord extends CallWithOffset {
   readonly bytes: number;
 }
 
 /** The batches for one partition, in order. */
 interface BatchQueue {
-  readonly batches: NumberedCall[][];
+  readonly batches: CallWithOffset[][];
   /** The size of the last batch. */
   bytes: number;
 }
@@ -96,21 +100,21 @@ interface BatchQueue {
  * has seen from that stream. A batch is therefore sent only when all earlier calls of its stream
  * for that partition are durable. With that rule, any number of concurrent senders is harmless.
  */
-export class RecordFeeder {
+export class SourceRecordIngester {
   readonly #subscription: StoredSubscription;
-  readonly #options: RecordFeederOptions;
+  readonly #options: SourceRecordIngesterOptions;
   readonly #reader: RecordReader;
-  readonly #link: ProducerLink;
+  readonly #link: PartitionBatchSender;
   readonly #gate: RecordGate;
   readonly #cutOff = new AbortController();
   readonly #turns = new Semaphore();
 
-  constructor(subscription: StoredSubscription, options: RecordFeederOptions) {
+  constructor(subscription: StoredSubscription, options: SourceRecordIngesterOptions) {
     this.#subscription = subscription;
     this.#options = options;
     this.#reader = new RecordReader(subscription, options.wayIn, options.reader);
     this.#gate = new RecordGate(options.leaders, options.reader.clock);
-    this.#link = new ProducerLink(subscription, options.partitions);
+    this.#link = new PartitionBatchSender(subscription, options.partitions);
     setMaxListeners(0, this.#cutOff.signal);
     const cutOffLater = () => options.scheduler.after(STOP_GRACE_MS, () => this.#cutOff.abort());
     options.signal.addEventListener("abort", cutOffLater);
@@ -134,7 +138,7 @@ export class RecordFeeder {
     await refreshSchema();
     // These calls are built only for validation and never sent, so they are not traced.
     const reader = new RecordReader(this.#subscription, wayIn, { ...options, tracer: undefined });
-    const [poison, calls]: [PoisonRecord[], NumberedCall[]] = [[], []];
+    const [poison, calls]: [PoisonRecord[], CallWithOffset[]] = [[], []];
     for (const record of records) {
       const request = reader.read(record);
       if ("code" in request) poison.push(request);
@@ -193,14 +197,18 @@ export class RecordFeeder {
       if ("code" in request) return { calls, poison: request };
       const bytes = bytesOfRecord(record);
       if (request.flow?.group !== undefined) {
-        const singleton = refusingGroupOf(request);
+        const singleton = refusingSingletonIdOf(request);
         if (singleton !== undefined && singletons.has(singleton)) break;
         singletons.add(singleton);
         grouped.count++;
         grouped.bytes += bytes;
       }
       calls.push({ offset: record.offset, request, bytes });
-      if (grouped.count >= RECORD_ORDER.callsMax || grouped.bytes >= RECORD_ORDER.bytesMax) break;
+      if (
+        grouped.count >= SOURCE_ORDER_LIMITS.callsMax ||
+        grouped.bytes >= SOURCE_ORDER_LIMITS.bytesMax
+      )
+        break;
     }
     return { calls, poison: undefined };
   }
@@ -211,7 +219,7 @@ export class RecordFeeder {
    */
   async *#refusals(
     stream: string,
-    all: readonly NumberedCall[],
+    all: readonly CallWithOffset[],
   ): AsyncGenerator<PoisonRecord, undefined> {
     const calls = all.filter(({ request }) => this.#gate.mayRefuse(request));
     const taken = new Map<number, number>();
@@ -269,7 +277,7 @@ export class RecordFeeder {
       const source = [id, epoch, soughtStreams[nameOfStream(stream)] ?? 0, stream].join("/");
       admitted.set(offset, this.#gate.admit(request, source, offset));
     }
-    return withPosition(request, admitted.get(offset));
+    return withRecordPosition(request, admitted.get(offset));
   }
 
   /** Retries until the attempt succeeds or the subscription stops. */
@@ -292,7 +300,7 @@ export class RecordFeeder {
   }
 }
 
-function addCall(queue: BatchQueue, call: NumberedCall, bytes: number): void {
+function addCall(queue: BatchQueue, call: CallWithOffset, bytes: number): void {
   const last = queue.batches.at(-1);
   if (
     last !== undefined &&

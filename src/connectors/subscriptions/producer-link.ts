@@ -26,7 +26,7 @@ type Batch = Pick<IngestBatch, "stream" | "calls" | "floor" | "landmark">;
  * Sends one subscription's batches to partitions, without retries. A send rejects if the partition
  * does not accept the batch.
  */
-export class ProducerLink implements ProgressQueries {
+export class PartitionBatchSender implements ProgressQueries {
   readonly #subscription: StoredSubscription;
   readonly #partitions: PartitionAccess;
 

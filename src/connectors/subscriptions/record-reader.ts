@@ -1,28 +1,28 @@
 import { type InvocationRequest, shortenText } from "#core/model/index";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
-import type { WayIn } from "#runtime/calls/ways-in";
+import type { CallEntryPoint } from "#runtime/calls/ways-in";
 import type { SchemaView } from "#runtime/schema/index";
 import { handlerNotFound, IngressError, serviceNotFound } from "#runtime/submit/ingress-error";
-import { ANY_NAME, parseSink, type SubscriptionTarget } from "./sink.ts";
+import { parseSink, SINK_WILDCARD, type SubscriptionTarget } from "./sink.ts";
 import type { PoisonRecord, StreamRecord, Subscription } from "./source.ts";
-import { requestOfRecord, type SourceEntrance } from "./source-call.ts";
+import { requestOfRecord, type SourceCallContext } from "./source-call.ts";
 
 /** Error messages are truncated, because they may quote the record. */
 const MESSAGE_LENGTH_MAX = 1_000;
 
-export interface ReaderOptions extends SourceEntrance {
+export interface ReaderOptions extends SourceCallContext {
   schema(): SchemaView;
 }
 
 /** Finds the handler for each record of a subscription, and builds the call. */
 export class RecordReader {
   readonly #subscription: Subscription;
-  readonly #wayIn: WayIn;
+  readonly #wayIn: CallEntryPoint;
   readonly #sink: SubscriptionTarget;
   readonly #options: ReaderOptions;
   readonly #handlers: HandlerCache;
 
-  constructor(subscription: Subscription, wayIn: WayIn, options: ReaderOptions) {
+  constructor(subscription: Subscription, wayIn: CallEntryPoint, options: ReaderOptions) {
     this.#wayIn = wayIn;
     this.#subscription = subscription;
     this.#sink = parseSink(subscription.sink);
@@ -41,7 +41,7 @@ export class RecordReader {
     try {
       const target = this.#targetOf(record);
       const entry = sinkEntry ?? this.#find(target);
-      const isChosen = this.#sink.service !== ANY_NAME;
+      const isChosen = this.#sink.service !== SINK_WILDCARD;
       const call = { subscriptionId, wayIn: this.#wayIn, entry, record, isChosen };
       return requestOfRecord(call, this.#options);
     } catch (error) {
@@ -53,8 +53,8 @@ export class RecordReader {
 
   #targetOf({ target = this.#sink }: StreamRecord): SubscriptionTarget {
     const { service, handler } = this.#sink;
-    const fitsService = service === ANY_NAME || service === target.service;
-    if (fitsService && (handler === ANY_NAME || handler === target.handler)) return target;
+    const fitsService = service === SINK_WILDCARD || service === target.service;
+    if (fitsService && (handler === SINK_WILDCARD || handler === target.handler)) return target;
     throw new IngressError(
       "INVALID_ARGUMENT",
       `the subscription may only call ${service}/${handler}, ` +

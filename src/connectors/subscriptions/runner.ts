@@ -1,5 +1,5 @@
 import type { ScheduledCall } from "#base/clock";
-import { revealedJson } from "#base/secret";
+import { jsonWithSecretsRevealed } from "#base/secret";
 import type { Conditions } from "#core/conditions/condition-table";
 import { serviceBucketOf } from "#core/model/index";
 import {
@@ -102,7 +102,7 @@ export class SubscriptionRunner {
     const kind = isActive ? await options.kindOf(stored.source) : undefined;
     const isOurs =
       kind?.runsOn === "every-node" || (isActive && led.has(this.#owningPartitionOf(id)));
-    const from = isOurs ? revealedJson(stored) : undefined;
+    const from = isOurs ? jsonWithSecretsRevealed(stored) : undefined;
     const known = this.#readings.get(id);
     if (known?.from === from) return;
     await known?.reading.stop();

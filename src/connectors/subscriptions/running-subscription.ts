@@ -1,11 +1,11 @@
 import { setMaxListeners } from "node:events";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
-import { allows } from "#core/records/formats";
-import type { GatePartitions } from "#runtime/submit/record-gate";
-import { RecordFeeder } from "./feeder.ts";
+import { formatAllows } from "#core/records/formats";
+import type { RecordGatePartitions } from "#runtime/submit/record-gate";
+import { SourceRecordIngester } from "./feeder.ts";
 import { LowWatermarkReporter } from "./low-watermarks.ts";
-import { type PartitionAccess, ProducerLink } from "./producer-link.ts";
+import { type PartitionAccess, PartitionBatchSender } from "./producer-link.ts";
 import type { ReaderOptions } from "./record-reader.ts";
 import type {
   RunningSource,
@@ -33,7 +33,7 @@ export interface SubscriptionReport {
 export interface RunningSubscriptionOptions {
   readonly reader: ReaderOptions;
   readonly partitions: PartitionAccess;
-  readonly leaders: GatePartitions;
+  readonly leaders: RecordGatePartitions;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
@@ -55,8 +55,8 @@ export interface RunningSubscriptionOptions {
 }
 
 /**
- * Runs one subscription on this node. It starts the source, connects it to a `RecordFeeder` and to
- * the low watermarks, and collects its problems.
+ * Runs one subscription on this node. It starts the source, connects it to a `SourceRecordIngester`
+ * and to the low watermarks, and collects its problems.
  */
 export class RunningSubscription {
   readonly subscription: StoredSubscription;
@@ -84,21 +84,21 @@ export class RunningSubscription {
     // Lift the listener limit: each source stream adds an abort listener while it delivers.
     setMaxListeners(0, signal);
     const logger = options.logger.child({ subscription: subscription.id });
-    const feeder = new RecordFeeder(subscription, {
+    const feeder = new SourceRecordIngester(subscription, {
       ...options,
       wayIn: kind.wayIn,
       signal,
       onTaken: (stream, count) => options.count(subscription, stream, "called", count),
       onProblem: (stream, problem) => this.#note(this.#problems.feed, stream, problem),
     });
-    const link = new ProducerLink(subscription, options.partitions);
+    const link = new PartitionBatchSender(subscription, options.partitions);
     const watermarks = new LowWatermarkReporter({
       clock: options.clock,
       signal,
       setLowWatermark: link.setLowWatermark.bind(link),
     });
     const storable = (position: SourceStreamPosition): SourceStreamPosition =>
-      allows(link.format(), "landmarks") ? position : { offset: position.offset };
+      formatAllows(link.format(), "landmarks") ? position : { offset: position.offset };
     const reportProblem = (stream: string, problem: string | undefined): void =>
       this.#note(this.#problems.source, stream, problem);
     try {

@@ -5,7 +5,7 @@ import type { SchemaView } from "#runtime/schema/index";
 import { describeMissingScope, lacksScope } from "#runtime/schema/scope-rule";
 
 /** The wildcard for a service or handler name. */
-export const ANY_NAME = "*";
+export const SINK_WILDCARD = "*";
 
 export interface SubscriptionTarget {
   readonly service: string;
@@ -39,8 +39,8 @@ export function typeOfSink(
   namesTargets: boolean,
 ): ServiceType | undefined {
   const { service, handler } = parseSink(uri);
-  const isOpen = namesTargets && handler === ANY_NAME;
-  if (isOpen && (service === ANY_NAME || schema.serviceType(service) !== undefined))
+  const isOpen = namesTargets && handler === SINK_WILDCARD;
+  if (isOpen && (service === SINK_WILDCARD || schema.serviceType(service) !== undefined))
     return undefined;
   const found = schema.resolveHandler(service, handler);
   // Refuse a service that requires a scope, unless the source's records can name their own target,

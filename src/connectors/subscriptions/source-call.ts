@@ -3,9 +3,9 @@
 import { type InvocationRequest, SERVICE_BUCKET_COUNT } from "#core/model/index";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { checkLimitKey } from "#runtime/calls/scope-checks";
-import type { WayIn } from "#runtime/calls/ways-in";
+import type { CallEntryPoint } from "#runtime/calls/ways-in";
 import { admitCall, type CallEntryContext } from "#runtime/submit/enter-call";
-import { acceptCall, requireChecked } from "#runtime/submit/flow-refusal";
+import { buildCallOrThrow, unwrapFlowCheck } from "#runtime/submit/flow-refusal";
 import { findTraceParent } from "#runtime/submit/header-fields";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { StreamRecord } from "./source.ts";
@@ -18,13 +18,13 @@ const KEY_LENGTH_MAX = 16 * 1024;
 const HEADERS_MAX = 10_000;
 const UTF8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-export interface SourceEntrance extends Omit<CallEntryContext, "partitions"> {
+export interface SourceCallContext extends Omit<CallEntryContext, "partitions"> {
   readonly recordBytesMax: number;
 }
 
 export interface SourceCall {
   readonly subscriptionId: string;
-  readonly wayIn: WayIn;
+  readonly wayIn: CallEntryPoint;
   readonly entry: HandlerEntry;
   readonly record: StreamRecord;
   /**
@@ -49,7 +49,7 @@ export function bytesOfRecord({ payload, key, headers }: StreamRecord): number {
  */
 export function requestOfRecord(
   { subscriptionId, wayIn, entry, record, isChosen }: SourceCall,
-  entrance: SourceEntrance,
+  entrance: SourceCallContext,
 ): InvocationRequest {
   const { offset, headers, payload, scope } = record;
   const bytes = bytesOfRecord(record);
@@ -71,12 +71,12 @@ export function requestOfRecord(
     target,
     headers,
     payload,
-    limitKey: requireChecked(checkLimitKey(record.limitKey, target.scope)),
+    limitKey: unwrapFlowCheck(checkLimitKey(record.limitKey, target.scope)),
     idempotencyKey: givenKey ?? record.uniqueId,
     mayMissOutcome: false,
     bucket: offset % SERVICE_BUCKET_COUNT,
   };
-  const { id, idempotencyKey, retention, flow } = acceptCall(entry, call, entrance);
+  const { id, idempotencyKey, retention, flow } = buildCallOrThrow(entry, call, entrance);
   const own = record.traceParent === undefined ? [] : ["traceparent", record.traceParent];
   const given = findTraceParent([
     ...own,

@@ -3,10 +3,10 @@
  * implements, and what the node provides to it.
  */
 import type { Logger } from "#base/logger";
-import type { GuardedOptions } from "#base/secret-options";
+import type { OptionsWithSecrets } from "#base/secret-options";
 import type { ErrorCode } from "#core/errors/index";
 import type { ServiceType } from "#core/model/index";
-import type { WayIn } from "#runtime/calls/ways-in";
+import type { CallEntryPoint } from "#runtime/calls/ways-in";
 
 export type SourceOptions = Readonly<Record<string, string>>;
 
@@ -24,7 +24,7 @@ export interface Subscription {
   /** The sink's service type at the creation or the last seek. Undefined if the sink has a `*`. */
   readonly sinkType: ServiceType | undefined;
   /** The options, with secrets wrapped. The source reveals them only when it connects. */
-  readonly options: GuardedOptions;
+  readonly options: OptionsWithSecrets;
   /**
    * Starts at 1, and increases with each seek and each change of the source or the consumer group.
    */
@@ -87,7 +87,7 @@ export interface SubscriptionPosition
 
 /** Reads the sources of one URI scheme. Refusals are thrown as `ServerError`. */
 export interface SourceKind {
-  readonly wayIn: WayIn;
+  readonly wayIn: CallEntryPoint;
   /**
    * A source runs on every node if it distributes its streams itself, as a consumer group does.
    * Otherwise it runs on one node.

@@ -1,9 +1,9 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
-import { changeSecrets } from "#base/secret-options";
+import { mapWrappedSecrets } from "#base/secret-options";
 import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
-import { inheritSubscription } from "./after-restore.ts";
+import { adaptRestoredSubscription } from "./after-restore.ts";
 import type { Subscription } from "./source.ts";
 
 export interface StoredSubscription extends Subscription {
@@ -52,7 +52,7 @@ export class SubscriptionRegistry {
     const codec = secrets.codecFor<WrittenDocument>(DOCUMENT_NAME, (content, change) => ({
       ...content,
       subscriptions: content.subscriptions.map((each) => {
-        return { ...each, options: changeSecrets(each.options, change) };
+        return { ...each, options: mapWrappedSecrets(each.options, change) };
       }),
     }));
     secrets.onRenew(() => this.#document.renew());
@@ -124,5 +124,8 @@ export class SubscriptionRegistry {
 function readDocument(written: WrittenDocument, own: string): SubscriptionDocument {
   const { epoch, subscriptions, fingerprint = own } = written;
   if (fingerprint === own) return { epoch, subscriptions };
-  return { epoch, subscriptions: subscriptions.map((each) => inheritSubscription(each, own)) };
+  return {
+    epoch,
+    subscriptions: subscriptions.map((each) => adaptRestoredSubscription(each, own)),
+  };
 }

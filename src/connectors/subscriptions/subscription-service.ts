@@ -2,16 +2,16 @@ import { isDeepStrictEqual } from "node:util";
 import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
-import { revealedJson, SECRET_MASK } from "#base/secret";
-import { guardOptions } from "#base/secret-options";
+import { jsonWithSecretsRevealed, SECRET_MASK } from "#base/secret";
+import { wrapSecretOptions } from "#base/secret-options";
 import type { SubscriptionStatus } from "#core/api-types/subscriptions";
 import { ServerError } from "#core/errors/index";
 import { formatResourceId, ULID_RANDOM_BYTES, ulidFromParts } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { SchemaView } from "#runtime/schema/index";
 import { GROUP_ID_OPTION } from "./after-restore.ts";
-import { type NodeReport, statusOf } from "./describe.ts";
-import { ANY_NAME, typeOfSink } from "./sink.ts";
+import { type NodeSubscriptionReport, toSubscriptionStatus } from "./describe.ts";
+import { SINK_WILDCARD, typeOfSink } from "./sink.ts";
 import type {
   CheckedSubscription,
   ProgressQueries,
@@ -57,7 +57,7 @@ export interface SubscriptionServiceOptions {
   isHeld(subscription: Subscription): boolean;
   progressOf(subscription: StoredSubscription): ProgressQueries;
   /** Collects the subscription reports of all reachable nodes. */
-  reports(): Promise<readonly NodeReport[]>;
+  reports(): Promise<readonly NodeSubscriptionReport[]>;
 }
 
 export interface SubscriptionRequest {
@@ -92,15 +92,17 @@ export class SubscriptionService {
     request: SubscriptionRequest,
   ): Promise<Subscription & Pick<CheckedSubscription, "notes">> {
     const { registry, clock, random, format, kindOf, schema } = this.#options;
-    if (!allows(format(), "subscriptions")) {
+    if (!formatAllows(format(), "subscriptions")) {
       const text =
         'Subscriptions need all nodes on this version: run "stet cluster finish-upgrade"';
       throw new ServerError("UPGRADE_UNFINISHED", text);
     }
     const createdAtMs = clock.nowMs();
     const ulid = ulidFromParts(createdAtMs, random.nextBytes(ULID_RANDOM_BYTES));
-    const { id = formatResourceId("sub", ulid), sink = `service://${ANY_NAME}/${ANY_NAME}` } =
-      request;
+    const {
+      id = formatResourceId("sub", ulid),
+      sink = `service://${SINK_WILDCARD}/${SINK_WILDCARD}`,
+    } = request;
     const kind = await kindOf(request.source);
     const sinkType = typeOfSink(sink, await schema(), kind.namesTargets);
     const { source, options, notes } = await kind.check({ ...request, id, sink }, format());
@@ -109,7 +111,7 @@ export class SubscriptionService {
       requireCanAdd(document, { id, source }, kind);
       const epoch = this.#nextEpoch(document);
       const subscription: StoredSubscription = {
-        ...{ id, source, sink, sinkType, options: guardOptions(options), createdAtMs, epoch },
+        ...{ id, source, sink, sinkType, options: wrapSecretOptions(options), createdAtMs, epoch },
         ...{ generation: 1, startOffsets: {}, soughtStreams: {} },
         ...(start && { startOffsets: start.startOffsets, identity: start.identity }),
         ...{ isPaused: false, pauseReason: undefined },
@@ -152,8 +154,8 @@ export class SubscriptionService {
     // not apply to this subscription.
     const step = Number(options[GROUP_ID_OPTION] !== present.options[GROUP_ID_OPTION]);
     const changed = await this.#update(id, (latest) => {
-      if (revealedJson(latest.options) === revealedJson(present.options)) {
-        return { options: guardOptions(options), generation: latest.generation + step };
+      if (jsonWithSecretsRevealed(latest.options) === jsonWithSecretsRevealed(present.options)) {
+        return { options: wrapSecretOptions(options), generation: latest.generation + step };
       }
       const text = `Another request has just changed the options of ${id}: try again`;
       throw new ServerError("SUBSCRIPTION_CONFLICT", text);
@@ -233,12 +235,12 @@ export class SubscriptionService {
         const { id, isPaused } = subscription;
         if (this.#options.isHeld(subscription)) {
           return {
-            ...statusOf(subscription, [], []),
+            ...toSubscriptionStatus(subscription, [], []),
             ...(!isPaused && { state: "held" as const }),
           };
         }
-        if (isPaused) return statusOf(subscription, [], await this.#measure(id));
-        return statusOf(
+        if (isPaused) return toSubscriptionStatus(subscription, [], await this.#measure(id));
+        return toSubscriptionStatus(
           subscription,
           reports.filter((report) => report.id === id),
           [],

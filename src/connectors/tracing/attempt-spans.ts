@@ -15,7 +15,7 @@ import {
 } from "#core/model/index";
 import type { AttemptResult, AttemptTrace, BegunAttempt } from "#runtime/invoker/index";
 import { deriveSpanId, randomSpanId, randomTraceId } from "./ids.ts";
-import { messageOf, type SpanRecorder } from "./recorder.ts";
+import { type SpanRecorder, spanFailureMessage } from "./recorder.ts";
 import {
   type Attributes,
   clipUserText,
@@ -200,7 +200,7 @@ class SampledAttempt implements AttemptTrace {
   }
 
   #errorOf(failure: Failure): { readonly error: string } {
-    return { error: messageOf(failure, this.#recorder) };
+    return { error: spanFailureMessage(failure, this.#recorder) };
   }
 
   #record(own: Parameters<typeof spanOf>[1]): void {

@@ -6,10 +6,10 @@ import { gzip } from "node:zlib";
 import type { ServiceError } from "@grpc/grpc-js";
 import type { Clock } from "#base/clock";
 import {
-  agentFor,
+  httpAgentFor,
   IncompleteResponseError,
   type OutboundRules,
-  sendBounded,
+  sendBoundedRequest,
 } from "#platform/outbound/bounded-request";
 import { parseRetryAfter } from "#runtime/invoker/index";
 import { readRetryDelayMs } from "./retry-info.ts";
@@ -25,13 +25,13 @@ export interface Collector {
 }
 
 /** The collector would refuse the same request again. All other errors are retried. */
-export class FinalRefusal extends Error {
-  override readonly name = "FinalRefusal";
+export class PermanentExportError extends Error {
+  override readonly name = "PermanentExportError";
 }
 
 /** The collector has specified a delay before the retry. */
-export class Throttled extends Error {
-  override readonly name = "Throttled";
+export class CollectorThrottledError extends Error {
+  override readonly name = "CollectorThrottledError";
   readonly delayMs: number;
 
   constructor(status: string, delayMs: number) {
@@ -71,7 +71,7 @@ export async function openCollector(
     paths.flatMap(([name, path]) => (path === undefined ? [] : [[name, readFileSync(path)]])),
   );
   if (protocol !== "grpc") {
-    return overHttp(settings, agentFor(url, way, { keepAlive: true, ...pems }), clock);
+    return overHttp(settings, httpAgentFor(url, way, { keepAlive: true, ...pems }), clock);
   }
   if (secure) way.trustSystem();
   return await overGrpc(settings, pems, `${url.hostname}:${url.port || (secure ? 443 : 80)}`);
@@ -89,17 +89,19 @@ function overHttp(settings: CollectorSettings, agent: Agent, clock: Clock): Coll
   return {
     async send(plain) {
       const body = usesGzip ? await promisify(gzip)(plain) : plain;
-      const answer = await sendBounded({ ...request, body }, agent).catch((error: unknown) => {
-        // Use the status even if the body is incomplete: a retry would duplicate spans that the
-        // collector has accepted.
-        if (error instanceof IncompleteResponseError) return error.answer;
-        throw error;
-      });
+      const answer = await sendBoundedRequest({ ...request, body }, agent).catch(
+        (error: unknown) => {
+          // Use the status even if the body is incomplete: a retry would duplicate spans that the
+          // collector has accepted.
+          if (error instanceof IncompleteResponseError) return error.answer;
+          throw error;
+        },
+      );
       if (answer.status >= 200 && answer.status < 300) return answer.body;
       const text = `HTTP status ${answer.status}`;
-      if (!RETRIED_HTTP_STATUSES.includes(answer.status)) throw new FinalRefusal(text);
+      if (!RETRIED_HTTP_STATUSES.includes(answer.status)) throw new PermanentExportError(text);
       const delayMs = parseRetryAfter(answer.headers["retry-after"], clock.nowMs());
-      throw delayMs ? new Throttled(text, delayMs) : new Error(text);
+      throw delayMs ? new CollectorThrottledError(text, delayMs) : new Error(text);
     },
     close: () => agent.destroy(),
   };
@@ -151,7 +153,7 @@ function grpcRefusalOf(error: ServiceError, status: string): Error {
   const [details] = error.metadata.get("grpc-status-details-bin");
   const delayMs = details instanceof Uint8Array ? readRetryDelayMs(details) : undefined;
   if (delayMs !== undefined && (isRetried || error.code === RESOURCE_EXHAUSTED)) {
-    return new Throttled(status, delayMs);
+    return new CollectorThrottledError(status, delayMs);
   }
-  return isRetried ? error : new FinalRefusal(status);
+  return isRetried ? error : new PermanentExportError(status);
 }

@@ -1,7 +1,7 @@
 import { sleep, withTimeout } from "#async/sleep";
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Counter } from "#base/metric";
-import { type Collector, FinalRefusal, Throttled } from "./collector.ts";
+import { type Collector, CollectorThrottledError, PermanentExportError } from "./collector.ts";
 import type { OtlpCodec } from "./otlp.ts";
 import type { QueueSettings } from "./settings.ts";
 import type { Attributes, Span } from "./span.ts";
@@ -155,10 +155,10 @@ export class ExportQueue {
     } catch (error) {
       const { message, code } = error as NodeJS.ErrnoException;
       problem = message || code || "the connection has failed";
-      if (!(error instanceof FinalRefusal)) {
+      if (!(error instanceof PermanentExportError)) {
         this.#batches.unshift(batch);
         this.#retryMs = Math.min(RETRY_MS_MAX, this.#retryMs * 2 || RETRY_MS_MIN);
-        if (error instanceof Throttled) {
+        if (error instanceof CollectorThrottledError) {
           this.#pausedUntilMs = clock.monotonicMs() + Math.min(error.delayMs, PAUSE_MS_MAX);
         }
         onOutcome(problem);

@@ -2,14 +2,14 @@ import { formatTraceContext, isSampledIn, parseTraceContext } from "#core/model/
 import type { EnteringCall } from "#runtime/calls/call-tracer";
 import { randomSpanId, randomTraceId } from "./ids.ts";
 import type { SpanRecorder } from "./recorder.ts";
-import { attributesOf, titleOf } from "./span.ts";
+import { invocationSpanAttributes, spanTargetName } from "./span.ts";
 
 /**
  * Decides whether to sample an incoming call, and returns the trace context to store. The ingress
  * span ends immediately, because a call may wait for days and its trace needs a root in the
  * meantime.
  */
-export function traceEntry(call: EnteringCall, recorder: SpanRecorder): string | undefined {
+export function traceIncomingCall(call: EnteringCall, recorder: SpanRecorder): string | undefined {
   const { id, target, traceParent, clientAddress } = call;
   const { sampler, random, clock } = recorder;
   if (!sampler.admits(id, traceParent)) {
@@ -23,7 +23,7 @@ export function traceEntry(call: EnteringCall, recorder: SpanRecorder): string |
   const nowMs = clock.nowMs();
   recorder.record({
     scope: "services",
-    name: `ingress ${titleOf(target)}`,
+    name: `ingress ${spanTargetName(target)}`,
     kind: "server",
     traceId,
     traceState: state,
@@ -32,7 +32,7 @@ export function traceEntry(call: EnteringCall, recorder: SpanRecorder): string |
     startMs: nowMs,
     endMs: nowMs,
     attributes: {
-      ...attributesOf(id, target),
+      ...invocationSpanAttributes(id, target),
       ...(clientAddress !== undefined && { "client.socket.address": clientAddress }),
     },
   });

@@ -16,7 +16,7 @@ import {
 import { queueKindOf } from "#core/state-machine/index";
 import type { RecordTrace } from "#runtime/partition/partition-tracer";
 import { deriveSpanId } from "./ids.ts";
-import { messageOf, type SpanRecorder } from "./recorder.ts";
+import { type SpanRecorder, spanFailureMessage } from "./recorder.ts";
 import { clipUserText, type Span, spanOf, type TracedInvocation } from "./span.ts";
 
 /** Maps a notification type to the command that waits for it, and to the name of its span. */
@@ -42,7 +42,7 @@ interface Notified {
   readonly entry: JournalEntry;
 }
 
-export class RecordSpans implements RecordTrace {
+export class LogRecordTracer implements RecordTrace {
   readonly #recorder: SpanRecorder;
   readonly #changes: Change[] = [];
   readonly #notified: Notified[] = [];
@@ -163,7 +163,7 @@ function endSpan(
   const outcome = { "restate.invocation.result": result.kind };
   if (result.kind === "success")
     return spanOf(traced, { ...own, attributes: outcome, status: "ok" });
-  const error = messageOf(result.failure, recorder);
+  const error = spanFailureMessage(result.failure, recorder);
   const attributes = {
     ...outcome,
     "restate.invocation.error.code": formatFailureCode(result.failure.code),

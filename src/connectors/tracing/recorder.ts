@@ -15,6 +15,9 @@ export interface SpanRecorder {
 }
 
 /** Returns the text with which a span describes a failure. */
-export function messageOf({ code, message }: Failure, { hidesMessages }: SpanRecorder): string {
+export function spanFailureMessage(
+  { code, message }: Failure,
+  { hidesMessages }: SpanRecorder,
+): string {
   return hidesMessages ? `error ${code}` : clipUserText(message);
 }

@@ -6,7 +6,7 @@ import {
   traceIdIn,
 } from "#core/model/index";
 import { deriveSpanId, deriveTraceId, hashOf } from "./ids.ts";
-import { attributesOf, type TracedInvocation, titleOf } from "./span.ts";
+import { invocationSpanAttributes, spanTargetName, type TracedInvocation } from "./span.ts";
 
 export interface Sampling {
   /** Share of the traces that are recorded, from 0 to 1. */
@@ -51,8 +51,8 @@ export class Sampler {
       startId: deriveSpanId(id, createdAtMs),
       callerId: context?.link === undefined ? context?.spanId : undefined,
       link: context?.link,
-      title: titleOf(target),
-      attributes: attributesOf(id, target),
+      title: spanTargetName(target),
+      attributes: invocationSpanAttributes(id, target),
     };
   }
 

@@ -63,11 +63,11 @@ export function clipUserText(given: string): string {
     : Buffer.from(shortenText(text, TEXT_LENGTH_MAX)).toString();
 }
 
-export function titleOf(target: InvocationTarget): string {
+export function spanTargetName(target: InvocationTarget): string {
   return formatTarget(target.key === undefined ? target : { ...target, key: "{key}" });
 }
 
-export function attributesOf(id: InvocationId, target: InvocationTarget): Attributes {
+export function invocationSpanAttributes(id: InvocationId, target: InvocationTarget): Attributes {
   return {
     "rpc.service": target.service,
     "rpc.method": target.handler,

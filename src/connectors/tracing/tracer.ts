@@ -11,9 +11,9 @@ import type { PartitionTracer } from "#runtime/partition/partition-tracer";
 import { traceAttempt } from "./attempt-spans.ts";
 import { openCollector } from "./collector.ts";
 import { type ExportCounters, ExportQueue } from "./export-queue.ts";
-import { traceEntry } from "./ingress-span.ts";
+import { traceIncomingCall } from "./ingress-span.ts";
 import { createCodec } from "./otlp.ts";
-import { RecordSpans } from "./record-spans.ts";
+import { LogRecordTracer } from "./record-spans.ts";
 import type { SpanRecorder } from "./recorder.ts";
 import { Sampler } from "./sampler.ts";
 import { type ConfiguredTracing, readSettings } from "./settings.ts";
@@ -70,9 +70,9 @@ export async function openTracer(options: TracerOptions): Promise<Tracer> {
   const recorder = { sampler, clock, random, hidesMessages, record };
   logger.info("Exporting traces", { collector: url.origin, protocol, ...settings.sampling });
   return {
-    enter: (call) => traceEntry(call, recorder),
+    enter: (call) => traceIncomingCall(call, recorder),
     beginAttempt: (attempt) => traceAttempt(attempt, recorder),
-    tracePartition: () => new RecordSpans(recorder),
+    tracePartition: () => new LogRecordTracer(recorder),
     traceIdOf: (id, metadata) => sampler.find(id, metadata)?.traceId,
     async close() {
       const spans = await queue.close();

@@ -19,7 +19,7 @@ export async function signInWithToken(token: string): Promise<void> {
 }
 
 /** Redirects to the identity provider, which redirects back to this page. */
-export async function signInAt(provider: string): Promise<void> {
+export async function signInWithProvider(provider: string): Promise<void> {
   const { path, query } = currentView.peek();
   const page = linkTo(path, Object.fromEntries(query)).slice(linkTo([]).length);
   const json = { provider, address: API.href, page };

@@ -4,7 +4,7 @@ import type { VersionReply } from "#core/api-types/server";
 import type {
   CallAcceptedReply,
   CallBody,
-  CompleteBody,
+  CompleteStepBody,
   InvocationView,
   RerunBody,
   RerunReply,
@@ -20,7 +20,7 @@ export function callHandler(body: CallBody): Promise<CallAcceptedReply> {
  * Manually resolves or rejects something that an invocation is waiting for, such as an awakeable or
  * a promise.
  */
-export function completeWait(id: string, body: CompleteBody): Promise<unknown> {
+export function completeInvocationWait(id: string, body: CompleteStepBody): Promise<unknown> {
   return request(["stet", "invocations", id, "complete"], { method: "POST", json: body });
 }
 

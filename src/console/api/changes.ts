@@ -1,6 +1,6 @@
 /** Subscribes to the server's live updates. */
 import { checkConnection } from "../frame/connection.ts";
-import { addressOf } from "./client.ts";
+import { adminApiUrl } from "./client.ts";
 
 type Listeners = Readonly<Record<string, (data: never) => void>>;
 
@@ -20,7 +20,7 @@ export function followChanges(
     source = undefined;
   };
   const open = (): void => {
-    source = new EventSource(addressOf(["stet", "changes"], query));
+    source = new EventSource(adminApiUrl(["stet", "changes"], query));
     for (const [name, hear] of Object.entries(listeners)) {
       source.addEventListener(name, (event) => {
         hear(JSON.parse((event as MessageEvent<string>).data) as never);

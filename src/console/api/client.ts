@@ -2,14 +2,14 @@
 
 import { signal } from "@preact/signals";
 import { parseJsonKeepingText, printJson } from "#base/json-text";
-import { joinSegments } from "#base/url-path";
+import { joinPathSegments } from "#base/url-path";
 import { checkConnection, noteResponse } from "../frame/connection.ts";
 import { hasManyTabs } from "../frame/other-tabs.ts";
 import { API } from "../frame/router.ts";
-import { firstRows } from "../model/first-rows.ts";
+import { parseTruncatedRows } from "../model/first-rows.ts";
 
 /** An error response of the admin API, with the server's message. */
-export class ApiRefusal extends Error {
+export class AdminApiError extends Error {
   readonly status: number;
   /** The error code, as the manual lists it. */
   readonly code: string | undefined;
@@ -28,12 +28,12 @@ const UNAUTHENTICATED = 401;
 
 /** Returns whether the request was invalid (400), so that a retry would fail again. */
 export function isBadRequest(error: unknown): boolean {
-  return error instanceof ApiRefusal && error.status === 400;
+  return error instanceof AdminApiError && error.status === 400;
 }
 
 /** Returns whether the user's role does not permit the request. */
 export function isForbidden(error: unknown): boolean {
-  return error instanceof ApiRefusal && error.status === 403;
+  return error instanceof AdminApiError && error.status === 403;
 }
 
 export interface RequestOptions {
@@ -61,7 +61,7 @@ const etags = new WeakMap<object, string>();
  *
  * @param known the previous response, which is returned again if nothing changes before the timeout
  */
-export async function requestLive<T extends object>(
+export async function longPollJson<T extends object>(
   path: readonly string[],
   options: RequestOptions,
   known: T | undefined,
@@ -112,7 +112,7 @@ async function send(path: readonly string[], options: RequestOptions): Promise<R
   // itself forbids caching.
   const cache = options.query?.["wait"] === undefined ? "no-store" : "default";
   const init: RequestInit = { method, headers, cache, ...body, ...(signal ? { signal } : {}) };
-  const response = await fetch(addressOf(path, options.query), init).catch((cause: unknown) => {
+  const response = await fetch(adminApiUrl(path, options.query), init).catch((cause: unknown) => {
     if (signal?.aborted !== true) checkConnection();
     throw new Error(NO_RESPONSE_MESSAGE, { cause });
   });
@@ -121,7 +121,7 @@ async function send(path: readonly string[], options: RequestOptions): Promise<R
   const sentence = sentenceOf(await response.text());
   if (response.status === UNAUTHENTICATED) needsToken.value = true;
   const code = response.headers.get("stet-error") ?? undefined;
-  throw new ApiRefusal(response.status, sentence ?? `The node answers ${response.status}`, code);
+  throw new AdminApiError(response.status, sentence ?? `The node answers ${response.status}`, code);
 }
 
 /**
@@ -129,8 +129,8 @@ async function send(path: readonly string[], options: RequestOptions): Promise<R
  *
  * @throws PathSegmentError
  */
-export function addressOf(path: readonly string[], query: RequestOptions["query"] = {}): string {
-  const url = new URL(joinSegments(path), API);
+export function adminApiUrl(path: readonly string[], query: RequestOptions["query"] = {}): string {
+  const url = new URL(joinPathSegments(path), API);
   for (const [name, value] of Object.entries(query)) {
     if (value !== undefined) url.searchParams.set(name, value);
   }
@@ -173,5 +173,5 @@ export async function runSql(sql: string, signal?: AbortSignal): Promise<SqlResu
     text += read.value;
   }
   void reader?.cancel();
-  return { rows: firstRows(text), isWhole: false };
+  return { rows: parseTruncatedRows(text), isWhole: false };
 }

@@ -8,7 +8,7 @@ import type {
   ResendReply,
   SentTestEvent,
 } from "#core/api-types/events";
-import { resendAll } from "../model/resend-all.ts";
+import { resendAllDeadLetters } from "../model/resend-all.ts";
 import { request } from "./client.ts";
 
 const DESTINATIONS = ["stet", "events", "destinations"] as const;
@@ -34,7 +34,9 @@ export async function listDeadLetters(
 
 export function resendDeadLetters(name: string): Promise<void> {
   const path = [...DESTINATIONS, name, "dead-letters", "resend"];
-  return resendAll((before) => request<ResendReply>(path, { method: "POST", json: { before } }));
+  return resendAllDeadLetters((before) =>
+    request<ResendReply>(path, { method: "POST", json: { before } }),
+  );
 }
 
 export async function sendTestEvent(name: string): Promise<string> {

@@ -1,10 +1,10 @@
 /** Requests for flow control: its rules, their usage, and the queues in which calls wait. */
 
-import type { LimitUsage, RuleUse } from "#core/api-types/limit-usage";
+import type { LimitRuleUsage, LimitUsage } from "#core/api-types/limit-usage";
 import type { FlowChanges, FlowSettings } from "#core/api-types/rules";
 import type { PausedQueues } from "#core/api-types/server";
 import { unhashPath } from "#core/model/flow/rule-pattern";
-import { ApiRefusal, request, runSql } from "./client.ts";
+import { AdminApiError, request, runSql } from "./client.ts";
 import { listInvocations } from "./invocations.ts";
 
 export interface FlowRule extends FlowSettings {
@@ -136,7 +136,7 @@ function usagesOf({
   waiting,
   held,
   levels,
-}: RuleUse): readonly RuleUsageRow[] {
+}: LimitRuleUsage): readonly RuleUsageRow[] {
   const limited = levels.filter(({ concurrency }) => concurrency !== null).slice(0, USAGES_SHOWN);
   const named = limited.map((level) => ({
     pattern,
@@ -152,7 +152,7 @@ async function listPaused(signal: AbortSignal): Promise<readonly string[]> {
     return (await request<PausedQueues>(["stet", "vqueues"], { signal })).paused;
   } catch (error) {
     // A restricted token sees only its own queues, and may not list the paused ones.
-    if (error instanceof ApiRefusal && error.status === FORBIDDEN) return [];
+    if (error instanceof AdminApiError && error.status === FORBIDDEN) return [];
     throw error;
   }
 }
@@ -182,6 +182,6 @@ export function deleteRule({ pattern, version }: FlowRule): Promise<unknown> {
   return request(["limits", "rules", "bulk-delete"], { method: "POST", json });
 }
 
-export function switchQueue(id: string, verb: "pause" | "resume"): Promise<unknown> {
+export function pauseOrResumeQueue(id: string, verb: "pause" | "resume"): Promise<unknown> {
   return request(["vqueues", id, verb], { method: "POST" });
 }

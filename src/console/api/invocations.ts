@@ -1,6 +1,6 @@
 /** Lists of invocations. */
 import type { InvocationList } from "#core/api-types/lists";
-import { requestLive } from "./client.ts";
+import { longPollJson } from "./client.ts";
 
 export interface ListQuery {
   /** The filter expression, as typed in the search field. */
@@ -33,5 +33,5 @@ export function listInvocations(
     about: about && "true",
     limit: String(limit),
   };
-  return requestLive(["stet", "invocations"], { query, ...(signal ? { signal } : {}) }, known);
+  return longPollJson(["stet", "invocations"], { query, ...(signal ? { signal } : {}) }, known);
 }

@@ -1,6 +1,6 @@
 /** Objects and workflows: state, lock, promises. */
-import type { ListedObject, ObjectList, ObjectView, StateWritten } from "#core/api-types/views";
-import { request, requestLive } from "./client.ts";
+import type { ListedObject, ObjectList, ObjectView, WriteStateReply } from "#core/api-types/views";
+import { longPollJson, request } from "./client.ts";
 
 const PREVIEW_BYTES = 4_000;
 /**
@@ -40,7 +40,7 @@ export async function readKeys(
 ): Promise<KeyList> {
   const read = (after?: string, last?: ObjectList) => {
     const query = { prefix: prefix || undefined, after };
-    return requestLive<ObjectList>(["stet", "objects", service], { query, signal }, last);
+    return longPollJson<ObjectList>(["stet", "objects", service], { query, signal }, last);
   };
   const listOf = (page: ObjectList, before?: KeyList): KeyList => {
     const objects = before === undefined ? page.objects : [...before.objects, ...page.objects];
@@ -68,7 +68,7 @@ export function getObject(
 }
 
 /** Fetches an object with values of up to `WHOLE_BYTES`, so that they can be written back. */
-export function getWholeObject(name: ObjectName): Promise<ObjectView> {
+export function getObjectWithFullValues(name: ObjectName): Promise<ObjectView> {
   return getObject(name, undefined, WHOLE_BYTES);
 }
 
@@ -84,7 +84,7 @@ export async function changeState(
   name: string,
   value: string | null,
 ): Promise<boolean> {
-  const whole = await getWholeObject({ service, key, scope });
+  const whole = await getObjectWithFullValues({ service, key, scope });
   if (whole.has_more_state || whole.state.some(({ is_whole }) => !is_whole)) {
     throw new Error("This state is too large to change here. Use a handler, or the API.");
   }
@@ -96,7 +96,7 @@ export async function changeState(
   const json = { object_key: key, scope, version, new_state: Object.fromEntries(state) };
   const options = { method: "POST", json, query: { wait: "5s" } } as const;
   const path = ["services", service, "state"];
-  return (await request<StateWritten | undefined>(path, options)) !== undefined;
+  return (await request<WriteStateReply | undefined>(path, options)) !== undefined;
 }
 
 function bytesOf(hexadecimal: string): readonly number[] {

@@ -21,7 +21,7 @@ export async function listReleases(signal: AbortSignal): Promise<readonly Releas
   return (await request<ReleaseList>(PATH, { signal })).releases;
 }
 
-export function changeShare(id: string, percent: number): Promise<ReleaseReply> {
+export function setReleaseTrafficShare(id: string, percent: number): Promise<ReleaseReply> {
   return request([...PATH, id], { method: "PATCH", json: { percent } });
 }
 
@@ -29,7 +29,7 @@ export function changeShare(id: string, percent: number): Promise<ReleaseReply> 
  * Replaces the steps (traffic percentages) of a gradual release. The first step becomes its current
  * share of calls.
  */
-export function changeSteps(id: string, steps: readonly number[]): Promise<ReleaseReply> {
+export function setReleaseSteps(id: string, steps: readonly number[]): Promise<ReleaseReply> {
   return request([...PATH, id], { method: "PATCH", json: { steps } });
 }
 
@@ -38,12 +38,12 @@ export function endRelease(id: string, how: "promote" | "roll-back"): Promise<Re
 }
 
 /** Forecasts which virtual objects would expire sooner if this gradual release were promoted. */
-export async function forecastPromotion(id: string): Promise<readonly ExpiryForecast[]> {
+export async function forecastPromotionExpiry(id: string): Promise<readonly ExpiryForecast[]> {
   const options = { method: "POST", query: { dry_run: "true" } } as const;
   return forecastExpiry(await request<ReleaseReply>([...PATH, id, "promote"], options));
 }
 
 /** Moves one page of runs off a deployment that was rolled back. */
-export function moveBack(id: string, json: MoveBackRequest): Promise<MoveBackReply> {
+export function moveRunsAfterRollback(id: string, json: MoveBackRequest): Promise<MoveBackReply> {
   return request([...PATH, id, "move-back"], { method: "POST", json });
 }

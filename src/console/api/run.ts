@@ -90,7 +90,7 @@ export function getPayload(
  * Returns the id of the latest successful invocation of the same handler, as an example of the
  * steps that may follow. Returns `later` while completed invocations are still being indexed.
  */
-export async function findExample(
+export async function findExampleInvocation(
   { id: own, service, handler, usual }: InvocationView,
   signal: AbortSignal,
 ): Promise<string | undefined> {

@@ -8,8 +8,8 @@ import type {
   ServiceList,
   ServiceReply,
 } from "#core/api-types/registry";
-import type { NeedsReport, ReplayReport } from "#core/api-types/replay-check";
-import type { HandlerSteps, ServiceSettings } from "#core/api-types/views";
+import type { CodeDependentsReport, ReplayReport } from "#core/api-types/replay-check";
+import type { HandlerStepStats, ServiceSettings } from "#core/api-types/views";
 import { request } from "./client.ts";
 
 export async function listServices(signal: AbortSignal): Promise<readonly ServiceReply[]> {
@@ -25,7 +25,7 @@ export function getHandlerSteps(
   service: string,
   handler: string,
   signal: AbortSignal,
-): Promise<HandlerSteps> {
+): Promise<HandlerStepStats> {
   return request(["stet", "services", service, "handlers", handler, "steps"], { signal });
 }
 
@@ -82,7 +82,7 @@ export function registerDeployment(
 }
 
 /** New code at an address, or a registered deployment by its id. */
-export type ReplayedCode =
+export type ReplayCheckTarget =
   | DeploymentAddress
   | { readonly deployment: string; readonly services?: readonly string[] };
 
@@ -91,14 +91,14 @@ export type ReplayedCode =
  * `invocations` is given.
  */
 export function replayCalls(
-  code: ReplayedCode,
+  code: ReplayCheckTarget,
   invocations?: readonly string[],
 ): Promise<ReplayReport> {
   const json = { ...code, unfinished: true, ...(invocations && { invocations }) };
   return request(["stet", "replay"], { method: "POST", json });
 }
 
-export function getDeploymentNeeds(signal: AbortSignal): Promise<NeedsReport> {
+export function getNeededDeployments(signal: AbortSignal): Promise<CodeDependentsReport> {
   return request(["stet", "deployments", "needs"], { signal });
 }
 

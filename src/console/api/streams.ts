@@ -5,8 +5,8 @@ import type {
   StreamMessagePage,
 } from "#core/api-types/streams";
 import { hasManyTabs } from "../frame/other-tabs.ts";
-import { type StreamText, withPage } from "../model/stream-text.ts";
-import { ApiRefusal, request } from "./client.ts";
+import { appendMessagePage, type StreamText } from "../model/stream-text.ts";
+import { AdminApiError, request } from "./client.ts";
 
 /**
  * Maximum number of pages to read per hundred streams wanted. A search among very many streams
@@ -59,10 +59,10 @@ export async function followStream(
   const query = known ? { offset: known.page.next_offset, wait } : { last: LAST_APPENDS };
   try {
     const path = [...pathOf(stream), "messages"];
-    return withPage(known, await request<StreamMessagePage>(path, { query, signal }));
+    return appendMessagePage(known, await request<StreamMessagePage>(path, { query, signal }));
   } catch (error) {
     // The stream was trimmed or recreated, so start again at its end.
-    const isGone = error instanceof ApiRefusal && error.code === "STREAM_OFFSET_GONE";
+    const isGone = error instanceof AdminApiError && error.code === "STREAM_OFFSET_GONE";
     if (known && isGone) return followStream(stream, signal);
     throw error;
   }

@@ -10,6 +10,6 @@ export async function listSubscriptions(
   return (await request<SubscriptionList>(PATH, { signal })).subscriptions;
 }
 
-export function switchSubscription(id: string, verb: "pause" | "resume"): Promise<unknown> {
+export function pauseOrResumeSubscription(id: string, verb: "pause" | "resume"): Promise<unknown> {
   return request([...PATH, id, verb], { method: "POST" });
 }

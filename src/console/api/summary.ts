@@ -3,18 +3,18 @@
  * between services.
  */
 import type { Summary } from "#core/api-types/lists";
-import type { Outlook, Traffic } from "#core/api-types/overview";
-import { request, requestLive } from "./client.ts";
+import type { StartPageOutlook, Traffic } from "#core/api-types/overview";
+import { longPollJson, request } from "./client.ts";
 
 /**
  * Fetches the overview's counts, rates and failure causes.
  * @param known the previous response, if the request should wait for a change
  */
 export function getSummary(signal: AbortSignal, known?: Summary): Promise<Summary> {
-  return requestLive(["stet", "summary"], { signal }, known);
+  return longPollJson(["stet", "summary"], { signal }, known);
 }
 
-export function getOutlook(signal: AbortSignal): Promise<Outlook> {
+export function getStartPageOutlook(signal: AbortSignal): Promise<StartPageOutlook> {
   return request(["stet", "outlook"], { signal });
 }
 
@@ -23,7 +23,7 @@ export function getOutlook(signal: AbortSignal): Promise<Outlook> {
  * @param known the previous response, if the request should wait for a change
  */
 export function getTraffic(signal: AbortSignal, known?: Traffic): Promise<Traffic> {
-  return requestLive(["stet", "traffic"], { signal }, known);
+  return longPollJson(["stet", "traffic"], { signal }, known);
 }
 
 /**
@@ -31,7 +31,10 @@ export function getTraffic(signal: AbortSignal, known?: Traffic): Promise<Traffi
  *
  * @param note undefined removes the mark
  */
-export function markKnown(fingerprint: string, note: string | undefined): Promise<unknown> {
+export function markFailureCauseKnown(
+  fingerprint: string,
+  note: string | undefined,
+): Promise<unknown> {
   const path = ["stet", "known-causes", fingerprint];
   return request(
     path,

@@ -4,7 +4,7 @@ import { signedInName, signOut } from "../api/access.ts";
 import { needsToken } from "../api/client.ts";
 import { ActionError } from "../parts/action-error.tsx";
 import { DataAge } from "./age.tsx";
-import { finderIsOpen } from "./finder.tsx";
+import { commandPaletteIsOpen } from "./finder.tsx";
 import { currentView, linkTo } from "./router.ts";
 
 /** A page listed in the top bar. The page itself interprets the path after its name. */
@@ -55,7 +55,7 @@ export function TopBar({ pages }: { readonly pages: readonly Page[] }) {
         // dialog closes, and Enter would reopen the dialog.
         onMouseDown={(event) => event.preventDefault()}
         onClick={() => {
-          finderIsOpen.value = true;
+          commandPaletteIsOpen.value = true;
         }}
       >
         <span>Order number, key, id, error, page …</span>

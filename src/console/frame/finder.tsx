@@ -7,7 +7,7 @@ import { shortcutsAreShown } from "./key-list.tsx";
 import { linkTo, navigate } from "./router.ts";
 import { nextTheme, theme, zone } from "./theme.ts";
 
-export const finderIsOpen = signal(false);
+export const commandPaletteIsOpen = signal(false);
 
 interface Finding {
   readonly title: string;
@@ -19,14 +19,14 @@ const FINDINGS_MAX = 12;
 const NAMES_TIMEOUT_MS = 1_000;
 
 /** The command palette: one search field for ids, keys, services, pages and actions. */
-export function Finder({ pages }: { readonly pages: readonly Page[] }) {
+export function CommandPalette({ pages }: { readonly pages: readonly Page[] }) {
   const dialog = useRef<HTMLDialogElement>(null);
   const text = useSignal("");
   const chosen = useSignal(0);
   const services = useSignal<readonly string[]>([]);
   const views = useSignal<readonly string[]>([]);
   const loading = useRef<Promise<unknown>>(Promise.resolve());
-  const isOpen = finderIsOpen.value;
+  const isOpen = commandPaletteIsOpen.value;
   useLayoutEffect(() => {
     if (!isOpen) return dialog.current?.close();
     text.value = "";
@@ -44,7 +44,7 @@ export function Finder({ pages }: { readonly pages: readonly Page[] }) {
   const found = findNow();
   const open = (finding: Finding | undefined): void => {
     if (finding === undefined) return;
-    finderIsOpen.value = false;
+    commandPaletteIsOpen.value = false;
     // Closing returns the focus to the element that opened the dialog. Blur it, or the next Enter
     // would activate it.
     dialog.current?.close();
@@ -70,10 +70,10 @@ export function Finder({ pages }: { readonly pages: readonly Page[] }) {
       class="finder"
       aria-label="Find"
       onClose={() => {
-        finderIsOpen.value = false;
+        commandPaletteIsOpen.value = false;
       }}
       onClick={(event) => {
-        if (event.target === dialog.current) finderIsOpen.value = false;
+        if (event.target === dialog.current) commandPaletteIsOpen.value = false;
       }}
     >
       <input

@@ -1,5 +1,5 @@
 /** Focuses an input as soon as it is mounted. Pass this function as the input's `ref`. */
-export function takeFocus(field: HTMLElement | null): void {
+export function focusOnMount(field: HTMLElement | null): void {
   field?.focus();
 }
 

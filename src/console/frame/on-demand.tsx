@@ -16,7 +16,7 @@ async function load(): Promise<void> {
   }
 }
 
-export function onDemand(name: keyof typeof RarePages): ComponentType {
+export function lazyLoadedPage(name: keyof typeof RarePages): ComponentType {
   return function RarePage() {
     useEffect(() => void load(), []);
     const Page = pages.value?.[name];

@@ -2,7 +2,7 @@
  * Counts the other visible tabs of the console in this browser. A browser allows six connections to
  * a host, so long polls must be short when many tabs are open.
  */
-import { LIVE_MS } from "./live-pace.ts";
+import { LIVE_POLL_PAUSE_MS } from "./live-pace.ts";
 
 const EVERY_MS = 5_000;
 const FORGOTTEN_MS = 12_000;
@@ -37,8 +37,8 @@ export function hasManyTabs(): boolean {
 }
 
 /** Returns the pause in milliseconds between a response with live data and the next long poll. */
-export function livePause(): number {
-  return hasManyTabs() ? CROWDED_PAUSE_MS : LIVE_MS;
+export function livePollPauseMs(): number {
+  return hasManyTabs() ? CROWDED_PAUSE_MS : LIVE_POLL_PAUSE_MS;
 }
 
 /** Starts announcing this tab to the other tabs, and listening for their announcements. */

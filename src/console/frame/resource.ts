@@ -8,7 +8,7 @@ import { errorMessage } from "#base/error-message";
 import { isBadRequest } from "../api/client.ts";
 import { type Freshness, freshnessOf, useDataAge } from "./age.tsx";
 import { unreachableSince } from "./connection.ts";
-import { livePause } from "./other-tabs.ts";
+import { livePollPauseMs } from "./other-tabs.ts";
 
 export interface Resource<T> {
   /** The latest response. It is kept while the next request is in flight. */
@@ -76,7 +76,7 @@ export function useResource<T>(
         const { value: shown, problem } = state.peek();
         if (value !== shown || problem !== undefined) state.value = { value, problem: undefined };
         pauseMs = everyMs(value);
-        freshness.value = freshnessOf(value, (pauseMs ?? Infinity) <= livePause());
+        freshness.value = freshnessOf(value, (pauseMs ?? Infinity) <= livePollPauseMs());
         if (freshness.peek()?.is === "stale") pauseMs ??= BEHIND_MS;
       } catch (error) {
         if (signal.aborted) return;

@@ -1,7 +1,7 @@
 /** The console's router. Every view has a URL, so that users can share it as a link. */
 
 import { batch, signal } from "@preact/signals";
-import { isSegment, joinSegments } from "#base/url-path";
+import { isSafePathSegment, joinPathSegments } from "#base/url-path";
 
 /** The console's base URL, with a trailing slash. A proxy may add any prefix to its path. */
 const ROOT = new URL("./", import.meta.url);
@@ -27,8 +27,8 @@ export function linkTo(
   path: readonly string[],
   query: Readonly<Record<string, string | undefined>> = {},
 ): string {
-  const end = path.findIndex((part) => !isSegment(part));
-  const url = new URL(joinSegments(end < 0 ? path : path.slice(0, end)), ROOT);
+  const end = path.findIndex((part) => !isSafePathSegment(part));
+  const url = new URL(joinPathSegments(end < 0 ? path : path.slice(0, end)), ROOT);
   for (const [name, value] of Object.entries(query)) {
     if (value !== undefined && value !== "") url.searchParams.set(name, value);
   }

@@ -1,5 +1,10 @@
 import { signal } from "@preact/signals";
-import { listProviders, signInAt, signInWithToken, takeSignInError } from "../api/access.ts";
+import {
+  listProviders,
+  signInWithProvider,
+  signInWithToken,
+  takeSignInError,
+} from "../api/access.ts";
 import { ActionError } from "../parts/action-error.tsx";
 import { Form } from "../parts/form.tsx";
 import { useResource } from "./resource.ts";
@@ -41,7 +46,7 @@ function Providers({
             type="button"
             class="main"
             onClick={() => {
-              signInAt(name).catch((error: unknown) => {
+              signInWithProvider(name).catch((error: unknown) => {
                 problem.value = error;
               });
             }}

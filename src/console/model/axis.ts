@@ -135,7 +135,7 @@ function ticksOf(pieces: readonly Piece[], originMs: number): readonly Tick[] {
   const open = pieces.filter(({ isFolded }) => !isFolded);
   const durationMs = open.reduce((sum, { startMs, endMs }) => sum + endMs - startMs, 0);
   const pixels = open.reduce((sum, { width }) => sum + width, 0);
-  const stepMs = roundStep((durationMs * TICK_PIXELS_MIN) / Math.max(1, pixels));
+  const stepMs = roundTickSpacing((durationMs * TICK_PIXELS_MIN) / Math.max(1, pixels));
   const endAt = pieces.reduce((end, { width }) => end + width, 0);
   const foldsAt = [...pieces.filter(({ isFolded }) => isFolded).map(({ x }) => x), endAt];
   const ticks: Tick[] = [];
@@ -165,7 +165,7 @@ const CLOCK_MS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200,
 const DAY_MS = 86_400_000;
 
 /** Rounds a number of milliseconds up to a round tick spacing. */
-export function roundStep(atLeastMs: number): number {
+export function roundTickSpacing(atLeastMs: number): number {
   if (atLeastMs > 1_000) {
     const found = CLOCK_MS.find((step) => step >= atLeastMs);
     return found ?? Math.ceil(atLeastMs / DAY_MS) * DAY_MS;

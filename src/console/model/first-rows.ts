@@ -3,7 +3,7 @@
  *
  * @param text may be cut off at any position
  */
-export function firstRows<Row>(text: string): readonly Row[] {
+export function parseTruncatedRows<Row>(text: string): readonly Row[] {
   const between = "},{";
   // The separator may also occur in a string or a nested value. Then parsing fails, and the loop
   // tries an earlier one.

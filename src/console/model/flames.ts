@@ -6,7 +6,7 @@ import { criticalPath } from "#core/journal/step-times";
 import type { TimeInterval } from "./axis.ts";
 import type { Step } from "./step.ts";
 
-export interface Flame {
+export interface FlameChartBar {
   readonly step: Step;
   /** The run that the step belongs to. */
   readonly runId: string;
@@ -33,8 +33,8 @@ export function layOutFlames(
   steps: readonly Step[],
   called: ReadonlyMap<string, readonly Step[]>,
   untilMs: number,
-): readonly Flame[] {
-  const flames: { -readonly [K in keyof Flame]: Flame[K] }[] = [];
+): readonly FlameChartBar[] {
+  const flames: { -readonly [K in keyof FlameChartBar]: FlameChartBar[K] }[] = [];
   /** Adds the steps of a run, starting at row 0, and returns the number of rows that they use. */
   const add = (runId: string, own: readonly Step[], parent: number): number => {
     /** For each row, the time until which it is occupied. */
@@ -65,14 +65,14 @@ export function layOutFlames(
  * Whether the handler itself executes during a step. Calls and sends do not count, since their bars
  * last as long as the callee.
  */
-export function isWork({ works, calledId }: Step): boolean {
+export function isExecutingStep({ works, calledId }: Step): boolean {
   return works && calledId === undefined;
 }
 
 /** Returns the flames that overlap `time`, or all flames if `time` is undefined. */
-export function flamesWithin<T extends Pick<Flame, "startMs" | "endMs">>(
+export function flameBarsInRange<T extends Pick<FlameChartBar, "startMs" | "endMs">>(
   flames: readonly T[],
-  time: Pick<Flame, "startMs" | "endMs"> | undefined,
+  time: Pick<FlameChartBar, "startMs" | "endMs"> | undefined,
 ): readonly T[] {
   if (time === undefined) return flames;
   return flames.filter(({ startMs, endMs }) => {
@@ -85,14 +85,14 @@ export function flamesWithin<T extends Pick<Flame, "startMs" | "endMs">>(
  * to tell apart are merged.
  */
 export function busyTimes(
-  flames: readonly Flame[],
+  flames: readonly FlameChartBar[],
   startMs: number,
   endMs: number,
 ): TimeInterval[] {
   const closeMs = (endMs - startMs) * PAUSE_PART;
   const busy: { startMs: number; endMs: number; works: boolean }[] = [];
   const work = flames
-    .filter((each) => isWork(each.step) && each.endMs >= startMs && each.startMs <= endMs)
+    .filter((each) => isExecutingStep(each.step) && each.endMs >= startMs && each.startMs <= endMs)
     .sort((left, right) => left.startMs - right.startMs);
   for (const flame of work) {
     const last = busy.at(-1);
@@ -108,16 +108,16 @@ export function busyTimes(
  * Returns the critical path: the flames that determined the duration of the root run, including
  * those inside its calls.
  */
-export function criticalFlames(flames: readonly Flame[]): ReadonlySet<Flame> {
+export function criticalPathBars(flames: readonly FlameChartBar[]): ReadonlySet<FlameChartBar> {
   // Use the step's own end: the bar of a one-way call extends to the callee's end, but the run did
   // not wait for that.
   const spans = flames.map((flame, at) => {
     return { ...flame, at, endMs: flame.step.endMs ?? flame.endMs };
   });
   const inside = Map.groupBy(spans, ({ parent }) => parent);
-  const pathIn = (parent: number): readonly Flame[] =>
+  const pathIn = (parent: number): readonly FlameChartBar[] =>
     criticalPath(inside.get(parent) ?? []).flatMap(({ at }) => [
-      flames[at] as Flame,
+      flames[at] as FlameChartBar,
       ...pathIn(at),
     ]);
   return new Set(pathIn(-1));

@@ -15,7 +15,7 @@ const BEFORE_MS = 60 * 60_000;
 /** Minimum age of an object's queue for its key to count as blocked rather than just busy. */
 const QUEUED_MS_MIN = 10_000;
 
-export function isCause(issue: HealthIssue): issue is ProblemCause {
+export function isProblemCause(issue: HealthIssue): issue is ProblemCause {
   return "state" in issue;
 }
 
@@ -23,8 +23,8 @@ export function isCause(issue: HealthIssue): issue is ProblemCause {
  * Whether a problem is marked as known or has ended. It then stays in the list, but is no longer
  * highlighted.
  */
-export function isQuiet(issue: HealthIssue): boolean {
-  return issue.known !== undefined || (isCause(issue) && issue.trend === "over");
+export function isIssueKnownOrOver(issue: HealthIssue): boolean {
+  return issue.known !== undefined || (isProblemCause(issue) && issue.trend === "over");
 }
 
 /** Returns the problems, the most urgent first. Failing schedules rank above failed runs. */
@@ -37,7 +37,7 @@ export function listIssues(
       state !== "queued" || Date.parse(as_of) - Date.parse(since) > QUEUED_MS_MIN,
   );
   const rankOf = (each: HealthIssue) =>
-    isQuiet(each) ? 3 : isCause(each) ? 2 * Number(each.state === "failed") : 1;
+    isIssueKnownOrOver(each) ? 3 : isProblemCause(each) ? 2 * Number(each.state === "failed") : 1;
   return [...lasting, ...schedules].sort((left, right) => rankOf(left) - rankOf(right));
 }
 
@@ -65,13 +65,17 @@ export function headlineOf(
   issues: readonly HealthIssue[],
   isRestWell = true,
 ): Headline {
-  const loud = issues.filter((each) => !isQuiet(each));
+  const loud = issues.filter((each) => !isIssueKnownOrOver(each));
   const of = (state: string) =>
-    loud.filter(isCause).filter((cause) => (cause.stalled ? "stalled" : cause.state) === state);
+    loud
+      .filter(isProblemCause)
+      .filter((cause) => (cause.stalled ? "stalled" : cause.state) === state);
   const total = (state: string) => sum(of(state).map(({ count }) => count));
   // While any failure cause is active, also count the failures of causes that are over, so that the
   // number matches the activity chart.
-  const unknown = issues.filter(isCause).filter((each) => each.state === "failed" && !each.known);
+  const unknown = issues
+    .filter(isProblemCause)
+    .filter((each) => each.state === "failed" && !each.known);
   const failed = of("failed").length === 0 ? 0 : sum(unknown.flatMap(({ history }) => history));
   const keys = of("queued").length;
   const reasons = of("failing").length;
@@ -83,7 +87,7 @@ export function headlineOf(
       ["failing", total("waiting"), "run", "has lost its deployment", "have lost their deployment"],
       [
         "failed",
-        loud.length - loud.filter(isCause).length,
+        loud.length - loud.filter(isProblemCause).length,
         "schedule",
         "is failing",
         "are failing",
@@ -150,7 +154,7 @@ export function sum(counts: readonly number[]): number {
  * Returns the last change before a problem began. A change to the affected service takes
  * precedence.
  */
-export function changeBefore(
+export function lastChangeBeforeIssue(
   { since, service }: Pick<HealthIssue, "since" | "service">,
   changes: readonly RecentChange[],
 ): RecentChange | undefined {

@@ -10,7 +10,7 @@ import {
  * A filter word as typed, with its parsed term. `term` is undefined if the server will refuse the
  * word.
  */
-export interface ListWord {
+export interface RunFilterWord {
   readonly text: string;
   readonly term: FilterTerm | undefined;
 }
@@ -18,7 +18,7 @@ export interface ListWord {
 const WORD = /(?:\\.|"(?:\\.|[^"\\])*"?|[^\s"])+/gs;
 const TODAY = /^-?(?:since|until):today$/i;
 
-export function wordsOf(filter: string): readonly ListWord[] {
+export function parseFilterWords(filter: string): readonly RunFilterWord[] {
   return (filter.match(WORD) ?? []).map((text) => {
     const parsed = parseFilter(text);
     return { text, term: parsed.ok ? parsed.terms[0] : undefined };
@@ -35,7 +35,7 @@ const typedTimes = new Map<string, string>();
  * become absolute, and bare text becomes `contains:`, which also searches inputs and results.
  */
 export function normalizeFilter(filter: string, nowMs: number): string {
-  const settled = wordsOf(filter).map(({ text, term }) => {
+  const settled = parseFilterWords(filter).map(({ text, term }) => {
     if (term?.field === "text" && !/^-?text:/i.test(text))
       return text.replace(/^-?/, "$&contains:");
     const agoMs =
@@ -53,14 +53,14 @@ export function normalizeFilter(filter: string, nowMs: number): string {
  * Restores relative times such as `since:1h`, so that a saved view covers the hour before it is
  * opened.
  */
-export function asTyped(filter: string): string {
-  return wordsOf(filter)
+export function restoreRelativeTimes(filter: string): string {
+  return parseFilterWords(filter)
     .map(({ text }) => typedTimes.get(text) ?? text)
     .join(" ");
 }
 
 /** Returns the search patterns to highlight in rows. */
-export function searchPatternsOf(words: readonly ListWord[]): readonly TextPattern[] {
+export function searchPatternsOf(words: readonly RunFilterWord[]): readonly TextPattern[] {
   return words.flatMap(({ term }) => {
     if (term === undefined || term.isNot) return [];
     const { field } = term;
@@ -75,7 +75,7 @@ export function searchPatternsOf(words: readonly ListWord[]): readonly TextPatte
 }
 
 /** Whether the filter words allow runs in this state. */
-export function allowsState(words: readonly ListWord[], state: State): boolean {
+export function allowsState(words: readonly RunFilterWord[], state: State): boolean {
   return words.every(
     ({ term }) => term?.field !== "state" || term.values.includes(state) !== term.isNot,
   );
@@ -84,7 +84,7 @@ export function allowsState(words: readonly ListWord[], state: State): boolean {
 /**
  * Returns the filter with its state words replaced by `state`, or removed if `state` is undefined.
  */
-export function withState(words: readonly ListWord[], state: State | undefined): string {
+export function withStateFilter(words: readonly RunFilterWord[], state: State | undefined): string {
   const others = words.filter(({ term }) => term?.field !== "state").map(({ text }) => text);
   return [state ?? "", ...others].join(" ").trim();
 }

@@ -1,9 +1,12 @@
 /** Reconstructs a run as it was at an earlier time. */
-import type { PastValue, StateHistory } from "#core/api-types/views";
+import type { PastStateValue, StateHistory } from "#core/api-types/views";
 import type { Step } from "./step.ts";
 
 /** Returns the sorted times of all events, preceded by a time just before the first event. */
-export function momentsOf(steps: readonly Step[], others: readonly number[]): readonly number[] {
+export function runEventTimes(
+  steps: readonly Step[],
+  others: readonly number[],
+): readonly number[] {
   const times = new Set(others);
   for (const { startMs, endMs = startMs } of steps) times.add(startMs).add(endMs);
   const sorted = [...times].sort((left, right) => left - right);
@@ -14,7 +17,7 @@ export function momentsOf(steps: readonly Step[], others: readonly number[]): re
  * Returns the event time before or after `atMs`. Undefined stands for the present, which comes
  * last.
  */
-export function nextMoment(
+export function adjacentEventTime(
   moments: readonly number[],
   atMs: number | undefined,
   direction: -1 | 1,
@@ -31,11 +34,11 @@ export function stepAsOf(step: Step, atMs: number): Step {
 }
 
 /** A state entry as it was at an earlier time. */
-export interface StateValueAsOf extends Omit<PastValue, "source"> {
+export interface StateValueAsOf extends Omit<PastStateValue, "source"> {
   /** The origin of the value. `written` means that it was written while the run was in progress. */
-  readonly source: PastValue["source"] | "written";
+  readonly source: PastStateValue["source"] | "written";
   /** The value at the end of the run, if the entry is written after the chosen time. */
-  readonly becomes?: PastValue["value"];
+  readonly becomes?: PastStateValue["value"];
 }
 
 /**

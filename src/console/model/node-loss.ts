@@ -20,7 +20,7 @@ export interface NodeLoss {
   readonly stopped: number;
 }
 
-export function lossOf(
+export function predictNodeLoss(
   nodeIds: readonly number[],
   partitions: readonly PartitionReplicas[],
 ): NodeLoss {

@@ -14,7 +14,7 @@ const TOKEN = /"((?:\\.|[^"\\])*)"?(\s*:)?|\[\s*\]|\{\s*\}|[^\s"{}[\],:]+/g;
  * `{"order":{"id":7},"it` begins with the pair `order id` and `7`. Text that is not JSON stays
  * unchanged.
  */
-export function pairsOf(text: string): readonly PayloadPair[] {
+export function parsePayloadPairs(text: string): readonly PayloadPair[] {
   if (!/^(?:[{["]|…"[\w -]+"\s*:)/.test(text)) return [{ name: "", value: text }];
   const pairs: PayloadPair[] = [];
   let names: string[] = [];
@@ -43,6 +43,6 @@ export function nameOfRun({
   if (field !== undefined) return `${field.name} ${field.value}`;
   // Do not name a queued run by its object's key, which all runs in that queue share.
   if (key !== null && state !== "queued") return key;
-  const [first] = input ? pairsOf(input) : [];
+  const [first] = input ? parsePayloadPairs(input) : [];
   return first === undefined ? shortId(id) : `${first.name} ${first.value}`.trim();
 }

@@ -1,7 +1,7 @@
 /** Prints a call as a curl command or as TypeScript code, for the user to copy. */
 
-import { layOutJson, readJsonText } from "#base/json-text";
-import { encodeSegment, isSegment } from "#base/url-path";
+import { readJsonText, reformatJson } from "#base/json-text";
+import { encodePathSegment, isSafePathSegment } from "#base/url-path";
 import type { TargetView } from "#core/api-types/views";
 
 export interface PrintableCall extends TargetView {
@@ -20,9 +20,9 @@ export function printCurl(call: PrintableCall): string {
   const { ingress, service, key, handler, scope, input, file } = call;
   const prefix = scope === null ? [] : ["restate", "scope", scope, "call"];
   const path = [...prefix, service, ...(key === null ? [] : [key]), handler];
-  const address = quote(`${ingress.replace(/\/$/, "")}/${path.map(encodeSegment).join("/")}`);
+  const address = quote(`${ingress.replace(/\/$/, "")}/${path.map(encodePathSegment).join("/")}`);
   // Without `--path-as-is`, curl normalizes a key such as ".." and calls another path.
-  const url = path.every(isSegment) ? address : `--path-as-is ${address}`;
+  const url = path.every(isSafePathSegment) ? address : `--path-as-is ${address}`;
   if (input === "") return `curl -X POST ${url}`;
   const json = jsonOf(input);
   const isJson = json !== undefined || file.endsWith(".json");
@@ -60,7 +60,7 @@ export function printTypeScript(call: PrintableCall): string {
 function jsonOf(input: string | undefined): string | undefined {
   if (input === undefined) return undefined;
   try {
-    return printable(layOutJson(readJsonText(input).text));
+    return printable(reformatJson(readJsonText(input).text));
   } catch {
     return undefined;
   }

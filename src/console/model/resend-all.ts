@@ -1,7 +1,7 @@
 import type { ResendReply } from "#core/api-types/events";
 
 /** Resends all current dead letters, page by page. */
-export async function resendAll(
+export async function resendAllDeadLetters(
   resendPage: (before: string | undefined) => Promise<ResendReply>,
 ): Promise<void> {
   let page: ResendReply | undefined;

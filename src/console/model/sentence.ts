@@ -7,7 +7,7 @@ export interface Sentence {
 }
 
 /** Returns the tone, which sets the colour, for the sentence about an invocation in this state. */
-export function toneOf(state: string): Sentence["tone"] {
+export function sentenceToneOf(state: string): Sentence["tone"] {
   if (state === "failed") return "failed";
   return state === "failing" || state === "paused" ? "failing" : "plain";
 }

@@ -12,7 +12,7 @@ export interface MapNode {
   readonly height: number;
 }
 
-export function sourceOf({ by, from }: Pick<TrafficRoute, "by" | "from">): string {
+export function callerNodeIdOf({ by, from }: Pick<TrafficRoute, "by" | "from">): string {
   return from ?? `/${by}`;
 }
 
@@ -23,9 +23,9 @@ export function sourceOf({ by, from }: Pick<TrafficRoute, "by" | "from">): strin
 export function layOutMap(
   routes: readonly Pick<TrafficRoute, "by" | "from" | "to">[],
 ): ReadonlyMap<string, MapNode> {
-  const ids = [...new Set(routes.flatMap((route) => [sourceOf(route), route.to]))].sort();
+  const ids = [...new Set(routes.flatMap((route) => [callerNodeIdOf(route), route.to]))].sort();
   const callersOf = (id: string) =>
-    routes.filter(({ from, to }) => to === id && from !== id).map(sourceOf);
+    routes.filter(({ from, to }) => to === id && from !== id).map(callerNodeIdOf);
   const columns = new Map<string, number>();
   const columnOf = (id: string): number => {
     const known = columns.get(id);

@@ -5,7 +5,7 @@
 import type { StreamMessagePage } from "#core/api-types/streams";
 import { escapeInvisible, truncateMiddle } from "./format.ts";
 
-export interface StreamPiece {
+export interface DisplayedStreamMessage {
   /** The message as it was written to the stream. */
   readonly raw: string;
   /** The readable text: the message itself if it is a string, or its `delta` or `text` property. */
@@ -14,7 +14,7 @@ export interface StreamPiece {
 }
 
 export interface StreamText {
-  readonly pieces: readonly StreamPiece[];
+  readonly pieces: readonly DisplayedStreamMessage[];
   /** Whether earlier messages are left out. */
   readonly isCut: boolean;
   readonly page: Omit<StreamMessagePage, "messages">;
@@ -24,14 +24,14 @@ const PIECES_MAX = 2_000;
 const PIECE_CHARACTERS_MAX = 5_000;
 const CHARACTERS_MAX = 300_000;
 
-export function withPage(
+export function appendMessagePage(
   known: StreamText | undefined,
   { messages, ...page }: StreamMessagePage,
 ): StreamText {
   const pieces = [...(known?.pieces ?? [])];
   for (const { base64, text = `base64:${base64}`, drop } of messages.slice(-PIECES_MAX)) {
     for (let at = Math.max(0, pieces.length - (drop ?? 0)); at < pieces.length; at++) {
-      pieces[at] = { ...(pieces[at] as StreamPiece), is: "discarded" };
+      pieces[at] = { ...(pieces[at] as DisplayedStreamMessage), is: "discarded" };
     }
     const words = page.is_json ? wordsOf(text) : base64 ? undefined : text;
     const is = drop === undefined ? undefined : "reset";

@@ -4,7 +4,7 @@
  */
 import type { Step } from "./step.ts";
 
-export const STRIP_ROWS = 6;
+export const OVERVIEW_STRIP_ROWS = 6;
 
 interface Spot {
   readonly atMs: number;
@@ -16,7 +16,7 @@ interface Spot {
 /** Returns the step that is drawn at a point, or else the step that is closest in time. */
 export function stepAt(steps: readonly Step[], { atMs, row, reachMs }: Spot): Step | undefined {
   const inRow = closest(
-    steps.filter((_, index) => index % STRIP_ROWS === row),
+    steps.filter((_, index) => index % OVERVIEW_STRIP_ROWS === row),
     atMs,
   );
   const isHit = inRow !== undefined && distance(inRow, atMs) <= reachMs;

@@ -1,5 +1,5 @@
 /** Compares the steps of a run with their usual durations. */
-import type { HandlerSteps, TimeCategory, UsualStep } from "#core/api-types/views";
+import type { HandlerStepStats, StepStats, TimeCategory } from "#core/api-types/views";
 import { traitsOfStepKind } from "#core/journal/step-kinds";
 import { stepGroupKeyOf } from "#core/journal/step-times";
 import type { Step } from "./step.ts";
@@ -12,13 +12,19 @@ const OUTSIDE: Readonly<Partial<Record<TimeCategory, string>>> = {
 const SLOWER_MS_MIN = 50;
 
 /** Returns the labels for a step's kind and name. */
-export function wordsOf({ kind, name }: Pick<UsualStep, "kind" | "name">): [string, string] {
+export function stepKindAndNameLabels({
+  kind,
+  name,
+}: Pick<StepStats, "kind" | "name">): [string, string] {
   const outside = OUTSIDE[kind];
   if (outside !== undefined) return ["", outside];
   return [traitsOfStepKind(kind).word ?? kind, name || (kind === "signal" ? "awakeable" : "")];
 }
 
-export function findUsualStep(usual: HandlerSteps | null | undefined, step: Step | undefined) {
+export function findUsualStepTiming(
+  usual: HandlerStepStats | null | undefined,
+  step: Step | undefined,
+) {
   if (!usual || step === undefined) return undefined;
   const { kind, called } = step;
   const isAwakeable = kind === "signal" && step.name.startsWith("sign_");
@@ -28,11 +34,11 @@ export function findUsualStep(usual: HandlerSteps | null | undefined, step: Step
     name: called ? `${called.service} / ${called.handler}` : own,
   });
   return usual.steps.find((each) => {
-    const [word, name] = wordsOf(each);
+    const [word, name] = stepKindAndNameLabels(each);
     return word === kind && stepGroupKeyOf({ kind, name }) === group;
   });
 }
 
-export function isSlow(tookMs: number, usualMs: number | null | undefined): boolean {
+export function isSlowerThanUsual(tookMs: number, usualMs: number | null | undefined): boolean {
   return typeof usualMs === "number" && tookMs > Math.max(3 * usualMs, usualMs + SLOWER_MS_MIN);
 }

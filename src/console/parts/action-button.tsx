@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { takeFocus } from "../frame/focus.ts";
+import { focusOnMount } from "../frame/focus.ts";
 import { ActionError } from "./action-error.tsx";
 
 interface ActionButtonProps {
@@ -48,7 +48,7 @@ export function ActionButton({ name, warning, obstacle, isGrave, run }: ActionBu
         }}
       >
         {warning}
-        <button type="button" class="grave" ref={takeFocus} onClick={() => void go()}>
+        <button type="button" class="grave" ref={focusOnMount} onClick={() => void go()}>
           {name}
         </button>
         <button

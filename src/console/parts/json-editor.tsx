@@ -1,6 +1,6 @@
 import { useRef } from "preact/hooks";
-import { type JsonText, layOutJson, printJson, readJsonText } from "#base/json-text";
-import { takeFocus } from "../frame/focus.ts";
+import { type JsonText, printJson, readJsonText, reformatJson } from "#base/json-text";
+import { focusOnMount } from "../frame/focus.ts";
 import { Form } from "./form.tsx";
 
 interface JsonEditorProps {
@@ -13,11 +13,11 @@ interface JsonEditorProps {
 
 /** Edits a value as JSON. Invalid JSON is not submitted. */
 export function JsonEditor({ label, value, action = "Save", save }: JsonEditorProps) {
-  const { current: first } = useRef(layOutJson(printJson(value), 2));
+  const { current: first } = useRef(reformatJson(printJson(value), 2));
   return (
     <Form class="editor" action={action} send={(text) => save(readJsonText(text("value")))}>
       <textarea
-        ref={takeFocus}
+        ref={focusOnMount}
         name="value"
         aria-label={label}
         spellcheck={false}

@@ -1,5 +1,5 @@
 import { useSignal } from "@preact/signals";
-import { isJson, splitList, splitObject } from "#base/json-text";
+import { isJson, splitJsonArray, splitJsonObject } from "#base/json-text";
 import { copyText } from "../frame/copy.ts";
 import { toggle } from "../frame/toggle.ts";
 import { escapeInvisible, formatBytes } from "../model/format.ts";
@@ -79,8 +79,8 @@ function Value({ json, depth }: { readonly json: string; readonly depth: number 
     return <span class={typeof value}>{escapeInvisible(shown)}</span>;
   }
   const entries = isList
-    ? splitList(json).map((item, at) => [String(at), item] as const)
-    : splitObject(json);
+    ? splitJsonArray(json).map((item, at) => [String(at), item] as const)
+    : splitJsonObject(json);
   const [open, close] = isList ? "[]" : "{}";
   if (entries.length === 0) return <>{`${open}${close}`}</>;
   const print = ([name, inner]: readonly [string, string]) => (

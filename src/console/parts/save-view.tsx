@@ -1,5 +1,5 @@
 import { useSignal } from "@preact/signals";
-import { ApiRefusal } from "../api/client.ts";
+import { AdminApiError } from "../api/client.ts";
 import { saveView } from "../api/views.ts";
 import { copyText } from "../frame/copy.ts";
 import { useShortcuts } from "../frame/keys.ts";
@@ -81,7 +81,7 @@ function Saving({ changes }: SaveViewProps) {
       replace: name === taken.value,
     };
     await saveView(name, view).catch((error: unknown) => {
-      const isTaken = error instanceof ApiRefusal && error.status === CONFLICT;
+      const isTaken = error instanceof AdminApiError && error.status === CONFLICT;
       if (isTaken && error.message.includes(name)) taken.value = name;
       throw error;
     });

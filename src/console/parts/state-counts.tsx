@@ -1,5 +1,5 @@
 import type { StateCounts } from "#core/api-types/lists";
-import { STATES } from "#core/filter-words/index";
+import { INVOCATION_STATES } from "#core/filter-words/index";
 import { linkTo } from "../frame/router.ts";
 import { formatCount } from "../model/format.ts";
 import { StateIcon } from "./state-icon.tsx";
@@ -14,7 +14,7 @@ interface StateCountListProps {
 export function StateCountList({ counts, words }: StateCountListProps) {
   return (
     <span class="counts">
-      {STATES.filter((state) => (counts[state] ?? 0) > 0).map((state) => (
+      {INVOCATION_STATES.filter((state) => (counts[state] ?? 0) > 0).map((state) => (
         <a key={state} href={linkTo(["invocations"], { show: `${state} ${words}`.trim() })}>
           <StateIcon state={state} /> {formatCount(counts[state] ?? 0)} {state}
         </a>

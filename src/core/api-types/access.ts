@@ -58,19 +58,19 @@ export interface DeviceSignInStart {
 }
 
 /** The session that `GET /stet/access/callback` returns to a program after a successful sign-in. */
-export interface SignedIn extends AccessRights {
+export interface SignInSession extends AccessRights {
   readonly name: string;
   readonly token: string;
   readonly expires_at: string;
 }
 
 /** `POST /stet/access/device/session`: the session, or the reason why there is none yet. */
-export type DeviceSession = SignedIn | { readonly reason: string };
+export type DeviceSession = SignInSession | { readonly reason: string };
 
 /**
  * The response to `PUT /stet/access/authority`, which replaces the cluster's certificate authority.
  */
-export interface ReplacedAuthority {
+export interface ReplacedCertAuthority {
   /** The path of the CA certificate on the node's machine. */
   readonly ca: string;
 }
@@ -79,7 +79,7 @@ export interface ReplacedAuthority {
  * The response to `POST /stet/access/authority`, which makes a node the cluster's certificate
  * authority.
  */
-export interface CreatedAuthority {
+export interface CreatedCertAuthority {
   /** The path of the CA certificate; missing if the node's certificates come from elsewhere. */
   readonly ca?: string | undefined;
   readonly is_new: boolean;
@@ -107,7 +107,7 @@ export interface CreatedCertificate {
  * The response to `POST /stet/streams/tokens`: a signed token for one stream, or for all streams
  * with a prefix.
  */
-export interface SharedStream {
+export interface CreatedStreamToken {
   readonly token: string;
   /**
    * The URL path of the stream, including the token. Missing if the token is for a prefix of stream
@@ -121,7 +121,7 @@ export interface SharedStream {
  * The response to `POST /stet/links`: a signed link that completes an awakeable or a promise, or
  * reads a result.
  */
-export interface CreatedLink {
+export interface CreatedSignedLink {
   readonly path: string;
   readonly expires_at: string;
 }

@@ -64,12 +64,12 @@ export interface AuditHead {
 const WITHOUT_CLIENT: ReadonlySet<string> = new Set(["restore_cluster", "others"]);
 
 /** Returns the address that the request came from, or undefined if the entry has no client. */
-export function originOf({ address, operation }: AuditRow): string | undefined {
+export function auditClientAddress({ address, operation }: AuditRow): string | undefined {
   return address ?? (WITHOUT_CLIENT.has(operation) ? undefined : "socket");
 }
 
 /** Formats the details on one line, such as `roles: reader; services: Shop*`. */
-export function printDetails({ details = {} }: AuditRow): string {
+export function formatAuditDetails({ details = {} }: AuditRow): string {
   return Object.entries(details)
     .map(([name, text]) => `${name}: ${text}`)
     .join("; ");

@@ -83,7 +83,9 @@ export interface BackupStatus {
   readonly failure?: BackupFailure | undefined;
   /** Missing unless the log is archived. */
   readonly archive?: ArchiveStatus | undefined;
-  /** The archive has had a gap within the last day, and no operator has made a backup since. */
+  /**
+   * The archive has had a gap within the last day, and no operator has requested a backup since.
+   */
   readonly gap?: { readonly time: string; readonly reason: string } | undefined;
   /**
    * Set if another copy of the cluster was the last to write to the backup folder. This cluster
@@ -116,16 +118,16 @@ export interface RestoredBackup {
 /**
  * The name of the cluster document that holds the `RestoredBackup`. Only a restored cluster has it.
  */
-export const RESTORED_DOCUMENT = "backups/restored";
+export const RESTORED_BACKUP_DOCUMENT = "backups/restored";
 
 /**
  * The name of the cluster document that holds the `BackupFolderRegistry`. Backups exclude it, so a
  * restored cluster starts a new one.
  */
-export const FOLDERS_DOCUMENT = "backups/folders";
+export const BACKUP_FOLDERS_DOCUMENT = "backups/folders";
 
 /** The backup folder of a cluster that this cluster has replaced. */
-export interface InheritedFolder {
+export interface InheritedBackupFolder {
   readonly fingerprint: string;
   readonly location: string;
   /** All backups in the folder have expired, and the folder was removed. */
@@ -143,7 +145,7 @@ export interface BackupFolderRegistry {
    * The backup folders of the clusters that this cluster has replaced. Undefined until a restored
    * cluster has decided whether it replaces the source cluster.
    */
-  readonly inherited?: readonly InheritedFolder[];
+  readonly inherited?: readonly InheritedBackupFolder[];
   /**
    * The heartbeat of the backed-up cluster as seen when the restore began. It is used to detect
    * whether that cluster is still running.

@@ -49,7 +49,7 @@ export interface ExportProgress {
 }
 
 /** The last line of a page of changes. */
-export interface PageEnd {
+export interface FeedPageTrailer {
   readonly type: "cursor";
   readonly cursor: string;
   /** False if more changes are waiting. */

@@ -6,7 +6,7 @@
  * The buckets of a forecast. It counts the objects that expire within each span, and those that
  * expire later.
  */
-export const EXPIRY_SPANS = [
+export const EXPIRY_FORECAST_BUCKETS = [
   ["an hour", 60 * 60_000],
   ["a day", 24 * 60 * 60_000],
   ["7 days", 7 * 24 * 60 * 60_000],
@@ -24,7 +24,7 @@ export interface ExpiryCounts {
   readonly at_once: number;
   /**
    * The number of objects that will expire unless written again: one entry for each of
-   * `EXPIRY_SPANS`, and a last one for the rest.
+   * `EXPIRY_FORECAST_BUCKETS`, and a last one for the rest.
    */
   readonly later: readonly number[];
   /**
@@ -56,7 +56,7 @@ export interface ObjectExpiry {
   readonly is_walking: boolean;
 }
 
-export function addCounts(left: ExpiryCounts, right: ExpiryCounts): ExpiryCounts {
+export function addExpiryCounts(left: ExpiryCounts, right: ExpiryCounts): ExpiryCounts {
   return {
     objects: left.objects + right.objects,
     at_once: left.at_once + right.at_once,
@@ -74,7 +74,7 @@ export async function finishForecast(
   while (sum.next_page !== null) {
     const query = { expires_after: first.expires_after ?? "never", after: sum.next_page };
     const page = (await read(query, sum.objects)) as ExpiryForecast;
-    sum = { ...first, ...addCounts(sum, page), next_page: page.next_page };
+    sum = { ...first, ...addExpiryCounts(sum, page), next_page: page.next_page };
   }
   return sum;
 }
@@ -89,7 +89,7 @@ export function describeForecast(forecast: ExpiryForecast): string {
   const has = `${service} has ${number(objects)} ${noun} with state.`;
   if (expires_after === null || objects === 0) return `${has} None expires.`;
   const others = later.flatMap((count, i) => {
-    const span = EXPIRY_SPANS[i]?.[0];
+    const span = EXPIRY_FORECAST_BUCKETS[i]?.[0];
     return count === 0 ? [] : `, ${number(count)} ${span ? `within ${span}` : "later"}`;
   });
   const first = on_expiry === null ? "" : ` The handler ${on_expiry} runs first for each.`;

@@ -32,14 +32,14 @@ export interface LimitQueuePosition {
  * The way in which a call occupies a concurrency limit. `until-end` is a slot that the call keeps
  * even while it is suspended or paused.
  */
-export type HoldKind = "slot" | "until-end" | "permit";
+export type LimitSlotKind = "slot" | "until-end" | "permit";
 
 /** A call that holds a concurrency slot of a limit path. */
 export interface SlotHolder {
   readonly id: string;
   /** `Service/handler`, or `Service/key/handler`. */
   readonly target: string;
-  readonly kind: HoldKind;
+  readonly kind: LimitSlotKind;
   /**
    * The time since which the call has held the slot. Null if it began before its scope had a rule.
    */
@@ -63,7 +63,7 @@ export interface QuotaUsage {
 }
 
 /** The usage of the limits at one limit path (a level), such as `openai` or `openai/acme`. */
-export interface LevelUse {
+export interface LimitPathUsage {
   readonly path: string;
   readonly rule: string | null;
   readonly concurrency: number | null;
@@ -84,7 +84,7 @@ export interface LevelUse {
 }
 
 /** The usage of a rule, over all limit paths that it applies to. */
-export interface RuleUse {
+export interface LimitRuleUsage {
   readonly pattern: string;
   /**
    * The rule's pattern as its author wrote it. Present only if `pattern` has hashes in place of
@@ -104,7 +104,7 @@ export interface RuleUse {
   /** For each rate and budget, its usage at the limit path that has used the most. */
   readonly amounts: readonly QuotaUsage[];
   /** The busiest limit paths that the rule applies to. */
-  readonly levels: readonly LevelUse[];
+  readonly levels: readonly LimitPathUsage[];
 }
 
 /** A rule's usage over the last minutes, oldest first. Intervals without data are 0. */
@@ -125,7 +125,7 @@ export interface RuleHistory {
 export interface LimitUsage {
   readonly as_of: string;
   /** Only the rules that are in use. */
-  readonly rules: readonly RuleUse[];
+  readonly rules: readonly LimitRuleUsage[];
   readonly history: readonly RuleHistory[];
   readonly history_step_ms: number;
 }

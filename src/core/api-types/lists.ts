@@ -42,12 +42,15 @@ export interface Summary {
    * Ended invocations per minute of the last hour, and per half hour of the last day. The last
    * interval is still incomplete.
    */
-  readonly ended: { readonly last_hour: EndedCounts; readonly last_day: EndedCounts };
-  readonly due: DueCounts;
+  readonly ended: {
+    readonly last_hour: EndedInvocationCounts;
+    readonly last_day: EndedInvocationCounts;
+  };
+  readonly due: UpcomingWorkCounts;
 }
 
 /** The number of invocations that ended in each interval. */
-export interface EndedCounts extends CountSeries {
+export interface EndedInvocationCounts extends CountSeries {
   /** For each entry of `counts`, the number that did not succeed. */
   readonly failed: readonly number[];
 }
@@ -56,7 +59,7 @@ export interface EndedCounts extends CountSeries {
  * The work that is due in each of the next 30 minutes. Sleeps and schedules are in `GET
  * /stet/outlook`.
  */
-export interface DueCounts {
+export interface UpcomingWorkCounts {
   /** Calls that were sent with a delay. */
   readonly starts: CountSeries;
   /** The next attempt of each invocation that keeps failing. */
@@ -94,7 +97,7 @@ export interface CompletionStats {
 }
 
 /** Statistics of a handler's successful invocations. */
-export interface UsualRun {
+export interface TypicalRunStats {
   /** The median duration of the latest 100, from the first attempt to the end. */
   readonly median_ms: number;
   /** The id of the latest successful invocation, other than the one being viewed. */
@@ -159,7 +162,7 @@ export interface ProblemCause {
    */
   readonly trend: "growing" | "steady" | "recovering" | "over";
   /** Present if an operator has marked the cause as known. */
-  readonly known?: KnownNote;
+  readonly known?: KnownCauseNote;
   readonly first_at: string;
   readonly last_at: string;
   /** The earliest next attempt of any invocation in the group. */
@@ -171,7 +174,7 @@ export interface ProblemCause {
 }
 
 /** An operator's note on a cause, set by `PUT /stet/known-causes/{fingerprint}`. */
-export interface KnownNote {
+export interface KnownCauseNote {
   readonly note: string;
   readonly by: string | null;
   readonly at: string;
@@ -179,7 +182,7 @@ export interface KnownNote {
 }
 
 /** A page of the invocation ids that a bulk operation selects. */
-export interface IdPage {
+export interface SelectedInvocationIdPage {
   readonly ids: readonly string[];
   /** The cursor of the next page, or null on the last page. */
   readonly next_page: string | null;

@@ -45,7 +45,7 @@ export interface ObjectList {
 }
 
 /** Says why a list may lack objects; undefined if it is complete. */
-export function describeIncomplete({ complete, unreadable }: ObjectList): string | undefined {
+export function explainIncompleteList({ complete, unreadable }: ObjectList): string | undefined {
   if (complete) return undefined;
   if (unreadable === undefined) return "The index is still being built. Objects may be missing";
   const { scope, key, field } = unreadable;

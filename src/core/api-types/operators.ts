@@ -1,7 +1,7 @@
 /** The replies of services for operators, on the node port and at `/stet/cluster/{service}`. */
 import type { RestoredBackup } from "./backups.ts";
 
-export interface MethodReport {
+export interface ContractMethodReport {
   readonly name: string;
   /** Missing if the service has no handler for the method. */
   readonly handler: string | undefined;
@@ -18,7 +18,7 @@ export interface ContractReport {
   readonly protobufService: string;
   readonly revision: number;
   readonly updatedAtMs: number;
-  readonly methods: readonly MethodReport[];
+  readonly methods: readonly ContractMethodReport[];
   /** Each sentence names something that does not work with this contract. */
   readonly remarks: readonly string[];
 }
@@ -61,7 +61,7 @@ export interface KeyReport {
  * The response to `keys.destroy`: the signed receipt for the destruction of a scope's encryption
  * key.
  */
-export interface DestructionReport extends SignedReceipt {
+export interface KeyDestructionReport extends SignedReceipt {
   readonly publicKey: string;
   /** These nodes may still have the key in memory. */
   readonly pendingNodes: readonly number[];

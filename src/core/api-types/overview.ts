@@ -2,10 +2,16 @@
  * The responses of the routes that serve the console. This file has only types, so that the console
  * can import it.
  */
-import type { CountSeries, IndexProgress, KnownNote, ProblemCause, StateCounts } from "./lists.ts";
+import type {
+  CountSeries,
+  IndexProgress,
+  KnownCauseNote,
+  ProblemCause,
+  StateCounts,
+} from "./lists.ts";
 
 /** `GET /stet/outlook`: the data for the start page that is not in the invocation index. */
-export interface Outlook {
+export interface StartPageOutlook {
   readonly as_of: string;
   /** Sleeps that end in each of the next 30 minutes. */
   readonly timers: CountSeries;
@@ -62,7 +68,7 @@ export interface FailingSchedule {
   readonly name: string;
   /** Identifies the problem when an operator marks it as known. */
   readonly fingerprint: string;
-  readonly known?: KnownNote;
+  readonly known?: KnownCauseNote;
   readonly failures_in_row: number;
   /** The schedule makes no more calls until it is resumed. */
   readonly is_stopped: boolean;

@@ -33,7 +33,7 @@ export interface MetadataEffect {
 }
 
 /** The effects of a service's `stet.*` metadata. Empty lists are omitted. */
-export interface ServiceReport {
+export interface ServiceMetadataReport {
   readonly in_force?: readonly MetadataEffect[] | undefined;
   /**
    * Warnings about metadata that has no effect or is unclear, and about flow-control limits that
@@ -62,7 +62,9 @@ interface MissedCalls {
  * Returns the lines to print after a registration. A warning that several services share appears
  * once.
  */
-export function printReports(services: readonly (ServiceReport & { readonly name?: string })[]) {
+export function formatMetadataReports(
+  services: readonly (ServiceMetadataReport & { readonly name?: string })[],
+) {
   const warnings = new Set(services.flatMap((service) => service.warnings ?? []));
   for (const { name = "the service", missed_calls: missed } of services) {
     if (missed !== undefined) warnings.add(describeMissedCalls(name, missed));
@@ -88,7 +90,7 @@ export function scopeMetadataOf(service: ServiceReply | undefined): string | und
 }
 
 /** `GET /services/{name}`. Its other members are the settings of the service. */
-export interface ServiceReply extends ServiceName, ServiceReport {
+export interface ServiceReply extends ServiceName, ServiceMetadataReport {
   readonly ty: "Service" | "VirtualObject" | "Workflow";
   readonly handlers: readonly HandlerReply[];
   readonly deployment_id: string;

@@ -11,7 +11,7 @@ export type ReleaseState = "running" | "promoted" | "rolled-back" | "superseded"
  * The outcomes of the calls that went to the new deployment of a gradual release, or of those that
  * went to the old ones.
  */
-export interface SideFigures {
+export interface ReleaseSideStats {
   readonly calls: number;
   /** Calls with a failed attempt. */
   readonly failed: number;
@@ -27,14 +27,14 @@ export interface SideFigures {
  * Call statistics of the new and the old deployments in a gradual release. They cover the calls
  * that began while the new deployment's traffic share was `percent`.
  */
-export interface ReleaseFigures {
+export interface ReleaseStats {
   /** Such as `Cart/add`; null for all handlers together. */
   readonly handler: string | null;
   readonly percent: number;
   /** The figures cover only the last one to two minutes. */
   readonly is_recent: boolean;
-  readonly new: SideFigures;
-  readonly old: SideFigures;
+  readonly new: ReleaseSideStats;
+  readonly old: ReleaseSideStats;
 }
 
 /**
@@ -49,7 +49,7 @@ export interface ReleaseChangeReply {
   readonly by: "operator" | "stet";
   readonly reason?: string | undefined;
   /** The call statistics on which Stet based this change. */
-  readonly figures?: ReleaseFigures | undefined;
+  readonly figures?: ReleaseStats | undefined;
 }
 
 /** The summary of a deployment's last release in `GET /deployments`. */
@@ -85,7 +85,7 @@ export interface ReleaseReply extends ReleaseSummary {
    * The figures at the current share, first for all handlers together and then for each. Only for a
    * running release.
    */
-  readonly figures?: readonly ReleaseFigures[] | undefined;
+  readonly figures?: readonly ReleaseStats[] | undefined;
   /** A sentence that explains why the release has not advanced yet. Only for a running release. */
   readonly waits_for?: string | undefined;
   /**

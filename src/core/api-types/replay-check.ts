@@ -10,20 +10,26 @@ import type { StepKind } from "#core/journal/step-kinds";
  * The kinds of work that need a handler. A `running` call has recorded steps, whatever its current
  * status; a `queued` call has none yet.
  */
-export const NEED_KINDS = ["running", "queued", "delayed", "schedule", "subscription"] as const;
+export const CODE_DEPENDENT_KINDS = [
+  "running",
+  "queued",
+  "delayed",
+  "schedule",
+  "subscription",
+] as const;
 
-export type NeedKind = (typeof NEED_KINDS)[number];
+export type CodeDependentKind = (typeof CODE_DEPENDENT_KINDS)[number];
 
 /** Formats a count, such as `2 delayed calls`. Without a kind, the noun is "call". */
-export function countedAs(kind: NeedKind | undefined, count: number): string {
+export function formatDependentCount(kind: CodeDependentKind | undefined, count: number): string {
   const isSource = kind === "schedule" || kind === "subscription";
   const noun = isSource ? kind : `${kind ?? ""} call`.trim();
   return `${count} ${plural(count, noun)}`;
 }
 
 /** Calls, schedules or subscriptions that need the same handler of the same deployment. */
-export interface CodeNeed {
-  readonly kind: NeedKind;
+export interface CodeDependents {
+  readonly kind: CodeDependentKind;
   readonly service: string;
   readonly handler: string;
   readonly service_type: "service" | "virtual-object" | "workflow" | null;
@@ -54,9 +60,9 @@ export interface DeploymentState {
 }
 
 /** `GET /stet/deployments/needs`. */
-export interface NeedsReport {
+export interface CodeDependentsReport {
   readonly deployments: readonly DeploymentState[];
-  readonly needs: readonly CodeNeed[];
+  readonly needs: readonly CodeDependents[];
 }
 
 /** A step as the journal recorded it, or as the new code attempted it. */
@@ -79,7 +85,7 @@ export interface ReplayProblem {
    * The kind of work affected, such as delayed calls or a schedule. Set only if that work has no
    * recorded steps to replay.
    */
-  readonly kind?: NeedKind | undefined;
+  readonly kind?: CodeDependentKind | undefined;
   /** The id of an affected call or subscription, or the name of an affected schedule. */
   readonly example: string;
   /** The number of calls with this problem. */
@@ -87,7 +93,7 @@ export interface ReplayProblem {
 }
 
 /** The results of the replay check for one handler. */
-export interface HandlerReport {
+export interface HandlerReplayReport {
   /** `Service/handler`. */
   readonly handler: string;
   readonly calls: number;
@@ -111,10 +117,10 @@ export interface ReplayReport {
   readonly unstarted?: number;
   /** The number of `calls` that also fail without the new code. They do not count as `failures`. */
   readonly already_failing?: number;
-  readonly handlers: readonly HandlerReport[];
+  readonly handlers: readonly HandlerReplayReport[];
 }
 
 /** True if all journals were skipped, so that the report says nothing about steps. */
-export function hasSkippedAll({ calls, unstarted = 0, skipped }: ReplayReport): boolean {
+export function hasSkippedAllJournals({ calls, unstarted = 0, skipped }: ReplayReport): boolean {
   return calls === unstarted && skipped > 0;
 }

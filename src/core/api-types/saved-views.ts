@@ -24,7 +24,7 @@ export interface SavedView extends Authorship {
 /**
  * `GET /stet/known-causes`: a cause of invocation failures that an operator has marked as known.
  */
-export interface KnownCause extends Authorship {
+export interface KnownFailureCause extends Authorship {
   readonly fingerprint: string;
   readonly note: string;
   /** When the mark expires. */
@@ -35,6 +35,6 @@ export interface SavedViewList {
   readonly views: readonly SavedView[];
 }
 
-export interface KnownCauseList {
-  readonly known_causes: readonly KnownCause[];
+export interface KnownFailureCauseList {
+  readonly known_causes: readonly KnownFailureCause[];
 }

@@ -2,12 +2,12 @@
 import type { FiringCause, ScheduleResult } from "#core/model/index";
 
 /** A time at which a schedule makes a call. */
-export interface FiringReply {
+export interface ScheduleFiringReply {
   readonly due: string;
   readonly cause: FiringCause;
 }
 
-export interface FiringResult extends FiringReply {
+export interface ScheduleFiringResult extends ScheduleFiringReply {
   readonly outcome: ScheduleResult["outcome"];
   readonly at: string;
   readonly invocation_id: string | null;
@@ -25,13 +25,13 @@ export interface ScheduleReply {
   readonly when: string;
   readonly next: string | null;
   readonly paused_at: string | null;
-  readonly running: readonly (FiringReply & {
+  readonly running: readonly (ScheduleFiringReply & {
     readonly invocation_id: string;
     readonly started_at: string;
   })[];
-  readonly waiting: readonly FiringReply[];
+  readonly waiting: readonly ScheduleFiringReply[];
   readonly backfill: { readonly next: string; readonly until: string } | null;
-  readonly results: readonly FiringResult[];
+  readonly results: readonly ScheduleFiringResult[];
   readonly calls: number;
   readonly failures_in_row: number;
   readonly revision: number;
@@ -72,7 +72,7 @@ export interface BulkScheduleChange {
 /**
  * Says how one schedule or rule changed when a client applied a declared set of schedules or rules.
  */
-export interface SetChange {
+export interface DeclaredSetChange {
   readonly name: string;
   readonly change: "created" | "changed" | "unchanged" | "deleted";
   /** The fields that differ, if `change` is `changed`. */
@@ -83,6 +83,6 @@ export interface SetChange {
  * The last line of the response when a client applies a declared set of schedules or rules: the
  * changes made, or an error.
  */
-export type AppliedSet =
-  | { readonly changes: readonly SetChange[] }
+export type ApplyDeclaredSetReply =
+  | { readonly changes: readonly DeclaredSetChange[] }
   | { readonly error: { readonly code: string; readonly message: string } };

@@ -30,7 +30,7 @@ export interface PausedQueues {
  * The services of a cluster that was paused after a restore: `released` ones run again, and `held`
  * ones still wait. Both lists are sorted by name.
  */
-export interface PauseView {
+export interface ClusterPauseView {
   readonly released: readonly string[];
   readonly held: readonly string[];
 }
@@ -47,7 +47,7 @@ export interface ClusterResumeReply {
    */
   readonly wasPaused?: boolean;
   /** Missing unless the cluster is still paused. */
-  readonly pause?: PauseView | undefined;
+  readonly pause?: ClusterPauseView | undefined;
 }
 
 /**
@@ -85,7 +85,7 @@ export interface ClusterOverview extends ClusterBackupInfo {
    */
   readonly notices?: ClusterOverview["problems"];
   /** Missing unless the cluster is paused. */
-  readonly pause?: PauseView;
+  readonly pause?: ClusterPauseView;
 }
 
 export interface ClusterNode {

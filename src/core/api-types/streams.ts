@@ -56,7 +56,7 @@ export interface StreamDetails extends ListedStream {
   readonly waiting_invocations: readonly string[];
 }
 
-export interface ShownMessage {
+export interface StreamMessageView {
   /** The message as text. In a JSON stream, this is its JSON as stored. */
   readonly text?: string;
   /** Replaces `text` if the message is not valid UTF-8. */
@@ -73,7 +73,7 @@ export interface StreamMessagePage {
    * it.
    */
   readonly is_first: boolean;
-  readonly messages: readonly ShownMessage[];
+  readonly messages: readonly StreamMessageView[];
   readonly next_offset: string;
   /** No later messages exist at the moment. */
   readonly is_up_to_date: boolean;

@@ -21,7 +21,7 @@ export interface SubscriptionBody {
  */
 export type SubscriptionState = "starting" | "running" | "stuck" | "paused" | "held";
 
-export interface StreamBody {
+export interface SourceStreamStatus {
   readonly stream: string;
   /** The node that reads this source stream, such as a Kafka partition. */
   readonly node: number | null;
@@ -52,7 +52,7 @@ export interface SubscriptionStatus extends SubscriptionBody {
    * rows of a PostgreSQL outbox table.
    */
   readonly refused: number;
-  readonly streams: readonly StreamBody[];
+  readonly streams: readonly SourceStreamStatus[];
   readonly troubles: readonly SubscriptionProblemBody[];
   readonly created_at: string;
 }

@@ -9,15 +9,15 @@
  * | `GET /invocations/{id}/journal/{index}/input`, `…/result` | one payload, as a file |
  * | `GET /invocations/{id}/timing` | `TimingView` |
  * | `GET /invocations/{id}/state?preview=` | `StateHistory` |
- * | `GET /services/{service}/handlers/{handler}/steps` | `HandlerSteps` |
+ * | `GET /services/{service}/handlers/{handler}/steps` | `HandlerStepStats` |
  * | `GET /objects/{service}?prefix=&scope=&after=&limit=` | `ObjectList` |
  * | `GET /objects/{service}/{key}?scope=&preview=` | `ObjectView` |
  * | `GET /changes?invocation=` | events, see `ChangeEvents` |
  * | `GET /changes` | events, see `ChangeEvents` |
  * | `POST /invocations` with `CallBody` | 202 `CallAcceptedReply` |
- * | `POST /invocations/{id}/complete` with `CompleteBody` | 200 `CompleteReply` |
+ * | `POST /invocations/{id}/complete` with `CompleteStepBody` | 200 `CompleteStepReply` |
  * | `POST /invocations/{id}/rerun` with `RerunBody` | 200 `RerunReply` |
- * | `POST /services/{service}/state?wait=5s`, which is not below `/stet` | 200 `StateWritten` |
+ * | `POST /services/{service}/state?wait=5s`, which is not below `/stet` | 200 `WriteStateReply` |
  *
  * Times are ISO 8601 strings such as `2026-12-22T08:30:00.000Z`. Null means absent or unknown. A
  * refusal is `{ "message": …, "restate_code": … }`, with its code in the header `stet-error`.
@@ -26,8 +26,8 @@
 import type { State } from "#core/filter-words/index";
 import type { StepKind } from "#core/journal/step-kinds";
 import type { ObjectExpiry } from "./expiry.ts";
-import type { HoldKind, LimitQueuePosition, SlotHolder } from "./limit-usage.ts";
-import type { UsualRun } from "./lists.ts";
+import type { LimitQueuePosition, LimitSlotKind, SlotHolder } from "./limit-usage.ts";
+import type { TypicalRunStats } from "./lists.ts";
 
 /** A part of a sentence. Concatenating the `text` of all parts gives the sentence. */
 export interface SentencePart {
@@ -74,7 +74,7 @@ export interface InvocationView extends TargetView {
   /** The number of calls waiting for this invocation's key lock. Earlier versions omit it. */
   readonly behind?: number;
   /** The key lock, permits and concurrency slots held. Earlier versions omit this field. */
-  readonly holds?: readonly HoldView[];
+  readonly holds?: readonly HeldResourceView[];
   readonly created_at: string;
   /** The requested start time, if there is one. */
   readonly start_at: string | null;
@@ -95,7 +95,7 @@ export interface InvocationView extends TargetView {
   /** The invocation was cancelled, and its handler may still be running compensations. */
   readonly is_being_cancelled?: boolean;
   /** Null if the invocation has ended or its code is registered. Earlier versions omit this. */
-  readonly missing_code?: MissingCode | null;
+  readonly missing_code?: MissingDeploymentView | null;
   readonly idempotency_key: string | null;
   readonly limit_key: string | null;
   readonly called_by: InvocationLink | null;
@@ -110,11 +110,11 @@ export interface InvocationView extends TargetView {
    * Statistics of other invocations of the same handler, or null if none has succeeded. Omitted in
    * change events, and while the invocation index is incomplete or busy.
    */
-  readonly usual?: UsualRun | null;
+  readonly usual?: TypicalRunStats | null;
 }
 
-export interface HoldView {
-  readonly kind: HoldKind | "key";
+export interface HeldResourceView {
+  readonly kind: LimitSlotKind | "key";
   /** The locked object key, or the path of the limit under which the slot is held. */
   readonly name: string;
   /** Set for a leased slot, which is freed at this time unless the call has started. */
@@ -122,7 +122,7 @@ export interface HoldView {
 }
 
 /** Explains why an invocation may have no deployment to continue on. */
-export interface MissingCode {
+export interface MissingDeploymentView {
   /**
    * `removed`: its deployment was removed, but may still respond. `replaced`: the deployment was
    * replaced by a revision without the handler. `unknown`: no address is known for the handler.
@@ -247,13 +247,13 @@ export interface StepColumns {
     readonly code: number;
     readonly message: string;
   }[];
-  readonly called: readonly ({ readonly row: number } & CalledLink)[];
+  readonly called: readonly ({ readonly row: number } & CalleeLink)[];
   /** The time at which a sleep ends or a delayed call starts. */
   readonly until: readonly { readonly row: number; readonly at: string }[];
 }
 
 /** The invocation that a step called or attached to. `id` is null until it is recorded. */
-export interface CalledLink {
+export interface CalleeLink {
   readonly id: string | null;
   readonly target: TargetView | null;
 }
@@ -280,9 +280,9 @@ export interface TimingView {
    * The critical path: the steps that determined the invocation's duration. A long call is followed
    * by its callee's steps.
    */
-  readonly path: readonly PathStep[];
+  readonly path: readonly CriticalPathStep[];
   /** Step statistics of the handler's other invocations. Null if fewer than three are known. */
-  readonly usual: HandlerSteps | null;
+  readonly usual: HandlerStepStats | null;
 }
 
 /**
@@ -297,7 +297,7 @@ interface NamedSteps {
   readonly failed_tries: number;
 }
 
-export interface PathStep extends NamedSteps {
+export interface CriticalPathStep extends NamedSteps {
   readonly invocation: string;
   /** The call depth of the step, relative to the requested invocation. */
   readonly depth: number;
@@ -308,15 +308,15 @@ export interface PathStep extends NamedSteps {
 }
 
 /** `GET /stet/services/{service}/handlers/{handler}/steps` */
-export interface HandlerSteps {
+export interface HandlerStepStats {
   /** The number of invocations sampled: the latest successful ones, at most 100. */
   readonly sampled: number;
   readonly median_ms: number | null;
   /** Sorted by `total_ms`, the largest first. */
-  readonly steps: readonly UsualStep[];
+  readonly steps: readonly StepStats[];
 }
 
-export interface UsualStep extends NamedSteps {
+export interface StepStats extends NamedSteps {
   readonly total_ms: number;
   /** The median duration. An invocation that repeats the step contributes its mean. */
   readonly median_ms: number;
@@ -330,14 +330,14 @@ export interface UsualStep extends NamedSteps {
 export interface StateHistory {
   readonly as_of: string;
   /** The state when the first attempt began, or the current state if no attempt has begun. */
-  readonly before: readonly PastValue[];
+  readonly before: readonly PastStateValue[];
   /** The state changes while the invocation ran, in order. */
   readonly changes: readonly StateChange[];
   /** The history is truncated, because it has more than 1,000 names or 10,000 changes. */
   readonly is_cut: boolean;
 }
 
-export interface PastValue {
+export interface PastStateValue {
   readonly name: string;
   /** Null if the value was not set, or is unknown. */
   readonly value: {
@@ -361,7 +361,7 @@ export interface PastValue {
   readonly invocation: string | null;
 }
 
-export interface StateChange extends Pick<PastValue, "value"> {
+export interface StateChange extends Pick<PastStateValue, "value"> {
   readonly invocation: string;
   readonly index: number;
   readonly at: string;
@@ -410,7 +410,7 @@ export interface ObjectView {
   /** The total number of waiters for the lock. */
   readonly waiting: number;
   /** The first 100 waiters. */
-  readonly queue: readonly QueuedView[];
+  readonly queue: readonly LockWaiterView[];
   readonly promises: readonly PromiseView[];
   /** Omitted unless the object has state that can expire. */
   readonly expiry?: ObjectExpiry | undefined;
@@ -427,7 +427,7 @@ export interface StateValue {
 }
 
 /** A waiter for a lock: an invocation, or a change of the state by an operator. */
-export type QueuedView =
+export type LockWaiterView =
   | ({ readonly kind: "invocation" } & InvocationLink)
   | { readonly kind: "state-change" };
 
@@ -497,7 +497,7 @@ export interface InvocationOutcome {
  * The body of `POST /stet/invocations/{id}/complete`. It has one of `awakeable`, `promise` and
  * `step`, and one of `value` and `failure`.
  */
-export interface CompleteBody {
+export interface CompleteStepBody {
   readonly awakeable?: string;
   readonly promise?: string;
   /** The journal index or name of a `run` step that has no result yet. */
@@ -509,7 +509,7 @@ export interface CompleteBody {
 }
 
 /** The response to `POST /stet/invocations/{id}/complete`. */
-export interface CompleteReply {
+export interface CompleteStepReply {
   readonly completed:
     | { readonly awakeable: string }
     | { readonly promise: string }
@@ -517,7 +517,7 @@ export interface CompleteReply {
 }
 
 /** Body of `POST /stet/invocations/{id}/rerun`. */
-export interface RerunBody extends Pick<CompleteBody, "value" | "failure"> {
+export interface RerunBody extends Pick<CompleteStepBody, "value" | "failure"> {
   /** The journal index or name of the step that runs again, or gets `value` or `failure`. */
   readonly step?: number | string;
   /** Any JSON value. If omitted, the rerun keeps the invocation's input. */
@@ -550,7 +550,7 @@ export interface RerunReply {
  * version, the status is 409 `STATE_CHANGED` and nothing is written. If the object is still busy
  * after the wait, the status is 202 and the change stays queued.
  */
-export interface StateWritten {
+export interface WriteStateReply {
   /** The version of the new state. */
   readonly version: string;
 }

@@ -1,5 +1,5 @@
 /** Derives a cluster's problems from its status, using the texts of the condition table. */
-import { type Condition, describeSubject } from "#base/conditions";
+import { type Condition, describeConditionSubject } from "#base/conditions";
 import { plural } from "#base/plural";
 import type { NodeReport, PartitionReply, StatusNodeReply, StatusReply } from "#cluster";
 import { CONDITION_KINDS, type ConditionCode } from "#core/conditions/condition-table";
@@ -101,7 +101,7 @@ function problemsOfNodes(nodes: readonly StatusNodeReply[]): ClusterProblem[] {
 
 /** Describes a condition, as text to append to a node's name. */
 function describeCondition(condition: Condition): string {
-  const subject = describeSubject(condition);
+  const subject = describeConditionSubject(condition);
   const more = condition.unlistedCount === undefined ? "" : `, ${condition.unlistedCount} more`;
   return `${subject === "" ? "" : `, ${subject}${more}`}: ${condition.message}`;
 }

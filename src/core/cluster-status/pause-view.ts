@@ -2,7 +2,7 @@
  * Describes which services of a paused cluster run and which are held. The CLI and the console
  * share these texts.
  */
-import type { PauseView } from "#core/api-types/server";
+import type { ClusterPauseView } from "#core/api-types/server";
 
 /** The maximum number of names in one sentence. */
 const NAMED_MAX = 20;
@@ -18,7 +18,7 @@ export function listNames(names: readonly string[], max = NAMED_MAX): string {
  * Returns three lines about a paused cluster: the services that were resumed, those that are still
  * paused, and the command that ends the pause.
  */
-export function describePause({ released, held }: PauseView): readonly string[] {
+export function describePause({ released, held }: ClusterPauseView): readonly string[] {
   return [
     `Resumed services: ${listNames(released)}`,
     `Held services: ${listNames(held)}`,

@@ -1,6 +1,6 @@
 import type { StatusReply } from "#cluster";
 import type { ClusterBackupInfo } from "#core/api-types/backups";
-import type { PauseView } from "#core/api-types/server";
+import type { ClusterPauseView } from "#core/api-types/server";
 import type { ConditionCode } from "#core/conditions/condition-table";
 import { type ClusterProblem, findNotices, findProblems } from "./cluster-problems.ts";
 import { countPartitions, type PartitionCounts } from "./count-partitions.ts";
@@ -22,7 +22,7 @@ export interface ClusterView extends StatusReply, ClusterBackupInfo {
    */
   readonly notices?: readonly ClusterProblem[];
   /** Missing unless the cluster is paused. */
-  readonly pause?: PauseView;
+  readonly pause?: ClusterPauseView;
 }
 
 /**

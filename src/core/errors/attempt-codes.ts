@@ -101,6 +101,6 @@ export function adviceForAttempt(code: string | undefined): string | undefined {
  * Returns the advice to show next to an attempt's error. An error that the handler threw gets none,
  * because its message says enough.
  */
-export function adviceBesideError(code: string | undefined): string | undefined {
+export function adviceUnlessHandlerError(code: string | undefined): string | undefined {
   return code === "RT0007" ? undefined : adviceForAttempt(code);
 }

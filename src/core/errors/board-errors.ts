@@ -1,6 +1,6 @@
 import { defineErrors } from "./error-definition.ts";
 
-export const BOARD_ERRORS = defineErrors({
+export const SAVED_VIEW_ERRORS = defineErrors({
   VIEW_NOT_FOUND: {
     status: 404,
     meaning: "There is no saved view with this name",

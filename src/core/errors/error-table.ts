@@ -1,5 +1,5 @@
 import { ACCESS_ERRORS } from "./access-errors.ts";
-import { BOARD_ERRORS } from "./board-errors.ts";
+import { SAVED_VIEW_ERRORS } from "./board-errors.ts";
 import { CALL_ERRORS } from "./call-errors.ts";
 import { CHANGE_FEED_ERRORS } from "./change-feed-errors.ts";
 import { CLUSTER_ERRORS, COMMAND_ERRORS } from "./cluster-errors.ts";
@@ -11,7 +11,7 @@ import { EVENT_ERRORS } from "./event-errors.ts";
 import { KAFKA_ERRORS } from "./kafka-errors.ts";
 import { NODE_ERRORS, SNAPSHOT_ERRORS } from "./node-errors.ts";
 import { OBJECT_ERRORS } from "./object-errors.ts";
-import { OPERATION_ERRORS } from "./operation-errors.ts";
+import { BULK_OPERATION_ERRORS } from "./operation-errors.ts";
 import { REQUEST_ERRORS } from "./request-errors.ts";
 import { SCHEDULE_ERRORS } from "./schedule-errors.ts";
 import { STREAM_ERRORS } from "./stream-errors.ts";
@@ -33,8 +33,8 @@ export const ERRORS = {
   ...EVENT_ERRORS,
   ...STREAM_ERRORS,
   ...OBJECT_ERRORS,
-  ...OPERATION_ERRORS,
-  ...BOARD_ERRORS,
+  ...BULK_OPERATION_ERRORS,
+  ...SAVED_VIEW_ERRORS,
   ...CONTRACT_ERRORS,
   ...KAFKA_ERRORS,
   ...ACCESS_ERRORS,

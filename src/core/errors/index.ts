@@ -1,4 +1,4 @@
-export { ATTEMPT_CODES, adviceBesideError, adviceForAttempt } from "./attempt-codes.ts";
+export { ATTEMPT_CODES, adviceForAttempt, adviceUnlessHandlerError } from "./attempt-codes.ts";
 export type { ErrorDefinition } from "./error-definition.ts";
 export { GRPC_STATUSES } from "./error-definition.ts";
 export type { ErrorCode } from "./error-table.ts";

@@ -1,6 +1,6 @@
 import { defineErrors } from "./error-definition.ts";
 
-export const OPERATION_ERRORS = defineErrors({
+export const BULK_OPERATION_ERRORS = defineErrors({
   OPERATION_NOT_FOUND: {
     status: 404,
     meaning: "No node has an operation of this id",

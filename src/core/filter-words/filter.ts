@@ -34,7 +34,7 @@ export interface TextPattern {
 }
 
 /** The values of the filter word `waits:`, which name what an invocation is waiting for. */
-export const WAITS = [
+export const FILTER_WAIT_KINDS = [
   /** The lock on its key, a limit, or a free execution slot. */
   "lock",
   /** The start time of a delayed call. */
@@ -53,7 +53,7 @@ export const WAITS = [
    */
   "lost",
 ] as const;
-export type FilterWaitKind = (typeof WAITS)[number];
+export type FilterWaitKind = (typeof FILTER_WAIT_KINDS)[number];
 
 /** A point in time: relative to now, or absolute such as `2026-12-24T18:00:00Z`. */
 export type FilterTime = { readonly agoMs: number } | { readonly time: string };
@@ -82,5 +82,5 @@ export type FilterCondition =
 export type FilterTerm = FilterCondition & { readonly isNot: boolean };
 
 /** The sort orders of a list of invocations. The first is the default. */
-export const SORTS = ["newest", "oldest", "changed", "longest", "tries"] as const;
-export type Sort = (typeof SORTS)[number];
+export const INVOCATION_SORT_ORDERS = ["newest", "oldest", "changed", "longest", "tries"] as const;
+export type InvocationSortOrder = (typeof INVOCATION_SORT_ORDERS)[number];

@@ -1,4 +1,4 @@
-import type { FilterTerm, Sort } from "./filter.ts";
+import type { FilterTerm, InvocationSortOrder } from "./filter.ts";
 
 /** A query over all invocations, from the console or the CLI. The response is JSON. */
 export type IndexQuery =
@@ -7,7 +7,7 @@ export type IndexQuery =
   | InvocationListQuery
   | InvocationIdsQuery
   | InvocationGroupsQuery
-  | UsualRunQuery;
+  | HandlerStatsQuery;
 
 /**
  * Options of a query that clients poll. When a response is refreshed, its expensive statistics may
@@ -38,7 +38,7 @@ export interface TrafficQuery extends PolledQuery {
 }
 
 /** Requests the statistics of a handler's successful invocations. */
-export interface UsualRunQuery {
+export interface HandlerStatsQuery {
   readonly kind: "usual";
   readonly service: string;
   readonly handler: string;
@@ -78,7 +78,7 @@ export interface InvocationIdsQuery extends OperationQuery {
 export interface InvocationListQuery extends PolledQuery {
   readonly kind: "list";
   readonly terms: readonly FilterTerm[];
-  readonly sort: Sort;
+  readonly sort: InvocationSortOrder;
   /** The `next_page` of the previous page. */
   readonly after: string | undefined;
   readonly limit: number;

@@ -7,20 +7,26 @@ export type {
   FilterTerm,
   FilterTime,
   FilterWaitKind,
+  InvocationSortOrder,
   PayloadField,
-  Sort,
   TextField,
   TextPattern,
 } from "./filter.ts";
-export { isPayloadField, SORTS, TEXT_FIELDS } from "./filter.ts";
+export { INVOCATION_SORT_ORDERS, isPayloadField, TEXT_FIELDS } from "./filter.ts";
 export { findText } from "./find-text.ts";
 export type {
+  HandlerStatsQuery,
   IndexQuery,
   InvocationGroupsQuery,
   InvocationIdsQuery,
   InvocationListQuery,
-  UsualRunQuery,
 } from "./index-query.ts";
 export { type ParsedFilter, parseFilter } from "./parse-filter.ts";
 export { printWord } from "./print-word.ts";
-export { ENDED, STATE_WORDS, STATES, type State, UNFINISHED } from "./states.ts";
+export {
+  ENDED_STATES,
+  INVOCATION_STATES,
+  STATE_WORDS,
+  type State,
+  UNFINISHED_STATES,
+} from "./states.ts";

@@ -1,6 +1,7 @@
 import { parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
 import {
+  FILTER_WAIT_KINDS,
   type FilterCondition,
   type FilterTerm,
   type FilterTime,
@@ -8,7 +9,6 @@ import {
   TEXT_FIELDS,
   type TextField,
   type TextPattern,
-  WAITS,
 } from "./filter.ts";
 import { type FilterWord, splitWords } from "./split-words.ts";
 import { STATE_WORDS } from "./states.ts";
@@ -104,7 +104,7 @@ function statesOf(values: readonly TextPattern[]) {
 
 function waitOf(value: TextPattern, word: FilterWord): FilterWaitKind {
   const text = textOf(value).toLowerCase();
-  return WAITS.find((wait) => wait === text) ?? unknown(word, WAITS);
+  return FILTER_WAIT_KINDS.find((wait) => wait === text) ?? unknown(word, FILTER_WAIT_KINDS);
 }
 
 function momentOf(word: FilterWord): FilterTime {

@@ -1,5 +1,5 @@
 /** The states of an invocation, as the API, the CLI and the console name them. */
-export const STATES = [
+export const INVOCATION_STATES = [
   /** Waits for its key, for a limit, or for a free execution slot. */
   "queued",
   /** Waits for its start time. */
@@ -17,12 +17,14 @@ export const STATES = [
   "killed",
 ] as const;
 
-export type State = (typeof STATES)[number];
+export type State = (typeof INVOCATION_STATES)[number];
 
 /** The final states. */
-export const ENDED: readonly State[] = ["succeeded", "failed", "cancelled", "killed"];
+export const ENDED_STATES: readonly State[] = ["succeeded", "failed", "cancelled", "killed"];
 /** The states that are not final. */
-export const UNFINISHED: readonly State[] = STATES.filter((state) => !ENDED.includes(state));
+export const UNFINISHED_STATES: readonly State[] = INVOCATION_STATES.filter(
+  (state) => !ENDED_STATES.includes(state),
+);
 
 /**
  * Maps each state word of a filter to its states. It includes words for groups of states, and the
@@ -30,10 +32,10 @@ export const UNFINISHED: readonly State[] = STATES.filter((state) => !ENDED.incl
  */
 export const STATE_WORDS: ReadonlyMap<string, readonly State[]> = new Map<string, readonly State[]>(
   [
-    ...STATES.map((state) => [state, [state]] as const),
-    ["unfinished", UNFINISHED],
-    ["ended", ENDED],
-    ["completed", ENDED],
+    ...INVOCATION_STATES.map((state) => [state, [state]] as const),
+    ["unfinished", UNFINISHED_STATES],
+    ["ended", ENDED_STATES],
+    ["completed", ENDED_STATES],
     ["pending", ["queued"]],
     ["ready", ["queued"]],
     ["backing-off", ["failing"]],

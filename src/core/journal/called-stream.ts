@@ -26,7 +26,7 @@ export function calledStream(target: Target | null | undefined): string | undefi
  * Returns the full name of a stream that a handler has named, given the handler's scope and the
  * `stet.scope` metadata of its service (`rule`).
  */
-export function streamInScope(
+export function qualifyStreamName(
   name: string,
   scope: string | null,
   rule: string | undefined,

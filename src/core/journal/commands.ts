@@ -15,7 +15,7 @@ import {
 } from "#core/model/index";
 import { type AttachTarget, type CallRequest, COMMAND_READERS } from "#core/service-protocol/index";
 import type { EntryPrinter } from "./entry-printer.ts";
-import { keysAsJson, nameOfSignal, outcomeOf } from "./outcome.ts";
+import { encodeStateKeysAsJson, nameOfSignal, toStepOutcome } from "./outcome.ts";
 import type { StepKind } from "./step-kinds.ts";
 
 /** The handler that a step calls. */
@@ -115,7 +115,7 @@ const COMMANDS: Descriptions = {
   },
   output: {
     kind: "output",
-    details: ({ result }) => outcomeOf(result),
+    details: ({ result }) => toStepOutcome(result),
     json: ({ result }, print) => ({ result: print.result(result) }),
   },
   run: { ...PLAIN, kind: "run", isNameShort: true },
@@ -133,7 +133,7 @@ const COMMANDS: Descriptions = {
   getEagerStateKeys: {
     kind: "get-state-keys",
     needs: "state",
-    details: ({ keys }) => ({ result: keysAsJson(keys) }),
+    details: ({ keys }) => ({ result: encodeStateKeysAsJson(keys) }),
     json: ({ keys }, { whole }) => ({ state_keys: whole(() => keys) }),
   },
   setState: {
@@ -277,7 +277,7 @@ function jsonOf<Name extends CommandName>(
  * step sends is shown as its input.
  */
 function givenBy(result: NotificationResult): StepDetails {
-  const { result: input, failure } = outcomeOf(result);
+  const { result: input, failure } = toStepOutcome(result);
   return { ...(input && { input }), ...(failure && { failure }) };
 }
 

@@ -16,7 +16,7 @@ import {
   type StepTarget,
   traitsOfCommand,
 } from "./commands.ts";
-import { nameOfSignal, outcomeOf } from "./outcome.ts";
+import { nameOfSignal, toStepOutcome } from "./outcome.ts";
 import type { StepKind } from "./step-kinds.ts";
 
 /** The decoded contents of a journal entry. Payloads are views of the entry's body. */
@@ -71,7 +71,7 @@ export function describeEntry(
 export function payloadOf({ type, body }: JournalEntry): Uint8Array | undefined {
   try {
     if (!isNotificationType(type)) return payloadOfCommand(type, body);
-    return outcomeOf(decodeNotification(body).result).result;
+    return toStepOutcome(decodeNotification(body).result).result;
   } catch (error) {
     if (error instanceof WireFormatError) return undefined;
     throw error;
@@ -83,7 +83,7 @@ function describeNotification(
   body: Uint8Array,
 ): Omit<StepDetails, "kind"> & Pick<EntryDetails, "kind"> & Partial<EntryDetails> {
   const { id, result } = decodeNotification(body);
-  const outcome = outcomeOf(result);
+  const outcome = toStepOutcome(result);
   if (id.kind === "signal") {
     const kind = id.signal === CANCEL_SIGNAL ? "cancel" : "signal";
     return { kind, name: nameOfSignal(invocationId, id.signal), ...outcome };

@@ -15,13 +15,13 @@ export interface StepOutcome {
   readonly failure?: Failure;
 }
 
-export function outcomeOf(result: NotificationResult): StepOutcome {
+export function toStepOutcome(result: NotificationResult): StepOutcome {
   if (result.kind === "success") return { result: result.value };
   if (result.kind === "failure") return { failure: result.failure };
-  return result.kind === "state-keys" ? { result: keysAsJson(result.keys) } : {};
+  return result.kind === "state-keys" ? { result: encodeStateKeysAsJson(result.keys) } : {};
 }
 
-export function keysAsJson(keys: readonly string[]): Uint8Array {
+export function encodeStateKeysAsJson(keys: readonly string[]): Uint8Array {
   return encodeJson(keys);
 }
 

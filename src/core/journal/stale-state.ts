@@ -8,7 +8,7 @@ import { traitsOfStepKind } from "./step-kinds.ts";
 import { type Step, StepReader } from "./step-reader.ts";
 
 /** A state key whose value differs from the one that the steps last read or wrote. */
-export interface StaleValue {
+export interface StaleStateValue {
   readonly name: string;
   /**
    * The value that the steps saw: undefined if there was none, and `listed` if they only saw the
@@ -28,7 +28,7 @@ export function findStaleState(
   { id, entries }: { readonly id: InvocationId; readonly entries: readonly JournalEntry[] },
   lastIndex: number,
   readState: () => ReadonlyMap<string, Uint8Array>,
-): readonly StaleValue[] {
+): readonly StaleStateValue[] {
   const reader = new StepReader(id);
   // Read all entries, since the result of a lazy read may be recorded after `lastIndex`.
   const steps = new Set(entries.flatMap((entry) => reader.add(entry) ?? []));
@@ -48,7 +48,7 @@ export function findStaleState(
  * steps listed or cleared all keys, so the handler assumes that no other keys exist.
  */
 function knownFrom(steps: readonly Step[]) {
-  let values = new Map<string, StaleValue["seen"]>();
+  let values = new Map<string, StaleStateValue["seen"]>();
   let isWhole = false;
   for (const { kind, name, input, result, endMs } of steps) {
     const { state } = traitsOfStepKind(kind);

@@ -13,11 +13,11 @@ import type { StepKind } from "./step-kinds.ts";
 /** The invocation that a step called or attached to. The id is null until it is recorded. */
 interface CalledLink {
   readonly id: string | null;
-  readonly target: ReturnType<typeof targetOf> | null;
+  readonly target: ReturnType<typeof toTargetView> | null;
 }
 
 /** Converts a target to the form that API responses use. */
-export function targetOf(target: StepTarget) {
+export function toTargetView(target: StepTarget) {
   const { service, key = null, handler = "run", scope = null } = target;
   return { service, key, handler, scope };
 }
@@ -53,7 +53,7 @@ const readers = new WeakMap<JournalEntry, StepReader>();
  *
  * @param countMax the most entries to read in this call
  */
-export function stepsIn(
+export function cachedStepReaderOf(
   id: InvocationId,
   entries: readonly JournalEntry[],
   countMax = entries.length,
@@ -154,5 +154,5 @@ export class StepReader {
 
 function calledBy({ invocationId, target }: EntryDetails): CalledLink | undefined {
   if (invocationId === undefined && target === undefined) return undefined;
-  return { id: invocationId ?? null, target: target === undefined ? null : targetOf(target) };
+  return { id: invocationId ?? null, target: target === undefined ? null : toTargetView(target) };
 }

@@ -22,7 +22,7 @@ export async function loadMessages(): Promise<void> {
 }
 
 /** Returns the codec of the message with this full name. */
-export function messageOf<T extends object>(name: string): ProtoMessage<T> {
+export function protoCodecOf<T extends object>(name: string): ProtoMessage<T> {
   let known: ProtoMessage<T> | undefined;
   const message = (): ProtoMessage<T> => {
     known ??= (codec as NonNullable<typeof codec>).findMessage<T>(name);

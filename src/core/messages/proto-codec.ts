@@ -17,7 +17,7 @@ type Find = <T extends object>(name: string) => ProtoMessage<T>;
  * Returns a lookup for the messages in a file made by `pbjs -t json`. Fields keep the names that
  * they have in the file.
  */
-export function messagesOf(file: INamespace): Find {
+export function createMessageLookup(file: INamespace): Find {
   const root = protobuf.Root.fromJSON(file);
   return <T extends object>(name: string) => {
     const type = root.lookupType(name);
@@ -37,7 +37,7 @@ export function messagesOf(file: INamespace): Find {
 /**
  * Finds the messages of clients, integrations and dial-in handlers, with field names in camelCase.
  */
-export const findMessage = messagesOf(
+export const findMessage = createMessageLookup(
   inCode({
     nested: {
       stet: { nested: { ...ingress.nested.stet.nested, ...deployment.nested.stet.nested } },

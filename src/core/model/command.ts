@@ -76,19 +76,19 @@ export interface ReleaseSide {
    * The sample in which the first caller of this call chain was counted, if a hash assigned that
    * caller to the new or old deployment.
    */
-  readonly draw?: ReleaseDraw | undefined;
+  readonly draw?: ReleaseSample | undefined;
   /**
    * The nearest caller up the call chain that waits for this call while it holds an object key or a
    * singleton.
    */
-  readonly blocker?: ReleaseBlocker | undefined;
+  readonly blocker?: BlockingCaller | undefined;
 }
 
 /**
  * An invocation that holds an object key or a singleton, so that other calls to it wait until the
  * invocation ends.
  */
-export interface ReleaseBlocker {
+export interface BlockingCaller {
   /** The handler's full name, such as `Cart/add`. */
   readonly handler: string;
   readonly blocks: "singleton" | "key";
@@ -98,7 +98,7 @@ export interface ReleaseBlocker {
  * Identifies the sample in which a gradual release counts an invocation, after a hash (the draw)
  * has assigned the invocation to the new or the old deployment.
  */
-export interface ReleaseDraw {
+export interface ReleaseSample {
   /** Index of the entry in the release's history whose traffic share applied. */
   readonly step: number;
   readonly group: number;

@@ -5,13 +5,13 @@
  */
 
 export type {
+  BlockingCaller,
   InvocationRequest,
   InvokedBy,
   JournalCommand,
   NotificationResult,
   PermitRequest,
-  ReleaseBlocker,
-  ReleaseDraw,
+  ReleaseSample,
   ReleaseSide,
   ResolvedCall,
   Retention,
@@ -20,7 +20,7 @@ export type {
 export { canWriteState, isSourceRecord } from "./command.ts";
 export { encodeBase62 } from "./encoding/base62.ts";
 export { formatTime } from "./encoding/format-time.ts";
-export { searchedText } from "./encoding/payload-text.ts";
+export { toSearchableText } from "./encoding/payload-text.ts";
 export { sha256 } from "./encoding/sha256.ts";
 export { shortenText } from "./encoding/shorten-text.ts";
 export { compareBytes, stateVersion } from "./encoding/state-version.ts";
@@ -37,7 +37,6 @@ export {
 } from "./failure.ts";
 export { formatFailureCode } from "./failure-code.ts";
 export {
-  ANY_CONCURRENCY,
   type AttemptFailureReport,
   type BackOffError,
   type Budget,
@@ -50,6 +49,7 @@ export {
   PRIORITY_HEADER,
   type Rate,
   RETRY_AFTER,
+  UNLIMITED_CONCURRENCY,
   UNREADABLE_COST,
   type Units,
   type ZoneOffset,
@@ -64,6 +64,7 @@ export {
 } from "./flow/flow-settings.ts";
 export {
   BATCH_BYTES_MAX,
+  BATCH_NEEDS_LIST_MESSAGE,
   bucketOfGroup,
   type CallGroup,
   GROUP_CALLS_MAX,
@@ -71,9 +72,8 @@ export {
   type GroupPolicy,
   groupIdOf,
   NO_GROUP_OPTIONS,
-  NO_LIST_PROBLEM,
-  RECORD_ORDER,
   SINGLETON_MODES,
+  SOURCE_ORDER_LIMITS,
   type SourceRecordPosition,
 } from "./flow/group.ts";
 export { parseRate, printRate } from "./flow/rate-text.ts";
@@ -95,20 +95,20 @@ export {
 } from "./ids/invocation-id.ts";
 export { deriveInvocationId, mintInvocationId } from "./ids/invocation-id-derivation.ts";
 export {
+  adjustKeyToBucket,
   keyedPartitionKey,
-  keyInBucket,
   SERVICE_BUCKET_COUNT,
   scopePartitionKey,
   serviceBucketOf,
   servicePartitionKey,
-  writeKeyPartition,
+  writeKeyedPartitionKey,
 } from "./ids/partition-key.ts";
 export type { QueuedInvocation } from "./ids/queue-id.ts";
 export {
   lockNameOf,
+  parseQueueNumber,
   QUEUE_ID_PARTS,
   queueIdOf,
-  queueNumberIn,
   queueNumberOf,
 } from "./ids/queue-id.ts";
 export type { Uint64Halves } from "./ids/random-seed.ts";
@@ -133,7 +133,7 @@ export type {
   PausedStatus,
   ResponseSink,
   ScheduledStatus,
-  StartedFields,
+  StartedInvocationFields,
   SuspendedStatus,
 } from "./invocation-status.ts";
 export { resultExpiresAtMs, TIME_MS_MAX } from "./invocation-status.ts";
@@ -145,7 +145,11 @@ export {
   isWorkflowRun,
   splitInstance,
 } from "./invocation-target.ts";
-export type { AttemptEvent, AttemptFailure, EndOptions } from "./journal/attempt-event.ts";
+export type {
+  AttemptEvent,
+  AttemptFailure,
+  InvocationEndOptions,
+} from "./journal/attempt-event.ts";
 export { errorFingerprint } from "./journal/attempt-event.ts";
 export {
   clampFailureCode,
@@ -179,9 +183,9 @@ export {
   commandTypeName,
   contentTagsOf,
   entryTypeName,
-  GROUP_RESULT,
+  GROUP_RESULT_TYPE,
   NOTIFICATION_TYPES,
-  SCHEDULE_RESULT,
+  SCHEDULE_RESULT_TYPE,
 } from "./journal/message-type.ts";
 export {
   decodeNotification,
@@ -189,19 +193,19 @@ export {
   encodeSignal,
   peekNotification,
 } from "./journal/notification-codec.ts";
-export { ABOUT_METADATA, type AboutPath, parseAboutFields } from "./json/about-fields.ts";
+export { ABOUT_METADATA, type LabelledInputPath, parseAboutFields } from "./json/about-fields.ts";
 export { isDeeperThan } from "./json/json-depth.ts";
 export { divideList, joinLists } from "./json/json-lists.ts";
-export type { EndNotice } from "./outgoing-event.ts";
+export type { InvocationEndNotice } from "./outgoing-event.ts";
 export {
-  contentScopeOf,
+  DEAD_LETTER_RESPONSE_KEY,
   END_ERROR_HEADER,
   END_NOTICE_HEADER,
   EVENT_HANDLER,
+  encryptionScopeOf,
   eventServiceOf,
   eventTargetOf,
   isEventService,
-  RESPONSE_METADATA,
 } from "./outgoing-event.ts";
 export type {
   FiringCause,
@@ -222,12 +226,13 @@ export type {
   ScheduleTiming,
 } from "./schedule.ts";
 export {
-  DUE_HEADER,
+  addDueTimeToJson,
   DUE_PLACEHOLDER,
-  isFirstCall,
+  DUE_TIME_HEADER,
+  isFirstCallForDueTime,
   isSameTiming,
   LATE_MS_MAX,
-  mayStartWaiting,
+  mayStartQueuedFiring,
   SCHEDULE_HEADER,
   SCHEDULE_RUNS_MAX,
   scheduledCallOf,
@@ -235,10 +240,9 @@ export {
   scheduleProblemOf,
   unusedTriggerTime,
   wakeTimeOf,
-  withDueMember,
 } from "./schedule.ts";
 export { ContentCaches, type IsScopeKeyDestroyed } from "./security/content-caches.ts";
-export type { ContentOwner } from "./security/encrypted-form.ts";
+export type { EncryptionContext } from "./security/encrypted-form.ts";
 export {
   ENCRYPTED_BYTES_MIN,
   ENCRYPTED_KINDS,
@@ -251,7 +255,7 @@ export {
   splitDueTime,
   unpackParts,
 } from "./security/encrypted-form.ts";
-export type { IfContents } from "./security/has-contents.ts";
+export type { IfHasUserContents } from "./security/has-contents.ts";
 export { hideSignedTokens, SIGNED_TOKEN_PREFIX } from "./security/signed-token.ts";
 export { DIAL_IN_NAME_RULE, isDialInName } from "./services/dial-in-name.ts";
 export type {
@@ -288,7 +292,7 @@ export {
   streamPathOf,
 } from "./streams/stream.ts";
 export {
-  type AddressedWrite,
+  type AddressedStreamWrite,
   type AttachedStream,
   type BuiltInRequest,
   type StreamBatch,

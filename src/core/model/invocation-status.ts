@@ -166,7 +166,7 @@ export interface InboxedStatus extends LiveStatus {
   readonly inboxedAtMs: number;
   readonly queue: InboxedPosition;
   /** Set if the invocation has run before. It keeps the journal position, pin and start time. */
-  readonly resumed: StartedFields | undefined;
+  readonly resumed: StartedInvocationFields | undefined;
 }
 
 /** The kind of queue in which an inboxed invocation waits, and its sequence number there. */
@@ -176,7 +176,7 @@ export interface InboxedPosition {
 }
 
 /** The fields that an invocation has once it has started. */
-export interface StartedFields {
+export interface StartedInvocationFields {
   readonly journal: JournalPosition;
   readonly pin: DeploymentPin | undefined;
   readonly inboxedAtMs: number | undefined;
@@ -187,7 +187,7 @@ export interface StartedFields {
 }
 
 /** The invocation has been handed to the invoker. */
-export interface InvokedStatus extends LiveStatus, StartedFields {
+export interface InvokedStatus extends LiveStatus, StartedInvocationFields {
   readonly kind: "invoked";
   /** Log index of the record that handed the invocation over. It fences off earlier attempts. */
   readonly token: number;
@@ -199,13 +199,13 @@ export interface InvokedStatus extends LiveStatus, StartedFields {
 }
 
 /** The invocation waits for notifications. */
-export interface SuspendedStatus extends LiveStatus, StartedFields {
+export interface SuspendedStatus extends LiveStatus, StartedInvocationFields {
   readonly kind: "suspended";
   readonly awaiting: Future;
 }
 
 /** The invocation waits for an operator to resume it. */
-export interface PausedStatus extends LiveStatus, StartedFields {
+export interface PausedStatus extends LiveStatus, StartedInvocationFields {
   readonly kind: "paused";
   /** The handler finished after the pause was requested, and its result is in the journal. */
   readonly hasEnded?: boolean | undefined;

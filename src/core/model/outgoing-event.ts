@@ -8,8 +8,8 @@ const SERVICE_PREFIX = "stet.events.";
 
 export const EVENT_HANDLER = "send";
 /**
- * The header that holds an `EndNotice` as JSON, in an event that reports the end or pause of an
- * invocation.
+ * The header that holds an `InvocationEndNotice` as JSON, in an event that reports the end or pause
+ * of an invocation.
  */
 export const END_NOTICE_HEADER = "stet-end";
 /**
@@ -18,13 +18,13 @@ export const END_NOTICE_HEADER = "stet-end";
  */
 export const END_ERROR_HEADER = "stet-end-error";
 /** The metadata key under which a dead letter's failure holds the receiver's response. */
-export const RESPONSE_METADATA = "answer";
+export const DEAD_LETTER_RESPONSE_KEY = "answer";
 
 /**
  * The notice that an event rule sends when an invocation ends or pauses. The event's payload is the
  * invocation's result.
  */
-export interface EndNotice {
+export interface InvocationEndNotice {
   readonly rule: string;
   readonly invocationId: string;
   readonly service: string;
@@ -57,7 +57,7 @@ export function isEventService(service: string): boolean {
  * Returns the scope whose key encrypts an invocation's contents. An event without a scope uses its
  * sender's scope.
  */
-export function contentScopeOf(metadata: InvocationMetadata): string | undefined {
+export function encryptionScopeOf(metadata: InvocationMetadata): string | undefined {
   const { target, senderScope, invokedBy } = metadata;
   if (target.scope !== undefined || !isEventService(target.service)) return target.scope;
   return invokedBy.kind === "service" ? invokedBy.target.scope : senderScope;

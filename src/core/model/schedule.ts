@@ -5,7 +5,7 @@ import type { CallFlow } from "./flow/flow.ts";
 import type { InvocationId } from "./ids/id-types.ts";
 import { invocationIdFromParts } from "./ids/invocation-id.ts";
 import { deriveInvocationId } from "./ids/invocation-id-derivation.ts";
-import { writeKeyPartition } from "./ids/partition-key.ts";
+import { writeKeyedPartitionKey } from "./ids/partition-key.ts";
 import type { InvocationTarget } from "./invocation-target.ts";
 import type { Header } from "./journal/journal-entry.ts";
 import { type DueTime, encryptedKindOf, withDueTime } from "./security/encrypted-form.ts";
@@ -218,7 +218,7 @@ export const LATE_MS_MAX = 60_000;
 
 /** Headers that tell a handler which schedule called it, and for which time. */
 export const SCHEDULE_HEADER = "stet-schedule";
-export const DUE_HEADER = "stet-due";
+export const DUE_TIME_HEADER = "stet-due";
 /** Stands for the due time in the key of a callee. */
 export const DUE_PLACEHOLDER = "{due}";
 
@@ -230,7 +230,7 @@ const partitionKey = new Uint8Array(8);
  * it.
  */
 export function scheduleIdOf(name: string): InvocationId {
-  writeKeyPartition(name, partitionKey);
+  writeKeyedPartitionKey(name, partitionKey);
   return invocationIdFromParts(partitionKey, sha256(encoder.encode(`schedule,${name}`)));
 }
 
@@ -241,7 +241,7 @@ export const SCHEDULE_RUNS_MAX = 1_000;
  * Returns whether the schedule may start its first queued due time: it is not paused, and its
  * overlap policy allows another run. The leader still has to prepare the call.
  */
-export function mayStartWaiting(status: ScheduleStatus): boolean {
+export function mayStartQueuedFiring(status: ScheduleStatus): boolean {
   const { pause, waiting, running, callee, definition } = status;
   if (pause !== undefined || waiting.length === 0) return false;
   const overlaps = definition.overlap === "allow" && callee?.isReadPerCall === true;
@@ -262,7 +262,7 @@ export function unusedTriggerTime(status: ScheduleStatus, fromMs: number): numbe
 export function wakeTimeOf(status: ScheduleStatus): number | undefined {
   const { pause, next, backfill, running, definition } = status;
   if (pause !== undefined) return undefined;
-  if (mayStartWaiting(status)) return status.modifiedAtMs;
+  if (mayStartQueuedFiring(status)) return status.modifiedAtMs;
   // A backfill waits for a running call to end, so that none of its due times is skipped.
   const runsMax = definition.overlap === "allow" ? SCHEDULE_RUNS_MAX : 1;
   const pastMs = running.length < runsMax ? backfill?.wakeMs : undefined;
@@ -274,7 +274,7 @@ export function wakeTimeOf(status: ScheduleStatus): number | undefined {
  * Returns whether the call for a due time is certainly the first with its id, which saves looking
  * for a duplicate. Other callers can produce the same id only if the target has a key or a scope.
  */
-export function isFirstCall(
+export function isFirstCallForDueTime(
   { calledUpToMs }: ScheduleStatus,
   { target: { key, scope } }: ResolvedCallee,
   { dueMs, cause }: ScheduleFiring,
@@ -302,7 +302,11 @@ export function scheduledCallOf(
   const target = { ...registered, key: key?.replaceAll(DUE_PLACEHOLDER, due) };
   const suffix = cause === "trigger" ? "/triggered" : "";
   const { id, idempotencyKey } = identityOf(target, name, `schedule/${name}/${due}${suffix}`);
-  const headers = [...call.headers, [SCHEDULE_HEADER, encodeURI(name)], [DUE_HEADER, due]] as const;
+  const headers = [
+    ...call.headers,
+    [SCHEDULE_HEADER, encodeURI(name)],
+    [DUE_TIME_HEADER, due],
+  ] as const;
   return { id, target, idempotencyKey, headers, payload: payloadOf(call, due) };
 }
 
@@ -327,7 +331,7 @@ function identityOf(
   if (target.key === undefined && target.scope === undefined) {
     // Without a key or scope, the call may run in any partition. Use the schedule's own partition,
     // where the call starts soonest.
-    writeKeyPartition(schedule, partitionKey);
+    writeKeyedPartitionKey(schedule, partitionKey);
     const id = invocationIdFromParts(partitionKey, sha256(encoder.encode(firing)));
     return { id, idempotencyKey: undefined };
   }
@@ -347,11 +351,11 @@ function payloadOf({ payload, dueMember }: ScheduledCallee, due: string): Uint8A
   if (dueMember === undefined) return payload;
   if (encryptedKindOf(payload) !== undefined)
     return withDueTime(payload, { member: dueMember, due });
-  return withDueMember(payload, { member: dueMember, due });
+  return addDueTimeToJson(payload, { member: dueMember, due });
 }
 
 /** Inserts the due time as the first member of a JSON object. */
-export function withDueMember(payload: Uint8Array, { member: name, due }: DueTime): Uint8Array {
+export function addDueTimeToJson(payload: Uint8Array, { member: name, due }: DueTime): Uint8Array {
   const rest = payload.subarray(payload.indexOf(OPENING) + 1);
   const first = rest.find((byte) => byte > SPACE);
   const comma = first === CLOSING ? "" : ",";

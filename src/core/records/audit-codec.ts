@@ -8,13 +8,13 @@ import type {
   AuditPosition,
   AuditSegment,
   AuditSource,
-  BegunChange,
-  OpenChange,
+  BegunAuditedChange,
+  UnfinishedAuditedChange,
 } from "#core/state-machine/index";
 
 const position = { nodeId: field(1, uint), run: field(2, string), batch: field(3, uint) };
 
-const begunCodec: Codec<BegunChange> = message<BegunChange>({
+const begunCodec: Codec<BegunAuditedChange> = message<BegunAuditedChange>({
   id: field(1, uint),
   text: field(2, string),
 });
@@ -38,7 +38,7 @@ export const auditSourceCodec: Codec<AuditSource> = message<AuditSource>({
   runsBefore: repeated(4, string),
   begun: repeated(
     5,
-    message<OpenChange>({
+    message<UnfinishedAuditedChange>({
       id: field(1, uint),
       text: field(2, string),
       sinceMs: field(3, uint),

@@ -16,12 +16,12 @@ import {
 import type {
   CataloguedField,
   CataloguedService,
-  CataloguePass,
+  CatalogueScan,
   CatalogueStep,
-  DueObject,
+  DueExpiryEntry,
   ExpiryCallee,
+  ObjectExpiryTimes,
   ObjectRule,
-  ObjectTimes,
 } from "#core/state-machine/objects/catalogue";
 import { callFlowCodec } from "./flow-codec.ts";
 import { invocationIdCodec, retentionCodec } from "./model-codec.ts";
@@ -41,7 +41,7 @@ const fieldCodec = message<CataloguedField>({
   isComplete: field(3, bool),
 });
 
-const passCodec = message<CataloguePass>({
+const passCodec = message<CatalogueScan>({
   number: field(1, uint),
   after: optional(2, string),
   enqueues: field(3, bool),
@@ -57,12 +57,12 @@ export const cataloguedServiceCodec = message<CataloguedService>({
   marksUnreadable: optional(8, bool),
 });
 
-export const objectTimesCodec = message<ObjectTimes>({
+export const objectTimesCodec = message<ObjectExpiryTimes>({
   writtenAtMs: field(1, uint),
   queuedAtMs: field(2, uint),
 });
 
-const dueCodec = message<DueObject>({
+const dueCodec = message<DueExpiryEntry>({
   timeMs: field(1, uint),
   instance: field(2, string),
   callId: optional(3, invocationIdCodec),
@@ -74,7 +74,7 @@ const calleeCodec = message<ExpiryCallee>({
   retention: field(2, retentionCodec),
 });
 
-export const tendStepCodec = union<CatalogueStep>({
+export const catalogueStepCodec = union<CatalogueStep>({
   "follow-rules": variant(1, {}),
   pass: variant(2, {
     service: field(1, string),

@@ -22,21 +22,26 @@ import type {
   Command,
   CommandOf,
   DeliveredMessage,
-  GivenResult,
   LogRecord,
+  OperatorStepResult,
   PinChange,
   RetentionExpiry,
   Timer,
 } from "#core/state-machine/index";
 import { auditBatchFields } from "./audit-codec.ts";
-import { tendStepCodec } from "./catalogue-codec.ts";
+import { catalogueStepCodec } from "./catalogue-codec.ts";
 import { configureChangesFields, moveChangeSinkFields } from "./change-codec.ts";
 import { payloadBytesOf } from "./command-kinds.ts";
 import { callFlowCodec } from "./flow-codec.ts";
-import { allows, NEWEST_FORMAT } from "./formats.ts";
+import { formatAllows, NEWEST_FORMAT } from "./formats.ts";
 import { importBatchFields } from "./import-codec.ts";
 import { journalCommandCodec } from "./journal-command.ts";
-import { LEAN_BYTES_MIN, type LeanEvent, leanCommand, restoreLeanEvent } from "./lean-command.ts";
+import {
+  COMPACT_VALUE_BYTES_MIN,
+  type CompactCommandEvent,
+  compactCommandValues,
+  expandCompactEvent,
+} from "./lean-command.ts";
 import {
   addedField,
   attemptFailureCodec,
@@ -76,7 +81,7 @@ const commandEvent = {
   command: field(4, journalCommandCodec),
 };
 
-const storedEventCodec = union<AttemptEvent | LeanEvent>({
+const storedEventCodec = union<AttemptEvent | CompactCommandEvent>({
   pin: variant(1, { deploymentId: field(1, deploymentIdCodec), protocolVersion: field(2, uint) }),
   command: variant(2, commandEvent),
   "lean-command": variant(9, {
@@ -110,7 +115,7 @@ const storedEventCodec = union<AttemptEvent | LeanEvent>({
 const attemptEventCodec: Codec<AttemptEvent> = {
   wireType: 2,
   write: (writer, event) => storedEventCodec.write(writer, event),
-  read: (reader) => restoreLeanEvent(storedEventCodec.read(reader)),
+  read: (reader) => expandCompactEvent(storedEventCodec.read(reader)),
 };
 
 const timerCodec: Codec<Timer> = union<Timer>({
@@ -158,7 +163,7 @@ const pinChangeCodec: Codec<PinChange> = union<PinChange>({
   }),
 });
 
-export const givenResultCodec: Codec<GivenResult> = message<GivenResult>({
+export const givenResultCodec: Codec<OperatorStepResult> = message<OperatorStepResult>({
   index: field(1, uint),
   result: field(2, invocationResultCodec),
 });
@@ -235,7 +240,7 @@ const commandCodec: Codec<Command> = union<Command>({
     claimants: optionalList(2, invocationIdCodec),
     granted: optionalList(3, string),
   }),
-  "tend-objects": variant(32, { step: field(1, tendStepCodec) }),
+  "tend-objects": variant(32, { step: field(1, catalogueStepCodec) }),
   "review-claims": variant(34, {
     reviewed: repeated(1, invocationIdCodec),
     held: repeated(2, invocationIdCodec),
@@ -303,8 +308,8 @@ export function encodeRecord(
   payloadBytes = 0,
   format = NEWEST_FORMAT,
 ): Uint8Array {
-  const isLean = allows(format, "values-once") && payloadBytes >= LEAN_BYTES_MIN;
-  const stored = isLean ? { ...record, command: leanCommand(record.command) } : record;
+  const isLean = formatAllows(format, "values-once") && payloadBytes >= COMPACT_VALUE_BYTES_MIN;
+  const stored = isLean ? { ...record, command: compactCommandValues(record.command) } : record;
   if (payloadBytes < LARGE_BYTES) return encodeShared(recordCodec, stored);
   const writer = new ByteWriter(payloadBytesOf(stored.command) + SPARE_BYTES);
   recordCodec.write(writer, stored);

@@ -5,7 +5,7 @@
 
 import {
   type AttemptEvent,
-  type IfContents,
+  type IfHasUserContents,
   type InvocationId,
   type InvocationResult,
   type NotificationResult,
@@ -19,13 +19,13 @@ import {
   receiverOf,
 } from "#core/state-machine/index";
 import { isStreamMessage } from "#core/state-machine/streams/handler-calls";
-import { valueIn } from "./journal-command.ts";
+import { commandValueOf } from "./journal-command.ts";
 
 type Visit = (id: InvocationId) => void;
 
 interface CommandKind<Of> {
   /** Bytes of the values that the command carries. Its record is larger by a few hundred bytes. */
-  readonly bytes: IfContents<Of, (command: Of) => number, ((command: Of) => number) | 0>;
+  readonly bytes: IfHasUserContents<Of, (command: Of) => number, ((command: Of) => number) | 0>;
   /** Visits the invocations whose rows the command certainly reads, so that they load together. */
   readonly rows: ((command: Of, visit: Visit) => void) | "none";
 }
@@ -143,7 +143,7 @@ function eventBytes(event: AttemptEvent): number {
   // A record may hold the value twice: in the command's body, and in the decoded command.
   if (event.kind === "command") {
     const copyBytes = event.command.kind === "built-in" ? event.body.length : 0;
-    return event.body.length + (valueIn(event.command)?.length ?? copyBytes);
+    return event.body.length + (commandValueOf(event.command)?.length ?? copyBytes);
   }
   return event.kind === "run-completion" ? resultBytes(event.result) : 0;
 }

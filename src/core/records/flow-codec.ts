@@ -66,7 +66,7 @@ export const flowLimitsCodec = message<FlowLimits>({
   backOffOn: repeated(9, string),
 });
 
-export const positionCodec = message<SourceRecordPosition>({
+export const sourceRecordPositionCodec = message<SourceRecordPosition>({
   source: field(1, string),
   offset: field(2, uint),
   previous: optional(3, uint),
@@ -87,7 +87,7 @@ export const callGroupCodec = message<CallGroup>({
   isRefused: optional(10, bool),
   isAwaited: optional(11, bool),
   isSequel: optional(12, bool),
-  position: optional(13, positionCodec),
+  position: optional(13, sourceRecordPositionCodec),
 });
 
 export const callFlowCodec = message<CallFlow>({

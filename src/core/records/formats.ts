@@ -169,6 +169,6 @@ export type FormatFeature = keyof typeof FIRST_FORMATS;
 export const NEWEST_FORMAT = 6;
 
 /** Returns whether nodes may use a feature, given the format that the cluster has agreed on. */
-export function allows(format: number, feature: FormatFeature): boolean {
+export function formatAllows(format: number, feature: FormatFeature): boolean {
   return format >= FIRST_FORMATS[feature];
 }

@@ -15,10 +15,10 @@ import type {
   GroupedCalls,
   GroupJoinRequest,
   OpenGroup,
-  SourceOrder,
+  SourceOrderState,
 } from "#core/state-machine/groups/group-row";
 import type { Group, GroupMember, GroupWindow, OutboxMessage } from "#core/state-machine/index";
-import { callGroupCodec, positionCodec } from "./flow-codec.ts";
+import { callGroupCodec, sourceRecordPositionCodec } from "./flow-codec.ts";
 import {
   invocationIdCodec,
   invocationRequestCodec,
@@ -62,9 +62,9 @@ const joiningFields = {
   heldAtMs: optional(7, uint),
 };
 
-const sourceOrderCodec = message<SourceOrder>({
+const sourceOrderCodec = message<SourceOrderState>({
   name: field(1, string),
-  last: optional(2, positionCodec),
+  last: optional(2, sourceRecordPositionCodec),
   sinceMs: field(3, uint),
   held: repeated(4, message<GroupJoinRequest>(joiningFields)),
   chainMs: field(5, uint),
@@ -98,7 +98,7 @@ type MessageOf<Kind> = Extract<OutboxMessage, { readonly kind: Kind }>;
 /**
  * The codecs of the outbox messages about call groups. They are variants of `outboxMessageCodec`.
  */
-export const GROUP_MESSAGES = {
+export const GROUP_MESSAGE_CODECS = {
   "join-group": variant<MessageOf<"join-group">>(20, joiningFields),
   "leave-group": variant<MessageOf<"leave-group">>(21, {
     targetId,

@@ -101,7 +101,7 @@ export const journalCommandCodec: Codec<JournalCommand> = union<JournalCommand>(
 });
 
 /** The value that a command carries. */
-export function valueIn(command: JournalCommand): Uint8Array | undefined {
+export function commandValueOf(command: JournalCommand): Uint8Array | undefined {
   if ("call" in command) return command.call.payload;
   if ("value" in command) return command.value;
   return "result" in command && command.result.kind === "success"
@@ -110,7 +110,7 @@ export function valueIn(command: JournalCommand): Uint8Array | undefined {
 }
 
 /** Returns a copy of the command with its value replaced. */
-export function withValue(command: JournalCommand, value: Uint8Array): JournalCommand {
+export function withCommandValue(command: JournalCommand, value: Uint8Array): JournalCommand {
   if ("call" in command) return { ...command, call: { ...command.call, payload: value } };
   if ("value" in command) return { ...command, value };
   return "result" in command ? { ...command, result: { kind: "success", value } } : command;

@@ -1,10 +1,10 @@
 import { WireFormatError } from "#base/byte-reader";
 import type { AttemptEvent } from "#core/model/index";
 import type { Command } from "#core/state-machine/index";
-import { valueIn, withValue } from "./journal-command.ts";
+import { commandValueOf, withCommandValue } from "./journal-command.ts";
 
 /** Values from this size on are stored only once. Shorter ones are not worth it. */
-export const LEAN_BYTES_MIN = 1024;
+export const COMPACT_VALUE_BYTES_MIN = 1024;
 const NOTHING = new Uint8Array();
 
 type CommandEvent = Extract<AttemptEvent, { readonly kind: "command" }>;
@@ -13,7 +13,7 @@ type CommandEvent = Extract<AttemptEvent, { readonly kind: "command" }>;
  * A compact form of a handler's command, whose value is stored only inside the wire body instead of
  * twice. `valueStart` and `valueLength` locate the value there.
  */
-export interface LeanEvent extends Omit<CommandEvent, "kind"> {
+export interface CompactCommandEvent extends Omit<CommandEvent, "kind"> {
   readonly kind: "lean-command";
   readonly valueStart: number;
   readonly valueLength: number;
@@ -22,7 +22,7 @@ export interface LeanEvent extends Omit<CommandEvent, "kind"> {
 /**
  * Returns a copy of the command that holds each large value only once. Use it only for encoding.
  */
-export function leanCommand(command: Command): Command {
+export function compactCommandValues(command: Command): Command {
   if (command.kind !== "attempt-event") return command;
   const events = command.events.map((event) =>
     event.kind === "command" ? leanEvent(event) : event,
@@ -34,20 +34,30 @@ export function leanCommand(command: Command): Command {
  * Converts a compact event, which stores its value only once, back to the full event. The value
  * becomes a view of the wire body.
  */
-export function restoreLeanEvent(event: AttemptEvent | LeanEvent): AttemptEvent {
+export function expandCompactEvent(event: AttemptEvent | CompactCommandEvent): AttemptEvent {
   if (event.kind !== "lean-command") return event;
   const { type, body, requiresAck, valueStart, valueLength } = event;
   if (valueStart + valueLength > body.length) {
     throw new WireFormatError("A value ends beyond the body that holds it");
   }
   const value = body.subarray(valueStart, valueStart + valueLength);
-  return { kind: "command", type, body, requiresAck, command: withValue(event.command, value) };
+  return {
+    kind: "command",
+    type,
+    body,
+    requiresAck,
+    command: withCommandValue(event.command, value),
+  };
 }
 
-function leanEvent(event: CommandEvent): CommandEvent | LeanEvent {
+function leanEvent(event: CommandEvent): CommandEvent | CompactCommandEvent {
   const { type, body, requiresAck, command } = event;
-  const value = valueIn(command);
-  if (value === undefined || value.length < LEAN_BYTES_MIN || value.buffer !== body.buffer) {
+  const value = commandValueOf(command);
+  if (
+    value === undefined ||
+    value.length < COMPACT_VALUE_BYTES_MIN ||
+    value.buffer !== body.buffer
+  ) {
     return event;
   }
   const valueStart = value.byteOffset - body.byteOffset;
@@ -57,7 +67,7 @@ function leanEvent(event: CommandEvent): CommandEvent | LeanEvent {
     type,
     body,
     requiresAck,
-    command: withValue(command, NOTHING),
+    command: withCommandValue(command, NOTHING),
     valueStart,
     valueLength: value.length,
   };

@@ -21,6 +21,7 @@ import {
 } from "#base/wire-codec";
 import type {
   AttemptFailure,
+  BlockingCaller,
   DeploymentId,
   DeploymentPin,
   Failure,
@@ -31,8 +32,7 @@ import type {
   InvocationTarget,
   InvokedBy,
   NotificationResult,
-  ReleaseBlocker,
-  ReleaseDraw,
+  ReleaseSample,
   ReleaseSide,
   ResponseSink,
   Retention,
@@ -90,10 +90,10 @@ export const retentionCodec: Codec<Retention> = message<Retention>({
 export const releaseSideCodec: Codec<ReleaseSide> = message<ReleaseSide>({
   release: field(1, string),
   isNew: field(2, bool),
-  draw: optional(3, message<ReleaseDraw>({ step: field(1, uint), group: field(2, uint) })),
+  draw: optional(3, message<ReleaseSample>({ step: field(1, uint), group: field(2, uint) })),
   blocker: optional(
     4,
-    message<ReleaseBlocker>({
+    message<BlockingCaller>({
       handler: field(1, string),
       blocks: field(2, word("singleton", "key")),
     }),

@@ -4,10 +4,10 @@
  */
 import { type Codec, field, message, optional, repeated, string, uint } from "#base/wire-codec";
 import type {
+  CallWithOffset,
   HighWatermark,
   LaggingKeyRange,
   LowWatermark,
-  NumberedCall,
   Producer,
   ProducerRow,
 } from "#core/state-machine/index";
@@ -21,7 +21,7 @@ export const ingestBatchFields = {
   generation: field(4, uint),
   calls: repeated(
     5,
-    message<NumberedCall>({ offset: field(1, uint), request: field(2, invocationRequestCodec) }),
+    message<CallWithOffset>({ offset: field(1, uint), request: field(2, invocationRequestCodec) }),
   ),
   floor: optional(6, uint),
   landmark: optional(7, string),

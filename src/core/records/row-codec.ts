@@ -22,7 +22,7 @@ import type {
   JournalEntry,
   JournalPosition,
   ResponseSink,
-  StartedFields,
+  StartedInvocationFields,
   Uint64Halves,
 } from "#core/model/index";
 import type { WaitRule } from "#core/state-machine/flow-control/wait-rule";
@@ -34,10 +34,10 @@ import {
   type LimitRule,
   type LimitWaiter,
   type OutboxMessage,
+  PAUSED_QUEUE_PREFIX,
   type PartitionRule,
   type PromiseListener,
   type PromiseStatus,
-  QUEUE_MARK,
   type StateMutation,
   type StoredEvent,
   type WorkflowInstance,
@@ -45,7 +45,7 @@ import {
 import type { ObjectRule } from "#core/state-machine/objects/catalogue";
 import { objectRuleCodec } from "./catalogue-codec.ts";
 import { callFlowCodec, flowLimitsCodec } from "./flow-codec.ts";
-import { GROUP_MESSAGES, membershipCodec } from "./group-codec.ts";
+import { GROUP_MESSAGE_CODECS, membershipCodec } from "./group-codec.ts";
 import {
   addedField,
   attemptFailureCodec,
@@ -65,7 +65,7 @@ import {
   stateEntryCodec,
   targetCodec,
 } from "./model-codec.ts";
-import { attachedStreamCodec, STREAM_MESSAGES } from "./stream-codec.ts";
+import { attachedStreamCodec, STREAM_MESSAGE_CODECS } from "./stream-codec.ts";
 import { ticketMessageVariants, waitRuleCodec } from "./ticket-codec.ts";
 
 export const randomSeedCodec: Codec<Uint64Halves> = message<Uint64Halves>({
@@ -109,7 +109,7 @@ const queueCodec: Codec<InboxedPosition> = message<InboxedPosition>({
   sequence: field(2, uint),
 });
 
-const startedCodec: Codec<StartedFields> = message<StartedFields>({
+const startedCodec: Codec<StartedInvocationFields> = message<StartedInvocationFields>({
   journal: field(1, journalPositionCodec),
   pin: optional(2, pinCodec),
   inboxedAtMs: optional(3, uint),
@@ -263,8 +263,8 @@ const invocationSinkCodec: Codec<InvocationSink> = union<InvocationSink>({
 });
 
 export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
-  ...GROUP_MESSAGES,
-  ...STREAM_MESSAGES,
+  ...GROUP_MESSAGE_CODECS,
+  ...STREAM_MESSAGE_CODECS,
   invoke: variant(1, {
     request: field(1, invocationRequestCodec),
     sink: optional(2, invocationSinkCodec),
@@ -368,7 +368,7 @@ export const ruleCodec: Codec<PartitionRule> = {
     if (objects !== undefined) return { kind: "objects", ...objects };
     if (waits !== undefined) return { kind: "waits", ...waits };
     const { pattern } = stored;
-    return pattern.startsWith(QUEUE_MARK)
+    return pattern.startsWith(PAUSED_QUEUE_PREFIX)
       ? { kind: "pause", path: pattern }
       : { kind: "limit", ...stored, ...(flow && { flow }) };
   },

@@ -14,7 +14,7 @@ import {
 } from "#base/wire-codec";
 import type { ErrorCode } from "#core/errors/index";
 import type {
-  AddressedWrite,
+  AddressedStreamWrite,
   AttachedStream,
   BuiltInRequest,
   StreamAddress,
@@ -33,11 +33,11 @@ import type {
   DiscardedRange,
   OpenDraft,
   PastDraft,
+  SenderLastBatch,
   StreamCaller,
   StreamChunk,
   StreamHead,
   StreamPosition,
-  StreamSender,
   StreamWriter,
   WaitingRead,
 } from "#core/state-machine/streams/stream-rows";
@@ -98,7 +98,7 @@ export const streamBatchFields = {
   bounds: field(3, boundsCodec),
   writes: repeated(
     4,
-    message<AddressedWrite>({
+    message<AddressedStreamWrite>({
       id: field(1, invocationIdCodec),
       address: field(2, streamAddressCodec),
       write: field(3, writeCodec),
@@ -158,7 +158,7 @@ type MessageOf<Kind> = Extract<OutboxMessage, { readonly kind: Kind }>;
 const targetId = field(1, invocationIdCodec);
 
 /** Cases of `outboxMessageCodec`. */
-export const STREAM_MESSAGES = {
+export const STREAM_MESSAGE_CODECS = {
   "call-stream": variant<MessageOf<"call-stream">>(23, {
     targetId,
     caller: field(2, callerCodec),
@@ -248,7 +248,7 @@ export const streamHeadCodec = message<StreamHead>({
   waiting: repeated(22, waitingCodec),
 });
 
-export const streamSenderCodec = message<StreamSender>({
+export const streamSenderCodec = message<SenderLastBatch>({
   number: field(1, uint),
   timeMs: field(2, uint),
   outcomes: repeated(3, streamOutcomeCodec),

@@ -33,10 +33,10 @@ import type {
   HeldTicket,
   Permit,
   Reservation,
-  Settlement,
   Ticket,
   TicketMessageOf,
   TicketOutcome,
+  UsageSettlement,
   WaitingSend,
   WantedTicket,
 } from "#core/state-machine/flow-control/tickets";
@@ -95,7 +95,7 @@ const outcomeCodec = union<TicketOutcome>({
   rejected: variant(3, { word: field(1, string), delayMs: optional(2, uint) }),
 });
 
-const settlementCodec = message<Settlement>({
+const settlementCodec = message<UsageSettlement>({
   grantedMs: field(1, uint),
   reserved: repeated(2, unitCodec),
   used: repeated(3, unitCodec),
@@ -239,7 +239,7 @@ export const fairQueueNodeCodec = message<FairQueueNode>({
   lane: optional(5, queueCodec),
 });
 
-export const blockCodec = message<LevelBlock>({
+export const levelBlockCodec = message<LevelBlock>({
   path: field(1, string),
   cause: field(2, word("concurrency", "rate", "budget", "back-off", "work")),
   unit: optional(3, string),

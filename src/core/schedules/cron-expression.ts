@@ -45,7 +45,7 @@ export function findCronProblem(expression: string): string | undefined {
  * crontab, both must match if either field begins with `*` or `?`; otherwise one match is enough.
  * So days 8-14 and every seventh weekday mean the second Sunday.
  */
-export function needsBothDays(expression: string): boolean {
+export function needsDayAndWeekdayMatch(expression: string): boolean {
   const fields = fieldsOf(expression);
   const first = fields.length > 5 ? 3 : 2;
   return [fields[first], fields[first + 2]].some((field) => /^[*?]/.test(field ?? ""));

@@ -1,6 +1,6 @@
 import { Cron } from "croner";
 import type { ScheduleTiming } from "#core/model/index";
-import { needsBothDays, normalizeCron } from "./cron-expression.ts";
+import { needsDayAndWeekdayMatch, normalizeCron } from "./cron-expression.ts";
 
 /** Size of the cache of parsed expressions. Each takes 80 KB, and under 0.1 ms to parse again. */
 const PARSED_MAX = 64;
@@ -29,7 +29,7 @@ interface CachedDueTime {
  * @returns undefined if there is none
  * @throws an error whose message says what is wrong with a cron expression
  */
-export function dueAfter(timing: ScheduleTiming, timeMs: number): number | undefined {
+export function firstDueTimeAfter(timing: ScheduleTiming, timeMs: number): number | undefined {
   switch (timing.kind) {
     case "cron":
       return cronAfter(timing, timeMs);
@@ -43,7 +43,7 @@ export function dueAfter(timing: ScheduleTiming, timeMs: number): number | undef
 }
 
 /** Returns the last due time at or before `timeMs`, or undefined if there is none. */
-export function dueUpTo(timing: ScheduleTiming, timeMs: number): number | undefined {
+export function lastDueTimeUpTo(timing: ScheduleTiming, timeMs: number): number | undefined {
   switch (timing.kind) {
     case "cron": {
       // `previousRuns` finds times strictly before the reference, in whole seconds.
@@ -64,7 +64,7 @@ function parseCron(expression: string, zone: string): Cron {
   return new Cron(meant, {
     timezone: zone,
     paused: true,
-    domAndDow: needsBothDays(meant),
+    domAndDow: needsDayAndWeekdayMatch(meant),
     // At a daylight-saving change, treat a list of hours like a single hour: run a skipped time
     // after the gap, and do not run a repeated time twice.
     fixedTimeRule: "no-wildcard",

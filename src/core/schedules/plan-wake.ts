@@ -9,7 +9,7 @@ import {
   sha256,
   wakeTimeOf,
 } from "#core/model/index";
-import { dueAfter, dueUpTo } from "./due-times.ts";
+import { firstDueTimeAfter, lastDueTimeUpTo } from "./due-times.ts";
 
 /**
  * The delay between the calls of an automatic backfill of missed due times. A backfill that an
@@ -33,7 +33,7 @@ export function nextDueOf(definition: ScheduleDefinition, timeMs: number): NextD
   const { timing, startMs, endMs, name, jitterMs } = definition;
   // A due time exactly at the start is included.
   const afterMs = startMs === undefined ? timeMs : Math.max(timeMs, startMs - 1);
-  const dueMs = dueAfter(timing, afterMs);
+  const dueMs = firstDueTimeAfter(timing, afterMs);
   if (dueMs === undefined || (endMs !== undefined && dueMs > endMs)) return undefined;
   return { dueMs, wakeMs: dueMs + delayOf(name, dueMs, jitterMs) };
 }
@@ -88,7 +88,7 @@ export function planBackfill(
   isStrict: boolean | undefined,
 ): ScheduleBackfill | undefined {
   const { startMs, endMs, everyMs } = range;
-  const dueMs = dueAfter(definition.timing, startMs - 1);
+  const dueMs = firstDueTimeAfter(definition.timing, startMs - 1);
   if (dueMs === undefined || dueMs > endMs) return undefined;
   const isMissed = before?.everyMs === CATCH_UP_MS;
   const rest = isMissed ? [{ dueMs: before.dueMs, untilMs: before.endMs }] : [];
@@ -109,7 +109,7 @@ function followingOf(
   backfill: ScheduleBackfill,
   nowMs: number,
 ): ScheduleBackfill | undefined {
-  const dueMs = dueAfter(backfill.timing ?? timing, backfill.dueMs);
+  const dueMs = firstDueTimeAfter(backfill.timing ?? timing, backfill.dueMs);
   const wakeMs = nowMs + backfill.everyMs;
   const isOver = dueMs === undefined || dueMs > backfill.endMs;
   return isOver ? catchUpWith(backfill.later, wakeMs) : { ...backfill, dueMs, wakeMs };
@@ -185,7 +185,7 @@ function leaveOut(
 }
 
 function lastDueOf({ timing, endMs }: ScheduleDefinition, timeMs: number): number | undefined {
-  return dueUpTo(timing, endMs === undefined ? timeMs : Math.min(timeMs, endMs));
+  return lastDueTimeUpTo(timing, endMs === undefined ? timeMs : Math.min(timeMs, endMs));
 }
 
 const encoder = new TextEncoder();

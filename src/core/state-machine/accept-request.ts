@@ -14,8 +14,8 @@ import { senderScopeOf } from "./event-rules.ts";
 import { admitOrJoinGroup } from "./groups/member.ts";
 import { skipDuplicateRecord } from "./groups/record-order.ts";
 import { lineageOfRequest } from "./lineage.ts";
-import { answer, reply } from "./messages.ts";
-import { noteJoin } from "./repeated-request.ts";
+import { reply, sendResultToSink } from "./messages.ts";
+import { rememberJoinedRequest } from "./repeated-request.ts";
 import { addSink, type DirectSink } from "./sinks.ts";
 import type { Turn } from "./turn.ts";
 
@@ -55,7 +55,7 @@ export function acceptRequest(
     // the new request.
     purgeResult(turn, request.id, existing);
   } else if (existing !== undefined) {
-    if (!isOwn) noteJoin(turn, request.id, submission);
+    if (!isOwn) rememberJoinedRequest(turn, request.id, submission);
     skipDuplicateRecord(turn, request);
     if (sink !== undefined) joinExisting(turn, { request, existing, sink, isOwn });
     const { executionTimeMs } = existing.metadata;
@@ -130,7 +130,7 @@ function joinExisting(
   if (isWorkflowRun(request.target) && !isOwn) {
     const { code, message } = WORKFLOW_ALREADY_INVOKED;
     const result = { kind: "failure", failure: failureOf(code, message) } as const;
-    answer(turn, sink, { invocationId: request.id, target: request.target, result });
+    sendResultToSink(turn, sink, { invocationId: request.id, target: request.target, result });
     return;
   }
   attach(turn, { id: request.id, status: existing, sink });
@@ -155,7 +155,7 @@ export function attach(
   }
   const { result, metadata } = status;
   if (sink.kind === "invocation") {
-    answer(turn, sink, { invocationId: id, target: metadata.target, result });
+    sendResultToSink(turn, sink, { invocationId: id, target: metadata.target, result });
     return;
   }
   const expiresAtMs = resultExpiresAtMs(status);

@@ -22,7 +22,7 @@ import { applyPurgeExpired } from "./commands/purge-expired.ts";
 import { applyPurgeInvocation, applyPurgeJournal } from "./commands/purge-invocation.ts";
 import { applyRestartInvocation } from "./commands/restart-invocation.ts";
 import { applyResumeInvocation } from "./commands/resume-invocation.ts";
-import { applyTendObjects } from "./commands/tend-objects.ts";
+import { applyObjectMaintenance } from "./commands/tend-objects.ts";
 import { applyUpdateRules } from "./commands/update-rules.ts";
 import type { Effect } from "./effect.ts";
 import { eventIdsIn } from "./event-rules.ts";
@@ -194,7 +194,7 @@ function applyOwnTablesCommand(turn: Turn, command: CommandOf<OwnTablesKind>): v
       applyWriteStreams(turn, command);
       return;
     case "tend-objects":
-      applyTendObjects(turn, command);
+      applyObjectMaintenance(turn, command);
       return;
     case "append-audit":
       applyAppendAudit(turn, command);

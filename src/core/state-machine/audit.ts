@@ -7,7 +7,7 @@ export interface AuditBatch {
    * Audited operations that are starting. Each gets an audit entry even if its node dies before the
    * operation ends.
    */
-  readonly begun: readonly BegunChange[];
+  readonly begun: readonly BegunAuditedChange[];
   readonly entries: readonly AuditEntry[];
   /** Entries that were added before this time are removed. */
   readonly keepFromMs: number;
@@ -27,7 +27,7 @@ export interface AuditPosition {
   readonly batch: number;
 }
 
-export interface BegunChange {
+export interface BegunAuditedChange {
   /** Identifies the operation within one process lifetime of its node. */
   readonly id: number;
   /** The audit entry without its result, as the members of a JSON object without the braces. */
@@ -47,11 +47,11 @@ export interface AuditSource extends AuditPosition {
    * The names of the node's earlier processes, newest first. Late batches from them are ignored.
    */
   readonly runsBefore: readonly string[];
-  readonly begun: readonly OpenChange[];
+  readonly begun: readonly UnfinishedAuditedChange[];
 }
 
 /** An audited operation that has begun, and whose end has not been reported. */
-export interface OpenChange extends BegunChange {
+export interface UnfinishedAuditedChange extends BegunAuditedChange {
   readonly sinceMs: number;
 }
 

@@ -81,7 +81,7 @@ export function findSignalEntry(
  * Returns an error reply if the awakeable or promise can no longer be completed, and undefined if
  * it can. Commands that set `ifOpen` use it.
  */
-export function refusalUnlessOpen(
+export function refusalUnlessCompletable(
   state: PartitionState,
   awaited: AwakeableOrPromise,
 ): PartitionReply | undefined {

@@ -132,7 +132,7 @@ export type PinChange =
     };
 
 /** The result of a step, as an operator has entered it. */
-export interface GivenResult {
+export interface OperatorStepResult {
   /** Index of the step's entry in the journal. */
   readonly index: number;
   readonly result: InvocationResult;
@@ -218,7 +218,7 @@ export type Command =
   | (InvocationOperation<"resume-invocation"> & {
       readonly pinChange: PinChange;
       /** A result for a `run` step that has none yet. */
-      readonly given?: GivenResult | undefined;
+      readonly given?: OperatorStepResult | undefined;
     })
   | (InvocationOperation<"restart-invocation"> & {
       readonly newInvocationId: InvocationId;
@@ -247,7 +247,7 @@ export type Command =
        */
       readonly writers?: readonly StreamRequest[] | undefined;
       /** A result from the operator for one of the steps kept from the old journal. */
-      readonly given?: GivenResult | undefined;
+      readonly given?: OperatorStepResult | undefined;
     })
   | InvocationOperation<"purge-invocation">
   | InvocationOperation<"purge-journal">

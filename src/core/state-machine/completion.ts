@@ -17,7 +17,7 @@ import {
   type SuspendedStatus,
 } from "#core/model/index";
 import { compareCodePoints } from "./entries/state.ts";
-import { announceEnd, type EndedInvocation } from "./event-rules.ts";
+import { type EndedInvocation, sendEndEvents } from "./event-rules.ts";
 import {
   hasRun,
   INITIAL_JOURNAL,
@@ -29,12 +29,12 @@ import { hasWaitRule } from "./flow-control/wait-rule.ts";
 import { checkBatchResult } from "./groups/batch.ts";
 import { uncountGroupedCall } from "./groups/grouped-calls.ts";
 import { changeGroup, reportEndToGroup } from "./groups/member.ts";
-import { noteChange, noteCompletion } from "./note-change.ts";
-import { finishExpiry, hasDoneItsWork } from "./objects/expiry.ts";
-import { afterChange, beforeChange } from "./objects/state-changes.ts";
-import { noteEnd, REPEATED_WITHIN_MS } from "./repeated-request.ts";
-import { answerAll, forgetLater } from "./sinks.ts";
-import { leaveStreams } from "./streams/callers.ts";
+import { appendCompletionToFeed, appendFeedChange } from "./note-change.ts";
+import { finishExpiry, succeededWithoutCancel } from "./objects/expiry.ts";
+import { afterStateChange, beforeStateChange } from "./objects/state-changes.ts";
+import { REPLY_RETENTION_MS, rememberEndedRequest } from "./repeated-request.ts";
+import { dropSinkPageLater, respondToAllSinks } from "./sinks.ts";
+import { detachFromStreams } from "./streams/callers.ts";
 import type { Turn } from "./turn.ts";
 
 /** An invocation that has run and has not ended. */
@@ -62,7 +62,7 @@ export function complete(turn: Turn, reported: InvocationEnding): void {
   const { id, status, result } = ending;
   const { metadata } = status;
   // Check this first, since ending the invocation may delete its journal.
-  const isDone = metadata.isExpiry === true && hasDoneItsWork(turn, id, result);
+  const isDone = metadata.isExpiry === true && succeededWithoutCancel(turn, id, result);
   conclude(turn, ending);
   if (metadata.isExpiry === true) finishExpiry(turn, metadata, isDone);
   if (status.kind === "invoked" || metadata.hasClaims === true) {
@@ -76,7 +76,7 @@ export function complete(turn: Turn, reported: InvocationEnding): void {
  * Ends a call that has waited in a debounce, batch or singleton, and stores the result of the call
  * that ran on its behalf.
  */
-export function completeWithShared(
+export function completeWithGroupResult(
   turn: Turn,
   id: InvocationId,
   status: InboxedStatus,
@@ -161,12 +161,12 @@ function conclude(turn: Turn, ending: InvocationEnding, announced: EndedInvocati
   const { metadata, sinks } = status;
   // Detach from the streams before callers get the result, since they may then open the next stream
   // writer.
-  if (metadata.streams !== undefined) leaveStreams(turn, { id, metadata });
-  noteCompletion(turn, id, metadata, result);
-  announceEnd(turn, announced);
-  answerAll(turn, sinks, { invocationId: id, target: metadata.target, result, isRefused });
+  if (metadata.streams !== undefined) detachFromStreams(turn, { id, metadata });
+  appendCompletionToFeed(turn, id, metadata, result);
+  sendEndEvents(turn, announced);
+  respondToAllSinks(turn, sinks, { invocationId: id, target: metadata.target, result, isRefused });
 
-  if (metadata.retention.completionMs > 0) retain(turn, ending);
+  if (metadata.retention.completionMs > 0) retainCompleted(turn, ending);
   else forget(turn, ending);
 }
 
@@ -174,7 +174,7 @@ function conclude(turn: Turn, ending: InvocationEnding, announced: EndedInvocati
  * Keeps the result and the journal for their retention periods, counted from the time of the
  * current log record.
  */
-export function retain(turn: Turn, ending: InvocationEnding): void {
+export function retainCompleted(turn: Turn, ending: InvocationEnding): void {
   const { id, status, journal, pin, result, wasCancelled } = ending;
   const { metadata } = status;
   const keepsJournal = metadata.retention.journalMs > 0 && journal.length > 0;
@@ -205,7 +205,7 @@ export function retain(turn: Turn, ending: InvocationEnding): void {
 function forget(turn: Turn, { id, status, journal, result }: InvocationEnding): void {
   deleteJournal(turn, id, journal);
   turn.state.invocations.delete(id, result);
-  noteEnd(turn, id, { submission: status.metadata.submission, result });
+  rememberEndedRequest(turn, id, { submission: status.metadata.submission, result });
   if (isWorkflowRun(status.metadata.target)) clearInstance(turn, id, status.metadata.target);
 }
 
@@ -223,16 +223,16 @@ export function completeUnstarted(
 ): void {
   const { metadata, sinks } = status;
   assert(status.kind === "scheduled" || !hasRun(status), "it never ran");
-  if (keepsEveryResult(turn, metadata)) {
+  if (alwaysRetainsResult(turn, metadata)) {
     keepUnstarted(turn, id, status, { result, isRefused: false });
     return;
   }
   if (metadata.isExpiry === true) finishExpiry(turn, metadata, false);
   // Even a call that never ran may hold stream writers: a restart takes them over from the old
   // journal.
-  if (metadata.streams !== undefined) leaveStreams(turn, { id, metadata });
-  noteCompletion(turn, id, metadata, result);
-  announceEnd(turn, { id, status, result });
+  if (metadata.streams !== undefined) detachFromStreams(turn, { id, metadata });
+  appendCompletionToFeed(turn, id, metadata, result);
+  sendEndEvents(turn, { id, status, result });
   leaveQueue(turn, id, status);
   // A restart also takes over permits from the old journal, and holds them while it waits for its
   // call group or its key.
@@ -244,13 +244,13 @@ export function completeUnstarted(
   const resumed = status.kind === "inboxed" ? status.resumed : undefined;
   turn.state.journals.delete(id, resumed?.journal.length ?? 1);
   turn.state.invocations.delete(id, result);
-  noteEnd(turn, id, { submission: metadata.submission, result });
-  answerAll(turn, sinks, { invocationId: id, target: metadata.target, result, isRefused });
+  rememberEndedRequest(turn, id, { submission: metadata.submission, result });
+  respondToAllSinks(turn, sinks, { invocationId: id, target: metadata.target, result, isRefused });
   reportEndToGroup(turn, id, metadata, { result, hasRun: false });
 }
 
 /** Returns whether a call retains a result however it ends, even without a start. */
-export function keepsEveryResult(turn: Turn, { flow }: InvocationMetadata): boolean {
+export function alwaysRetainsResult(turn: Turn, { flow }: InvocationMetadata): boolean {
   return flow?.group !== undefined && hasWaitRule(turn.state);
 }
 
@@ -291,8 +291,8 @@ export function purgeResult(turn: Turn, id: InvocationId, status: CompletedStatu
   turn.state.invocations.delete(id);
   // Remember the result only if the invocation ended recently. Otherwise its callers have got the
   // result or have already retried.
-  const mayBeRepeated = completedAtMs + REPEATED_WITHIN_MS > turn.nowMs;
-  if (mayBeRepeated) noteEnd(turn, id, { submission: metadata.submission, result });
+  const mayBeRepeated = completedAtMs + REPLY_RETENTION_MS > turn.nowMs;
+  if (mayBeRepeated) rememberEndedRequest(turn, id, { submission: metadata.submission, result });
   const { completionMs, journalMs } = metadata.retention;
   const completionTimeMs = completedAtMs + completionMs;
   turn.state.timers.remove({ kind: "completion", timeMs: completionTimeMs, invocationId: id });
@@ -331,10 +331,10 @@ function deleteJournal(
  */
 function clearInstance(turn: Turn, id: InvocationId, target: InvocationTarget): void {
   const instance = instanceOf(target);
-  const tended = beforeChange(turn, target.service, instance);
+  const tended = beforeStateChange(turn, target.service, instance);
   turn.state.objects.clearState(instance);
-  if (tended !== undefined) afterChange(turn, tended);
-  noteChange(turn, target.service, {
+  if (tended !== undefined) afterStateChange(turn, tended);
+  appendFeedChange(turn, target.service, {
     kind: "clear-all",
     instance,
     cause: "purge",
@@ -353,7 +353,7 @@ export function clearPromises(turn: Turn, id: InvocationId, instance: string): v
   const promises = [...turn.state.objects.promises(instance)];
   promises.sort(([left], [right]) => compareCodePoints(left, right));
   for (const [, { listenerPage: page }] of promises) {
-    if (page !== undefined) forgetLater(turn, id, page);
+    if (page !== undefined) dropSinkPageLater(turn, id, page);
   }
   turn.state.objects.clearPromises(instance);
 }

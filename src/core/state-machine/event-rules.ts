@@ -8,10 +8,10 @@ import {
   deriveInvocationId,
   END_ERROR_HEADER,
   END_NOTICE_HEADER,
-  type EndNotice,
   eventTargetOf,
   type Failure,
   type Header,
+  type InvocationEndNotice,
   type InvocationId,
   type InvocationMetadata,
   type InvocationRequest,
@@ -54,7 +54,7 @@ export interface EndedInvocation {
 }
 
 type Contents = Pick<InvocationRequest, "headers" | "payload">;
-type Notice = Contents & { readonly notice: EndNotice };
+type Notice = Contents & { readonly notice: InvocationEndNotice };
 type Identity = Pick<InvocationRequest, "id" | "target">;
 
 /** Larger results are left out, since each rule copies them. */
@@ -74,7 +74,7 @@ export function eventRulesOf(rules: readonly PartitionRule[]): readonly EventRul
 }
 
 /** Sends an event for each rule that matches. */
-export function announceEnd(turn: Turn, ended: EndedInvocation): void {
+export function sendEndEvents(turn: Turn, ended: EndedInvocation): void {
   const rules = turn.state.rules();
   if (rules.length === 0) return;
   const hasFailed = ended.result.kind === "failure";
@@ -89,14 +89,14 @@ export function announceEnd(turn: Turn, ended: EndedInvocation): void {
  *
  * @param failure the failure of the last attempt; undefined if an operator paused it without one
  */
-export function announcePause(
+export function sendPauseEvents(
   turn: Turn,
   { id, status: { metadata } }: Pick<EndedInvocation, "id" | "status">,
   failure: Failure | undefined,
 ): void {
   for (const rule of eventRulesOf(turn.state.rules())) {
     if (rule.onPaused !== true || !covers(rule, metadata.target)) continue;
-    const notice: EndNotice = {
+    const notice: InvocationEndNotice = {
       ...subjectOf(turn, rule, id, metadata.target),
       failure: failure && { code: failure.code, reason: "error" },
       isPaused: true,
@@ -112,7 +112,10 @@ export function announcePause(
 }
 
 /** Whether a rule puts the results or errors of a handler into its events. */
-export function sendsResultOf(rules: readonly PartitionRule[], target: InvocationTarget): boolean {
+export function eventsIncludeResultOf(
+  rules: readonly PartitionRule[],
+  target: InvocationTarget,
+): boolean {
   return eventRulesOf(rules).some((rule) => rule.includesResult && covers(rule, target));
 }
 
@@ -162,7 +165,7 @@ function sendEvent(turn: Turn, rule: EventRule, ended: EndedInvocation): void {
   const { metadata } = ended.status;
   const hasResult =
     result.kind === "success" && rule.includesResult && result.value.length <= RESULT_BYTES_MAX;
-  const notice: EndNotice = {
+  const notice: InvocationEndNotice = {
     ...subjectOf(turn, rule, id, metadata.target),
     failure:
       result.kind === "failure"

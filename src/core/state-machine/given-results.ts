@@ -12,7 +12,7 @@ import {
   peekNotification,
   resultCompletionOf,
 } from "#core/model/index";
-import type { CommandOf, GivenResult } from "./command.ts";
+import type { CommandOf, OperatorStepResult } from "./command.ts";
 import { readNotificationHead } from "./notification-head.ts";
 
 /** Commands whose result can be replaced, with the type of its notification. */
@@ -49,7 +49,7 @@ export function headersForNewInput(
  */
 export function withResult(
   entries: readonly JournalEntry[],
-  { index, result }: GivenResult,
+  { index, result }: OperatorStepResult,
 ): readonly JournalEntry[] | undefined {
   const step = entries[index];
   if (step === undefined) return undefined;

@@ -8,10 +8,10 @@ import type {
   JournalEntry,
 } from "#core/model/index";
 
-export type ImportedRow = CopiedRow | WakingRow;
+export type ImportedRow = ComparableImportedRow | ImportedWaitRow;
 
 /** The imported rows that can be read back afterwards, to compare them with the source server. */
-export type CopiedRow =
+export type ComparableImportedRow =
   | (OfObject & { readonly kind: "state"; readonly value: Uint8Array })
   | (OfObject & { readonly kind: "promise"; readonly result: InvocationResult })
   | ImportedInvocation
@@ -28,7 +28,7 @@ export type CopiedRow =
  * Rows that restore what invocations wait for. They are imported last, when all invocations exist:
  * first the open commands of journals, then `wake`.
  */
-export type WakingRow =
+export type ImportedWaitRow =
   | (OpenCommand & { readonly kind: "sleep"; readonly timeMs: number })
   | (OpenCommand & { readonly kind: "await-promise"; readonly name: string })
   | (OpenCommand & {

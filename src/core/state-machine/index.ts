@@ -13,8 +13,8 @@ export type {
   AuditSegment,
   AuditSource,
   AuditTable,
-  BegunChange,
-  OpenChange,
+  BegunAuditedChange,
+  UnfinishedAuditedChange,
 } from "./audit.ts";
 export {
   type AwaitedState,
@@ -41,9 +41,9 @@ export type {
   Command,
   CommandOf,
   DeliveredMessage,
-  GivenResult,
   LimitRule,
   LogRecord,
+  OperatorStepResult,
   PartitionRule,
   PinChange,
   RequestId,
@@ -57,10 +57,10 @@ export { wasRefused } from "./completion.ts";
 export type { Effect, JournalEvent } from "./effect.ts";
 export { compareCodePoints } from "./entries/state.ts";
 export type { EventRule } from "./event-rules.ts";
-export { eventRulesOf, sendsResultOf } from "./event-rules.ts";
+export { eventRulesOf, eventsIncludeResultOf } from "./event-rules.ts";
 export { findExcessiveCost } from "./flow-control/coordinator/refusals.ts";
 export { LimitQueue } from "./flow-control/limit-queue.ts";
-export { pauseOf, QUEUE_MARK } from "./flow-control/paused-queues.ts";
+export { PAUSED_QUEUE_PREFIX, pauseRuleOfQueue } from "./flow-control/paused-queues.ts";
 export { isTargetLimited, limitPaths, matchingRule } from "./flow-control/slots-and-rules.ts";
 export {
   type HeldSlots,
@@ -73,13 +73,13 @@ export type { Group, GroupMember, GroupTable, GroupWindow } from "./groups/group
 export { changeGroup } from "./groups/member.ts";
 export { describeBusySingleton } from "./groups/singleton.ts";
 export { keepsLineages, LINEAGE_RULE, lineageOf } from "./lineage.ts";
-export { nextRow, segmentsWith } from "./note-change.ts";
+export { addRowToSegments, nextChangeRow } from "./note-change.ts";
 export { readNotificationHead, signalKey } from "./notification-head.ts";
 export type { InvocationSink, OutboxMessage } from "./outbox-message.ts";
 export { receiverOf } from "./outbox-message.ts";
 export type { OperationRefusal, PartitionReply, ScheduleRefusal } from "./partition-reply.ts";
 export type {
-  DeliveryTable,
+  DeliveredSequenceTable,
   EndedRequest,
   EndedRequestTable,
   FlowTables,
@@ -106,11 +106,11 @@ export type {
 } from "./partition-state.ts";
 export {
   ALL_STREAMS,
+  type CallWithOffset,
   type HighWatermark,
   type IngestBatch,
   type LaggingKeyRange,
   type LowWatermark,
-  type NumberedCall,
   PRODUCER_LIST_ROW,
   type Producer,
   type ProducerList,
@@ -120,6 +120,6 @@ export {
   type SourceStreamOffset,
   streamProgressOf,
 } from "./producers.ts";
-export { REPEATED_WITHIN_MS } from "./repeated-request.ts";
+export { REPLY_RETENTION_MS } from "./repeated-request.ts";
 export { isResolved } from "./resolve-future.ts";
 export type { ScheduleWakeUp } from "./schedules.ts";

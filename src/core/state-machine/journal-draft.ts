@@ -12,7 +12,7 @@ import {
   NOTIFICATION_TYPES,
   type NotificationResult,
   type SignalId,
-  type StartedFields,
+  type StartedInvocationFields,
 } from "#core/model/index";
 import type { JournalEvent } from "./effect.ts";
 import type { NotificationKey } from "./partition-state.ts";
@@ -40,7 +40,7 @@ export class JournalDraft {
   constructor(
     turn: Turn,
     owner: { readonly id: InvocationId; readonly token: number | undefined },
-    started: Pick<StartedFields, "journal">,
+    started: Pick<StartedInvocationFields, "journal">,
   ) {
     this.#turn = turn;
     this.id = owner.id;

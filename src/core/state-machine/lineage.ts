@@ -22,7 +22,7 @@ import {
 } from "#core/model/index";
 import type { PartitionRule } from "./command.ts";
 import type { PartitionState } from "./partition-state.ts";
-import type { IngestBatch, NumberedCall } from "./producers.ts";
+import type { CallWithOffset, IngestBatch } from "./producers.ts";
 import type { Turn } from "./turn.ts";
 
 /** Turns lineages on. While the cluster has event destinations, this is the last of the rules. */
@@ -105,7 +105,7 @@ export function lineageOfCallee(origin: string): string {
 /** Returns the call of a source's record, with a lineage derived from the record's position. */
 export function withRecordLineage(
   { subscriptionId, epoch, stream, generation }: IngestBatch,
-  { offset, request }: NumberedCall,
+  { offset, request }: CallWithOffset,
 ): InvocationRequest {
   // Rows of a PostgreSQL outbox are identified by their idempotency keys. After a restore, their
   // offsets may belong to other rows.

@@ -38,7 +38,7 @@ export interface ResultForSinks {
 }
 
 /** Sends the result of an invocation to one waiting caller, or to a page of them. */
-export function answer(turn: Turn, sink: ResponseSink, from: ResultForSinks): void {
+export function sendResultToSink(turn: Turn, sink: ResponseSink, from: ResultForSinks): void {
   if (sink.kind === "page") {
     const { invocationId: targetId, target, result } = from;
     sendLater(turn, { kind: "answer-page", targetId, page: sink.page, target, result });

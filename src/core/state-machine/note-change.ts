@@ -20,21 +20,21 @@ const SEGMENTS = 32;
 const ROW_BYTES = 80;
 
 /** Appends a change to the feed, if the feed is on for the service. */
-export function noteChange(turn: Turn, service: string, change: FeedChange): void {
+export function appendFeedChange(turn: Turn, service: string, change: FeedChange): void {
   const { changes } = turn.state;
   const { head } = changes;
   if (head?.settings === undefined) return;
   const { only } = head.settings;
   if (only !== undefined && !only.services.includes(service)) return;
-  const row = nextRow(endOfChanges(head), change, turn);
+  const row = nextChangeRow(endOfChanges(head), change, turn);
   changes.add(row);
-  const segments = segmentsWith(head.segments, row, head.settings);
+  const segments = addRowToSegments(head.segments, row, head.settings);
   const hasNewSegment = segments.length > head.segments.length;
   changes.putHead(hasNewSegment ? trimChanges(turn, { ...head, segments }) : { ...head, segments });
 }
 
 /** Builds the row for a change that follows the position `end`. */
-export function nextRow(
+export function nextChangeRow(
   end: ChangePosition,
   change: FeedChange,
   { nowMs, logIndex }: Pick<Turn, "nowMs" | "logIndex">,
@@ -44,7 +44,7 @@ export function nextRow(
 }
 
 /** Counts a row in the newest segment, or in a new one if that is full. */
-export function segmentsWith(
+export function addRowToSegments(
   before: readonly ChangeSegment[],
   { number, mark, timeMs, change }: ChangeRow,
   { bytesMax, retentionMs }: ChangeLogSettings,
@@ -68,7 +68,7 @@ export function segmentsWith(
   return segments;
 }
 
-export function noteCompletion(
+export function appendCompletionToFeed(
   turn: Turn,
   invocationId: InvocationId,
   { target, createdAtMs }: InvocationMetadata,
@@ -76,7 +76,7 @@ export function noteCompletion(
 ): void {
   if (turn.state.changes.head === undefined) return;
   const change = { kind: "completed", invocationId, target, createdAtMs, result } as const;
-  noteChange(turn, target.service, change);
+  appendFeedChange(turn, target.service, change);
 }
 
 /**

@@ -4,7 +4,7 @@ import {
   type InvocationStatus,
   type NotificationResult,
   type SignalId,
-  type StartedFields,
+  type StartedInvocationFields,
 } from "#core/model/index";
 import type { StartedStatus } from "./completion.ts";
 import { hasRun, type ResumedStatus, startOrWait } from "./flow-control/admission.ts";
@@ -85,7 +85,7 @@ export function takesNotifications(
 }
 
 /** Journal, pin and times of an invocation that has run. */
-export function startedFieldsOf(status: StartedStatus | ResumedStatus): StartedFields {
+export function startedFieldsOf(status: StartedStatus | ResumedStatus): StartedInvocationFields {
   return status.kind === "inboxed" ? status.resumed : status;
 }
 

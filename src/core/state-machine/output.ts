@@ -5,7 +5,7 @@ import {
   CANCELED,
   COMMAND_TYPES,
   decodeOutput,
-  type EndOptions,
+  type InvocationEndOptions,
   type InvocationId,
   type InvocationResult,
 } from "#core/model/index";
@@ -17,7 +17,7 @@ import type { Turn } from "./turn.ts";
 export function completeWithOutput(
   turn: Turn,
   { id, status }: { readonly id: InvocationId; readonly status: StartedStatus },
-  note: EndOptions,
+  note: InvocationEndOptions,
 ): void {
   const { journal, pin } = status;
   const { outputIndex } = journal;
@@ -37,7 +37,7 @@ export function completeWithOutput(
 export function endedByCancel(
   turn: Turn,
   id: InvocationId,
-  { result, notesCancel }: EndOptions & { readonly result: InvocationResult },
+  { result, notesCancel }: InvocationEndOptions & { readonly result: InvocationResult },
 ): boolean | undefined {
   if (notesCancel !== true || result.kind === "success") return undefined;
   const { notifications } = turn.state.journals.index(id);

@@ -13,7 +13,7 @@ import type { AnyTimer, PartitionRule, StateMutation } from "./command.ts";
 import type { JournalEvent } from "./effect.ts";
 import type { LimitTables } from "./flow-control/limit-tables.ts";
 import type { GroupedCalls, GroupTable } from "./groups/group-row.ts";
-import type { CatalogueTables, ObjectTimes } from "./objects/catalogue.ts";
+import type { CatalogueTables, ObjectExpiryTimes } from "./objects/catalogue.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { ProducerTable } from "./producers.ts";
@@ -193,8 +193,8 @@ export interface ObjectTables {
    * Returns an object's expiry timestamps. Only objects that can expire have them, and only while
    * they have state.
    */
-  times(instance: string): ObjectTimes | undefined;
-  setTimes(instance: string, times: ObjectTimes | undefined): void;
+  times(instance: string): ObjectExpiryTimes | undefined;
+  setTimes(instance: string, times: ObjectExpiryTimes | undefined): void;
   /** Hints that no call of the object is expected soon, so the store may evict it from memory. */
   release(instance: string): void;
 
@@ -237,7 +237,7 @@ export interface OutboxTable {
 }
 
 /** The position up to which this partition has applied the outbox of each other partition. */
-export interface DeliveryTable {
+export interface DeliveredSequenceTable {
   /** The number of the last message that was applied from a producer; 0 if there was none. */
   lastSequence(producer: number): number;
   setLastSequence(producer: number, sequence: number): void;
@@ -305,7 +305,7 @@ export interface PartitionState {
   readonly schedules: ScheduleTable;
   readonly timers: TimerTable;
   readonly outbox: OutboxTable;
-  readonly deliveries: DeliveryTable;
+  readonly deliveries: DeliveredSequenceTable;
   readonly producers: ProducerTable;
   readonly flow: FlowTables;
   readonly limits: LimitTables;

@@ -24,7 +24,7 @@ export interface Producer {
 }
 
 /** The call for one record of a stream, with the record's offset. */
-export interface NumberedCall {
+export interface CallWithOffset {
   readonly offset: number;
   readonly request: InvocationRequest;
 }
@@ -38,7 +38,7 @@ export interface IngestBatch extends Producer {
    * The calls in ascending order of offset. All earlier calls from this source stream to this
    * partition are already in the partition's log.
    */
-  readonly calls: readonly NumberedCall[];
+  readonly calls: readonly CallWithOffset[];
   /**
    * The low watermark, if the batch sets one: the partition has all its calls from the source
    * stream below this offset.
@@ -124,7 +124,7 @@ interface StreamProgress {
   /** The subscription's row for the batch's epoch. */
   readonly row: ProducerRow;
   /** The calls of the batch that the partition has not accepted yet. */
-  readonly unseen: readonly NumberedCall[];
+  readonly unseen: readonly CallWithOffset[];
 }
 
 /**
@@ -156,7 +156,7 @@ export function streamProgressOf(
   };
 }
 
-function isUnseen(mark: HighWatermark, { offset, request }: NumberedCall): boolean {
+function isUnseen(mark: HighWatermark, { offset, request }: CallWithOffset): boolean {
   if (offset > mark.offset) return true;
   if (mark.behind.length === 0) return false;
   const key = partitionKeyOf(request.id);
@@ -206,7 +206,7 @@ export function lowWatermarkAfter(
  * Replaces the watermark of one source stream in a list. Returns the list unchanged if `mark` is
  * undefined.
  */
-export function withMark<Mark extends SourceStreamOffset>(
+export function withWatermark<Mark extends SourceStreamOffset>(
   marks: readonly Mark[],
   mark: Mark | undefined,
 ): readonly Mark[] {

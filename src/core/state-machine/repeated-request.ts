@@ -13,7 +13,7 @@ import type { PartitionReply } from "./partition-reply.ts";
 import type { Turn } from "./turn.ts";
 
 /** The time for which a reply is kept: several times as long as its request is retried. */
-export const REPEATED_WITHIN_MS = 120_000;
+export const REPLY_RETENTION_MS = 120_000;
 
 /** A command that would take effect twice if it were applied twice. */
 type OnceCommand = Extract<Command, { readonly deduplicationId?: string | undefined }>;
@@ -59,7 +59,7 @@ function isOnceCommand(
 const FAILURE_LENGTH_MAX = 100;
 
 /** Remembers the request of an invocation that has ended and is removed, in case it is retried. */
-export function noteEnd(
+export function rememberEndedRequest(
   turn: Turn,
   invocationId: InvocationId,
   {
@@ -76,7 +76,7 @@ export function noteEnd(
  * Remembers a request that joined an existing invocation, so that its retry does not start a new
  * invocation after that one ends.
  */
-export function noteJoin(
+export function rememberJoinedRequest(
   turn: Turn,
   invocationId: InvocationId,
   submission: string | undefined,

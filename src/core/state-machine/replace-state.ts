@@ -1,8 +1,8 @@
 import { instanceOf, stateVersion } from "#core/model/index";
 import type { StateMutation } from "./command.ts";
 import { reply } from "./messages.ts";
-import { noteChange } from "./note-change.ts";
-import { afterChange, beforeChange } from "./objects/state-changes.ts";
+import { appendFeedChange } from "./note-change.ts";
+import { afterStateChange, beforeStateChange } from "./objects/state-changes.ts";
 import type { Turn } from "./turn.ts";
 
 /** Instance that a mutation addresses. */
@@ -26,14 +26,14 @@ function replaceExpected(turn: Turn, mutation: StateMutation): boolean {
     // As in Restate, a mismatch skips the change without an error.
     if (stateVersion(turn.state.objects.stateValues(instance)) !== expectedVersion) return false;
   }
-  const tended = beforeChange(turn, mutation.service, instance);
+  const tended = beforeStateChange(turn, mutation.service, instance);
   turn.state.objects.clearState(instance);
   const origin = { instance, cause: "operator", invocationId: undefined } as const;
-  noteChange(turn, mutation.service, { kind: "clear-all", ...origin });
+  appendFeedChange(turn, mutation.service, { kind: "clear-all", ...origin });
   for (const [name, value] of mutation.state) {
     turn.state.objects.setStateValue(instance, name, value);
-    noteChange(turn, mutation.service, { kind: "set", ...origin, name, value });
+    appendFeedChange(turn, mutation.service, { kind: "set", ...origin, name, value });
   }
-  if (tended !== undefined) afterChange(turn, tended);
+  if (tended !== undefined) afterStateChange(turn, tended);
   return true;
 }

@@ -3,12 +3,12 @@ import {
   CANCEL_SIGNAL,
   type InvocationId,
   type InvocationResult,
-  isFirstCall,
+  isFirstCallForDueTime,
   type MissedTimes,
-  mayStartWaiting,
+  mayStartQueuedFiring,
   type NotificationResult,
   type ResolvedCallee,
-  SCHEDULE_RESULT,
+  SCHEDULE_RESULT_TYPE,
   SCHEDULE_RUNS_MAX,
   type ScheduleFiring,
   type ScheduleResult,
@@ -42,9 +42,9 @@ export function putSchedule(
   const oldMs = before && wakeTimeOf(before);
   const newMs = after && wakeTimeOf(after);
   if (oldMs !== newMs) {
-    if (oldMs !== undefined) turn.state.timers.remove(timerOf(id, oldMs));
+    if (oldMs !== undefined) turn.state.timers.remove(scheduleTimerOf(id, oldMs));
     if (newMs !== undefined) {
-      const timer = timerOf(id, newMs);
+      const timer = scheduleTimerOf(id, newMs);
       turn.state.timers.add(timer);
       turn.effects.push({ kind: "set-timer", timer });
     }
@@ -72,7 +72,7 @@ function isRead({ callee }: ScheduleStatus, { dueMs }: ScheduleFiring): boolean 
   return callee?.isReadPerCall !== true || callee.readForMs === dueMs;
 }
 
-export function timerOf(scheduleId: InvocationId, timeMs: number) {
+export function scheduleTimerOf(scheduleId: InvocationId, timeMs: number) {
   return { kind: "schedule", timeMs, scheduleId } as const;
 }
 
@@ -90,7 +90,7 @@ export function fireDueTime(
 ): ScheduleStatus {
   const { running, waiting, definition } = status;
   const { overlap } = definition;
-  const isQueueMoving = overlap === "queue-all" && mayStartWaiting(status);
+  const isQueueMoving = overlap === "queue-all" && mayStartQueuedFiring(status);
   if (running.length === 0 && !isQueueMoving) return start(turn, id, status, firing);
   const isBehindPast =
     firing.cause === "time" && running.every(({ cause }) => cause === "backfill");
@@ -151,7 +151,7 @@ function start(
     return end(turn, counted, firing, { outcome: "failed", reason: `[400] ${callee.problem}` });
   }
   const call = scheduledCallOf(definition, callee, firing);
-  if (isFirstCall(status, callee, firing)) turn.state.invocations.markFresh(call.id);
+  if (isFirstCallForDueTime(status, callee, firing)) turn.state.invocations.markFresh(call.id);
   send(turn, {
     kind: "invoke",
     request: {
@@ -168,7 +168,7 @@ function start(
       kind: "invocation",
       invocationId: id,
       completionId: number,
-      notificationType: SCHEDULE_RESULT,
+      notificationType: SCHEDULE_RESULT_TYPE,
       incarnation,
     },
   });
@@ -191,7 +191,7 @@ function noteDue(
 }
 
 /** Handles the result of a schedule's call. Ignores it if the schedule was removed or recreated. */
-export function finishRun(
+export function finishScheduleRun(
   turn: Turn,
   message: OutboxMessage & { readonly kind: "complete" },
 ): void {
@@ -208,16 +208,20 @@ export function finishRun(
         reason: "it was cancelled for a later due time",
       })
     : end(turn, rest, run, outcomeOf(result));
-  putSchedule(turn, id, status, startWaiting(turn, id, after));
+  putSchedule(turn, id, status, startWaitingDueTimes(turn, id, after));
 }
 
 /**
  * Starts the calls for a schedule's queued due times. Stops at the first call that the leader has
  * yet to prepare; the schedule's timer then fires immediately.
  */
-export function startWaiting(turn: Turn, id: InvocationId, status: ScheduleStatus): ScheduleStatus {
+export function startWaitingDueTimes(
+  turn: Turn,
+  id: InvocationId,
+  status: ScheduleStatus,
+): ScheduleStatus {
   let after = status;
-  while (mayStartWaiting(after)) {
+  while (mayStartQueuedFiring(after)) {
     const [next, ...waiting] = after.waiting;
     if (next === undefined || !isRead(after, next)) break;
     after = start(turn, id, { ...after, waiting }, next);
@@ -301,7 +305,7 @@ function withoutOld(results: readonly ScheduleResult[]): readonly ScheduleResult
 }
 
 /** Clears the next due time of a schedule that has reached `callsMax`. */
-export function withoutCallsBeyond(status: ScheduleStatus): ScheduleStatus {
+export function stopScheduleAtCallsMax(status: ScheduleStatus): ScheduleStatus {
   const { callsMax } = status.definition;
   if (callsMax === undefined) return status;
   const waiting = status.waiting.filter(({ cause }) => cause === "time");

@@ -3,7 +3,7 @@
  * may wait for one invocation or promise, but one record must do bounded work.
  */
 import type { InvocationId, InvocationResult, ResponseSink } from "#core/model/index";
-import { answer, type ResultForSinks, sendLater } from "./messages.ts";
+import { type ResultForSinks, sendLater, sendResultToSink } from "./messages.ts";
 import type { Turn } from "./turn.ts";
 
 /** An entry in a list of waiting callers that refers to a stored page of further callers. */
@@ -32,49 +32,53 @@ export function addSink(
   sinks: readonly ResponseSink[],
   added: DirectSink,
 ): readonly ResponseSink[] {
-  if (sinks.length >= SINKS_MAX) return [storePage(turn, sinks), added];
+  if (sinks.length >= SINKS_MAX) return [storeSinkPage(turn, sinks), added];
   // Drop the requests of earlier leaders, since their callers no longer wait.
   const waiting = sinks.filter((sink) => sink.kind !== "request" || sink.epoch === turn.epoch);
   return [...waiting, added];
 }
 
 /** Stores sinks in a separate row, and returns the sink that refers to it. */
-export function storePage(turn: Turn, sinks: readonly ResponseSink[]): SinkPage {
+export function storeSinkPage(turn: Turn, sinks: readonly ResponseSink[]): SinkPage {
   const page = turn.state.nextSequence();
   turn.state.sinkPages.add(page, sinks);
   return { kind: "page", page };
 }
 
 /** Sends the result to all waiting callers: to some now, and to the rest in later records. */
-export function answerAll(turn: Turn, sinks: readonly ResponseSink[], from: ResultForSinks): void {
+export function respondToAllSinks(
+  turn: Turn,
+  sinks: readonly ResponseSink[],
+  from: ResultForSinks,
+): void {
   const answersMax = answersOfOneRecord(from.result);
   for (let i = 0; i < sinks.length; i++) {
     if (i === answersMax) {
-      answer(turn, storePage(turn, sinks.slice(i)), from);
+      sendResultToSink(turn, storeSinkPage(turn, sinks.slice(i)), from);
       return;
     }
-    answer(turn, sinks[i] as ResponseSink, from);
+    sendResultToSink(turn, sinks[i] as ResponseSink, from);
   }
 }
 
 /** Sends the result to the waiting callers of a stored page, and removes the page. */
-export function answerPage(turn: Turn, page: number, from: ResultForSinks): void {
+export function respondToSinkPage(turn: Turn, page: number, from: ResultForSinks): void {
   const sinks = turn.state.sinkPages.get(page);
   turn.state.sinkPages.delete(page);
-  answerAll(turn, sinks, from);
+  respondToAllSinks(turn, sinks, from);
 }
 
 /**
  * Removes a page without answering its sinks. Pages that it refers to are removed in later records.
  */
-export function forgetPage(turn: Turn, targetId: InvocationId, page: number): void {
+export function dropSinkPage(turn: Turn, targetId: InvocationId, page: number): void {
   const sinks = turn.state.sinkPages.get(page);
   turn.state.sinkPages.delete(page);
-  for (const sink of sinks) if (sink.kind === "page") forgetLater(turn, targetId, sink.page);
+  for (const sink of sinks) if (sink.kind === "page") dropSinkPageLater(turn, targetId, sink.page);
 }
 
 /** Removes a page in a later record. */
-export function forgetLater(turn: Turn, targetId: InvocationId, page: number): void {
+export function dropSinkPageLater(turn: Turn, targetId: InvocationId, page: number): void {
   sendLater(turn, { kind: "answer-page", targetId, page, target: undefined, result: undefined });
 }
 

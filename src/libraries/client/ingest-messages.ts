@@ -1,14 +1,14 @@
 /** Messages of `stet.ingress.v1.Ingress/Ingest`. */
-import { messageOf } from "#core/messages/message";
+import { protoCodecOf } from "#core/messages/message";
 import type { IngestRecord, Refusal } from "./ingest.ts";
 
 /** The first request of a stream names the producer. Each further request has a record. */
-export const requestMessage = messageOf<{ producer: string; record: object }>(
+export const requestMessage = protoCodecOf<{ producer: string; record: object }>(
   "stet.ingress.v1.IngestRequest",
 );
 
 /** Reports the committed offset and the refused records. */
-export const progressMessage = messageOf<{
+export const progressMessage = protoCodecOf<{
   committedOffset: number;
   refused: readonly Refusal[];
 }>("stet.ingress.v1.IngestResponse");

@@ -12,9 +12,9 @@ import { type NodeRoute, routeToAdvertised } from "./node-route.ts";
  * - `given`: the user configured its address.
  * - `advertised`: a node advertised its address.
  * - `search`: it is another connection through a load balancer, which may reach a missing node.
- * - `room`: it adds capacity, since all streams of the other links are busy.
+ * - `overflow`: it adds capacity, since all streams of the other links are busy.
  */
-type Purpose = "given" | "told" | "search" | "room";
+type Purpose = "given" | "advertised" | "search" | "overflow";
 
 interface Held {
   readonly link: NodeLink;
@@ -152,7 +152,7 @@ export class ClusterLinks {
     if (held === undefined) return;
     const { purpose, label, wasConnected } = held;
     const shouldReport =
-      purpose === "given" || (purpose === "told" && (wasConnected || link.known));
+      purpose === "given" || (purpose === "advertised" && (wasConnected || link.known));
     if (shouldReport) this.#options.onChange(label, link.problem);
     held.wasConnected ||= link.known !== undefined;
     this.#reconcile();
@@ -199,7 +199,7 @@ export class ClusterLinks {
    */
   #reached(isIgnored: (held: Held) => boolean = () => false): ReadonlySet<string> {
     const held = [...this.#held.values()].filter(
-      (each) => each.purpose !== "room" && !isIgnored(each),
+      (each) => each.purpose !== "overflow" && !isIgnored(each),
     );
     return new Set(held.flatMap(({ link }) => keysOf(link)));
   }
@@ -212,7 +212,7 @@ export class ClusterLinks {
       const { link, purpose, ingress = "", label, usedAtMs } = held;
       if (link.isBusy) held.usedAtMs = now;
       if (purpose === "given" || !link.isSettled) continue;
-      if (purpose === "room") {
+      if (purpose === "overflow") {
         if (now - usedAtMs > OVERFLOW_IDLE_MS || link.known === undefined) this.#drop(link);
         continue;
       }
@@ -220,7 +220,7 @@ export class ClusterLinks {
       // If two links reach the same node, prefer to close the link that was opened through a load
       // balancer in search of a node.
       const others = this.#reached(
-        (each) => each === held || (purpose === "told" && each.purpose === "search"),
+        (each) => each === held || (purpose === "advertised" && each.purpose === "search"),
       );
       const isDouble = link.known !== undefined && keysOf(link).every((key) => others.has(key));
       if (purpose === "search" && !isLost && !isDouble) this.#noteFound(held);
@@ -234,11 +234,11 @@ export class ClusterLinks {
    * Connects to a node's advertised address. If that fails, searches through the working addresses.
    */
   #reach({ nodeId, ingress, cluster }: Member, maySearch: boolean): void {
-    const advertised = this.#of("told").find((held) => held.ingress === ingress);
+    const advertised = this.#of("advertised").find((held) => held.ingress === ingress);
     const route = routeToAdvertised(ingress, this.#options.proxies);
     if (advertised === undefined && route !== undefined && this.#mayFollow(route)) {
       const label = `N${nodeId} at ${route.label}`;
-      this.#add(route, { purpose: "told", label, ingress }, cluster);
+      this.#add(route, { purpose: "advertised", label, ingress }, cluster);
     } else if (maySearch && (advertised === undefined || advertised.link.isSettled)) {
       this.#search(cluster);
     }
@@ -281,7 +281,7 @@ export class ClusterLinks {
 
   /** Opens one more connection to each address whose streams are all busy. */
   #addOverflowLinks(): void {
-    const overflowLinks = this.#of("room");
+    const overflowLinks = this.#of("overflow");
     if (
       overflowLinks.length >= OVERFLOW_LINKS_MAX ||
       overflowLinks.some(({ link }) => !link.isSettled)
@@ -291,7 +291,11 @@ export class ClusterLinks {
     for (const links of byRoute.values()) {
       const [first] = links;
       if (first?.known === undefined || !links.every(({ isFull }) => isFull)) continue;
-      this.#add(first.route, { purpose: "room", label: first.route.label }, first.known.cluster);
+      this.#add(
+        first.route,
+        { purpose: "overflow", label: first.route.label },
+        first.known.cluster,
+      );
     }
   }
 
@@ -308,7 +312,7 @@ export class ClusterLinks {
   }
 
   #warn({ nodeId, ingress }: Member): void {
-    const advertised = this.#of("told").find((held) => held.ingress === ingress);
+    const advertised = this.#of("advertised").find((held) => held.ingress === ingress);
     const reason = advertised?.link.problem ?? "that is of use inside the cluster only";
     const why =
       ingress === ""

@@ -4,7 +4,7 @@ import type { AdminFailure, AdminOptions } from "./admin-request.ts";
 import type { LocalHandlers } from "./local-handlers.ts";
 import {
   compareHandlers,
-  listServices,
+  formatServiceList,
   printMetadataEffects,
   type RegisteredServiceInfo,
   type RegistrationResult,
@@ -15,12 +15,12 @@ import {
   CANARY_METADATA,
   describeRemedy,
   describeRole,
-  type FixedRole,
-  findRole,
-  isFixed,
-  isSide,
+  type FrozenReleaseRole,
+  findReleaseRole,
+  isCanaryOrOldSide,
+  isFrozenReleaseRole,
   type ReleaseRole,
-  type RoleOptions,
+  type ReleaseRoleOptions,
 } from "./release-role.ts";
 
 export interface RegistrarOptions extends AdminOptions {
@@ -58,7 +58,7 @@ const OTHERS_DIFFER: AdminFailure = {
  */
 export class ConnectRegistrar {
   readonly #options: RegistrarOptions;
-  readonly #target: RoleOptions;
+  readonly #target: ReleaseRoleOptions;
   readonly #handlers: Handlers;
   /**
    * The set of handlers, as JSON, that needs no further registration. Undefined if a gradual
@@ -81,7 +81,7 @@ export class ConnectRegistrar {
    * calls.
    */
   async checkName(): Promise<string | undefined> {
-    const role = await this.#retry(() => findRole(this.#target, this.#handlers.served));
+    const role = await this.#retry(() => findReleaseRole(this.#target, this.#handlers.served));
     return "reason" in role ? role.reason : this.#findNameProblem(role);
   }
 
@@ -146,11 +146,11 @@ export class ConnectRegistrar {
   async #registerFirst(): Promise<AdminFailure | undefined> {
     const { name, isForced, release, isBreakingAllowed, print, warn } = this.#options;
     this.#settled = this.#servedText();
-    const role = await findRole(this.#target, this.#handlers.served);
+    const role = await findReleaseRole(this.#target, this.#handlers.served);
     if ("reason" in role) return role;
     const reason = this.#findNameProblem(role);
     if (reason !== undefined) return { kind: "refused", reason };
-    if (isFixed(role)) return void this.#rejoin(role);
+    if (isFrozenReleaseRole(role)) return void this.#rejoin(role);
     if (release !== undefined && role.kind === "promoted") {
       print(
         `"${name}" was promoted, and takes all new calls. To give another version a share, ` +
@@ -192,7 +192,7 @@ export class ConnectRegistrar {
     if (own.kind === "registered") {
       print(
         own.isNew
-          ? `Registered ${listServices(own.services)}`
+          ? `Registered ${formatServiceList(own.services)}`
           : `"${name}" was registered before; if options of its services have changed, add --force`,
       );
       printMetadataEffects(own.services, this.#options);
@@ -210,7 +210,7 @@ export class ConnectRegistrar {
         "Give the new version a --name of its own";
       return { kind: "refused", reason };
     }
-    if (isNew) print(`Registered ${listServices(services)}`);
+    if (isNew) print(`Registered ${formatServiceList(services)}`);
     for (const note of release.notes) warn(note);
     const isRunning = release.state === "running";
     // Do not print the metadata's effects yet: the old version's metadata applies until the canary
@@ -221,11 +221,11 @@ export class ConnectRegistrar {
     return undefined;
   }
 
-  #rejoin(role: FixedRole): void {
+  #rejoin(role: FrozenReleaseRole): void {
     const { name, isForced, print, warn } = this.#options;
     print(describeRole(role, name));
     if (isForced) warn("--force has no effect here, so that a restart cannot undo a release");
-    if (isSide(role) && this.#differs(role.services)) this.#settled = undefined;
+    if (isCanaryOrOldSide(role) && this.#differs(role.services)) this.#settled = undefined;
   }
 
   /** Registers the deployment again whenever the local handlers have changed. */
@@ -243,7 +243,7 @@ export class ConnectRegistrar {
       // During a gradual release, the local handlers first differed from the registered ones, and
       // match them again. That needs no report.
       const isBack =
-        this.#settled === undefined && isSide(result) && !this.#differs(result.services);
+        this.#settled === undefined && isCanaryOrOldSide(result) && !this.#differs(result.services);
       if (!isBack) this.#reportChange(result);
       const isFinal = ["registered", "refused", "rolled-back", "replaced"].includes(result.kind);
       if (isFinal || isBack) this.#settled = served;
@@ -252,15 +252,15 @@ export class ConnectRegistrar {
     this.#isBusy = false;
   }
 
-  #reportChange(result: RegistrationResult | FixedRole): void {
+  #reportChange(result: RegistrationResult | FrozenReleaseRole): void {
     const { name, print, warn } = this.#options;
     if (result.kind === "registered") {
-      print(`The handlers have changed. Registered ${listServices(result.services)}`);
+      print(`The handlers have changed. Registered ${formatServiceList(result.services)}`);
       printMetadataEffects(result.services, this.#options);
     } else if ("reason" in result) {
       warn(`The handlers have changed, and could not be registered anew: ${result.reason}`);
     } else {
-      const effects = isSide(result) ? this.#describeEffects(result.services) : "";
+      const effects = isCanaryOrOldSide(result) ? this.#describeEffects(result.services) : "";
       warn(`The handlers have changed. ${describeRemedy(result, name)}${effects}`);
     }
   }
@@ -279,9 +279,9 @@ export class ConnectRegistrar {
    * Registers the local handlers. The node's discovery goes to the processes of this name in
    * rotation, so this retries if another process with different handlers has responded.
    */
-  async #registerOwn(): Promise<RegistrationResult | FixedRole> {
-    const role = await findRole(this.#target, this.#handlers.served);
-    if ("reason" in role || isFixed(role)) return role;
+  async #registerOwn(): Promise<RegistrationResult | FrozenReleaseRole> {
+    const role = await findReleaseRole(this.#target, this.#handlers.served);
+    if ("reason" in role || isFrozenReleaseRole(role)) return role;
     if (role.kind === "unregistered" && this.#options.release !== undefined)
       return { kind: "refused", reason: "the deployment was removed" };
     const fields = role.kind === "promoted" ? { metadata: CANARY_METADATA } : {};

@@ -13,7 +13,7 @@ import { LocalRequest } from "./local-request.ts";
 import { createClient, RECONNECT_BACKOFF } from "./node-client.ts";
 import type { NodeRoute } from "./node-route.ts";
 import { OfferedStreams } from "./offered-streams.ts";
-import { PieceOpener } from "./piece-opener.ts";
+import { ResponsePieceOpener } from "./piece-opener.ts";
 import { ResponseSender } from "./response-sender.ts";
 
 const PATH = "/stet.deployment.v1.DialIn/Follow";
@@ -59,7 +59,7 @@ export class NodeLink {
     this.#metadata.set("stet-name", options.name);
     this.#metadata.set("stet-process", PROCESS);
     if (options.secret !== undefined) this.#metadata.set("stet-secret", options.secret);
-    const opener = new PieceOpener(route, this.#metadata);
+    const opener = new ResponsePieceOpener(route, this.#metadata);
     this.#streams = new OfferedStreams(
       this.#client,
       this.#metadata,

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import type { Client, ClientDuplexStream, Metadata } from "@grpc/grpc-js";
 import { backoffMs } from "#async/backoff";
-import { type DialInPart, partMessage } from "#runtime/invoker/index";
+import { type DialInPart, dialInPartCodec } from "#runtime/invoker/index";
 
 export type DialInStream = ClientDuplexStream<DialInPart, DialInPart>;
 
@@ -148,8 +148,8 @@ export class OfferedStreams {
     metadata.set("stet-stream", name);
     const stream: DialInStream = this.#client.makeBidiStreamRequest(
       PATH,
-      partMessage.encode,
-      partMessage.decode,
+      dialInPartCodec.encode,
+      dialInPartCodec.decode,
       metadata,
     );
     const consumer = this.#createConsumer(stream, name);

@@ -2,7 +2,7 @@ import type { Client, Metadata } from "@grpc/grpc-js";
 import { backoffMs } from "#async/backoff";
 import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
-import { partMessage } from "#runtime/invoker/index";
+import { dialInPartCodec } from "#runtime/invoker/index";
 import { createClient } from "./node-client.ts";
 import type { NodeRoute } from "./node-route.ts";
 import type { DialInStream } from "./offered-streams.ts";
@@ -11,7 +11,7 @@ import type { DialInStream } from "./offered-streams.ts";
  * An extra gRPC request that carries one piece of a long response. The node that awaits the
  * response has accepted it.
  */
-export interface OpenPiece {
+export interface OpenResponsePiece {
   readonly number: number;
   readonly request: DialInStream;
   /** Resolves when the node has read the whole piece, or has cancelled it. */
@@ -39,7 +39,7 @@ const IDLE_MS = 10_000;
  * Opens the requests that carry pieces of responses, each at the node that has the response's
  * stream. It uses a separate connection, since the streams may have used up the capacity of theirs.
  */
-export class PieceOpener {
+export class ResponsePieceOpener {
   readonly #route: NodeRoute;
   readonly #metadata: Metadata;
   #client: Client | undefined;
@@ -56,7 +56,7 @@ export class PieceOpener {
    *
    * @param signal cancels the request, even after it has opened
    */
-  async open(stream: string, signal: AbortSignal): Promise<OpenPiece | undefined> {
+  async open(stream: string, signal: AbortSignal): Promise<OpenResponsePiece | undefined> {
     const untilMs = performance.now() + TRYING_MS_MAX;
     for (let tries = 1; tries <= TRIES_MAX && performance.now() < untilMs; tries++) {
       if (signal.aborted) return undefined;
@@ -73,7 +73,11 @@ export class PieceOpener {
     return undefined;
   }
 
-  #try(client: Client, stream: string, signal: AbortSignal): Promise<OpenPiece | undefined> {
+  #try(
+    client: Client,
+    stream: string,
+    signal: AbortSignal,
+  ): Promise<OpenResponsePiece | undefined> {
     this.#count += 1;
     const number = this.#count;
     const metadata = this.#metadata.clone();
@@ -81,8 +85,8 @@ export class PieceOpener {
     metadata.set("stet-piece", String(number));
     const request: DialInStream = client.makeBidiStreamRequest(
       PATH,
-      partMessage.encode,
-      partMessage.decode,
+      dialInPartCodec.encode,
+      dialInPartCodec.decode,
       metadata,
     );
     const cancel = (): void => request.cancel();

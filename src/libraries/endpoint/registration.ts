@@ -2,7 +2,7 @@
  * Registers a deployment through the admin API, and compares it with the handlers that are served.
  */
 
-import { printReports, type ServiceReport } from "#core/api-types/registry";
+import { formatMetadataReports, type ServiceMetadataReport } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
 import { type AdminFailure, type AdminOptions, requestAdmin } from "./admin-request.ts";
 import type { ServedHandlers } from "./local-handlers.ts";
@@ -25,7 +25,7 @@ export interface SuccessfulRegistration {
 export type RegistrationResult = SuccessfulRegistration | AdminFailure;
 
 /** A registered service, as the admin API describes it. */
-export interface RegisteredServiceInfo extends ServiceReport {
+export interface RegisteredServiceInfo extends ServiceMetadataReport {
   readonly name: string;
   readonly ty: "Service" | "VirtualObject" | "Workflow";
   readonly revision: number;
@@ -57,7 +57,7 @@ export async function register(
 }
 
 /** Returns the services whose newest revision is registered at an address, if there are any. */
-export async function findRegistered({
+export async function findRegisteredServices({
   admin,
   uri,
   signal,
@@ -102,12 +102,12 @@ export function printMetadataEffects(
   services: readonly RegisteredServiceInfo[],
   { print, warn }: Readonly<Record<"print" | "warn", (line: string) => void>>,
 ): void {
-  const { inForce, warnings } = printReports(services);
+  const { inForce, warnings } = formatMetadataReports(services);
   for (const line of inForce) print(line);
   for (const line of warnings) warn(line);
 }
 
 /** Formats services as in `Greeter (revision 2), Counter (revision 1)`. */
-export function listServices(services: readonly RegisteredServiceInfo[]): string {
+export function formatServiceList(services: readonly RegisteredServiceInfo[]): string {
   return services.map(({ name, revision }) => `${name} (revision ${revision})`).join(", ");
 }

@@ -18,7 +18,7 @@ interface Side {
  * A deployment's role in a gradual release in which the process serves requests, but must not
  * change the registration.
  */
-export type FixedRole =
+export type FrozenReleaseRole =
   | ({ readonly kind: "canary" } & Side)
   | ({ readonly kind: "old-side"; readonly wasPromoted: boolean } & Side)
   /** The deployment's release has ended without a promotion. */
@@ -30,7 +30,7 @@ export type FixedRole =
   | { readonly kind: "replaced"; readonly wasPromoted: boolean; readonly by: string };
 
 export type ReleaseRole =
-  | FixedRole
+  | FrozenReleaseRole
   /**
    * The deployment is not registered. `running` lists the gradual releases in progress for its
    * services.
@@ -44,13 +44,13 @@ export const CANARY_METADATA = { started_as: "canary" } as const;
 
 const NOT_FOUND = 404;
 
-export interface RoleOptions extends RegistrationOptions {
+export interface ReleaseRoleOptions extends RegistrationOptions {
   /** Whether the process was started with a share of the traffic, for a gradual release. */
   readonly isGradual: boolean;
 }
 
-export async function findRole(
-  options: RoleOptions,
+export async function findReleaseRole(
+  options: ReleaseRoleOptions,
   served: ServedHandlers | undefined,
 ): Promise<ReleaseRole | AdminFailure> {
   // Read the releases before the deployments, because that request makes the node fetch the latest
@@ -95,16 +95,20 @@ export async function findRole(
   return { kind: wasPromoted ? "promoted" : "plain", services };
 }
 
-export function isFixed(role: ReleaseRole | AdminFailure): role is FixedRole {
+export function isFrozenReleaseRole(role: ReleaseRole | AdminFailure): role is FrozenReleaseRole {
   return ["canary", "old-side", "rolled-back", "replaced"].includes(role.kind);
 }
 
-export function isSide(role: { readonly kind: string }): role is Extract<FixedRole, Side> {
+export function isCanaryOrOldSide(role: {
+  readonly kind: string;
+}): role is Extract<FrozenReleaseRole, Side> {
   return role.kind === "canary" || role.kind === "old-side";
 }
 
 /** Returns the releases, newest first. */
-async function readReleases(options: RoleOptions): Promise<readonly ReleaseReply[] | AdminFailure> {
+async function readReleases(
+  options: ReleaseRoleOptions,
+): Promise<readonly ReleaseReply[] | AdminFailure> {
   const path = "/stet/releases";
   const answer = await requestAdmin<ReleaseList>(options, { path, list: "releases" });
   if (answer.kind === "answered") return answer.body.releases;
@@ -130,7 +134,7 @@ async function findSuccessor(
 }
 
 /** Explains to the user which calls the process gets in its role. */
-export function describeRole(role: FixedRole, name: string): string {
+export function describeRole(role: FrozenReleaseRole, name: string): string {
   switch (role.kind) {
     case "canary": {
       const { deployment_id: id, percent } = role.release;
@@ -159,8 +163,8 @@ export function describeRole(role: FixedRole, name: string): string {
 }
 
 /** Explains to the user why changed handlers are not registered, and what to do about it. */
-export function describeRemedy(role: FixedRole, name: string): string {
-  if (!isSide(role)) return describeRole(role, name);
+export function describeRemedy(role: FrozenReleaseRole, name: string): string {
+  if (!isCanaryOrOldSide(role)) return describeRole(role, name);
   const id = role.release.deployment_id;
   const end = role.kind === "canary" ? "promotion" : "rollback";
   return (

@@ -1,7 +1,7 @@
 import { ByteGatherer } from "#base/byte-gatherer";
 import { type DialInHead, REQUEST_BYTES_MAX } from "#runtime/invoker/index";
 import type { DialInStream } from "./offered-streams.ts";
-import type { OpenPiece } from "./piece-opener.ts";
+import type { OpenResponsePiece } from "./piece-opener.ts";
 
 /** The bytes of framing that are added to the length of each part. */
 const FRAME_BYTES = 16;
@@ -26,7 +26,7 @@ export class ResponseSender {
   /** Called when the sender can accept data again, after `send` has returned false. */
   onDrain: () => void = () => undefined;
   readonly #stream: DialInStream;
-  readonly #openPiece: (signal: AbortSignal) => Promise<OpenPiece | undefined>;
+  readonly #openPiece: (signal: AbortSignal) => Promise<OpenResponsePiece | undefined>;
   readonly #over = new AbortController();
   /** The request that currently carries the data: the stream or a piece. */
   #request: DialInStream;
@@ -48,7 +48,7 @@ export class ResponseSender {
    */
   constructor(
     stream: DialInStream,
-    openPiece: (signal: AbortSignal) => Promise<OpenPiece | undefined>,
+    openPiece: (signal: AbortSignal) => Promise<OpenResponsePiece | undefined>,
   ) {
     this.#stream = stream;
     this.#request = stream;
@@ -120,7 +120,7 @@ export class ResponseSender {
     if (this.#isEnding) this.end();
   }
 
-  #beginPiece({ number, request, isRead }: OpenPiece): void {
+  #beginPiece({ number, request, isRead }: OpenResponsePiece): void {
     this.#stream.write({ piece: number });
     this.#request = request;
     this.#isRead = isRead;

@@ -11,7 +11,7 @@ import {
   type ServerDuplexStream,
   status,
 } from "@grpc/grpc-js";
-import { loadMessages, messageOf } from "#core/messages/message";
+import { loadMessages, protoCodecOf } from "#core/messages/message";
 
 /** The handler that `createEndpointHandler` of `@restatedev/restate-sdk/fetch` returns. */
 export type FetchHandler = (request: Request) => Promise<Response>;
@@ -35,7 +35,7 @@ export interface ServedEndpoint {
 
 type Exchange = ServerDuplexStream<Uint8Array, Uint8Array>;
 
-const piece = messageOf<{ data: Uint8Array }>("stet.deployment.v1.Piece");
+const piece = protoCodecOf<{ data: Uint8Array }>("stet.deployment.v1.Piece");
 const NO_BYTES = new Uint8Array(0);
 const MESSAGE_BYTES_MAX = 128 * 1024 * 1024;
 /** Matches the metadata that belongs to the transport, and is not passed on as headers. */

@@ -3,7 +3,7 @@ import { systemRandom } from "#cluster";
 import type { Fate, Fates, HandlerMessage, TestServerOptions } from "./api.ts";
 import { Crash, type CrashPoint } from "./crash.ts";
 import { describeMismatch, type Mismatch } from "./describe-mismatch.ts";
-import { ResponseGate, withGate } from "./response-gate.ts";
+import { ResponseGate, responseGateOptions } from "./response-gate.ts";
 import { stayAwake } from "./stay-awake.ts";
 import { TestServer } from "./test-server.ts";
 
@@ -123,7 +123,7 @@ async function run(
     // Silence the SDK, which would log each interruption.
     logger: () => undefined,
     ...options,
-    ...withGate(gate),
+    ...responseGateOptions(gate),
     settings: { ...QUICK_RETRIES, ...options.settings },
     fates: (message) => {
       if (message.failure?.code === JOURNAL_MISMATCH) mismatch ??= message.failure;

@@ -3,7 +3,7 @@ import {
   describeProblem,
   type QueryRows,
   readJournal,
-  verdictOf,
+  toReplayDifference,
 } from "#runtime/replay-check/index";
 import type { HandlerMessage } from "./api.ts";
 
@@ -20,7 +20,7 @@ const FIRST_CALL =
  * this reads the journal. If the journal is gone, returns the SDK's message.
  */
 export async function describeMismatch(adminUrl: string, mismatch: Mismatch): Promise<string> {
-  const verdict = verdictOf(mismatch);
+  const verdict = toReplayDifference(mismatch);
   if (verdict.step === undefined) return mismatch.message;
   const ask: QueryRows = async <T>(query: string) => {
     const response = await fetch(`${adminUrl}/query`, {

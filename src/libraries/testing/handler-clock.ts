@@ -46,7 +46,7 @@ export function realNowMs(): number {
 /**
  * Returns how far a clock is ahead of the time that handlers see, if the test has mocked `Date`.
  */
-export function aheadOfMockMs(clock: Clock): number {
+export function offsetFromMockedDateMs(clock: Clock): number {
   return globalThis.Date === TestDate ? 0 : clock.nowMs() - withClock(clock, () => Date.now());
 }
 

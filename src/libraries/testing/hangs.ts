@@ -8,7 +8,7 @@ import { toMs } from "./span.ts";
 import { hasPendingWork } from "./stay-awake.ts";
 
 /** The real time after which a silent handler counts as slow, and may be hanging. */
-export const SLOW_MS = 2_000;
+export const SLOW_HANDLER_MS = 2_000;
 /**
  * The milliseconds and polls for which all handlers must be silent before the waiting ones are
  * asked to suspend. Asking earlier could hit a handler that is entering a step, which would then
@@ -94,7 +94,7 @@ export class HangDetector {
   /** Returns whether a handler hangs, or undefined if it is slow and `#judge` has to decide. */
   #hangs(attempt: TrackedAttempt, silence: Silence): boolean | undefined {
     const { silentMs, hasTimeout, isStuck } = silence;
-    if (silentMs <= (this.afterMs ?? SLOW_MS)) return false;
+    if (silentMs <= (this.afterMs ?? SLOW_HANDLER_MS)) return false;
     // An attempt in the phase `ready` counts as hanging: it waits for a slot or for an abandoned
     // handler to end, which takes advancing the clock.
     if (this.afterMs !== undefined || attempt.status().phase === "ready") return true;
@@ -107,7 +107,7 @@ export class HangDetector {
     silence.hasTimeout ??= await hasTimeout(createScanner(node.partitions), silence.id);
     if (!silence.hasTimeout || (mayEnd && !isNew)) return;
     const description =
-      `${silence.id}: it has a timeout, and ` + `has been silent for ${SLOW_MS / 1_000} s`;
+      `${silence.id}: it has a timeout, and ` + `has been silent for ${SLOW_HANDLER_MS / 1_000} s`;
     if (mayEnd) {
       this.#note(
         `Time waits for ${description}, but a timer or a connection may still end its step. ` +

@@ -1,5 +1,5 @@
 import { urlPath } from "#base/url-path";
-import { describeIncomplete, type ObjectList } from "#core/api-types/object-lists";
+import { explainIncompleteList, type ObjectList } from "#core/api-types/object-lists";
 import type { IndexedObject, ObjectQuery } from "./api.ts";
 
 /**
@@ -22,7 +22,7 @@ export async function readObjects(
     });
     if (!response.ok) throw failure(await response.text());
     const page = (await response.json()) as ObjectList;
-    const reason = describeIncomplete(page);
+    const reason = explainIncompleteList(page);
     if (reason !== undefined) throw failure(reason);
     objects.push(...page.objects);
     cursor = page.cursor;

@@ -9,7 +9,7 @@ import {
   TransportError,
 } from "#runtime/invoker/index";
 import type { EndpointOptions } from "./api.ts";
-import { aheadOfMockMs, withClock } from "./handler-clock.ts";
+import { offsetFromMockedDateMs, withClock } from "./handler-clock.ts";
 import { withTransportHooks } from "./interrupted-transport.ts";
 import type { SdkCopy } from "./sdk-copies.ts";
 import { shiftTimes } from "./shifted-times.ts";
@@ -32,7 +32,7 @@ export function connectToOwnServices(
 ): { readonly uris: readonly string[]; readonly connect: typeof createTransport } {
   // If the test mocks `Date`, handlers do not see the server's clock, so shift the times of their
   // sleeps.
-  const rewrite = (frame: Buffer) => shiftTimes(frame, aheadOfMockMs(clock));
+  const rewrite = (frame: Buffer) => shiftTimes(frame, offsetFromMockedDateMs(clock));
   const own = new Map(
     copies.map(({ sdk, services }, index) => {
       const handler = sdk.createEndpointHandler({ ...options, services, bidirectional: true });

@@ -12,11 +12,11 @@ const LINE_BYTES_MAX = 2_048;
 /**
  * Returns options that put a gate in front of a test server. This is not part of the public API.
  */
-export function withGate(gate: ResponseGate | undefined): object {
+export function responseGateOptions(gate: ResponseGate | undefined): object {
   return { [GATE]: gate };
 }
 
-export function gateOf(options: object): ResponseGate | undefined {
+export function responseGateOf(options: object): ResponseGate | undefined {
   return (options as { readonly [GATE]?: ResponseGate })[GATE];
 }
 

@@ -25,7 +25,7 @@ export interface SdkCopy {
 
 const SDK = "@restatedev/restate-sdk";
 const SDK_FETCH = `${SDK}/fetch`;
-export const CLIENTS = "@restatedev/restate-sdk-clients";
+export const SDK_CLIENTS_PACKAGE = "@restatedev/restate-sdk-clients";
 
 /**
  * Groups services by the copy of the SDK that has created them.
@@ -46,15 +46,17 @@ export async function findSdks(services: readonly Service[]): Promise<readonly S
  * Loads the SDK's clients package. Prefers the project's copy, since clients recognise only the
  * `rpc.opts` of their own copy.
  */
-export async function findClients(copies: readonly SdkCopy[]): Promise<typeof Clients | undefined> {
+export async function loadSdkClientsPackage(
+  copies: readonly SdkCopy[],
+): Promise<typeof Clients | undefined> {
   const isLinked = copies.some(({ folder }) => folder !== undefined);
-  const own = () => import(CLIENTS).catch(() => undefined);
+  const own = () => import(SDK_CLIENTS_PACKAGE).catch(() => undefined);
   const found = isLinked ? undefined : await own();
   if (found !== undefined) return found;
   const startFolders = [...copies.flatMap(({ folder }) => folder ?? []), process.cwd()];
   const folder = startFolders
     .flatMap(foldersAbove)
-    .map((above) => join(above, "node_modules", CLIENTS))
+    .map((above) => join(above, "node_modules", SDK_CLIENTS_PACKAGE))
     .find((each) => manifestOf(each) !== undefined);
   // A missing clients package is no error: `stet test-server` is a script that can import nothing
   // and needs no clients.

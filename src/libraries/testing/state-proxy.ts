@@ -13,7 +13,7 @@ const JSON_SERDE: Serde<unknown> = {
 const TRIES_MAX = 20;
 
 /** Identifies an object's state, and the server that has it. */
-export interface StateOptions {
+export interface StateProxyOptions {
   /**
    * Returns the reader of the node's partition data. It is a function because a restart replaces
    * the node.
@@ -32,11 +32,11 @@ export interface StateOptions {
 }
 
 /** Implements `StateProxy`, without its type parameters. */
-export class ServerState {
-  readonly #options: StateOptions;
+export class ServerStateProxy {
+  readonly #options: StateProxyOptions;
   #hasNoted = false;
 
-  constructor(options: StateOptions) {
+  constructor(options: StateProxyOptions) {
     this.#options = options;
   }
 

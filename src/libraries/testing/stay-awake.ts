@@ -13,7 +13,7 @@ let ownTimers = 0;
 const ownPorts = new Set<readonly number[]>();
 
 /** Registers a test server's ports, and returns a function to call when the server has stopped. */
-export function noteOwnAddresses(urls: readonly string[]): () => void {
+export function registerTestServerPorts(urls: readonly string[]): () => void {
   const ports = urls.map((url) => Number(URL.parse(url)?.port));
   ownPorts.add(ports);
   return () => void ownPorts.delete(ports);

@@ -5,7 +5,11 @@ import type {
   VirtualObjectDefinitionFrom,
 } from "@restatedev/restate-sdk";
 import type { Ingress, IngressClient } from "@restatedev/restate-sdk-clients";
-import { printReports, type ServiceList, type ServiceReport } from "#core/api-types/registry";
+import {
+  formatMetadataReports,
+  type ServiceList,
+  type ServiceMetadataReport,
+} from "#core/api-types/registry";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { createTransport } from "#runtime/invoker/index";
 import { createScanner } from "#runtime/partition/index";
@@ -26,16 +30,16 @@ import { HangDetector } from "./hangs.ts";
 import { withTransportHooks } from "./interrupted-transport.ts";
 import { readObjects } from "./listed-objects.ts";
 import { connectToOwnServices } from "./own-services.ts";
-import { gateOf } from "./response-gate.ts";
+import { responseGateOf } from "./response-gate.ts";
 import { RestateContainer } from "./restate-container.ts";
-import { CLIENTS, findClients, findSdks } from "./sdk-copies.ts";
+import { findSdks, loadSdkClientsPackage, SDK_CLIENTS_PACKAGE } from "./sdk-copies.ts";
 import { shiftTimes } from "./shifted-times.ts";
-import { ServerState } from "./state-proxy.ts";
-import { noteOwnAddresses, stayAwake } from "./stay-awake.ts";
+import { ServerStateProxy } from "./state-proxy.ts";
+import { registerTestServerPorts, stayAwake } from "./stay-awake.ts";
 import { readMessages } from "./stream-messages.ts";
 import { TestMachine } from "./test-machine.ts";
 import { TestTime } from "./test-time.ts";
-import { ServerTime } from "./time-control.ts";
+import { ServerTimeControl } from "./time-control.ts";
 
 /**
  * A complete Stet server that runs inside a test. It keeps everything in memory, and the test
@@ -76,7 +80,7 @@ export class TestServer {
     if (options.alwaysReplay === true) setup.alwaysReplay();
     if (options.disableRetries === true) setup.disableRetries();
     const { settings } = setup.withEnvironment(options.settings ?? {});
-    const gate = gateOf(options);
+    const gate = responseGateOf(options);
     const copies = await findSdks(services);
     refuseFakeTimers(copies);
     const hangs = new HangDetector(options.hangsAfter, (text) => machine.note(text));
@@ -113,12 +117,17 @@ export class TestServer {
       closers.push(() => machine.close());
       await machine.start();
       const { addresses } = machine.node;
-      closers.push(noteOwnAddresses([addresses.ingress, addresses.admin]));
+      closers.push(registerTestServerPorts([addresses.ingress, addresses.admin]));
       for (const uri of uris) await register(addresses.admin, uri);
       const ofRules = options.rules ? await applyRules(addresses.admin, options.rules) : {};
       for (const line of await readWarnings(addresses.admin, ofRules)) machine.note(line);
-      const ingress = (await findClients(copies))?.connect({ url: addresses.ingress });
-      const control = new ServerTime({ time, machine, hangs, onWait: () => gate?.noteRequest() });
+      const ingress = (await loadSdkClientsPackage(copies))?.connect({ url: addresses.ingress });
+      const control = new ServerTimeControl({
+        time,
+        machine,
+        hangs,
+        onWait: () => gate?.noteRequest(),
+      });
       return new TestServer(machine, { time: control, ingress, close });
     } catch (error) {
       await close();
@@ -140,7 +149,7 @@ export class TestServer {
    */
   get ingress(): Ingress {
     if (this.#ingress !== undefined) return this.#ingress;
-    throw new Error(`Clients need their package: npm install --save-dev ${CLIENTS}`);
+    throw new Error(`Clients need their package: npm install --save-dev ${SDK_CLIENTS_PACKAGE}`);
   }
 
   /** Returns a client for the handlers of a service, or of the object with a key. */
@@ -176,7 +185,7 @@ export class TestServer {
     const adminUrl = this.#machine.node.addresses.admin;
     if (typeof scope === "string") checkScope(scope);
     const note = (text: string) => this.#machine.note(text);
-    const state: unknown = new ServerState({ scanner, adminUrl, service, key, scope, note });
+    const state: unknown = new ServerStateProxy({ scanner, adminUrl, service, key, scope, note });
     return state as StateProxy<TState>;
   }
 
@@ -209,7 +218,7 @@ export class TestServer {
    */
   async setRules(rules: TestRules): Promise<void> {
     const report = await applyRules(this.#machine.node.addresses.admin, rules);
-    for (const line of printReports([report]).warnings) this.#machine.note(line);
+    for (const line of formatMetadataReports([report]).warnings) this.#machine.note(line);
   }
 
   /** Restarts the server with its data. Running handlers are interrupted, and then continue. */
@@ -239,7 +248,7 @@ async function register(adminUrl: string, uri: string): Promise<void> {
   if (!response.ok) throw new Error(`Services at ${uri} cannot be registered: ${text}`);
 }
 
-async function applyRules(adminUrl: string, rules: TestRules): Promise<ServiceReport> {
+async function applyRules(adminUrl: string, rules: TestRules): Promise<ServiceMetadataReport> {
   const declared = Object.entries(rules).map(([pattern, limits]) => ({ ...limits, pattern }));
   const response = await fetch(new URL("stet/rule-sets/test?replace=true", adminUrl), {
     method: "PUT",
@@ -255,11 +264,14 @@ async function applyRules(adminUrl: string, rules: TestRules): Promise<ServiceRe
  * Reads the services' warnings. Call it after setting the rules, or every limit would seem to lack
  * a rule.
  */
-async function readWarnings(adminUrl: string, ofRules: ServiceReport): Promise<readonly string[]> {
+async function readWarnings(
+  adminUrl: string,
+  ofRules: ServiceMetadataReport,
+): Promise<readonly string[]> {
   const response = await fetch(new URL("services", adminUrl));
   const text = await response.text();
   if (!response.ok) throw new Error(`The services cannot be read: ${text}`);
-  return printReports([...(JSON.parse(text) as ServiceList).services, ofRules]).warnings;
+  return formatMetadataReports([...(JSON.parse(text) as ServiceList).services, ofRules]).warnings;
 }
 
 function checkScope(scope: string): string {

@@ -1,5 +1,5 @@
 import type { Span, TimeControl } from "./api.ts";
-import { type HangDetector, SLOW_MS } from "./hangs.ts";
+import { type HangDetector, SLOW_HANDLER_MS } from "./hangs.ts";
 import { toMs } from "./span.ts";
 import { stayAwake } from "./stay-awake.ts";
 import type { TestMachine } from "./test-machine.ts";
@@ -22,7 +22,7 @@ const SETTLE_TIMEOUT_MS = 30_000;
 const IDLE_TURNS_MAX = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
-export interface TimeParts {
+export interface TimeControlDependencies {
   readonly time: TestTime;
   readonly machine: TestMachine;
   readonly hangs: HangDetector;
@@ -35,13 +35,13 @@ export interface TimeParts {
  * After each jump, it waits until the handlers and the server are idle, so that the timers which
  * they set fire in the right order.
  */
-export class ServerTime implements TimeControl {
+export class ServerTimeControl implements TimeControl {
   readonly #time: TestTime;
   readonly #machine: TestMachine;
   readonly #hangs: HangDetector;
   readonly #onWait: () => void;
 
-  constructor({ time, machine, hangs, onWait }: TimeParts) {
+  constructor({ time, machine, hangs, onWait }: TimeControlDependencies) {
     this.#time = time;
     this.#machine = machine;
     this.#hangs = hangs;
@@ -135,7 +135,7 @@ export class ServerTime implements TimeControl {
       const busy = await this.#hangs.findBusy(this.#machine.node, elapsedMs);
       const isQuiet = busy === undefined && this.#isServerQuiet();
       quietTurns = isQuiet ? quietTurns + 1 : 0;
-      if (busy !== undefined && busy.silentMs > SLOW_MS) onSlow?.();
+      if (busy !== undefined && busy.silentMs > SLOW_HANDLER_MS) onSlow?.();
       if (waitedMs > SETTLE_TIMEOUT_MS + (this.#hangs.afterMs ?? 0)) throw stillAtWork(busy?.id);
     }
   }

@@ -13,14 +13,14 @@ import {
   RequestIdentity,
   type Transport,
 } from "#runtime/invoker/index";
-import { TrialCounts } from "#runtime/releases/trial-counts";
+import { ReleaseCallCounter } from "#runtime/releases/trial-counts";
 import { parseDeploymentAddress, type SchemaView } from "#runtime/schema/index";
 import { watchAttempts } from "../health/deployment-conditions.ts";
 import { invokerObserver } from "../metrics/metrics.ts";
-import type { CachingOptions, NodeOptions } from "../options.ts";
+import type { NodeOptions, NodeOptionsWithCaches } from "../options.ts";
 import { flowFeatures, protocolVersionMax } from "../settings.ts";
 import { DeploymentTransports } from "./deployment-transports.ts";
-import { type DeploymentLocation, discoverThrough, postThrough } from "./discover.ts";
+import { createDiscoverySender, createPostSender, type DeploymentLocation } from "./discover.ts";
 import { LambdaFunctions } from "./lambda.ts";
 
 /**
@@ -36,7 +36,7 @@ export class Deployments {
    * This node's counts of call outcomes for the canary and the old version of each running gradual
    * release.
    */
-  readonly trials: TrialCounts;
+  readonly trials: ReleaseCallCounter;
   /** Connects to a webhook receiver, under the same outbound rules as for deployments. */
   readonly connectTo: (origin: string) => Transport;
   /**
@@ -56,7 +56,7 @@ export class Deployments {
    *   services
    */
   constructor(
-    options: CachingOptions,
+    options: NodeOptionsWithCaches,
     schema: () => SchemaView,
     partitions: LocalBucketSource & { readonly builtIn: BuiltInCalls },
   ) {
@@ -91,9 +91,9 @@ export class Deployments {
     this.connectTo = (uri) => world.connect({ uri, protocol: "http1" }, outbound);
     const { clusterName } = configuration.node;
     const asking = { identity, clusterName, scheduler: world.scheduler };
-    this.discover = discoverThrough((address) => connect(address, outbound), asking);
-    this.post = postThrough((address) => connect(address, outbound), asking);
-    this.trials = new TrialCounts(world.clock);
+    this.discover = createDiscoverySender((address) => connect(address, outbound), asking);
+    this.post = createPostSender((address) => connect(address, outbound), asking);
+    this.trials = new ReleaseCallCounter(world.clock);
     this.invoker = createInvoker({
       ...invokerSettings(options),
       observer: watchAttempts(

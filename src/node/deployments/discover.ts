@@ -28,7 +28,7 @@ export interface DiscoveryOptions {
  *
  * @param connect creates the transport, which is closed after the response
  */
-export function discoverThrough(connect: Connect, options: DiscoveryOptions): Discover {
+export function createDiscoverySender(connect: Connect, options: DiscoveryOptions): Discover {
   return async (request) =>
     await sendAndClose(connect(request), options, {
       ...request,
@@ -41,7 +41,7 @@ export function discoverThrough(connect: Connect, options: DiscoveryOptions): Di
  * Returns a function that sends POST requests to deployments. The requests of a `series` share one
  * transport; any other gets a new transport.
  */
-export function postThrough(connect: Connect, options: DiscoveryOptions): PostToDeployment {
+export function createPostSender(connect: Connect, options: DiscoveryOptions): PostToDeployment {
   const shared = new WeakMap<AbortSignal, Transport>();
   return async (request) => {
     const { series } = request;

@@ -1,7 +1,7 @@
 import {
-  type AwsHost,
   assumeRole,
   CredentialCache,
+  type CredentialDependencies,
   type CredentialProvider,
   endpointOf,
   findCredentials,
@@ -21,7 +21,7 @@ const JITTER_STEPS = 1_000;
  */
 export class LambdaFunctions {
   readonly #options: NodeOptions;
-  readonly #host: AwsHost;
+  readonly #host: CredentialDependencies;
   readonly #identities = new Map<string, CredentialProvider>();
 
   constructor(options: NodeOptions) {

@@ -1,11 +1,11 @@
 /** Tokens, identity providers and client certificates, and the authorizers that check them. */
 
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { outboundOptions } from "#platform/config/outbound-options";
 import { Authorizer, type RateOptions } from "#security/auth/authorizer";
-import { firstOperator } from "#security/auth/first-operator";
-import { knownCertificates } from "#security/auth/known-certificates";
-import { knownTokens } from "#security/auth/known-tokens";
+import { bootstrapAuthenticator } from "#security/auth/first-operator";
+import { certificateAuthenticator } from "#security/auth/known-certificates";
+import { tokenAuthenticator } from "#security/auth/known-tokens";
 import { TokenRegistry } from "#security/auth/token-registry";
 import type { Oidc } from "#security/oidc/oidc";
 import { perSecond } from "#security/permissions/rate";
@@ -25,7 +25,7 @@ export async function openAccess(parts: NodeParts) {
   const oidc = await openOidc(parts);
   const { certificateRoles } = parts.configuration.admin;
   const hasRoles = Object.keys(certificateRoles).length > 0;
-  const certificates = hasRoles ? [knownCertificates(certificateRoles, world.clock)] : [];
+  const certificates = hasRoles ? [certificateAuthenticator(certificateRoles, world.clock)] : [];
   // Tokens come first, since they identify a caller more precisely than the connection's
   // certificate.
   const others = [...(oidc?.authenticators ?? []), ...certificates];
@@ -34,7 +34,11 @@ export async function openAccess(parts: NodeParts) {
     reportOpenIngress(parts, hasTokens || isClosed || others.length > 0);
   const tokens = await TokenRegistry.open({ documents, clock: world.clock, logger, onChange });
   // With any authenticator besides tokens, the admin port refuses anonymous clients.
-  const services = { tokens, oidc, authenticators: isClosed ? [firstOperator(tokens)] : others };
+  const services = {
+    tokens,
+    oidc,
+    authenticators: isClosed ? [bootstrapAuthenticator(tokens)] : others,
+  };
   return {
     ...services,
     routeServices: services,
@@ -55,7 +59,7 @@ async function openOidc(parts: NodeParts): Promise<Oidc | undefined> {
     providers,
     wayOut: outboundOptions(configuration, environment),
     documents,
-    allowsGrants: () => allows(cluster.format, "limited-sessions"),
+    allowsGrants: () => formatAllows(cluster.format, "limited-sessions"),
     clock: world.clock,
     conditions,
     logger: logger.child({ component: "admin" }),
@@ -71,12 +75,12 @@ export function openAuthorizer(
   const { tokens, authenticators } = parts.access;
   return new Authorizer({
     isProtected: () => true,
-    authenticators: [knownTokens(tokens), ...authenticators],
+    authenticators: [tokenAuthenticator(tokens), ...authenticators],
     logger: logger.child({ component }),
     clock: world.clock,
     // Rate-limit only the ingress. For the admin port, this authorizer guards only scrapes of
     // metrics, which are not rate-limited.
-    rates: component === "ingress" ? ratesOf(parts, component) : undefined,
+    rates: component === "ingress" ? identityRateLimitsOf(parts, component) : undefined,
     onRefused: (refusal) => audit.log.refuse(refusal),
   });
 }
@@ -84,7 +88,7 @@ export function openAuthorizer(
 /**
  * Returns the request rate that each token, person or certificate may use at a port of this node.
  */
-export function ratesOf(
+export function identityRateLimitsOf(
   { configuration, metrics }: NodeOptions,
   port: "ingress" | "admin",
 ): RateOptions {

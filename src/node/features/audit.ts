@@ -1,13 +1,13 @@
 import { readRestoredBackup } from "#backup/restore/report";
 import { decodeReport, REPORT_DOCUMENT } from "#backup/snapshots/restore-report";
-import { type Cluster, seedOriginOf } from "#cluster";
-import { allows } from "#core/records/formats";
+import { type Cluster, readRestoreOrigin } from "#cluster";
+import { formatAllows } from "#core/records/formats";
 import type { AuditBatch } from "#core/state-machine/index";
 import { type AuditStore, openAuditStore } from "#runtime/partition/index";
 import { AuditLog } from "#security/audit/audit-log";
-import { type AuditedRestore, restoreText } from "#security/audit/entry";
-import { toolWitness } from "#security/audit/tool-witness";
-import { createFindHolder } from "#security/tls/tool-roles";
+import { type AuditedRestore, auditRestoreJson } from "#security/audit/entry";
+import { createToolCallAuditor } from "#security/audit/tool-witness";
+import { createCertificateHolderFinder } from "#security/tls/tool-roles";
 import type { NodeParts } from "../feature.ts";
 import type { Access } from "./access.ts";
 
@@ -38,7 +38,7 @@ export function openAudit(parts: NodeParts & { access: Access }) {
     logger: logger.child({ component: "audit" }),
     nodeId: cluster.membership.self.nodeId,
     run: Buffer.from(random.nextBytes(RUN_BYTES)).toString("base64url"),
-    isOn: () => (isEnabled ?? isProtected()) && allows(cluster.format, "audit-log"),
+    isOn: () => (isEnabled ?? isProtected()) && formatAllows(cluster.format, "audit-log"),
     needsMaintenance: (keepFromMs) => store.needsMaintenance(keepFromMs),
     submit: async (batch) => {
       if (!knowsStart) await recordRestore(cluster, store, batch, clock.nowMs());
@@ -46,7 +46,7 @@ export function openAudit(parts: NodeParts & { access: Access }) {
       await store.append(batch);
     },
   });
-  const witness = toolWitness(log, createFindHolder(configuration.tls));
+  const witness = createToolCallAuditor(log, createCertificateHolderFinder(configuration.tls));
   cluster.transport.watchTools?.(witness);
   const routeServices = { audit: log, auditStore: store };
   return { log, witness, routeServices, close: () => log.close() };
@@ -66,7 +66,7 @@ async function recordRestore(
   const restore = await readRestore(metadata);
   if (restore === undefined) return;
   const source = { nodeId: NO_NODE, run: `${membership.clusterFingerprint}`, batch: 1 };
-  const text = restoreText(restore, nowMs, membership.self.nodeId);
+  const text = auditRestoreJson(restore, nowMs, membership.self.nodeId);
   const entries = [{ begunId: undefined, text }];
   await store.append({ source, begun: [], entries, keepFromMs, bytesMax });
 }
@@ -76,7 +76,7 @@ async function recordRestore(
  * and no backup contains them.
  */
 async function readRestore(metadata: Cluster["metadata"]): Promise<AuditedRestore | undefined> {
-  const cluster = await seedOriginOf(metadata);
+  const cluster = await readRestoreOrigin(metadata);
   const backup = await readRestoredBackup(metadata);
   if (backup !== undefined) {
     const { name, location: backupLocation, time: moment } = backup;

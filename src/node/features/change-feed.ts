@@ -1,5 +1,5 @@
 import type { ChangeFeed } from "#connectors/change-feed/change-feed";
-import { SETTINGS_DOCUMENT } from "#connectors/change-feed/settings";
+import { FEED_DOCUMENT_NAME } from "#connectors/change-feed/settings";
 import type { NodeParts } from "../feature.ts";
 import type { NodeKafka } from "./kafka.ts";
 
@@ -9,7 +9,7 @@ type Parts = NodeParts & { kafka: NodeKafka };
 export function openChangeFeed(parts: Parts) {
   let opening: Promise<ChangeFeed> | undefined;
   const load = (): Promise<ChangeFeed> => (opening ??= loadFeed(parts));
-  const unwatch = parts.cluster.metadata.watch(SETTINGS_DOCUMENT, (document) => {
+  const unwatch = parts.cluster.metadata.watch(FEED_DOCUMENT_NAME, (document) => {
     if (document === undefined) return;
     load().catch((error: unknown) => parts.logger.error("The change feed cannot start", { error }));
   });

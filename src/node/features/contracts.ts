@@ -2,14 +2,14 @@ import { registerContractCommands } from "#api/contracts/commands";
 import { ContractFolder } from "#api/contracts/contract-folder";
 import { ContractRegistry, ContractService } from "#api/contracts/index";
 import type { NodeParts } from "../feature.ts";
-import { unmatchedTemplates } from "../partition-rules.ts";
+import { findTemplateMismatches } from "../partition-rules.ts";
 
 /** Watches the cluster's contracts, and lets admin routes, commands and a folder change them. */
 export async function openContracts(parts: NodeParts) {
   const { clock, scheduler } = parts.world;
   const logger = parts.logger.child({ component: "schema" });
   const unwatch = parts.registry.onChange((snapshot) => {
-    parts.conditions.replace("TEMPLATE_UNMATCHED", unmatchedTemplates(snapshot));
+    parts.conditions.replace("TEMPLATE_UNMATCHED", findTemplateMismatches(snapshot));
   });
   const registry = await ContractRegistry.open({
     documents: parts.documents,

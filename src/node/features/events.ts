@@ -5,16 +5,16 @@ import { PAUSE_DOCUMENT } from "#backup/restore/pause";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { EventService } from "#connectors/events/index";
 import { ServerError } from "#core/errors/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { type EventRule, LINEAGE_RULE } from "#core/state-machine/index";
 import type { NodeParts } from "../feature.ts";
 import {
-  declaredRules,
-  ignoredMetadata,
+  findInvalidFlowMetadata,
+  findUnknownMetadata,
+  limitRulesFromMetadata,
   objectRules,
   partitionRules,
-  unknownMetadata,
-  unmatchedLimits,
+  unmatchedLimitFindings,
   waitRule,
 } from "../partition-rules.ts";
 import type { NodeKafka } from "./kafka.ts";
@@ -174,23 +174,26 @@ class NodeEvents {
     const { format } = cluster;
     this.#publishedFormat = format;
     const limits = partitionRules(rules.registry.view(), { format, nowMs: world.clock.nowMs() });
-    const declared = declaredRules(rules.registry.view(), registry.view());
-    conditions.replace("METADATA_IGNORED", ignoredMetadata(registry.view()));
-    conditions.replace("METADATA_UNKNOWN", unknownMetadata(registry.view()));
-    conditions.replace("LIMIT_UNMATCHED", unmatchedLimits(rules.registry.view(), registry.view()));
+    const declared = limitRulesFromMetadata(rules.registry.view(), registry.view());
+    conditions.replace("METADATA_IGNORED", findInvalidFlowMetadata(registry.view()));
+    conditions.replace("METADATA_UNKNOWN", findUnknownMetadata(registry.view()));
+    conditions.replace(
+      "LIMIT_UNMATCHED",
+      unmatchedLimitFindings(rules.registry.view(), registry.view()),
+    );
     const last = this.#needsLineages() ? [LINEAGE_RULE] : [];
     const storesIndex = keys?.encryption.isActive !== true;
-    const objects = allows(format, "object-catalogue")
+    const objects = formatAllows(format, "object-catalogue")
       ? objectRules(registry.view(), storesIndex, format)
       : [];
-    const waits = allows(format, "waits")
+    const waits = formatAllows(format, "waits")
       ? [waitRule(registry.view(), this.#parts.released())]
       : [];
     host.updateRules([...limits, ...declared, ...waits, ...objects, ...this.#rules, ...last]);
   }
 
   #needsLineages(): boolean {
-    return this.#hasDestinations && allows(this.#parts.cluster.format, "lineages");
+    return this.#hasDestinations && formatAllows(this.#parts.cluster.format, "lineages");
   }
 
   async #whenRulesApply(): Promise<void> {

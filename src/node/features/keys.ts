@@ -2,14 +2,14 @@
 
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ServiceName } from "#base/service-table";
-import type { Metadata, StartedParts } from "#cluster";
+import type { EarlyClusterComponents, Metadata } from "#cluster";
 import type { KeyReport } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
 import { type EncryptRequest, encryptState } from "#runtime/partition/encrypt-state";
 import { CacheDropper } from "#security/encryption/cache-dropper";
 import type { ClusterKeys } from "#security/encryption/index";
 import type { Feature, NodeParts } from "../feature.ts";
-import { measuredMetadata } from "../metrics/metrics.ts";
+import { instrumentMetadataStore } from "../metrics/metrics.ts";
 import type { NodeOptions } from "../options.ts";
 
 /** Repeated from `security/encryption/key-document.ts`, which loads only with a master key. */
@@ -21,7 +21,9 @@ const RENEW_MS = 2_000;
  * Returns whether the node has a master key. If so, it writes no plaintext payloads or state to its
  * disks.
  */
-export function encrypts({ configuration: { encryption } }: Pick<NodeOptions, "configuration">) {
+export function hasMasterKey({
+  configuration: { encryption },
+}: Pick<NodeOptions, "configuration">) {
   return encryption.masterKeyFile !== undefined || encryption.masterKeyCommand !== undefined;
 }
 
@@ -30,19 +32,19 @@ export function encrypts({ configuration: { encryption } }: Pick<NodeOptions, "c
  *
  * @throws Error if the cluster is encrypted, and this node cannot decrypt it
  */
-export async function readKeys(
+export async function readEncryptionKeys(
   options: NodeOptions,
-  cluster: Pick<StartedParts, "metadata" | "format">,
+  cluster: Pick<EarlyClusterComponents, "metadata" | "format">,
   onFatal: (error: Error) => void,
 ): Promise<ClusterKeys | undefined> {
-  if (!encrypts(options)) {
+  if (!hasMasterKey(options)) {
     refuseKeys(cluster.metadata, onFatal);
     return undefined;
   }
   const { configuration, world, logger, metrics, conditions } = options;
   const { ClusterKeys, openMasterKeys } = await import("#security/encryption/index");
   return ClusterKeys.open({
-    documents: measuredMetadata(cluster.metadata, metrics),
+    documents: instrumentMetadataStore(cluster.metadata, metrics),
     masters: openMasterKeys(configuration.encryption),
     clock: world.clock,
     scheduler: world.scheduler,

@@ -6,7 +6,7 @@ import {
   LimitWatch,
   limitInspectors,
   StallWatch,
-  scanLevels,
+  scanLimitLevels,
 } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { NodeParts } from "../feature.ts";
@@ -37,7 +37,7 @@ export function openLimitUsage(parts: NodeParts) {
   return {
     routeServices: {
       limitUsage: {
-        levels: () => scanLevels(host),
+        levels: () => scanLimitLevels(host),
         history: () => watch.history(),
         stalls: () => stalls.all(),
         coordinators: host,

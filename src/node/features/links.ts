@@ -1,5 +1,5 @@
 import { sleep } from "#async/sleep";
-import { LINK_QUERY, type LinkRequest } from "#runtime/partition/inspection/link-query";
+import { type LinkRequest, SIGNED_LINK_QUERY } from "#runtime/partition/inspection/link-query";
 import type { StreamService } from "#runtime/streams/stream-service";
 import type { NodeParts } from "../feature.ts";
 
@@ -7,13 +7,18 @@ import type { NodeParts } from "../feature.ts";
  * Sets up signed links to invocations. Gives the ingress and the admin API the signing keys, and
  * the ingress a way to query a link's invocation.
  */
-export function openLinks(parts: NodeParts & { readonly streams: { service: StreamService } }) {
+export function openSignedLinks(
+  parts: NodeParts & { readonly streams: { service: StreamService } },
+) {
   const { host, signingKeys: keys, streams, world } = parts;
   return {
     forIngress: {
       keys,
       inspect: (request: LinkRequest) =>
-        host.ask(LINK_QUERY, { partitionId: host.partitionOf(request.invocationId), ...request }),
+        host.ask(SIGNED_LINK_QUERY, {
+          partitionId: host.partitionOf(request.invocationId),
+          ...request,
+        }),
       pause: (durationMs: number) => sleep(world.scheduler, durationMs),
     },
     routeServices: { signing: { keys, streams: streams.service } },

@@ -1,7 +1,7 @@
 import { ServerError } from "#core/errors/index";
 import type { IndexField } from "#core/model/services/object-settings";
-import { allows } from "#core/records/formats";
-import { handlerLists } from "#runtime/objects/handler-lists";
+import { formatAllows } from "#core/records/formats";
+import { builtInObjectListCalls } from "#runtime/objects/handler-lists";
 import { LIST_INSPECTOR, listInspector } from "#runtime/objects/list-inspector";
 import { ObjectLists } from "#runtime/objects/object-lists";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
@@ -19,7 +19,7 @@ export function openObjects(parts: NodeParts) {
     fieldsOf: (service) => fieldsOf(parts, service),
     requireKey: (scope) => encryption()?.requireKey(scope),
   });
-  parts.deployments.lists = handlerLists(lists);
+  parts.deployments.lists = builtInObjectListCalls(lists);
   const inspector = listInspector({ host, engine: cluster.engine, clock: world.clock, encryption });
   return {
     lists,
@@ -38,7 +38,7 @@ function reportStuckExpiry({ host, conditions }: NodeParts): void {
 }
 
 function fieldsOf({ registry, cluster }: NodeParts, name: string): readonly IndexField[] {
-  if (!allows(cluster.format, "object-catalogue")) {
+  if (!formatAllows(cluster.format, "object-catalogue")) {
     const text = 'Objects can be listed after "stet cluster finish-upgrade"';
     throw new ServerError("UPGRADE_UNFINISHED", text);
   }

@@ -8,15 +8,19 @@ import { guardedLookup } from "#runtime/invoker/index";
 import type { NodeOptions } from "../options.ts";
 import type { SourceKinds } from "./subscriptions.ts";
 
-export function outboxKinds({ configuration, environment = {}, world }: NodeOptions): SourceKinds {
+export function outboxSourceKinds({
+  configuration,
+  environment = {},
+  world,
+}: NodeOptions): SourceKinds {
   const postgres = async () => {
-    const { outboxKind } = await import("#connectors/postgres-outbox/outbox-kind");
+    const { createOutboxSourceKind } = await import("#connectors/postgres-outbox/outbox-kind");
     const { addresses, trustSystem } = outboundOptions(configuration, environment);
     const guard = (host: string) => {
       if (isIP(host) === 0 || addresses.permits(host)) return guardedLookup(addresses);
       throw new Error(`the configuration of this node allows no connections to ${host}`);
     };
-    return outboxKind({
+    return createOutboxSourceKind({
       network: { guard, trustSystem },
       clock: world.clock,
       scheduler: world.scheduler,

@@ -3,15 +3,15 @@
  * runs the controller.
  */
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import { seedOriginOf } from "#cluster";
+import { readRestoreOrigin } from "#cluster";
 import {
   needsController,
   ReleaseController,
   type ReleaseCounts,
 } from "#runtime/releases/release-controller";
 import type { ReleaseCohort } from "#runtime/releases/tally";
-import { isRunning, type Release, releaseNameOf } from "#runtime/schema/release";
-import { type AnnouncingParts, announceRelease } from "../announce-release.ts";
+import { isReleaseRunning, type Release, releaseNameOf } from "#runtime/schema/release";
+import { announceRelease, type ReleaseAnnouncerParts } from "../announce-release.ts";
 import type { NodeParts } from "../feature.ts";
 import type { NodeRegistrySync } from "./registry.ts";
 
@@ -24,7 +24,7 @@ interface CountsRequest {
   readonly version: number;
 }
 
-export function openReleases(parts: AnnouncingParts & { registrySync: NodeRegistrySync }) {
+export function openReleases(parts: ReleaseAnnouncerParts & { registrySync: NodeRegistrySync }) {
   const { registry, cluster, host, world, deployments } = parts;
   const controller = new ReleaseController({
     registry,
@@ -33,7 +33,7 @@ export function openReleases(parts: AnnouncingParts & { registrySync: NodeRegist
     logger: parts.logger.child({ component: "releases" }),
     isController: () => host.processor(host.partitionOfKey(0n))?.isLeader === true,
     count: (release) => collectCounts(parts, release),
-    isInherited: async (release) => (await findInherited(parts, [release])).length > 0,
+    isInherited: async (release) => (await findRestoredReleases(parts, [release])).length > 0,
     announce: (release, index) => announceRelease(parts, release, index),
   });
   deployments.refreshSchema = parts.registrySync.catchUp;
@@ -44,7 +44,7 @@ export function openReleases(parts: AnnouncingParts & { registrySync: NodeRegist
   });
   const follow = (): void => {
     const { releases = [] } = registry.view().document;
-    deployments.trials.retain(releases.filter(isRunning));
+    deployments.trials.retain(releases.filter(isReleaseRunning));
     if (releases.some(needsController)) controller.wake();
   };
   const unwatch = registry.onChange(follow);
@@ -62,16 +62,18 @@ export function openReleases(parts: AnnouncingParts & { registrySync: NodeRegist
 /**
  * Returns the running releases that came with a restore, and that no operator has confirmed since.
  */
-export async function findInherited(
+export async function findRestoredReleases(
   { cluster, registry }: NodeParts,
   releases: readonly Release[],
 ): Promise<readonly Release[]> {
   const foreign = releases.filter(
-    (each) => isRunning(each) && each.chosenIn !== registry.fingerprint,
+    (each) => isReleaseRunning(each) && each.chosenIn !== registry.fingerprint,
   );
   // A release that an older version started does not record its cluster, and so always looks
   // foreign. Also check that this cluster was restored.
-  return foreign.length > 0 && (await seedOriginOf(cluster.metadata)) !== undefined ? foreign : [];
+  return foreign.length > 0 && (await readRestoreOrigin(cluster.metadata)) !== undefined
+    ? foreign
+    : [];
 }
 
 async function collectCounts(

@@ -3,11 +3,11 @@ import { registerRestoreReport } from "#backup/restore/report";
 import { noteOnRestore } from "#connectors/subscriptions/after-restore";
 import { describeRestoredRelease } from "#runtime/releases/after-restore";
 import type { Feature, NodeParts } from "../feature.ts";
-import { findInherited } from "./releases.ts";
+import { findRestoredReleases } from "./releases.ts";
 import type { NodeSubscriptions } from "./subscriptions.ts";
 
 /** Lets operators resume a cluster that was restored in the paused state. */
-export function openPause({ cluster, registry }: NodeParts): Feature {
+export function openClusterResume({ cluster, registry }: NodeParts): Feature {
   registerResumeServices(cluster, registry);
   return {};
 }
@@ -21,7 +21,7 @@ export function openRestoreReport(
     const { releases = [] } = (await parts.registry.latest()).document;
     return [
       ...subscriptions.flatMap((each) => noteOnRestore(each) ?? []),
-      ...(await findInherited(parts, releases)).map(describeRestoredRelease),
+      ...(await findRestoredReleases(parts, releases)).map(describeRestoredRelease),
     ];
   });
   return {};

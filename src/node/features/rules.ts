@@ -3,12 +3,12 @@ import { sleep } from "#async/sleep";
 import { decodeJson } from "#base/json-bytes";
 import { encode } from "#base/wire-codec";
 import { ServerError } from "#core/errors/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { rulesCodec } from "#core/records/row-codec";
 import { eventRulesOf, type PartitionRule } from "#core/state-machine/index";
 import type { Inspector } from "#runtime/partition/index";
 import { RuleRegistry } from "#runtime/schema/index";
-import { GATE_INSPECTORS } from "#runtime/submit/record-gate";
+import { RECORD_GATE_INSPECTORS } from "#runtime/submit/record-gate";
 import type { NodeParts } from "../feature.ts";
 
 /** The name of the query for the event rules that a partition applies. */
@@ -29,7 +29,7 @@ export async function openRules(parts: NodeParts) {
     format: () => cluster.format,
   });
   const inspectors: Record<string, Inspector> = {
-    ...GATE_INSPECTORS,
+    ...RECORD_GATE_INSPECTORS,
     [RULES_INSPECTOR]: ({ read }) => read((state) => eventRulesOf(state.rules())),
     [LIMITS_INSPECTOR]: ({ read }) => read((state) => digestOf(state.rules())),
   };
@@ -53,7 +53,7 @@ async function awaitLimits(
   timeoutMs: number,
 ): Promise<readonly number[]> {
   // Leaders that run the previous version cannot answer this query.
-  if (!allows(cluster.format, "flow-control")) return [];
+  if (!formatAllows(cluster.format, "flow-control")) return [];
   const giveUpAtMs = world.clock.monotonicMs() + timeoutMs;
   const leftMs = (): number => giveUpAtMs - world.clock.monotonicMs();
   const follows = async (partitionId: number): Promise<boolean> => {

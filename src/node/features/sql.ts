@@ -6,7 +6,7 @@ import { RESTATE_VERSION } from "#platform/version";
 import { createScanner } from "#runtime/partition/index";
 import type { NodeParts } from "../feature.ts";
 import { IS_BUNDLE, loadAdmin } from "../ports/admin.ts";
-import { encrypts } from "./keys.ts";
+import { hasMasterKey } from "./keys.ts";
 import type { NodeRules } from "./rules.ts";
 
 /** The engine's property that estimates its number of rows. */
@@ -42,7 +42,7 @@ function keepOnlyIndex(parent: string, kind: keyof typeof INDEX_FOLDERS): string
 export async function openSql(parts: NodeParts & { rules: NodeRules }): Promise<Introspection> {
   const { logger, configuration, host, keys, registry, rules, lostWaits, cluster } = parts;
   const [, { createIntrospection }] = await loadAdmin();
-  const isSecret = encrypts(parts);
+  const isSecret = hasMasterKey(parts);
   // Simulated nodes have no files.
   const { directory } = host.feed;
   const { searchesPayloads } = configuration.admin;

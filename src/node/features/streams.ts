@@ -1,21 +1,21 @@
 import { errorMessage } from "#base/error-message";
-import { deferTurn } from "#cluster";
-import { allows } from "#core/records/formats";
-import { batchPace } from "#runtime/streams/batch-pace";
+import { deferToNextLoopTurn } from "#cluster";
+import { formatAllows } from "#core/records/formats";
+import { createBatchScheduler } from "#runtime/streams/batch-pace";
 import { StreamService } from "#runtime/streams/stream-service";
 import type { NodeParts } from "../feature.ts";
 
 /** Opens the service that writes and reads streams, and creates the keys that sign tokens. */
 export function openStreams(parts: NodeParts) {
   const { host, world, configuration, cluster, keys } = parts;
-  const defer = world.cluster.platform?.defer ?? deferTurn;
+  const defer = world.cluster.platform?.defer ?? deferToNextLoopTurn;
   const service = new StreamService({
     host,
     bounds: configuration.streams.bounds,
     clock: world.clock,
     scheduler: world.scheduler,
     random: world.random,
-    defer: batchPace({ clock: world.clock, scheduler: world.scheduler, defer }),
+    defer: createBatchScheduler({ clock: world.clock, scheduler: world.scheduler, defer }),
     format: () => cluster.format,
     encryption: () => keys?.encryption,
     isHeld: () => parts.released()?.size === 0,
@@ -34,7 +34,7 @@ function keyMaker({ signingKeys, cluster, keys, logger }: NodeParts): () => void
   return () => {
     if (signingKeys.generation !== undefined || isBusy) return;
     // A cluster that is about to encrypt must not store the keys in plaintext first.
-    if (!allows(cluster.format, "streams") || keys?.encryption.isActive === false) return;
+    if (!formatAllows(cluster.format, "streams") || keys?.encryption.isActive === false) return;
     isBusy = true;
     void signingKeys
       .create()

@@ -2,8 +2,11 @@
 import { assertPresent } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
-import type { NodeReport } from "#connectors/subscriptions/describe";
-import { type PartitionAccess, ProducerLink } from "#connectors/subscriptions/producer-link";
+import type { NodeSubscriptionReport } from "#connectors/subscriptions/describe";
+import {
+  type PartitionAccess,
+  PartitionBatchSender,
+} from "#connectors/subscriptions/producer-link";
 import { SubscriptionRunner } from "#connectors/subscriptions/runner";
 import type { SubscriptionReport } from "#connectors/subscriptions/running-subscription";
 import { invalidSubscription, parseSink } from "#connectors/subscriptions/sink";
@@ -14,10 +17,10 @@ import {
   type SubscriptionServiceOptions,
 } from "#connectors/subscriptions/subscription-service";
 import type { NodeParts } from "../feature.ts";
-import { countRecords, observeReadings } from "../metrics/subscription-metrics.ts";
+import { createRecordCounter, observeSubscriptions } from "../metrics/subscription-metrics.ts";
 import { flowFeatures } from "../settings.ts";
 import type { NodeKafka } from "./kafka.ts";
-import { outboxKinds } from "./outbox.ts";
+import { outboxSourceKinds } from "./outbox.ts";
 
 const REPORT_SERVICE = "subscriptions.report";
 const REPORT_TIMEOUT_MS = 2_000;
@@ -40,7 +43,7 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
     registry,
     clock,
     scheduler,
-    kindOf: kindFinder({ ...outboxKinds(parts), kafka: parts.kafka.loadSource }),
+    kindOf: kindFinder({ ...outboxSourceKinds(parts), kafka: parts.kafka.loadSource }),
     // A subscription waits while its target service is paused. If the target service is `*`, it
     // waits until the whole cluster resumes.
     isHeld: ({ sink }: Subscription) => parts.released()?.has(parseSink(sink).service) === false,
@@ -50,7 +53,7 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
     random,
     schema: () => schema.latest(),
     format: () => cluster.format,
-    progressOf: (subscription) => new ProducerLink(subscription, partitions),
+    progressOf: (subscription) => new PartitionBatchSender(subscription, partitions),
     reports: () => collectReports(cluster),
   });
   const runner = new SubscriptionRunner({
@@ -72,9 +75,9 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
     halt: (subscription, reason) => service.halt(subscription, reason),
     settle: (subscription, placement) => service.settle(subscription, placement),
     isBeingRead: (id) => service.isBeingRead(id),
-    count: countRecords(metrics),
+    count: createRecordCounter(metrics),
   });
-  observeReadings(metrics, () => runner.readings());
+  observeSubscriptions(metrics, () => runner.readings());
   cluster.calls.register(REPORT_SERVICE, async () => encodeJson(runner.reports()));
   return {
     service,
@@ -124,7 +127,10 @@ function partitionsOf({ cluster, host, admission }: NodeParts): PartitionAccess 
  * Collects all nodes' reports. A node that does not respond is omitted, so its streams appear only
  * once other nodes have taken them over.
  */
-async function collectReports({ membership, calls }: Cluster): Promise<readonly NodeReport[]> {
+async function collectReports({
+  membership,
+  calls,
+}: Cluster): Promise<readonly NodeSubscriptionReport[]> {
   const requests = membership.nodes().map(async ({ nodeId, isAlive }) => {
     if (!isAlive) return [];
     const target = { nodeId, service: REPORT_SERVICE } as const;

@@ -1,4 +1,4 @@
-import { revealOptions } from "#base/secret-options";
+import { revealSecretOptions } from "#base/secret-options";
 import type { Tracer } from "#connectors/tracing/tracer";
 import {
   type InvocationId,
@@ -8,7 +8,7 @@ import {
 } from "#core/model/index";
 import { outboundOptions } from "#platform/config/outbound-options";
 import type { NodeOptions } from "../options.ts";
-import { encrypts } from "./keys.ts";
+import { hasMasterKey } from "./keys.ts";
 
 /**
  * Starts exporting traces, if the node has a collector. With invalid tracing settings, the node
@@ -23,11 +23,11 @@ export async function openTracing(options: NodeOptions): Promise<Tracer | undefi
   const { clusterName, nodeName } = configuration.node;
   try {
     return await openTracer({
-      settings: { endpoint, headers: revealOptions(headers), sampleRatio },
+      settings: { endpoint, headers: revealSecretOptions(headers), sampleRatio },
       environment,
       route: outboundOptions(configuration, environment),
       node: { instance: `${clusterName}/${nodeName}`, version: options.version },
-      hidesMessages: encrypts(options),
+      hidesMessages: hasMasterKey(options),
       clock: world.clock,
       scheduler: world.scheduler,
       random: world.random,

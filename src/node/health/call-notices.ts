@@ -1,4 +1,4 @@
-import { type ConditionFinding, describeSubject } from "#base/conditions";
+import { type ConditionFinding, describeConditionSubject } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import { CONDITION_KINDS, type Conditions } from "#core/conditions/condition-table";
 import type { SchemaSnapshot } from "#runtime/schema/index";
@@ -49,7 +49,7 @@ export class CallNotices {
     // health conditions.
     const { meaning, action } = CONDITION_KINDS[code];
     this.#logger.debug(
-      `In the ${describeSubject(finding)}: ${finding.detail ?? meaning}. ${action}`,
+      `In the ${describeConditionSubject(finding)}: ${finding.detail ?? meaning}. ${action}`,
     );
   }
 

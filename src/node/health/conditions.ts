@@ -41,7 +41,7 @@ const NAMES_MAX = 5;
 const MIB = 1024 * 1024;
 
 /** Reports the current problems of the disk and of the Raft groups. */
-export function reportCluster(conditions: Conditions, cluster: WatchedCluster): void {
+export function reportClusterConditions(conditions: Conditions, cluster: WatchedCluster): void {
   const { storageState } = cluster;
   conditions.replace("STORAGE_FULL", storageState === "disk-full" ? [{}] : []);
   conditions.replace("STORAGE_FAILED", storageState === "failed" ? [{}] : []);
@@ -72,7 +72,10 @@ export function reportCluster(conditions: Conditions, cluster: WatchedCluster): 
 }
 
 /** Reports when attempts wait for a slot, or the memory for their messages is used up. */
-export function reportInvoker(conditions: Conditions, statistics: InvokerStatistics): void {
+export function reportInvokerConditions(
+  conditions: Conditions,
+  statistics: InvokerStatistics,
+): void {
   const { waiting, concurrentAttemptsMax, heldBytes, memoryBytesMax } = statistics;
   const waitingText = `${waiting} wait, ${concurrentAttemptsMax} may run`;
   conditions.replace("INVOKER_FULL", waiting > 0 ? [{ detail: waitingText }] : []);
@@ -86,7 +89,10 @@ type ScheduleProblemList = readonly (readonly [name: string, trouble: SchedulePr
 const SCHEDULE_CODES = { stopped: "SCHEDULE_STOPPED", "no-handler": "SCHEDULE_WITHOUT_HANDLER" };
 
 /** Reports the schedules that should make calls but do not. */
-export function reportSchedules(conditions: Conditions, problems: ScheduleProblemList): void {
+export function reportScheduleConditions(
+  conditions: Conditions,
+  problems: ScheduleProblemList,
+): void {
   for (const [problem, code] of Object.entries(SCHEDULE_CODES)) {
     const names = problems.filter(([, each]) => each === problem).map(([name]) => name);
     const detail = names.slice(0, NAMES_MAX).join(", ");
@@ -105,9 +111,9 @@ export function watchNode(conditions: Conditions, node: WatchedNode): () => void
   function tick(): void {
     next = scheduleTick();
     tickCount += 1;
-    reportCluster(conditions, cluster);
-    reportInvoker(conditions, invoker.statistics());
-    reportSchedules(conditions, node.scheduleProblems());
+    reportClusterConditions(conditions, cluster);
+    reportInvokerConditions(conditions, invoker.statistics());
+    reportScheduleConditions(conditions, node.scheduleProblems());
     node.reportFeatures();
     if (tickCount % TICKS_PER_LEADER_CHECK === 0) {
       void findUnreachableLeaders(cluster).then((findings) =>

@@ -2,7 +2,7 @@
 
 import type { BackupHealth } from "#backup/backups/watch-backups";
 import type { ConditionKind } from "#base/condition-table";
-import { type Condition, splitNotices } from "#base/conditions";
+import { type Condition, splitNoticeConditions } from "#base/conditions";
 import { formatDuration } from "#base/duration";
 import type { Cluster } from "#cluster";
 import { CONDITION_KINDS } from "#core/conditions/condition-table";
@@ -117,7 +117,7 @@ export function isNodeFit({ status, problems }: NodeHealth): boolean {
 }
 
 function printConditions(all: readonly Condition[]): Pick<NodeHealth, "problems" | "notices"> {
-  const { conditions, notices } = splitNotices(all);
+  const { conditions, notices } = splitNoticeConditions(all);
   const problems = conditions.map(printProblem);
   return notices === undefined ? { problems } : { problems, notices: notices.map(printProblem) };
 }

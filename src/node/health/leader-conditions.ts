@@ -8,7 +8,7 @@ const TIMEOUT_MS = 3_000;
 const REPORT_SERVICE = "cluster.report";
 
 /** The parts of the cluster needed to query other nodes for their partitions' leaders. */
-export type LeaderSources = Pick<Cluster, "calls" | "membership">;
+export type LeaderCheckDependencies = Pick<Cluster, "calls" | "membership">;
 
 /**
  * Returns the partitions whose leader is unreachable from this node, although a reachable node
@@ -17,7 +17,7 @@ export type LeaderSources = Pick<Cluster, "calls" | "membership">;
 export async function findUnreachableLeaders({
   membership,
   calls,
-}: LeaderSources): Promise<readonly ConditionFinding[]> {
+}: LeaderCheckDependencies): Promise<readonly ConditionFinding[]> {
   const { self } = membership;
   const others = membership.nodes().filter(({ nodeId }) => nodeId !== self.nodeId);
   const missing = new Set(others.flatMap(({ nodeId, isAlive }) => (isAlive ? [] : [nodeId])));

@@ -15,7 +15,7 @@ const METRICS_MS_MAX = 2_000;
 const CONDITIONS_MS_MAX = 500;
 
 /** Lets the first node of this machine print the metrics of this one. */
-export function registerMetrics({ calls }: Cluster, render: () => Promise<string>): void {
+export function serveMetricsToNeighbours({ calls }: Cluster, render: () => Promise<string>): void {
   calls.register(METRICS_SERVICE, async () => encodeJson(await render()));
 }
 

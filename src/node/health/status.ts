@@ -2,13 +2,13 @@ import { backupHealthOf } from "#backup/backups/watch-backups";
 import { readRestoredBackup } from "#backup/restore/report";
 import type { Cluster } from "#cluster";
 import type { BackupStatus, ClusterBackupInfo } from "#core/api-types/backups";
-import { EXPOSITION_TYPE, joinExpositions } from "#platform/telemetry/index";
+import { joinExpositions, METRICS_CONTENT_TYPE } from "#platform/telemetry/index";
 import type { NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionHost } from "#runtime/partition/index";
 import { observeNode } from "../metrics/readings.ts";
 import type { NodeOptions } from "../options.ts";
 import type { NodeEndpointOptions } from "../ports/node-endpoint.ts";
-import { reportCluster } from "./conditions.ts";
+import { reportClusterConditions } from "./conditions.ts";
 import { type NodeHealth, readHealth, startingHealth } from "./health.ts";
 import { neighbourConditions, neighbourMetrics } from "./neighbours.ts";
 
@@ -24,7 +24,7 @@ export interface NodeProgress {
 
 /** Provides a node's health and metrics to probes and scrapes, even while the node is starting. */
 export class NodeStatus implements NodeEndpointOptions {
-  readonly contentType: string = EXPOSITION_TYPE;
+  readonly contentType: string = METRICS_CONTENT_TYPE;
   /** Refreshes the values for the deployment metrics. It is set once the registry is open. */
   beforeScrape: (() => Promise<void>) | undefined;
   readonly #options: NodeOptions;
@@ -73,7 +73,7 @@ export class NodeStatus implements NodeEndpointOptions {
     const { configuration, conditions, world } = this.#options;
     const { clusterName, roles } = configuration.node;
     const { cluster, backups, isServing, isStopping } = this.#progress();
-    if (cluster !== undefined) reportCluster(conditions, cluster);
+    if (cluster !== undefined) reportClusterConditions(conditions, cluster);
     const problems = [...conditions.list(), ...(await neighbourConditions(cluster))];
     const age = { startedAtMs: this.#startedAtMs, nowMs: world.clock.monotonicMs() };
     if (cluster === undefined) return startingHealth({ clusterName, roles, problems, ...age });

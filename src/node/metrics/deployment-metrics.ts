@@ -4,7 +4,7 @@
  */
 import type { Metrics } from "#platform/telemetry/index";
 import { type NodeInvoker, WORK_STATES } from "#runtime/invoker/index";
-import { isRunning, lastChangeOf } from "#runtime/schema/release";
+import { isReleaseRunning, lastReleaseChange } from "#runtime/schema/release";
 import type { SchemaDocument, StoredDeployment } from "#runtime/schema/schema-document";
 
 /** At most this many deployments are exported: first those with work, then the newest. */
@@ -31,8 +31,8 @@ export function observeDeployments(
   });
   families.releaseShare.from(() =>
     (document().releases ?? [])
-      .filter(isRunning)
-      .map((each) => [[each.deploymentId, each.address], lastChangeOf(each).percent / 100]),
+      .filter(isReleaseRunning)
+      .map((each) => [[each.deploymentId, each.address], lastReleaseChange(each).percent / 100]),
   );
   return async () => {
     work = await invoker.work();

@@ -1,7 +1,7 @@
 /** Connects flow control to the metrics and the log of the node. */
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
-import type { RuleUse } from "#core/api-types/limit-usage";
+import type { LimitRuleUsage } from "#core/api-types/limit-usage";
 import type { Metrics } from "#platform/telemetry/index";
 import type { GroupUse, PartitionMetrics } from "#runtime/partition/index";
 
@@ -36,7 +36,11 @@ export function recordRefusals(
   };
 }
 
-export function observeLimits({ limits }: Metrics, clock: Clock, uses: () => readonly RuleUse[]) {
+export function observeLimits(
+  { limits }: Metrics,
+  clock: Clock,
+  uses: () => readonly LimitRuleUsage[],
+) {
   limits.waiting.from(() => uses().map(({ pattern, waiting }) => [[pattern], waiting]));
   limits.slots.from(() => uses().map(({ pattern, running }) => [[pattern], running]));
   limits.oldestWait.from(() =>

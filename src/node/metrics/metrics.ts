@@ -252,7 +252,7 @@ export function raftMetrics(
 }
 
 /** Wraps the metadata store so that this node's gets and puts are counted and timed. */
-export function measuredMetadata(documents: Metadata, { metadata }: Metrics): Metadata {
+export function instrumentMetadataStore(documents: Metadata, { metadata }: Metrics): Metadata {
   const measure = async <T>(name: "get" | "put", work: Promise<T>): Promise<T> => {
     const { count, duration } = metadata[name];
     const startMs = performance.now();

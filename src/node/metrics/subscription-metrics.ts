@@ -17,7 +17,9 @@ const byStream: Labels = ({ id }, stream) => [id, stream];
 const byTopic: Labels = ({ id, source }, stream) =>
   source.startsWith("kafka:") ? [id, source.slice(source.lastIndexOf("/") + 1), stream] : undefined;
 
-export function countRecords({ subscriptions }: Metrics): RunningSubscriptionOptions["count"] {
+export function createRecordCounter({
+  subscriptions,
+}: Metrics): RunningSubscriptionOptions["count"] {
   return (subscription, stream, outcome, count) => {
     subscriptions.records.with(subscription.id, stream, outcome).add(count);
     const labels = outcome === "called" ? byTopic(subscription, stream) : undefined;
@@ -25,7 +27,7 @@ export function countRecords({ subscriptions }: Metrics): RunningSubscriptionOpt
   };
 }
 
-export function observeReadings(
+export function observeSubscriptions(
   { subscriptions }: Metrics,
   readings: () => readonly RunningSubscription[],
 ) {

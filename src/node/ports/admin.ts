@@ -8,10 +8,10 @@ import type { Cluster } from "#cluster";
 import { RESTATE_VERSION } from "#platform/version";
 import { createScanner } from "#runtime/partition/index";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
-import { ratesOf } from "../features/access.ts";
+import { identityRateLimitsOf } from "../features/access.ts";
 import { traceFinder } from "../features/tracing.ts";
-import type { OpenNode } from "../node.ts";
-import { flowFeatures, publishedFeatures } from "../settings.ts";
+import type { NodeWithFeatures } from "../node.ts";
+import { flowFeatures, publishedFeatureFlags } from "../settings.ts";
 
 /**
  * True when running from the built bundle, where the web console and the query worker are beside
@@ -44,7 +44,7 @@ export function loadAdmin(): ReturnType<typeof importLate> {
 
 /** @param ingressUrl returns the address at which clients reach the ingress */
 export async function openAdmin(
-  parts: OpenNode,
+  parts: NodeWithFeatures,
   introspection: Introspection,
   ingressUrl: () => string,
 ): Promise<Admin> {
@@ -60,7 +60,7 @@ export async function openAdmin(
   const versionInfo = {
     version: RESTATE_VERSION,
     ownVersion: version,
-    features: publishedFeatures(features),
+    features: publishedFeatureFlags(features),
     // This is a getter because the ingress may start listening later, on a port chosen at that
     // time.
     get ingressEndpoint() {
@@ -108,7 +108,7 @@ export async function openAdmin(
     random: world.random,
     logger: logger.child({ component: "admin" }),
     concurrentRequestsMax: admin.concurrentRequestsMax,
-    rates: ratesOf(parts, "admin"),
+    rates: identityRateLimitsOf(parts, "admin"),
     webUiFolder: admin.webUiEnabled ? WEB_UI_FOLDER : undefined,
     peers: peersOf(cluster),
   });

@@ -3,12 +3,12 @@ import type { Authorizer } from "#security/auth/authorizer";
 import { openDialInService } from "../deployments/dial-in-service.ts";
 import { openAuthorizer } from "../features/access.ts";
 import { ingressObserver } from "../metrics/metrics.ts";
-import type { OpenNode } from "../node.ts";
+import type { NodeWithFeatures } from "../node.ts";
 import { flowFeatures } from "../settings.ts";
 import { portTls } from "./port-tls.ts";
 
 /** Creates the ingress, which serves the calls of clients. */
-export function openIngress(parts: OpenNode): Ingress {
+export function openIngress(parts: NodeWithFeatures): Ingress {
   const { world, logger, configuration, metrics, conditions, host, registry, cluster } = parts;
   const { keys, deployments, contracts, access, audit, changeFeed } = parts;
   const { ingress } = configuration;
@@ -56,7 +56,7 @@ export function openIngress(parts: OpenNode): Ingress {
   });
 }
 
-function streamOptions(parts: OpenNode, authorizer: Authorizer): StreamOptions {
+function streamOptions(parts: NodeWithFeatures, authorizer: Authorizer): StreamOptions {
   const { appendBytesMax, readersMax, longPollMs } = parts.configuration.streams;
   const { appends, appendedBytes, refusals, readers, feeds } = parts.metrics.streams;
   return {

@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { isLoopback } from "#base/loopback";
 import type { Membership, NodeInfo } from "#cluster";
-import { OPEN_PEERS_FILE, type StetConfiguration } from "#platform/config/index";
+import { PEERS_WITHOUT_TLS_FILE, type StetConfiguration } from "#platform/config/index";
 import type { NodeOptions } from "../options.ts";
 
 /** The actions that each port allows to anyone if it is open, as worded in the warning. */
@@ -88,7 +88,7 @@ function findUnprotected(configuration: StetConfiguration): readonly PortName[] 
 }
 
 /** Returns the error message, with advice, if `require-protection` forbids the node to start. */
-export function refuseOpenPorts(configuration: StetConfiguration): string | undefined {
+export function findOpenPortsError(configuration: StetConfiguration): string | undefined {
   const open = findUnprotected(configuration);
   if (configuration.tls.isProtectionRequired !== true || open.length === 0) return undefined;
   return [
@@ -126,7 +126,7 @@ export function watchOpenPorts(
   membership: Pick<Membership, "self" | "nodes" | "watch">,
 ): () => void {
   const { tls, node } = configuration;
-  const file = join(tls.accessFolder, OPEN_PEERS_FILE);
+  const file = join(tls.accessFolder, PEERS_WITHOUT_TLS_FILE);
   // Even without `--production`, keep watching if an earlier start left the marker file for peers
   // without certificates, so that it is removed once obsolete.
   if (!wantsProtection && (tls.mode === "off" || !existsSync(file))) return () => undefined;

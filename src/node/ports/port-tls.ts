@@ -3,10 +3,10 @@ import type { LinkSecurity } from "#cluster";
 import type { PortTls } from "#platform/listener/listener";
 import type { PortName } from "#platform/listener/ports";
 import { createLinkSecurity } from "#security/tls/link-security";
-import { createPersonNames } from "#security/tls/person-names";
+import { createClientNameReader } from "#security/tls/person-names";
 import { TlsTerminator } from "#security/tls/tls-terminator";
-import { createFindHolder } from "#security/tls/tool-roles";
-import { createTrust } from "#security/tls/trust";
+import { createCertificateHolderFinder } from "#security/tls/tool-roles";
+import { createPeerClassifier } from "#security/tls/trust";
 import type { NodeOptions } from "../options.ts";
 
 type Protected = Pick<NodeOptions, "configuration" | "certificates">;
@@ -28,9 +28,9 @@ export function portTls(
   const protocols = port === "node" ? (["http2"] as const) : (["http1", "http2"] as const);
   const asksPeople = port === "admin" && Object.keys(admin.certificateRoles).length > 0;
   const readNames = asksPeople
-    ? createPersonNames(createTrust(tls.allowedNames), admin.certificateRoles)
+    ? createClientNameReader(createPeerClassifier(tls.allowedNames), admin.certificateRoles)
     : undefined;
-  const findHolder = port === "node" ? createFindHolder(tls) : undefined;
+  const findHolder = port === "node" ? createCertificateHolderFinder(tls) : undefined;
   return new TlsTerminator(certificates, {
     // The ALPN protocols in order of preference. Clients that offer none of them are refused. The
     // node port prefers HTTP/1.1, since its HTTP/2 is only for gRPC.
@@ -46,7 +46,10 @@ export function portTls(
 }
 
 /** Returns the TLS setup for connections between nodes, or undefined if they use plain text. */
-export function linkSecurity({ configuration, certificates }: Protected): LinkSecurity | undefined {
+export function nodeToNodeTls({
+  configuration,
+  certificates,
+}: Protected): LinkSecurity | undefined {
   if (certificates === undefined) return undefined;
   const { tls } = configuration;
   return createLinkSecurity({ ...tls, certificates, isRequired: tls.mode === "require" });

@@ -5,13 +5,13 @@ import type { NodeTransport } from "#cluster";
 import type { Conditions } from "#core/conditions/condition-table";
 import type { PortServers } from "#platform/listener/connection-server";
 import { HttpServer } from "#platform/listener/http-server";
-import { unread } from "#platform/listener/http2-connection";
+import { pushBackReadBytes } from "#platform/listener/http2-connection";
 import { Listener } from "#platform/listener/listener";
 import { type Listenable, Port, type SocketFolder } from "#platform/listener/port";
 import { StartupServer } from "#platform/listener/startup-server";
 import type { NodePorts, NodePortsOptions } from "../world.ts";
 import { createNodeEndpoint } from "./node-endpoint.ts";
-import { linkSecurity, offersHttp2Only, portTls } from "./port-tls.ts";
+import { nodeToNodeTls, offersHttp2Only, portTls } from "./port-tls.ts";
 
 /** The TCP ports and sockets of a node, as configured. */
 export class SystemPorts implements NodePorts {
@@ -23,7 +23,7 @@ export class SystemPorts implements NodePorts {
   constructor(options: NodePortsOptions) {
     const { configuration, conditions, status } = options;
     this.#options = options;
-    const security = linkSecurity(options);
+    const security = nodeToNodeTls(options);
     this.#endpoint = createNodeEndpoint(status, {
       admit: options.admit,
       metricsAuthorizer: options.metricsAuthorizer,
@@ -131,7 +131,7 @@ export function nodeServers(endpoint: HttpServer, transport?: NodeTransport): Po
     http2: {
       accept(socket, first) {
         if (transport === undefined) socket.destroy();
-        else transport.accept(unread(socket, first));
+        else transport.accept(pushBackReadBytes(socket, first));
       },
     },
   };

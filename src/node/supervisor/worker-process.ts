@@ -108,13 +108,13 @@ export class WorkerProcess {
 }
 
 /** Sends an operator request to the cluster, as the CLI does. */
-export type CallCluster = (service: Service, request: object) => Promise<unknown>;
+export type SendOperatorRequest = (service: Service, request: object) => Promise<unknown>;
 
 /** A child process's link to the parent process: the counterpart of `WorkerProcess`. */
-export class MachineLink {
+export class ParentProcessLink {
   /** Resolves when this node is to stop gracefully. */
   readonly stopped: Promise<void>;
-  #ask: CallCluster | undefined;
+  #ask: SendOperatorRequest | undefined;
 
   /** Makes this process exit with its parent, since no other process could stop or replace it. */
   constructor() {
@@ -135,7 +135,7 @@ export class MachineLink {
   /**
    * Reports to the parent that the node is ready. From then on, `ask` serves the parent's requests.
    */
-  open(ask: CallCluster): void {
+  open(ask: SendOperatorRequest): void {
     this.#ask = ask;
     this.#sendToParent({ kind: "ready" });
   }

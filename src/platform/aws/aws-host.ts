@@ -16,7 +16,7 @@ export interface AwsEnvironment {
 }
 
 /** The dependencies of the search for credentials. */
-export interface AwsHost extends AwsEnvironment {
+export interface CredentialDependencies extends AwsEnvironment {
   readonly clock: Clock;
   readonly logger: Logger;
   /** Reads a file. Returns undefined if it does not exist. */

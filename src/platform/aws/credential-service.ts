@@ -1,5 +1,5 @@
 /** One small request to a service that issues credentials. */
-import { sendBounded } from "#platform/outbound/bounded-request";
+import { sendBoundedRequest } from "#platform/outbound/bounded-request";
 import { ProxyRules, proxySettingsOf, trustSystemCertificates } from "#platform/outbound/index";
 import type { AwsEnvironment } from "./aws-host.ts";
 import { CredentialsError } from "./credentials.ts";
@@ -37,7 +37,7 @@ export async function callCredentialService(
   const timeoutMs = isLocal ? LOCAL_TIMEOUT_MS : TIMEOUT_MS;
   try {
     const request = { method, url, headers, body, timeoutMs, answerBytesMax: ANSWER_BYTES_MAX };
-    const answer = await sendBounded(request, way);
+    const answer = await sendBoundedRequest(request, way);
     return { status: answer.status, text: answer.body.toString() };
   } catch (error) {
     const reason = (error as Error).message;

@@ -1,4 +1,4 @@
-import type { AwsHost } from "./aws-host.ts";
+import type { CredentialDependencies } from "./aws-host.ts";
 import type { Credentials } from "./sign-request.ts";
 
 interface Expiring {
@@ -52,7 +52,7 @@ export class CredentialCache<Kept extends object = Credentials>
 {
   readonly #source: () => Promise<Kept & Expiring>;
   readonly #cloud: string;
-  readonly #host: Pick<AwsHost, "clock" | "logger">;
+  readonly #host: Pick<CredentialDependencies, "clock" | "logger">;
   #current: Kept | undefined;
   #renewAtMs = 0;
   #usableUntilMs = 0;
@@ -62,7 +62,7 @@ export class CredentialCache<Kept extends object = Credentials>
 
   constructor(
     source: () => Promise<Kept & Expiring>,
-    host: Pick<AwsHost, "clock" | "logger">,
+    host: Pick<CredentialDependencies, "clock" | "logger">,
     cloud = "AWS",
   ) {
     this.#cloud = cloud;
@@ -117,7 +117,7 @@ export class CredentialCache<Kept extends object = Credentials>
 }
 
 /** Builds credentials from strings. Returns undefined unless both key id and secret are set. */
-export function keyPair(
+export function credentialsFromKeys(
   accessKeyId: string | undefined,
   secretAccessKey: string | undefined,
   sessionToken: string | undefined,
@@ -136,7 +136,7 @@ export function readIssuedCredentials(
   origin: string,
 ): IssuedCredentials {
   const token = field("SessionToken") ?? field("Token");
-  const keys = keyPair(field("AccessKeyId"), field("SecretAccessKey"), token);
+  const keys = credentialsFromKeys(field("AccessKeyId"), field("SecretAccessKey"), token);
   if (keys === undefined) {
     throw new CredentialsError(`${origin} answered without AccessKeyId and SecretAccessKey`);
   }

@@ -1,12 +1,12 @@
-import type { AwsHost } from "./aws-host.ts";
+import type { CredentialDependencies } from "./aws-host.ts";
 import {
   CredentialCache,
   type CredentialProvider,
   type CredentialSource,
   CredentialsError,
-  keyPair,
+  credentialsFromKeys,
 } from "./credentials.ts";
-import { containerRole, instanceRole } from "./machine-roles.ts";
+import { containerRoleSource, instanceRoleSource } from "./machine-roles.ts";
 import { type CredentialSearch, environmentCredentials, profileSource } from "./profile-source.ts";
 import { readProfiles } from "./profiles.ts";
 import { assumeRoleWithToken } from "./sts.ts";
@@ -33,14 +33,20 @@ const NONE =
  * change its identity because a service is down. Nothing is sent before the first `get`.
  * @throws CredentialsError if there is no source, or a profile cannot be used
  */
-export function findCredentials(settings: CredentialSettings, host: AwsHost): CredentialProvider {
+export function findCredentials(
+  settings: CredentialSettings,
+  host: CredentialDependencies,
+): CredentialProvider {
   chooseSource(settings, host);
   // Each renewal reads the files again.
   return new CredentialCache(() => chooseSource(settings, host)(), host);
 }
 
 /** Returns the region from the environment variables, or else from the profile. */
-export function findRegion(profile: string | undefined, host: AwsHost): string | undefined {
+export function findRegion(
+  profile: string | undefined,
+  host: CredentialDependencies,
+): string | undefined {
   const { environment } = host;
   const name = profile || environment["AWS_PROFILE"] || "default";
   return (
@@ -50,8 +56,15 @@ export function findRegion(profile: string | undefined, host: AwsHost): string |
   );
 }
 
-function chooseSource(settings: CredentialSettings, host: AwsHost): CredentialSource {
-  const configured = keyPair(settings.accessKeyId, settings.secretAccessKey, settings.sessionToken);
+function chooseSource(
+  settings: CredentialSettings,
+  host: CredentialDependencies,
+): CredentialSource {
+  const configured = credentialsFromKeys(
+    settings.accessKeyId,
+    settings.secretAccessKey,
+    settings.sessionToken,
+  );
   if (configured !== undefined) return () => Promise.resolve(configured);
   const inherited = settings.profile ? undefined : environmentCredentials(host);
   if (inherited !== undefined) return inherited;
@@ -61,7 +74,7 @@ function chooseSource(settings: CredentialSettings, host: AwsHost): CredentialSo
   return (
     (hasProfile ? profileSource(name, search) : undefined) ??
     webIdentity(search) ??
-    containerRole(host) ??
+    containerRoleSource(host) ??
     lastResort(host)
   );
 }
@@ -80,8 +93,8 @@ function webIdentity({ host, region }: CredentialSearch): CredentialSource | und
  * Falls back to the EC2 instance role. This machine may not be an instance at all, and most users
  * who get here just lack their keys, so errors start with advice on setting keys.
  */
-function lastResort(host: AwsHost): CredentialSource {
-  const source = instanceRole(host);
+function lastResort(host: CredentialDependencies): CredentialSource {
+  const source = instanceRoleSource(host);
   if (source === undefined) throw new CredentialsError(NONE);
   return () =>
     source().catch(({ message, isTemporary }: CredentialsError) => {

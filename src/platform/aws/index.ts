@@ -4,7 +4,7 @@
  * the same code to fetch and cache their tokens.
  */
 
-export type { AwsEnvironment, AwsHost } from "./aws-host.ts";
+export type { AwsEnvironment, CredentialDependencies } from "./aws-host.ts";
 export { readTextFile } from "./aws-host.ts";
 export {
   type CredentialServiceRequest,

@@ -1,6 +1,6 @@
 /** The role of the container (ECS, EKS Pod Identity) or of the instance (EC2) that a node is in. */
 
-import type { AwsEnvironment, AwsHost } from "./aws-host.ts";
+import type { AwsEnvironment, CredentialDependencies } from "./aws-host.ts";
 import {
   type CredentialServiceRequest,
   callCredentialService,
@@ -18,7 +18,7 @@ const CONTAINER = "The credentials endpoint of the container";
 const INSTANCE = "The instance metadata service";
 
 /** Returns the container's credentials endpoint from the environment variables, if they name it. */
-export function containerUrl({ environment }: AwsEnvironment): URL | undefined {
+export function containerCredentialsUrl({ environment }: AwsEnvironment): URL | undefined {
   const path = environment["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"];
   const address = path ? ECS_ADDRESS + path : environment["AWS_CONTAINER_CREDENTIALS_FULL_URI"];
   if (!address) return undefined;
@@ -29,8 +29,8 @@ export function containerUrl({ environment }: AwsEnvironment): URL | undefined {
 }
 
 /** Returns the source for the container's role, or undefined if no endpoint is set. */
-export function containerRole(host: AwsHost): CredentialSource | undefined {
-  const url = containerUrl(host);
+export function containerRoleSource(host: CredentialDependencies): CredentialSource | undefined {
+  const url = containerCredentialsUrl(host);
   if (url === undefined) return undefined;
   return async () => {
     const { environment } = host;
@@ -44,7 +44,10 @@ export function containerRole(host: AwsHost): CredentialSource | undefined {
 }
 
 /** Returns the URL of the instance metadata service, or undefined if it must not be queried. */
-export function instanceUrl({ environment, mayAskInstance }: AwsEnvironment): URL | undefined {
+export function instanceMetadataUrl({
+  environment,
+  mayAskInstance,
+}: AwsEnvironment): URL | undefined {
   if (environment["AWS_EC2_METADATA_DISABLED"]?.toLowerCase() === "true") return undefined;
   const name = "AWS_EC2_METADATA_SERVICE_ENDPOINT";
   const given = environment[name];
@@ -58,8 +61,8 @@ export function instanceUrl({ environment, mayAskInstance }: AwsEnvironment): UR
  * Returns the source for the instance's role. It uses IMDSv2: it first fetches a token, which every
  * further request carries.
  */
-export function instanceRole(host: AwsHost): CredentialSource | undefined {
-  const base = instanceUrl(host);
+export function instanceRoleSource(host: CredentialDependencies): CredentialSource | undefined {
+  const base = instanceMetadataUrl(host);
   if (base === undefined) return undefined;
   const ask = (method: "GET" | "PUT", path: string, headers: CredentialServiceRequest["headers"]) =>
     read({ origin: INSTANCE, method, url: new URL(path, base), headers }, host);
@@ -74,7 +77,7 @@ export function instanceRole(host: AwsHost): CredentialSource | undefined {
 
 async function read(
   request: Omit<CredentialServiceRequest, "isLocal">,
-  host: AwsHost,
+  host: CredentialDependencies,
 ): Promise<string> {
   const { status, text } = await callCredentialService({ ...request, isLocal: true }, host);
   if (status === 200) return text;

@@ -1,22 +1,24 @@
 /** Derives a source of credentials from the settings of an AWS profile. */
-import type { AwsHost } from "./aws-host.ts";
+import type { CredentialDependencies } from "./aws-host.ts";
 import { runCredentialProcess } from "./credential-process.ts";
-import { type CredentialSource, CredentialsError, keyPair } from "./credentials.ts";
-import { containerRole, instanceRole } from "./machine-roles.ts";
+import { type CredentialSource, CredentialsError, credentialsFromKeys } from "./credentials.ts";
+import { containerRoleSource, instanceRoleSource } from "./machine-roles.ts";
 import type { Profile, Profiles } from "./profiles.ts";
 import { assumeRole, assumeRoleWithToken } from "./sts.ts";
 
 /** The inputs of one search for credentials. */
 export interface CredentialSearch {
-  readonly host: AwsHost;
+  readonly host: CredentialDependencies;
   readonly profiles: Profiles;
   /** The region whose STS endpoint is used. */
   readonly region: string;
 }
 
 /** Returns a source for the keys in `AWS_ACCESS_KEY_ID` and related variables, if they are set. */
-export function environmentCredentials({ environment }: AwsHost): CredentialSource | undefined {
-  const keys = keyPair(
+export function environmentCredentials({
+  environment,
+}: CredentialDependencies): CredentialSource | undefined {
+  const keys = credentialsFromKeys(
     environment["AWS_ACCESS_KEY_ID"]?.trim(),
     environment["AWS_SECRET_ACCESS_KEY"]?.trim(),
     environment["AWS_SESSION_TOKEN"]?.trim(),
@@ -26,8 +28,8 @@ export function environmentCredentials({ environment }: AwsHost): CredentialSour
 
 const NAMED_SOURCES = new Map([
   ["Environment", environmentCredentials],
-  ["EcsContainer", containerRole],
-  ["Ec2InstanceMetadata", instanceRole],
+  ["EcsContainer", containerRoleSource],
+  ["Ec2InstanceMetadata", instanceRoleSource],
 ]);
 
 /**
@@ -64,7 +66,7 @@ export function profileSource(
 function keysOf(name: string, profile: Profile): CredentialSource | undefined {
   const id = profile.get("aws_access_key_id");
   const secret = profile.get("aws_secret_access_key");
-  const keys = keyPair(id, secret, profile.get("aws_session_token"));
+  const keys = credentialsFromKeys(id, secret, profile.get("aws_session_token"));
   if (keys !== undefined) return () => Promise.resolve(keys);
   if (id === undefined && secret === undefined) return undefined;
   throw unusable(

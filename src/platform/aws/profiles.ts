@@ -1,6 +1,6 @@
 /** Reads the profiles in `~/.aws/config` and `~/.aws/credentials`. */
 import { join } from "node:path";
-import type { AwsHost } from "./aws-host.ts";
+import type { CredentialDependencies } from "./aws-host.ts";
 
 /** The settings of a profile, by lower-case name. Empty values are left out. */
 export type Profile = ReadonlyMap<string, string>;
@@ -12,7 +12,9 @@ export interface Profiles {
 }
 
 /** Reads both files. The credentials file takes precedence over the config file. */
-export function readProfiles(host: Pick<AwsHost, "environment" | "readFile">): Profiles {
+export function readProfiles(
+  host: Pick<CredentialDependencies, "environment" | "readFile">,
+): Profiles {
   const { environment } = host;
   const pathOf = (variable: string, name: string) => {
     const home = environment["HOME"] ?? "";

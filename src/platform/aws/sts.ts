@@ -1,6 +1,6 @@
 /** Temporary credentials of a role, from the AWS Security Token Service. */
 import { hash } from "node:crypto";
-import type { AwsHost } from "./aws-host.ts";
+import type { CredentialDependencies } from "./aws-host.ts";
 import { callCredentialService, isTemporaryStatus, serviceUrl } from "./credential-service.ts";
 import { CredentialsError, type IssuedCredentials, readIssuedCredentials } from "./credentials.ts";
 import { endpointOf } from "./endpoints.ts";
@@ -25,7 +25,7 @@ export interface RoleRequest {
 export function assumeRole(
   role: RoleRequest,
   credentials: Credentials,
-  host: AwsHost,
+  host: CredentialDependencies,
 ): Promise<IssuedCredentials> {
   const external = role.externalId ? { ExternalId: role.externalId } : {};
   return callSts(role, { fields: { Action: "AssumeRole", ...external }, credentials }, host);
@@ -39,7 +39,7 @@ export function assumeRole(
 export async function assumeRoleWithToken(
   role: RoleRequest,
   tokenFile: string,
-  host: AwsHost,
+  host: CredentialDependencies,
 ): Promise<IssuedCredentials> {
   const token = host.readFile(tokenFile)?.trim();
   if (!token) throw new CredentialsError(`Cannot read a web identity token from ${tokenFile}`);
@@ -56,7 +56,7 @@ interface StsRequest {
 async function callSts(
   { roleArn, region, sessionName, durationSeconds }: RoleRequest,
   { fields, credentials }: StsRequest,
-  host: AwsHost,
+  host: CredentialDependencies,
 ): Promise<IssuedCredentials> {
   const nowMs = host.clock.nowMs();
   const url = serviceUrl(endpointOf("sts", region, host.environment), "The endpoint of STS");

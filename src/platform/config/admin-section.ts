@@ -1,13 +1,13 @@
 import { z } from "zod";
 import { byteSize, duration, integer, list, text, toggle } from "./leaf.ts";
-import { listenerShape, requestsLimit } from "./listener-section.ts";
+import { listenerShape, requestsLimitSetting } from "./listener-section.ts";
 import { rolesByName } from "./roles-leaf.ts";
 
 /** The `[admin]` section: the admin port, and SQL over live state. */
 export const adminSection = z
   .strictObject({
     ...listenerShape("admin"),
-    "concurrent-api-requests-limit": requestsLimit(),
+    "concurrent-api-requests-limit": requestsLimitSetting(),
     "requests-per-identity-limit": integer({ min: 1 })
       .optional()
       .describe(

@@ -1,13 +1,13 @@
 import { z } from "zod";
 import { duration, integer, toggle } from "./leaf.ts";
-import { bucketShape, destination } from "./snapshots-section.ts";
+import { bucketShape, destinationUrlSetting } from "./snapshots-section.ts";
 
 const DAY_MS = 24 * 60 * 60_000;
 
 /** The `[backup]` section: point-in-time copies of the whole cluster. */
 export const backupSection = z
   .strictObject({
-    destination: destination()
+    destination: destinationUrlSetting()
       .optional()
       .describe(
         "Where the cluster keeps its backups: a bucket at S3, Google or Azure, or a folder " +

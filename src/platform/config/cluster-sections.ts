@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { byteSize, choice, duration, text, texts, toggle } from "./leaf.ts";
+import { byteSize, choice, duration, text, textList, toggle } from "./leaf.ts";
 import { rolesByName } from "./roles-leaf.ts";
 
 /** `[networking]`: traffic between nodes; its message limit caps the limits of all components. */
@@ -20,7 +20,7 @@ export const metadataClientSection = z
     type: choice(["replicated", "embedded"])
       .default("replicated")
       .describe("Where the cluster keeps its metadata: in the cluster itself, with either value."),
-    addresses: texts()
+    addresses: textList()
       .default([])
       .describe(
         "Addresses of some other nodes, with the port for nodes, such as http://stet-2:5122. " +
@@ -64,7 +64,7 @@ export const tlsSection = z
           "file. Unset: the one that the cluster has given it (stet access), if there is one.",
       ),
     "key-file": text().optional().describe("Private key of that certificate (PEM or DER)."),
-    "ca-files": texts("files")
+    "ca-files": textList("files")
       .default([])
       .describe(
         "Certificates of the authorities that issue the certificates of nodes and operators " +
@@ -77,13 +77,13 @@ export const tlsSection = z
         "On the node port, accept only nodes and commands with a certificate of these " +
           "authorities, and with an allowed name. Others get only /health.",
       ),
-    "allowed-subject-names": texts("names")
+    "allowed-subject-names": textList("names")
       .default([])
       .describe(
         "Names that the certificates of nodes may have, such as *.stet.internal. * stands for " +
           "any text. Commands may use such a certificate as well.",
       ),
-    "allowed-tool-names": texts("names")
+    "allowed-tool-names": textList("names")
       .default([])
       .describe(
         "Names of further certificates, which only commands and Prometheus may use. The same " +

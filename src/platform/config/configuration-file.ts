@@ -11,7 +11,7 @@ export interface ConfigurationFile {
 }
 
 /** The value to use when there is no configuration file. */
-export const NO_FILE: ConfigurationFile = { text: undefined, notices: [] };
+export const NO_CONFIGURATION_FILE: ConfigurationFile = { text: undefined, notices: [] };
 
 /**
  * Matches the descriptions of flags and variables that configure only this server, unlike shared

@@ -1,6 +1,6 @@
 import type { Secret } from "#base/secret";
-import { folderOf } from "./leaf.ts";
-import { PORTS, resolveListener } from "./listener.ts";
+import { encodeFolderName } from "./leaf.ts";
+import { DEFAULT_PORT_NUMBERS, resolveListener } from "./listener.ts";
 import { accessFolderOf } from "./own-certificate.ts";
 import type { FileValues } from "./schema.ts";
 
@@ -22,7 +22,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
       uniqueRandomSeeds: values["experimental-enable-unique-random-seeds"],
     },
     ingress: {
-      listener: resolveListener(values.ingress, PORTS.ingress),
+      listener: resolveListener(values.ingress, DEFAULT_PORT_NUMBERS.ingress),
       // For this and the following limits, undefined means unlimited.
       concurrentRequestsMax: values.ingress["concurrent-api-requests-limit"],
       connectionsPerClientMax: values.ingress["connections-per-client-limit"],
@@ -93,7 +93,7 @@ function toStreams({ streams: values }: FileValues) {
 
 function toAdmin(values: FileValues) {
   return {
-    listener: resolveListener(values.admin, PORTS.admin),
+    listener: resolveListener(values.admin, DEFAULT_PORT_NUMBERS.admin),
     concurrentRequestsMax: values.admin["concurrent-api-requests-limit"],
     requestsPerSecondPerIdentityMax: values.admin["requests-per-identity-limit"],
     requiresTls: values.admin["require-tls"] ?? false,
@@ -188,7 +188,7 @@ function toNode(values: FileValues) {
     location: values.location,
     baseFolder: values["base-dir"],
     // The node's own folder is `<baseFolder>/<folderName>`.
-    folderName: folderOf(values["node-name"] ?? "localhost"),
+    folderName: encodeFolderName(values["node-name"] ?? "localhost"),
     // If undefined, the nodes that can reach each other choose which of them creates the cluster.
     autoProvision: values["auto-provision"],
     seedAddresses: values["metadata-client"].addresses,
@@ -196,7 +196,7 @@ function toNode(values: FileValues) {
     defaultReplication: values["default-replication"],
     initializationTimeoutMs: values["initialization-timeout"],
     shutdownTimeoutMs: values["shutdown-timeout"],
-    listener: resolveListener(values, PORTS.node),
+    listener: resolveListener(values, DEFAULT_PORT_NUMBERS.node),
   };
 }
 

@@ -180,7 +180,7 @@ export const RENAMED_KEYS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Finds why a key is ignored; `undefined` for keys that are unknown or used. */
-export function findIgnored(key: string): IgnoredKeys | undefined {
+export function findIgnoredKey(key: string): IgnoredKeys | undefined {
   for (let end = key.length; end > 0; end = key.lastIndexOf(".", end - 1)) {
     const name = key.slice(0, end);
     const ignored = IGNORED_KEYS.find(({ keys }) => keys.has(name));

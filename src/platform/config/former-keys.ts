@@ -2,7 +2,7 @@
  * Keys of older Restate versions, from 0.x on, and the message that the node gives for each. The
  * simple cases, which Stet has always accepted, are in `foreign-keys.ts`.
  */
-import { findIgnored } from "./foreign-keys.ts";
+import { findIgnoredKey } from "./foreign-keys.ts";
 import type { Setting } from "./layers.ts";
 import { findKey } from "./schema.ts";
 
@@ -179,9 +179,9 @@ function findFormer(written: string): FormerKeys | undefined {
   const moved = key
     .replace(/^metadata-store\./, "metadata-server.")
     .replace(/^worker\.(?=rocksdb-)/, "worker.storage.");
-  const isIgnored = moved !== written && findIgnored(moved) !== undefined;
+  const isIgnored = moved !== written && findIgnoredKey(moved) !== undefined;
   // The release notes of Restate 1.7 put experimental flags under `common`, which no version reads.
   const flag = /^common\.(experimental-.*)/.exec(key)?.[1];
-  const isFlag = flag !== undefined && (findKey(flag) ?? findIgnored(flag)) !== undefined;
+  const isFlag = flag !== undefined && (findKey(flag) ?? findIgnoredKey(flag)) !== undefined;
   return isIgnored || isFlag || STORAGE_KNOB.test(moved) ? { keys: key } : undefined;
 }

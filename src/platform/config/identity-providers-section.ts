@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { isLoopback } from "#base/loopback";
-import { choice, duration, leaf, text, texts } from "./leaf.ts";
+import { choice, duration, settingCodec, text, textList } from "./leaf.ts";
 import { roleRules } from "./role-rules-leaf.ts";
 import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
@@ -8,9 +8,9 @@ import { ValueError } from "./value-error.ts";
 /**
  * Requires HTTPS except on loopback, since otherwise a man in the middle could replace the keys.
  */
-function issuerAddress(): ReturnType<typeof leaf<string>> {
+function issuerAddress(): ReturnType<typeof settingCodec<string>> {
   const accepted = "an https:// address; http:// only on this machine";
-  return leaf(accepted, (value) => {
+  return settingCodec(accepted, (value) => {
     const { protocol, hostname } = URL.parse(String(value)) ?? {};
     const isSafe = protocol === "https:" || (protocol === "http:" && isLoopback(hostname ?? ""));
     if (typeof value === "string" && isSafe) return value;
@@ -21,10 +21,12 @@ function issuerAddress(): ReturnType<typeof leaf<string>> {
 /**
  * A table of claims and their accepted values. Unlike header names, claim names are case-sensitive.
  */
-function valuesByClaim(): ReturnType<typeof leaf<Readonly<Record<string, readonly string[]>>>> {
+function valuesByClaim(): ReturnType<
+  typeof settingCodec<Readonly<Record<string, readonly string[]>>>
+> {
   const accepted = "a table of claims, each with a value or a list of values";
   const isValue = (value: unknown) => ["string", "number", "boolean"].includes(typeof value);
-  return leaf(accepted, (table) => {
+  return settingCodec(accepted, (table) => {
     const isTable = typeof table === "object" && table !== null && !Array.isArray(table);
     const claims = Object.entries(isTable ? table : {}).map(
       ([name, value]) => [name, [value].flat()] as const,
@@ -48,7 +50,7 @@ const identityProvider = z
     issuer: issuerAddress()
       .optional()
       .describe("Address of the provider (OpenID Connect), exactly as its tokens have it in iss."),
-    audiences: texts("names")
+    audiences: textList("names")
       .optional()
       .describe(
         "For whom the tokens of programs have to be issued: one of these names has to be in aud. " +
@@ -80,7 +82,7 @@ const identityProvider = z
         "How the cluster sends this secret: in a header (basic), or in the body (post). When " +
           "unset, it is basic if the provider offers that.",
       ),
-    scopes: texts("names")
+    scopes: textList("names")
       .optional()
       .describe(
         "What the cluster asks the provider for when people sign in: openid, profile and email " +

@@ -14,7 +14,7 @@ export { hasFile } from "./has-file.ts";
 export type { ListenerConfiguration } from "./listener.ts";
 export type { ConfigurationSources, LoadedConfiguration } from "./load.ts";
 export { loadConfiguration } from "./load.ts";
-export { OPEN_PEERS_FILE } from "./own-certificate.ts";
+export { PEERS_WITHOUT_TLS_FILE } from "./own-certificate.ts";
 export { formerPresetPrecedencesOf } from "./presets.ts";
 export { maskDestination, STORE_URLS } from "./snapshots-section.ts";
 export { suggestKey } from "./suggestion.ts";

@@ -1,15 +1,15 @@
 import { z } from "zod";
 import { kafkaClusters } from "./kafka-clusters-leaf.ts";
 import { byteSize, choice, duration, integer, text, toggle } from "./leaf.ts";
-import { listenerShape, requestsLimit, requireTls } from "./listener-section.ts";
+import { listenerShape, requestsLimitSetting, requireTlsSetting } from "./listener-section.ts";
 import { secret } from "./secret-leaf.ts";
 
 /** The `[ingress]` section: the port on which clients call handlers. */
 export const ingressSection = z
   .strictObject({
     ...listenerShape("ingress"),
-    "concurrent-api-requests-limit": requestsLimit(),
-    "require-tls": requireTls(),
+    "concurrent-api-requests-limit": requestsLimitSetting(),
+    "require-tls": requireTlsSetting(),
     "connections-per-client-limit": integer({ min: 1 })
       .optional()
       .describe(

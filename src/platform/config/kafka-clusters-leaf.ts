@@ -1,6 +1,6 @@
 import { SECRET_MASK } from "#base/secret";
-import { type GuardedOptions, guardOptions } from "#base/secret-options";
-import { leaf, texts } from "./leaf.ts";
+import { type OptionsWithSecrets, wrapSecretOptions } from "#base/secret-options";
+import { settingCodec, textList } from "./leaf.ts";
 import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
@@ -9,15 +9,17 @@ const SHOWN = /^(name|brokers|security\.protocol|sasl\.mechanisms?|\w+\.id|.*\.(
 
 export interface ConfiguredKafkaCluster {
   readonly name: string;
-  readonly properties: GuardedOptions;
+  readonly properties: OptionsWithSecrets;
 }
 
 /**
  * The codec of `[[ingress.kafka-clusters]]`. It prints only properties that are known not to be
  * secret.
  */
-export function kafkaClusters(): ReturnType<typeof leaf<readonly ConfiguredKafkaCluster[]>> {
-  return leaf<readonly ConfiguredKafkaCluster[]>(
+export function kafkaClusters(): ReturnType<
+  typeof settingCodec<readonly ConfiguredKafkaCluster[]>
+> {
+  return settingCodec<readonly ConfiguredKafkaCluster[]>(
     ACCEPTED,
     (value) => {
       if (!Array.isArray(value)) throw new ValueError(ACCEPTED, "no list");
@@ -35,11 +37,12 @@ function readCluster(table: unknown): ConfiguredKafkaCluster {
   const { name, brokers, ...others } = (table ?? {}) as Record<string, unknown>;
   if (typeof name !== "string" || name === "") throw new ValueError(ACCEPTED, "one without name");
   const properties = Object.fromEntries(flatten(others, ""));
-  if (brokers !== undefined) properties["metadata.broker.list"] = texts().parse(brokers).join(",");
+  if (brokers !== undefined)
+    properties["metadata.broker.list"] = textList().parse(brokers).join(",");
   if (!properties["metadata.broker.list"] && !properties["bootstrap.servers"]) {
     throw new ValueError(ACCEPTED, `${name} without brokers`);
   }
-  return { name, properties: guardOptions(properties) };
+  return { name, properties: wrapSecretOptions(properties) };
 }
 
 /**

@@ -17,9 +17,11 @@ export type SettingCodec<T> = z.ZodCodec<z.ZodUnknown, z.ZodType<T>>;
 const ACCEPTED = new WeakMap<z.ZodType, string>();
 
 /** Describes the values that a key accepts, such as `a duration of at least 10ms`. */
-export function acceptedBy(schema: z.ZodType): string {
+export function describeAcceptedValues(schema: z.ZodType): string {
   const isWrapped = schema instanceof z.ZodDefault || schema instanceof z.ZodOptional;
-  return isWrapped ? acceptedBy(schema.unwrap() as z.ZodType) : (ACCEPTED.get(schema) ?? "");
+  return isWrapped
+    ? describeAcceptedValues(schema.unwrap() as z.ZodType)
+    : (ACCEPTED.get(schema) ?? "");
 }
 
 interface Bounds {
@@ -29,7 +31,7 @@ interface Bounds {
 
 /** A duration, decoded to milliseconds. */
 export function duration(bounds: Bounds = {}): SettingCodec<number> {
-  return leaf(
+  return settingCodec(
     describeRange("a duration", bounds, formatDuration),
     (value) => within(parseDurationMs(value), value, bounds, formatDuration),
     formatDuration,
@@ -38,7 +40,7 @@ export function duration(bounds: Bounds = {}): SettingCodec<number> {
 
 /** An amount of memory or disk space, decoded to bytes. */
 export function byteSize(bounds: Bounds = {}): SettingCodec<number> {
-  return leaf(
+  return settingCodec(
     describeRange("a size", bounds, formatByteSize),
     (value) => within(parseByteSize(value), value, bounds, formatByteSize),
     formatByteSize,
@@ -46,7 +48,7 @@ export function byteSize(bounds: Bounds = {}): SettingCodec<number> {
 }
 
 export function integer(bounds: Bounds = {}): SettingCodec<number> {
-  return leaf(describeRange("a whole number", bounds, String), (value) => {
+  return settingCodec(describeRange("a whole number", bounds, String), (value) => {
     const number = toNumber(value);
     if (!Number.isSafeInteger(number)) throw new ValueError("a whole number", value);
     return within(number, value, bounds, String);
@@ -54,7 +56,7 @@ export function integer(bounds: Bounds = {}): SettingCodec<number> {
 }
 
 export function decimal(bounds: Bounds = {}): SettingCodec<number> {
-  return leaf(describeRange("a number", bounds, String), (value) => {
+  return settingCodec(describeRange("a number", bounds, String), (value) => {
     const number = toNumber(value);
     if (!Number.isFinite(number)) throw new ValueError("a number", value);
     return within(number, value, bounds, String);
@@ -64,8 +66,8 @@ export function decimal(bounds: Bounds = {}): SettingCodec<number> {
 /** A whole number, or the word `unlimited`, which is decoded to `Infinity`. */
 export function integerOrUnlimited(bounds: Bounds = {}): SettingCodec<number> {
   const bounded = integer(bounds);
-  return leaf(
-    `${acceptedBy(bounded)}, or unlimited`,
+  return settingCodec(
+    `${describeAcceptedValues(bounded)}, or unlimited`,
     (value) => (value === "unlimited" ? Number.POSITIVE_INFINITY : bounded.parse(value)),
     (value) => (value === Number.POSITIVE_INFINITY ? "unlimited" : value),
   );
@@ -74,26 +76,27 @@ export function integerOrUnlimited(bounds: Bounds = {}): SettingCodec<number> {
 /** A whole number, or the word `auto`. */
 export function integerOrAuto(bounds: Bounds = {}): SettingCodec<number | "auto"> {
   const bounded = integer(bounds);
-  return leaf(`${acceptedBy(bounded)}, or auto`, (value) =>
+  return settingCodec(`${describeAcceptedValues(bounded)}, or auto`, (value) =>
     value === "auto" ? value : bounded.parse(value),
   );
 }
 
 /**
  * A name that is also used for a folder: it has no control characters, and its encoding by
- * `folderOf` must be short enough.
+ * `encodeFolderName` must be short enough.
  */
 export function folderName(): SettingCodec<string> {
   const accepted = "a text without control characters, short enough for the name of a folder";
-  return leaf(accepted, (value) => {
+  return settingCodec(accepted, (value) => {
     const isName = typeof value === "string" && /^[^\p{C}]+$/u.test(value);
-    if (!isName || folderOf(value).length > FOLDER_NAME_MAX) throw new ValueError(accepted, value);
+    if (!isName || encodeFolderName(value).length > FOLDER_NAME_MAX)
+      throw new ValueError(accepted, value);
     return value;
   });
 }
 
 /** Returns the folder name for a name. Slashes and other special characters are percent-encoded. */
-export function folderOf(name: string): string {
+export function encodeFolderName(name: string): string {
   const isDots = name === "." || name === "..";
   return name.replace(isDots ? /\./g : /[^A-Za-z0-9._-]/gu, (character) =>
     Buffer.from(character).toString("hex").toUpperCase().replace(/../g, "%$&"),
@@ -101,7 +104,7 @@ export function folderOf(name: string): string {
 }
 
 export function toggle(): SettingCodec<boolean> {
-  return leaf("true or false", (value) => {
+  return settingCodec("true or false", (value) => {
     if (value === true || value === "true") return true;
     if (value === false || value === "false") return false;
     throw new ValueError("true or false", value);
@@ -110,7 +113,7 @@ export function toggle(): SettingCodec<boolean> {
 
 /** Any text that is not empty. */
 export function text(): SettingCodec<string> {
-  return leaf("a text", (value) => {
+  return settingCodec("a text", (value) => {
     if (typeof value === "number" || typeof value === "boolean") return String(value);
     if (typeof value !== "string" || value === "") throw new ValueError("a text", value);
     return value;
@@ -119,7 +122,7 @@ export function text(): SettingCodec<string> {
 
 export function choice<const Word extends string>(words: readonly Word[]): SettingCodec<Word> {
   const accepted = words.length === 1 ? `only ${words[0]}` : `one of ${words.join(", ")}`;
-  return leaf(accepted, (value) => {
+  return settingCodec(accepted, (value) => {
     const word = words.find((candidate) => candidate === value);
     if (word === undefined) throw new ValueError(`one of ${words.join(", ")}`, value);
     return word;
@@ -132,8 +135,10 @@ export function choice<const Word extends string>(words: readonly Word[]): Setti
  */
 export function list<T>(item: SettingCodec<T>): SettingCodec<readonly T[]> {
   const accepted =
-    acceptedBy(item) === "a text" ? "a list of texts" : `a list: ${acceptedBy(item)}`;
-  return leaf(accepted, (value) => {
+    describeAcceptedValues(item) === "a text"
+      ? "a list of texts"
+      : `a list: ${describeAcceptedValues(item)}`;
+  return settingCodec(accepted, (value) => {
     if (!Array.isArray(value)) throw new ValueError("a list, such as [a, b]", value);
     return value.map((element) => item.parse(element));
   });
@@ -142,9 +147,9 @@ export function list<T>(item: SettingCodec<T>): SettingCodec<readonly T[]> {
 /**
  * A list of addresses or other items without commas. It also accepts one comma-separated string.
  */
-export function texts(what = "addresses"): SettingCodec<readonly string[]> {
+export function textList(what = "addresses"): SettingCodec<readonly string[]> {
   const several = list(text());
-  return leaf(`a list of ${what}, or a text with commas between them`, (value) =>
+  return settingCodec(`a list of ${what}, or a text with commas between them`, (value) =>
     typeof value === "string"
       ? value.split(",").map((item) => text().parse(item.trim()))
       : several.parse(value),
@@ -153,7 +158,7 @@ export function texts(what = "addresses"): SettingCodec<readonly string[]> {
 
 /** A table of texts, such as headers. */
 export function textMap(): SettingCodec<Readonly<Record<string, string>>> {
-  return leaf("a table of names and texts", (value) => {
+  return settingCodec("a table of names and texts", (value) => {
     if (typeof value !== "object" || value === null || Array.isArray(value)) {
       throw new ValueError("a table of names and texts", value);
     }
@@ -167,7 +172,7 @@ export function textMap(): SettingCodec<Readonly<Record<string, string>>> {
  * Builds a codec from a parser and its inverse. A `ValueError` becomes a zod issue.
  * @param accepted a human-readable description of the accepted values
  */
-export function leaf<T>(
+export function settingCodec<T>(
   accepted: string,
   parse: (value: unknown) => T,
   print: (value: T) => unknown = (value) => value,

@@ -1,12 +1,12 @@
-import { choice, integer, leaf, text, toggle } from "./leaf.ts";
-import { type PORTS, parseBindAddress } from "./listener.ts";
+import { choice, integer, settingCodec, text, toggle } from "./leaf.ts";
+import { type DEFAULT_PORT_NUMBERS, parseBindAddress } from "./listener.ts";
 import { ValueError } from "./value-error.ts";
 
 export const LISTEN_MODES = ["all", "tcp", "unix"] as const;
 
 const BIND_ADDRESS = "an interface and a port, such as 127.0.0.1:8080";
 
-export const bindAddress = leaf(BIND_ADDRESS, (value): string => {
+export const bindAddress = settingCodec(BIND_ADDRESS, (value): string => {
   if (typeof value === "string" && parseBindAddress(value) !== undefined) return value;
   throw new ValueError(BIND_ADDRESS, value);
 });
@@ -15,10 +15,10 @@ const PURPOSES = {
   node: "other nodes, operators' commands, /health and /metrics",
   ingress: "calls of handlers",
   admin: "the admin API and SQL",
-} as const satisfies Record<keyof typeof PORTS, string>;
+} as const satisfies Record<keyof typeof DEFAULT_PORT_NUMBERS, string>;
 
 /** The seven keys of every listener: the root section (node port), `[admin]` and `[ingress]`. */
-export function listenerShape(port: keyof typeof PORTS) {
+export function listenerShape(port: keyof typeof DEFAULT_PORT_NUMBERS) {
   const purpose = PURPOSES[port];
   return {
     "bind-ip": text()
@@ -59,7 +59,7 @@ export function listenerShape(port: keyof typeof PORTS) {
 }
 
 /** The setting for the number of concurrent requests, in `[admin]` and `[ingress]`. */
-export function requestsLimit() {
+export function requestsLimitSetting() {
   return integer({ min: 1 })
     .optional()
     .describe(
@@ -70,7 +70,7 @@ export function requestsLimit() {
 }
 
 /** Whether a port refuses plain text: `[admin]` and `[ingress]`. */
-export function requireTls() {
+export function requireTlsSetting() {
   return toggle()
     .default(false)
     .describe("Refuse clients without TLS on this port. It needs a certificate: see tls.mode.");

@@ -1,7 +1,7 @@
 import type { LISTEN_MODES } from "./listener-section.ts";
 
 /** The default ports, which are the same as Restate's. */
-export const PORTS = { node: 5_122, ingress: 8_080, admin: 9_070 } as const;
+export const DEFAULT_PORT_NUMBERS = { node: 5_122, ingress: 8_080, admin: 9_070 } as const;
 
 /** The address on which a port listens, and the address that it advertises. */
 export interface ListenerConfiguration {

@@ -1,9 +1,9 @@
-import { revealedJson, SECRET_MASK } from "#base/secret";
+import { jsonWithSecretsRevealed, SECRET_MASK } from "#base/secret";
 import type { StetConfiguration } from "./configuration.ts";
 import { toConfiguration } from "./configuration.ts";
 import { ConfigurationError } from "./configuration-error.ts";
-import { NO_FILE, readConfigurationFile } from "./configuration-file.ts";
-import { findIgnored, IGNORED_KEYS, RENAMED_KEYS } from "./foreign-keys.ts";
+import { NO_CONFIGURATION_FILE, readConfigurationFile } from "./configuration-file.ts";
+import { findIgnoredKey, IGNORED_KEYS, RENAMED_KEYS } from "./foreign-keys.ts";
 import { judgeFormerKey } from "./former-keys.ts";
 import { inheritSettings, noticesOfClampedValues } from "./inherit.ts";
 import type { LeafKeyPredicate, Setting } from "./layers.ts";
@@ -11,7 +11,7 @@ import { readEnvironmentLayer, readFileLayer, readFlagLayer } from "./layers.ts"
 import { METADATA_ADDRESSES } from "./metadata-addresses.ts";
 import { type ConfigurationContext, findTlsProblems } from "./own-certificate.ts";
 import { type FormerPresetPrecedence, PRESET_PREFIX, withPresets } from "./presets.ts";
-import { isForeignProxy } from "./proxy-leaf.ts";
+import { isProxyForOtherPrograms } from "./proxy-leaf.ts";
 import type { FileValues } from "./schema.ts";
 import { fileSchema, findKey, KNOWN_KEYS } from "./schema.ts";
 import { suggestKey } from "./suggestion.ts";
@@ -72,7 +72,9 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   const flags = readFlagLayer(sources.flags ?? {});
   const elsewhere = [...presets, ...variables, ...flags];
   const file =
-    path === undefined ? NO_FILE : readConfigurationFile(path, { ...sources, elsewhere });
+    path === undefined
+      ? NO_CONFIGURATION_FILE
+      : readConfigurationFile(path, { ...sources, elsewhere });
   const inFile = file.text === undefined ? [] : readFileLayer(file.text, path ?? "", isLeaf);
   const layers = withPresets([...inFile, ...variables], { presets, flags, formerRank });
   const { kept, omitted } = omit(layers, sources);
@@ -203,7 +205,7 @@ function noticesWithoutEffect(
 function printAt(values: FileValues, key: string): string {
   let value: unknown = values;
   for (const name of key.split(".")) value = (value as Table | undefined)?.[name];
-  return revealedJson(value ?? null);
+  return jsonWithSecretsRevealed(value ?? null);
 }
 
 interface SortedKeys {
@@ -225,13 +227,13 @@ function sortKeys(settings: readonly Setting[]): SortedKeys {
   for (const written of settings) {
     const setting = rename(written, notices);
     const { key } = setting;
-    const ignored = findIgnored(key);
+    const ignored = findIgnoredKey(key);
     const former = judgeFormerKey(setting, isSet);
     if (former?.level === "refuse") {
       problems.push(former.message);
     } else if (former !== undefined) {
       notices.set(key, { level: former.level, key, message: former.message });
-    } else if (isForeignProxy(setting)) {
+    } else if (isProxyForOtherPrograms(setting)) {
       const message = `${setting.origin} names no HTTP proxy and is ignored`;
       notices.set(key, { level: "warn", key, message });
     } else if (findKey(key) !== undefined || isTableKey(key)) {

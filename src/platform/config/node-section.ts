@@ -1,4 +1,4 @@
-import { duration, folderName, integer, leaf, list, text, toggle } from "./leaf.ts";
+import { duration, folderName, integer, list, settingCodec, text, toggle } from "./leaf.ts";
 import { listenerShape } from "./listener-section.ts";
 import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
@@ -8,13 +8,13 @@ export const ROLES = ["http-ingress", "admin", "worker", "log-server", "metadata
 
 export type Role = (typeof ROLES)[number];
 
-const role = leaf(ROLES.join(", "), (value): Role => {
+const role = settingCodec(ROLES.join(", "), (value): Role => {
   const known = ROLES.find((name) => name === (value === "metadata-store" ? ROLES[4] : value));
   if (known === undefined) throw new ValueError(`one of ${ROLES.join(", ")}`, value);
   return known;
 });
 
-const nodeId = leaf("a node id from 1, such as 3 or N3", (value) => {
+const nodeId = settingCodec("a node id from 1, such as 3 or N3", (value) => {
   const match = /^N?([1-9]\d*)$/.exec(String(value));
   if (match === null) throw new ValueError("a node id from 1, such as 3 or N3", value);
   return Number(match[1]);
@@ -30,7 +30,7 @@ export interface ReplicationValue {
 const COPIES_MAX = 16;
 
 /** `2`, `{node: 2}` or `{zone: 2, node: 3}`; regions count as zones do. */
-const replication = leaf(
+const replication = settingCodec(
   `a whole number from 1 to ${COPIES_MAX}, or {zone: Z, node: N}`,
   (value): ReplicationValue => {
     const expected = new ValueError(

@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import { folderOf } from "./leaf.ts";
+import { encodeFolderName } from "./leaf.ts";
 import type { FileValues } from "./schema.ts";
 
 /** Inputs from outside the configuration on which the node name and the TLS settings depend. */
@@ -15,14 +15,14 @@ export interface ConfigurationContext {
  * Returns the folder, beside a node's data, in which `stet access` keeps the node's certificate.
  */
 export function accessFolderOf(values: Pick<FileValues, "base-dir" | "node-name">): string {
-  return join(values["base-dir"], `${folderOf(values["node-name"] ?? "")}.access`);
+  return join(values["base-dir"], `${encodeFolderName(values["node-name"] ?? "")}.access`);
 }
 
 /**
  * A marker file that exists in the access folder while other nodes of the cluster lack a
  * certificate.
  */
-export const OPEN_PEERS_FILE = "open-peers";
+export const PEERS_WITHOUT_TLS_FILE = "open-peers";
 
 /**
  * Fills in the unset keys of `[tls]`. A node with a certificate from `stet access` uses TLS without
@@ -40,7 +40,8 @@ export function resolveTlsDefaults(
   // Do not require TLS by default while other nodes lack a certificate, since this node would cut
   // itself off from them.
   const isEarly = () =>
-    values["require-protection"] !== true && hasFile?.(join(folder, OPEN_PEERS_FILE)) === true;
+    values["require-protection"] !== true &&
+    hasFile?.(join(folder, PEERS_WITHOUT_TLS_FILE)) === true;
   const mode = tls.mode ?? (isOwn ? (production && !isEarly() ? "require" : "prefer") : "off");
   // A node with a certificate from `stet access` already belongs to a cluster. If it has no
   // addresses of other nodes to contact, it must not provision a new cluster by default.

@@ -6,7 +6,7 @@ import {
   type Role,
   type RoleRules,
 } from "#core/model/security/role-names";
-import { choice, leaf, type SettingCodec } from "./leaf.ts";
+import { choice, type SettingCodec, settingCodec } from "./leaf.ts";
 import { ValueError } from "./value-error.ts";
 
 const KINDS: readonly string[] = Object.values(RESTRICTION_KINDS);
@@ -15,7 +15,7 @@ const PATTERNS_MAX = 100;
 /** The codec for a table that maps names to access roles, each with optional restrictions. */
 export function roleRules(): SettingCodec<RoleRules> {
   const accepted = `a table of names and roles (${ROLE_NAMES.join(", ")}), which may have limits`;
-  return leaf(accepted, (value) => {
+  return settingCodec(accepted, (value) => {
     if (!isTable(value)) throw new ValueError(accepted, value);
     return Object.fromEntries(
       Object.entries(value).map(([name, rule]) => [name, readRule(name, rule)]),

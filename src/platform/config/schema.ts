@@ -12,7 +12,7 @@ import { encryptionSection } from "./encryption-section.ts";
 import { identityProvidersSection } from "./identity-providers-section.ts";
 import { ingressSection } from "./ingress-section.ts";
 import { invocationShape } from "./invocation-section.ts";
-import { acceptedBy } from "./leaf.ts";
+import { describeAcceptedValues } from "./leaf.ts";
 import { nodeShape } from "./node-section.ts";
 import { raftSection } from "./raft-section.ts";
 import { storageShape } from "./storage-section.ts";
@@ -88,7 +88,7 @@ function collectKeys(schema: z.ZodType, prefix: string): KnownKey[] {
   const shape = shapeOf(schema);
   if (shape === undefined) {
     const description = schema.description ?? "";
-    const accepted = acceptedBy(schema);
+    const accepted = describeAcceptedValues(schema);
     return [{ key: prefix, description, accepted, isTable: TABLES.has(prefix) }];
   }
   return Object.entries(shape).flatMap(([name, field]) =>

@@ -3,7 +3,14 @@
  * and everywhere else, and no error quotes them.
  */
 import { maskAddress, SECRET_MASK, Secret } from "#base/secret";
-import { acceptedBy, leaf, type SettingCodec, text, textMap, texts } from "./leaf.ts";
+import {
+  describeAcceptedValues,
+  type SettingCodec,
+  settingCodec,
+  text,
+  textList,
+  textMap,
+} from "./leaf.ts";
 import { ValueError } from "./value-error.ts";
 
 /** A password, a token or a key. */
@@ -41,7 +48,7 @@ export function secretAddress(address: SettingCodec<string> = text()): SettingCo
 /** A command line. Its arguments may contain a token, so only the program is printed. */
 export function secretCommand(): SettingCodec<readonly Secret[]> {
   return guarded(
-    texts("words"),
+    textList("words"),
     (words) => words.map((word, index) => new Secret(word, index === 0 ? word : SECRET_MASK)),
     (words) => words.map(String),
   );
@@ -52,13 +59,13 @@ function guarded<Plain, Guarded>(
   guard: (value: Plain) => Guarded,
   print: (value: Guarded) => unknown,
 ): SettingCodec<Guarded> {
-  const accepted = acceptedBy(plain);
+  const accepted = describeAcceptedValues(plain);
   const parse = (value: unknown): Guarded => {
     const parsed = plain.safeParse(value);
     if (!parsed.success) throw new ValueError(accepted, value === "" ? value : SECRET_MASK);
     return guard(parsed.data);
   };
-  return leaf(accepted, parse, print);
+  return settingCodec(accepted, parse, print);
 }
 
 function mapValues<From, To>(

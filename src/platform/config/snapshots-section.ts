@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { maskAddress, SECRET_MASK } from "#base/secret";
-import { choice, decimal, duration, integer, leaf, text, toggle } from "./leaf.ts";
+import { choice, decimal, duration, integer, settingCodec, text, toggle } from "./leaf.ts";
 import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
@@ -59,7 +59,7 @@ export const bucketShape = {
     ),
   "aws-secret-access-key": secret().optional().describe("Secret of that key."),
   "aws-session-token": secret().optional().describe("Token that belongs to a temporary key."),
-  "aws-endpoint-url": leaf("a text", (value) => text().parse(value), maskAddress)
+  "aws-endpoint-url": settingCodec("a text", (value) => text().parse(value), maskAddress)
     .optional()
     .describe("Address of another store that is compatible with S3, such as http://minio:9000."),
   "aws-allow-http": toggle().default(false).describe("Allow such an address without encryption."),
@@ -80,7 +80,7 @@ export const bucketShape = {
 /** `[worker.snapshots]`: snapshots of partitions in an object store. */
 export const snapshotsSection = z
   .strictObject({
-    destination: destination()
+    destination: destinationUrlSetting()
       .optional()
       .describe(
         "Where nodes store snapshots of partitions: a bucket at S3, Google or Azure, or a " +
@@ -119,7 +119,7 @@ export const snapshotsSection = z
           "forced, forced-paused: the same, also if snapshots come from several clusters or some " +
           "are missing.",
       ),
-    "restore-from": destination()
+    "restore-from": destinationUrlSetting()
       .optional()
       .describe(
         "Where the backups or snapshots to restore are, if not at their destination. Nodes only " +
@@ -148,7 +148,7 @@ export const snapshotsSection = z
 
 function dateTime() {
   const expected = "a time with its zone, such as 2026-03-01T14:05:00+01:00";
-  return leaf(expected, (value) => {
+  return settingCodec(expected, (value) => {
     // An unquoted TOML date-time arrives as a `Date`.
     const written = value instanceof Date ? value.toISOString().replace(".000", "") : value;
     const time = typeof written === "string" ? written.trim().replace(" ", "T") : "";
@@ -160,8 +160,8 @@ function dateTime() {
   });
 }
 
-export function destination() {
-  return leaf(
+export function destinationUrlSetting() {
+  return settingCodec(
     STORE_URLS,
     (value) => {
       const url = typeof value === "string" ? URL.parse(value) : null;

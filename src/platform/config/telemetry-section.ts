@@ -1,4 +1,4 @@
-import { choice, decimal, leaf, text, toggle } from "./leaf.ts";
+import { choice, decimal, settingCodec, text, toggle } from "./leaf.ts";
 import { secretAddress, secretHeaders } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
@@ -60,7 +60,7 @@ export const telemetryShape = {
 function linkTemplate() {
   const accepted =
     "an address with a placeholder, such as https://jaeger.example.com/trace/{trace_id}";
-  return leaf(accepted, (value) => {
+  return settingCodec(accepted, (value) => {
     const isLink =
       typeof value === "string" && /^https?:\/\/.*\{(trace|invocation)_id\}/.test(value);
     if (!isLink) throw new ValueError(accepted, value);

@@ -1,5 +1,5 @@
 import { ServerError } from "#core/errors/index";
-import type { FollowedDocumentName } from "./document-table.ts";
+import type { LatestBackedUpDocumentName } from "./document-table.ts";
 
 /** Reports which external copies of a document (backups, snapshots) lack its latest change. */
 export interface DocumentCopyReport {
@@ -27,14 +27,14 @@ export function requireCopiesCurrent({ pending }: DocumentCopyReport, done: stri
 /**
  * Lets a command wait until backups and snapshots contain its change, before it reports success.
  */
-export interface DocumentCopies {
+export interface DocumentCopyWaiter {
   /**
    * Waits until backups and snapshots have the document's latest version, but only for a few
    * seconds. Never rejects.
    *
    * @param looksOnce checks only once, for a caller that polls itself
    */
-  follow(name: FollowedDocumentName, looksOnce?: boolean): Promise<DocumentCopyReport>;
+  follow(name: LatestBackedUpDocumentName, looksOnce?: boolean): Promise<DocumentCopyReport>;
 }
 
 /**

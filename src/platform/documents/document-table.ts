@@ -43,13 +43,13 @@ type NameWith<Policy> = {
   [Name in DocumentName]: (typeof ON_RESTORE)[Name] extends Policy ? Name : never;
 }[DocumentName];
 
-export type MergedDocumentName = NameWith<"merged">;
+export type MergedOnRestoreDocumentName = NameWith<"merged">;
 
 /** The name of a document whose newest version backups keep. */
-export type FollowedDocumentName = NameWith<"newest" | "merged">;
+export type LatestBackedUpDocumentName = NameWith<"newest" | "merged">;
 
-export const FOLLOWED_DOCUMENTS = (Object.keys(ON_RESTORE) as DocumentName[]).filter(
-  (name): name is FollowedDocumentName => ["newest", "merged"].includes(ON_RESTORE[name]),
+export const LATEST_BACKED_UP_DOCUMENTS = (Object.keys(ON_RESTORE) as DocumentName[]).filter(
+  (name): name is LatestBackedUpDocumentName => ["newest", "merged"].includes(ON_RESTORE[name]),
 );
 
 /**

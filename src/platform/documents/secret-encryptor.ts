@@ -1,7 +1,7 @@
 /** Encrypts and decrypts the secrets in metadata documents. */
 import { Secret } from "#base/secret";
 import { hasCode, ServerError } from "#core/errors/index";
-import { allows, NEWEST_FORMAT } from "#core/records/formats";
+import { formatAllows, NEWEST_FORMAT } from "#core/records/formats";
 import type { DocumentName } from "./document-table.ts";
 
 /** Encrypts secrets with the cluster's keys. Decryption may throw `SEALED_DATA_DAMAGED`. */
@@ -123,7 +123,7 @@ export class SecretEncryptor {
 
   get #encrypts(): boolean {
     const { cipher, format } = this.#options;
-    return cipher()?.isActive === true && allows(format(), "encrypted-secrets");
+    return cipher()?.isActive === true && formatAllows(format(), "encrypted-secrets");
   }
 
   #read(name: DocumentName, stored: StoredSecret): Secret {

@@ -35,7 +35,7 @@ export class ClientCounts {
 }
 
 /** Returns the key by which limits identify a client: its IPv4 address, or its IPv6 /64 network. */
-export function clientOf(remoteAddress: string): string {
+export function clientKeyOf(remoteAddress: string): string {
   const address = unmapIpv4(remoteAddress);
   if (!isIPv6(address)) return address;
   const [head = "", tail] = address.split("::");

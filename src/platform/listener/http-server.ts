@@ -14,7 +14,12 @@ import {
 import type { Socket } from "node:net";
 import type { ConnectionInfo } from "./connection-info.ts";
 import type { ConnectionAcceptor, PortServers } from "./connection-server.ts";
-import { HTTP2_SESSION_LIMITS, onSessionIdle, stopUpload, unread } from "./http2-connection.ts";
+import {
+  HTTP2_SESSION_LIMITS,
+  onSessionIdle,
+  pushBackReadBytes,
+  stopUpload,
+} from "./http2-connection.ts";
 import type { IdleConnection } from "./idle-connection.ts";
 import { originForm } from "./origin-form.ts";
 
@@ -153,7 +158,7 @@ export class HttpServer implements PortServers {
     this.#http2 ??= this.#openHttp2();
     // Node emits `session` synchronously while it handles `connection`.
     this.#http2.once("session", open);
-    this.#http2.emit("connection", unread(socket, first));
+    this.#http2.emit("connection", pushBackReadBytes(socket, first));
     this.#http2.off("session", open);
   }
 }

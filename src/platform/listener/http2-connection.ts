@@ -32,7 +32,7 @@ export const HTTP2_SESSION_LIMITS: ServerOptions = {
  * Pushes the bytes already read back into a socket, for HTTP/2 servers that read the socket
  * themselves.
  */
-export function unread(socket: Socket, first: Buffer): Socket {
+export function pushBackReadBytes(socket: Socket, first: Buffer): Socket {
   // Pause the socket so that it buffers the pushed-back bytes instead of emitting them. The HTTP/2
   // server takes over that buffer with the socket.
   socket.pause();

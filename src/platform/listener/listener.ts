@@ -1,7 +1,7 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { operatingSystem } from "#async/operating-system";
 import type { Conditions } from "#core/conditions/condition-table";
-import { ClientCounts, clientOf } from "./client-counts.ts";
+import { ClientCounts, clientKeyOf } from "./client-counts.ts";
 import {
   type ClientCertificate,
   type ConnectionInfo,
@@ -9,7 +9,7 @@ import {
 } from "./connection-info.ts";
 import type { HttpProtocol, PortServers } from "./connection-server.ts";
 import { closeLongestIdle } from "./idle-connection.ts";
-import { areFilesShort, connectionsMaxOf } from "./open-files.ts";
+import { connectionsMaxOf, isNearOpenFileLimit } from "./open-files.ts";
 import { PORTS, type PortName } from "./ports.ts";
 import { StartupServer } from "./startup-server.ts";
 
@@ -224,7 +224,7 @@ export class Listener {
   /** Whether a new connection may be accepted. Closes idle connections if capacity is short. */
   #ensureCapacity(socket: Socket, { openCount }: ListeningEndpoint): boolean {
     const isFull = openCount >= this.#connectionsMax;
-    if (!isFull && !areFilesShort(socket, this.#openFilesMax)) return true;
+    if (!isFull && !isNearOpenFileLimit(socket, this.#openFilesMax)) return true;
     const { port, conditions } = this.#options;
     const { setting } = PORTS[port];
     const closed = this.#closeIdle();
@@ -237,7 +237,7 @@ export class Listener {
   #admitClient(socket: Socket): boolean {
     const { remoteAddress } = socket;
     if (this.#clients === undefined || remoteAddress === undefined) return true;
-    const client = clientOf(remoteAddress);
+    const client = clientKeyOf(remoteAddress);
     if (!this.#clients.take(client)) return false;
     socket.once("close", () => this.#clients?.release(client));
     return true;

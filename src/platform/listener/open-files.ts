@@ -25,7 +25,7 @@ export function connectionsMaxOf(port: PortName, openFilesMax: number | undefine
  * True if the process has nearly reached its open-file limit. The OS gives a new connection the
  * lowest free descriptor, so that number shows how many are in use.
  */
-export function areFilesShort(socket: Socket, openFilesMax: number | undefined): boolean {
+export function isNearOpenFileLimit(socket: Socket, openFilesMax: number | undefined): boolean {
   const { _handle: handle } = socket as { readonly _handle?: { readonly fd?: number } };
   return (handle?.fd ?? 0) > (openFilesMax ?? Number.POSITIVE_INFINITY) * SHORT_SHARE;
 }

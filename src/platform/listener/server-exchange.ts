@@ -87,7 +87,7 @@ const BODY_ERROR_MESSAGES: Readonly<Record<BodyErrorReason, string>> = {
 export const EMPTY_BODY: Uint8Array = new Uint8Array(0);
 
 /** Yields a whole body as one part, for servers that cannot stream it. */
-export async function* inOnePart(
+export async function* readBodyAsOnePart(
   exchange: Pick<ServerExchange, "readBody">,
 ): AsyncGenerator<Uint8Array> {
   const body = await exchange.readBody();

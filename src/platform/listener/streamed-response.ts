@@ -20,7 +20,7 @@ export interface StreamedResponse {
 }
 
 /** The transport side of one streamed response. */
-export interface PartSink {
+export interface ResponsePartSink {
   /** Aborts when the client has disconnected. */
   readonly signal: AbortSignal;
   /**
@@ -31,7 +31,10 @@ export interface PartSink {
 }
 
 /** Sends a body part by part. Resolves at its end, or when the client has disconnected. */
-export async function sendParts(response: StreamedResponse, sink: PartSink): Promise<void> {
+export async function sendResponseParts(
+  response: StreamedResponse,
+  sink: ResponsePartSink,
+): Promise<void> {
   const { signal } = sink;
   for await (const part of response.parts(signal)) {
     if (signal.aborted) return;

@@ -3,23 +3,23 @@
  * uses.
  */
 import {
-  type AwsHost,
   CredentialCache,
+  type CredentialDependencies,
   type CredentialProvider,
   CredentialsError,
   serviceUrl,
 } from "#platform/aws/index";
 import {
   type AccessToken,
-  asLastResort,
   fetchAccessToken,
-  firstVariable,
+  firstSetEnvVariable,
+  formPostRequest,
   isVariableOn,
   mayQueryMetadataService,
-  postForm,
   readTokenFile,
   requireTls,
   type TokenSource,
+  withAdviceOnError,
 } from "./tokens.ts";
 
 export interface AzureAccess {
@@ -55,14 +55,16 @@ const NONE =
  * @param named the account, if the destination names it
  * @throws CredentialsError
  */
-export function findAzureAccess(host: AwsHost, named?: string): AzureAccess {
-  const given = named ?? firstVariable(host, "AZURE_STORAGE_ACCOUNT_NAME", "AZURE_STORAGE_ACCOUNT");
+export function findAzureAccess(host: CredentialDependencies, named?: string): AzureAccess {
+  const given =
+    named ?? firstSetEnvVariable(host, "AZURE_STORAGE_ACCOUNT_NAME", "AZURE_STORAGE_ACCOUNT");
   const isForced = isVariableOn(host, "AZURE_STORAGE_USE_EMULATOR");
   const connection: Connection = isForced ? EMULATOR : readConnection(host, given);
-  const replacement = firstVariable(host, "AZURE_STORAGE_ENDPOINT", "AZURE_ENDPOINT");
+  const replacement = firstSetEnvVariable(host, "AZURE_STORAGE_ENDPOINT", "AZURE_ENDPOINT");
   const isEmulator = isForced || (connection === EMULATOR && replacement === undefined);
   const account = given ?? connection["accountname"];
-  const emulator = firstVariable(host, "AZURITE_BLOB_STORAGE_URL") ?? "http://127.0.0.1:10000";
+  const emulator =
+    firstSetEnvVariable(host, "AZURITE_BLOB_STORAGE_URL") ?? "http://127.0.0.1:10000";
   const address = isEmulator
     ? `${emulator.replace(/\/$/, "")}/${account}`
     : (replacement ??
@@ -81,8 +83,8 @@ export function findAzureAccess(host: AwsHost, named?: string): AzureAccess {
 }
 
 /** Returns the token endpoint for a managed identity, or undefined if it must not be queried. */
-export function azureIdentityUrl(host: AwsHost): URL | undefined {
-  const given = firstVariable(
+export function azureIdentityUrl(host: CredentialDependencies): URL | undefined {
+  const given = firstSetEnvVariable(
     host,
     "AZURE_MSI_ENDPOINT",
     "AZURE_IDENTITY_ENDPOINT",
@@ -97,8 +99,8 @@ export function azureIdentityUrl(host: AwsHost): URL | undefined {
  * Parses the connection string. Ignores it if it names another account, since it is then meant for
  * another program.
  */
-function readConnection(host: AwsHost, account: string | undefined): Connection {
-  const text = firstVariable(host, "AZURE_STORAGE_CONNECTION_STRING") ?? "";
+function readConnection(host: CredentialDependencies, account: string | undefined): Connection {
+  const text = firstSetEnvVariable(host, "AZURE_STORAGE_CONNECTION_STRING") ?? "";
   const pairs = Array.from(text.matchAll(/(\w+)=([^;]+)/g), ([, name = "", value]) => [
     name.toLowerCase(),
     value,
@@ -126,14 +128,14 @@ function checked(account: string | undefined): string {
 }
 
 function findCredentials(
-  host: AwsHost,
+  host: CredentialDependencies,
   account: string | undefined,
   connection: Connection,
 ): AzureAccess["credentials"] {
   const cached = (source: TokenSource) => ({ tokens: new CredentialCache(source, host, "Azure") });
-  const value = firstVariable(host, "AZURE_STORAGE_TOKEN");
+  const value = firstSetEnvVariable(host, "AZURE_STORAGE_TOKEN");
   if (value !== undefined) return cached(() => Promise.resolve({ value }));
-  const key = firstVariable(host, ...KEY_VARIABLES) ?? connection["accountkey"];
+  const key = firstSetEnvVariable(host, ...KEY_VARIABLES) ?? connection["accountkey"];
   if (key !== undefined) {
     if (!/^[\w+/]+=*$/.test(key)) throw new CredentialsError("The account key is not in Base64");
     return { account: checked(account), key: Buffer.from(key, "base64") };
@@ -141,7 +143,7 @@ function findCredentials(
   const application = applicationSource(host);
   if (application !== undefined) return cached(application);
   const shared =
-    firstVariable(host, "AZURE_STORAGE_SAS_KEY", "AZURE_STORAGE_SAS_TOKEN") ??
+    firstSetEnvVariable(host, "AZURE_STORAGE_SAS_KEY", "AZURE_STORAGE_SAS_TOKEN") ??
     connection["sharedaccesssignature"];
   if (shared === undefined) return cached(managedIdentity(host));
   // A plus sign is part of the signature's Base64, not an encoded space.
@@ -153,8 +155,8 @@ function findCredentials(
 /**
  * Returns the token source for an Entra ID application with a workload identity or a client secret.
  */
-function applicationSource(host: AwsHost): TokenSource | undefined {
-  const file = firstVariable(host, "AZURE_FEDERATED_TOKEN_FILE");
+function applicationSource(host: CredentialDependencies): TokenSource | undefined {
+  const file = firstSetEnvVariable(host, "AZURE_FEDERATED_TOKEN_FILE");
   const secret = setting(host, "CLIENT_SECRET");
   if (file === undefined && secret === undefined) return undefined;
   const client = setting(host, "CLIENT_ID");
@@ -180,7 +182,7 @@ function applicationSource(host: AwsHost): TokenSource | undefined {
             client_assertion: readTokenFile(file, host),
           };
     return await fetchAccessToken(
-      { ...postForm(url, { ...form, ...proof }), origin: "Entra ID" },
+      { ...formPostRequest(url, { ...form, ...proof }), origin: "Entra ID" },
       host,
     );
   };
@@ -190,20 +192,20 @@ function applicationSource(host: AwsHost): TokenSource | undefined {
  * Returns the token source for a managed identity. VMs use their metadata service, while App
  * Service and Container Apps name a local agent.
  */
-function managedIdentity(host: AwsHost): TokenSource {
+function managedIdentity(host: CredentialDependencies): TokenSource {
   // Refuse unsupported credential settings, rather than silently using the machine's identity
   // instead.
   const other = isVariableOn(host, "AZURE_USE_AZURE_CLI") ? "AZURE_USE_AZURE_CLI" : undefined;
   const certificate = "AZURE_CLIENT_CERTIFICATE_PATH";
-  const unknown = firstVariable(host, certificate) === undefined ? other : certificate;
+  const unknown = firstSetEnvVariable(host, certificate) === undefined ? other : certificate;
   if (unknown !== undefined) throw new CredentialsError(`Stet cannot use ${unknown}. ${NONE}`);
   const url = azureIdentityUrl(host);
   if (url === undefined) throw new CredentialsError(NONE);
-  const secret = firstVariable(host, "IDENTITY_HEADER");
+  const secret = firstSetEnvVariable(host, "IDENTITY_HEADER");
   const isAgent = secret !== undefined;
   const [identity] = Object.entries({
-    [isAgent ? "principal_id" : "object_id"]: firstVariable(host, "AZURE_OBJECT_ID"),
-    [isAgent ? "mi_res_id" : "msi_res_id"]: firstVariable(host, "AZURE_MSI_RESOURCE_ID"),
+    [isAgent ? "principal_id" : "object_id"]: firstSetEnvVariable(host, "AZURE_OBJECT_ID"),
+    [isAgent ? "mi_res_id" : "msi_res_id"]: firstSetEnvVariable(host, "AZURE_MSI_RESOURCE_ID"),
     client_id: setting(host, "CLIENT_ID"),
   }).filter((pair): pair is [string, string] => pair[1] !== undefined);
   url.searchParams.set("api-version", isAgent ? "2019-08-01" : "2018-02-01");
@@ -212,10 +214,10 @@ function managedIdentity(host: AwsHost): TokenSource {
   const headers = { metadata: "true", ...(isAgent && { "x-identity-header": secret }) };
   const origin = "The endpoint of the managed identity";
   const ask = () => fetchAccessToken({ origin, method: "GET", url, headers, isLocal: true }, host);
-  return asLastResort(ask, NONE);
+  return withAdviceOnError(ask, NONE);
 }
 
 /** Reads an Entra ID variable. Its storage-specific `AZURE_STORAGE_` form takes precedence. */
-function setting(host: AwsHost, name: string): string | undefined {
-  return firstVariable(host, `AZURE_STORAGE_${name}`, `AZURE_${name}`);
+function setting(host: CredentialDependencies, name: string): string | undefined {
+  return firstSetEnvVariable(host, `AZURE_STORAGE_${name}`, `AZURE_${name}`);
 }

@@ -10,26 +10,26 @@ import type { AzureAccess } from "./azure-access.ts";
 import {
   type BucketOptions,
   BucketStore,
+  KEYS_PER_LISTING_PAGE,
   type ListingPage,
   type ListingPageRequest,
   PAGE_BYTES_MAX,
-  PAGE_KEYS,
 } from "./bucket-store.ts";
 import {
   type ObjectEntry,
-  objectChanged,
+  objectChangedError,
   type PutOptions,
   type StoredObject,
 } from "./object-store.ts";
 import {
+  formatFailureReason,
   isSuccess,
   RETRYABLE_STATUSES,
-  reasonOf,
+  replyTextOf,
   type StoreFailure,
   type StoreProtocol,
   type StoreReply,
   type StoreRequest,
-  textOf,
 } from "./store-client.ts";
 
 const API_VERSION = "2023-11-03";
@@ -83,7 +83,7 @@ export class AzureStore extends BucketStore {
       accepts: (reply) => replaces !== undefined && CONFLICTS.includes(codeOf(reply)),
     };
     const reply = await this.client.send(request);
-    if (!isSuccess(reply)) throw objectChanged(key);
+    if (!isSuccess(reply)) throw objectChangedError(key);
     return this.#versionOf(request, reply);
   }
 
@@ -110,13 +110,13 @@ export class AzureStore extends BucketStore {
       method: "GET",
       key: "",
       query: {
-        ...{ restype: "container", comp: "list", maxresults: `${PAGE_KEYS}`, ...rest },
+        ...{ restype: "container", comp: "list", maxresults: `${KEYS_PER_LISTING_PAGE}`, ...rest },
         ...(prefix && { prefix }),
         ...(token && { marker: token }),
       },
       replyBytesMax: PAGE_BYTES_MAX,
     };
-    const xml = textOf(await this.client.send(request));
+    const xml = replyTextOf(await this.client.send(request));
     if (!isRootClosed(xml, "EnumerationResults"))
       throw this.strangeReply(request, "whole list of blobs");
     const nameOf = (entry: string) => textOfElement(entry, "Name") ?? "";
@@ -189,7 +189,9 @@ function textToSign({ method, headers = {}, query = {} }: StoreRequest, resource
 }
 
 function codeOf(reply: StoreReply): string {
-  return String(reply.headers["x-ms-error-code"] ?? textOfElement(textOf(reply), "Code") ?? "");
+  return String(
+    reply.headers["x-ms-error-code"] ?? textOfElement(replyTextOf(reply), "Code") ?? "",
+  );
 }
 
 function isMissing(reply: StoreReply): boolean {
@@ -200,9 +202,9 @@ function failureOf(reply: StoreReply): StoreFailure {
   const code = codeOf(reply);
   // Keep only the first line of the message. The other lines have the id and the time of the
   // request.
-  const [message] = (textOfElement(textOf(reply), "Message") ?? "").split("\n");
+  const [message] = (textOfElement(replyTextOf(reply), "Message") ?? "").split("\n");
   return {
-    reason: reasonOf(`${reply.status} ${code} ${message}`, ADVICE.get(code)),
+    reason: formatFailureReason(`${reply.status} ${code} ${message}`, ADVICE.get(code)),
     isRetryable: RETRYABLE_STATUSES.has(reply.status),
   };
 }

@@ -36,7 +36,7 @@ export interface ListingPage {
   readonly next: string | undefined;
 }
 
-export const PAGE_KEYS = 1_000;
+export const KEYS_PER_LISTING_PAGE = 1_000;
 /** The size limit of a listing response. Each key has up to 1,024 bytes. */
 export const PAGE_BYTES_MAX = 8 * 1024 * 1024;
 /**

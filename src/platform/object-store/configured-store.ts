@@ -8,7 +8,7 @@ import {
   openObjectStore,
 } from "./open-object-store.ts";
 
-export interface StoreHost extends Omit<ObjectStoreHost, "readFile"> {
+export interface ConfiguredStoreDependencies extends Omit<ObjectStoreHost, "readFile"> {
   readonly configuration: StetConfiguration;
   /** Simulations override how stores are opened. */
   readonly world: { readonly openObjectStore?: (destination: string) => ObjectStore };
@@ -44,7 +44,7 @@ export function storeSettingsOf(
 }
 
 /** @throws ServerError `OBJECT_STORE_REFUSED`, `INVALID_ARGUMENT` */
-export function openStore(host: StoreHost, target: StoreTarget): ObjectStore {
+export function openStore(host: ConfiguredStoreDependencies, target: StoreTarget): ObjectStore {
   const { openObjectStore: openOther } = host.world;
   if (openOther !== undefined) return openOther(target.destination);
   const settings = storeSettingsOf(host.configuration, target);

@@ -7,10 +7,10 @@ import {
   LISTED_OBJECTS_MAX,
   type ObjectEntry,
   type ObjectStore,
-  objectChanged,
+  objectChangedError,
+  objectTooLargeError,
   type PutOptions,
   type StoredObject,
-  tooLarge,
 } from "./object-store.ts";
 
 /** A lock older than this is assumed to belong to a process that died while holding it. */
@@ -90,10 +90,10 @@ export class DirectoryStore implements ObjectStore {
   async #replace(key: string, bytes: Uint8Array, version: string | undefined): Promise<void> {
     const path = this.#pathOf(key);
     const lock = `${dirname(path)}/.lock`;
-    if (!(await takeLock(lock))) throw objectChanged(key);
+    if (!(await takeLock(lock))) throw objectChangedError(key);
     try {
       const before = await readFile(path, key, Number.POSITIVE_INFINITY);
-      if ((before && versionOf(before)) !== version) throw objectChanged(key);
+      if ((before && versionOf(before)) !== version) throw objectChangedError(key);
       await writeDurably(path, bytes);
     } finally {
       await rm(lock, { force: true });
@@ -160,7 +160,7 @@ async function readFile(
   }
   try {
     const { size } = await file.stat();
-    if (size > bytesMax) throw tooLarge(key, bytesMax);
+    if (size > bytesMax) throw objectTooLargeError(key, bytesMax);
     return await file.readFile();
   } finally {
     await file.close();

@@ -2,25 +2,25 @@
 import { createPrivateKey, type KeyObject, sign } from "node:crypto";
 import { join } from "node:path";
 import {
-  type AwsHost,
   CredentialCache,
+  type CredentialDependencies,
   type CredentialProvider,
   CredentialsError,
   serviceUrl,
 } from "#platform/aws/index";
 import {
   type AccessToken,
-  asLastResort,
   fetchAccessToken,
   fetchText,
-  fieldsOf,
-  firstVariable,
+  firstSetEnvVariable,
+  formPostRequest,
   type JsonFields,
   mayQueryMetadataService,
-  postForm,
+  parseJsonFields,
   readTokenFile,
   requireTls,
   type TokenSource,
+  withAdviceOnError,
 } from "./tokens.ts";
 
 export interface GoogleAccess {
@@ -59,8 +59,8 @@ const NONE =
  * is used, even if it fails later.
  * @throws CredentialsError
  */
-export function findGoogleAccess(host: AwsHost): GoogleAccess {
-  const emulator = firstVariable(host, "STORAGE_EMULATOR_HOST");
+export function findGoogleAccess(host: CredentialDependencies): GoogleAccess {
+  const emulator = firstSetEnvVariable(host, "STORAGE_EMULATOR_HOST");
   if (emulator !== undefined) {
     const address = emulator.includes("://") ? emulator : `http://${emulator}`;
     const endpoint = new URL("/", serviceUrl(address, "STORAGE_EMULATOR_HOST"));
@@ -68,7 +68,7 @@ export function findGoogleAccess(host: AwsHost): GoogleAccess {
   }
   const { gcs_base_url: ofFile, disable_oauth: isOpen } = findKeyFile(host)?.fields ?? {};
   const address =
-    firstVariable(host, "GOOGLE_BASE_URL") ?? ofFile ?? "https://storage.googleapis.com";
+    firstSetEnvVariable(host, "GOOGLE_BASE_URL") ?? ofFile ?? "https://storage.googleapis.com";
   const endpoint = serviceUrl(String(address), "GOOGLE_BASE_URL or gcs_base_url");
   if (isOpen === true) return { endpoint, tokens: undefined };
   requireTls(endpoint, ALLOW_HTTP, host);
@@ -81,14 +81,19 @@ export function findGoogleAccess(host: AwsHost): GoogleAccess {
 }
 
 /** Returns the token URL of the metadata server, or undefined if it must not be queried. */
-export function googleMetadataUrl(host: AwsHost): URL | undefined {
-  const given = firstVariable(host, "GCE_METADATA_HOST", "GCE_METADATA_ROOT", "GCE_METADATA_IP");
+export function googleMetadataUrl(host: CredentialDependencies): URL | undefined {
+  const given = firstSetEnvVariable(
+    host,
+    "GCE_METADATA_HOST",
+    "GCE_METADATA_ROOT",
+    "GCE_METADATA_IP",
+  );
   if (given === undefined && !mayQueryMetadataService(host)) return undefined;
   const base = serviceUrl(`http://${given ?? "169.254.169.254"}`, "GCE_METADATA_HOST");
   return new URL("/computeMetadata/v1/instance/service-accounts/default/token", base);
 }
 
-function chooseSource(host: AwsHost): TokenSource {
+function chooseSource(host: CredentialDependencies): TokenSource {
   const file = findKeyFile(host);
   if (file !== undefined) return sourceOf(file, host);
   const url = googleMetadataUrl(host);
@@ -96,15 +101,15 @@ function chooseSource(host: AwsHost): TokenSource {
   const headers = { "metadata-flavor": "Google" };
   const origin = "The metadata server";
   const ask = () => fetchAccessToken({ origin, method: "GET", url, headers, isLocal: true }, host);
-  return asLastResort(ask, NONE);
+  return withAdviceOnError(ask, NONE);
 }
 
-function findKeyFile(host: AwsHost): KeyFile | undefined {
-  const inline = firstVariable(host, "GOOGLE_SERVICE_ACCOUNT_KEY");
+function findKeyFile(host: CredentialDependencies): KeyFile | undefined {
+  const inline = firstSetEnvVariable(host, "GOOGLE_SERVICE_ACCOUNT_KEY");
   if (inline !== undefined) return keyFileOf(inline, "GOOGLE_SERVICE_ACCOUNT_KEY");
-  const name = FILE_VARIABLES.find((each) => firstVariable(host, each));
+  const name = FILE_VARIABLES.find((each) => firstSetEnvVariable(host, each));
   if (name !== undefined) {
-    const text = host.readFile(firstVariable(host, name) ?? "");
+    const text = host.readFile(firstSetEnvVariable(host, name) ?? "");
     if (text !== undefined) return keyFileOf(text, `the file of ${name}`);
     // The error does not quote the value, since users put the key itself there by mistake.
     throw new CredentialsError(
@@ -112,16 +117,16 @@ function findKeyFile(host: AwsHost): KeyFile | undefined {
         "itself belongs in GOOGLE_SERVICE_ACCOUNT_KEY",
     );
   }
-  const home = firstVariable(host, "HOME");
+  const home = firstSetEnvVariable(host, "HOME");
   const folder =
-    firstVariable(host, "CLOUDSDK_CONFIG") ?? (home && join(home, ".config", "gcloud"));
+    firstSetEnvVariable(host, "CLOUDSDK_CONFIG") ?? (home && join(home, ".config", "gcloud"));
   const path = folder && join(folder, "application_default_credentials.json");
   const text = path && host.readFile(path);
   return path && text !== undefined ? keyFileOf(text, path) : undefined;
 }
 
 function keyFileOf(text: string, name: string): KeyFile {
-  const fields = fieldsOf(text);
+  const fields = parseJsonFields(text);
   if (Object.keys(fields).length > 0) return { fields, name };
   throw new CredentialsError(
     `Cannot use ${name}: it is empty, or not valid JSON. Give the key as Google wrote it, ` +
@@ -129,7 +134,7 @@ function keyFileOf(text: string, name: string): KeyFile {
   );
 }
 
-function sourceOf(file: KeyFile, host: AwsHost): TokenSource {
+function sourceOf(file: KeyFile, host: CredentialDependencies): TokenSource {
   const { fields, name } = file;
   if ((fields["universe_domain"] ?? UNIVERSE) !== UNIVERSE) {
     throw new CredentialsError(`Cannot use ${name}: its universe_domain is not ${UNIVERSE}`);
@@ -147,7 +152,7 @@ function sourceOf(file: KeyFile, host: AwsHost): TokenSource {
         "impersonated_service_account or authorized_user",
     );
   }
-  const request = postForm(urlIn(file, "token_uri", host), {
+  const request = formPostRequest(urlIn(file, "token_uri", host), {
     grant_type: "refresh_token",
     client_id: textIn(file, "client_id"),
     client_secret: textIn(file, "client_secret"),
@@ -157,7 +162,7 @@ function sourceOf(file: KeyFile, host: AwsHost): TokenSource {
 }
 
 /** Exchanges a JWT that the key has signed for a token (RFC 7523). */
-function serviceAccount(file: KeyFile, host: AwsHost): TokenSource {
+function serviceAccount(file: KeyFile, host: CredentialDependencies): TokenSource {
   const url = urlIn(file, "token_uri", host);
   const iss = textIn(file, "client_email");
   const key = privateKeyOf(file);
@@ -173,7 +178,7 @@ function serviceAccount(file: KeyFile, host: AwsHost): TokenSource {
       .join(".");
     const assertion = `${signed}.${sign("sha256", Buffer.from(signed), key).toString("base64url")}`;
     const form = { grant_type: "urn:ietf:params:oauth:grant-type:jwt-bearer", assertion };
-    return fetchAccessToken({ ...postForm(url, form), origin: TOKEN_SERVICE }, host);
+    return fetchAccessToken({ ...formPostRequest(url, form), origin: TOKEN_SERVICE }, host);
   };
 }
 
@@ -187,7 +192,7 @@ function privateKeyOf(file: KeyFile): KeyObject {
 }
 
 /** Workload identity federation: exchanges the token of another platform (RFC 8693). */
-function externalAccount(file: KeyFile, host: AwsHost): TokenSource {
+function externalAccount(file: KeyFile, host: CredentialDependencies): TokenSource {
   const url = urlIn(file, "token_url", host);
   const readSubject = subjectOf(file, host);
   const form = {
@@ -198,14 +203,14 @@ function externalAccount(file: KeyFile, host: AwsHost): TokenSource {
     subject_token_type: textIn(file, "subject_token_type"),
   };
   const source = async () => {
-    const request = postForm(url, { ...form, subject_token: await readSubject() });
+    const request = formPostRequest(url, { ...form, subject_token: await readSubject() });
     return await fetchAccessToken({ ...request, origin: TOKEN_SERVICE }, host);
   };
   const isDirect = !file.fields["service_account_impersonation_url"];
   return isDirect ? source : impersonating(source, file, host);
 }
 
-function subjectOf({ fields, name }: KeyFile, host: AwsHost): () => Promise<string> {
+function subjectOf({ fields, name }: KeyFile, host: CredentialDependencies): () => Promise<string> {
   const { file, url, headers = {}, format, environment_id } = Object(fields["credential_source"]);
   if (environment_id !== undefined || typeof (file ?? url) !== "string") {
     throw new CredentialsError(
@@ -223,11 +228,15 @@ function subjectOf({ fields, name }: KeyFile, host: AwsHost): () => Promise<stri
   return async () => {
     const text = await read();
     if (format?.type !== "json") return text.trim();
-    return textIn({ fields: fieldsOf(text), name: origin }, format.subject_token_field_name);
+    return textIn({ fields: parseJsonFields(text), name: origin }, format.subject_token_field_name);
   };
 }
 
-function impersonating(source: TokenSource, file: KeyFile, host: AwsHost): TokenSource {
+function impersonating(
+  source: TokenSource,
+  file: KeyFile,
+  host: CredentialDependencies,
+): TokenSource {
   const url = urlIn(file, "service_account_impersonation_url", host);
   const body = JSON.stringify({ scope: [SCOPE], delegates: file.fields["delegates"] });
   return async () => {
@@ -247,7 +256,7 @@ function textIn({ fields, name }: KeyFile, field: string): string {
   throw new CredentialsError(`Cannot use ${name}: it has no ${field}`);
 }
 
-function urlIn(file: KeyFile, field: string, host: AwsHost): URL {
+function urlIn(file: KeyFile, field: string, host: CredentialDependencies): URL {
   const text = field === "token_uri" && !file.fields[field] ? TOKEN_URL : textIn(file, field);
   return requireTls(serviceUrl(text, `The ${field} in ${file.name}`), ALLOW_HTTP, host);
 }

@@ -1,27 +1,27 @@
 import { createHash } from "node:crypto";
 import type { Random } from "#base/random";
-import { encodeSegment } from "#base/url-path";
+import { encodePathSegment } from "#base/url-path";
 import { encodeQuery } from "#platform/aws/index";
 import {
   type BucketOptions,
   BucketStore,
+  KEYS_PER_LISTING_PAGE,
   type ListingPage,
   type ListingPageRequest,
   PAGE_BYTES_MAX,
-  PAGE_KEYS,
 } from "./bucket-store.ts";
 import type { GoogleAccess } from "./google-access.ts";
-import { objectChanged, type PutOptions, type StoredObject } from "./object-store.ts";
+import { objectChangedError, type PutOptions, type StoredObject } from "./object-store.ts";
 import {
+  formatFailureReason,
   isSuccess,
   RETRYABLE_STATUSES,
-  reasonOf,
+  replyTextOf,
   type StoreProtocol,
   type StoreReply,
   type StoreRequest,
-  textOf,
 } from "./store-client.ts";
-import { fieldsOf } from "./tokens.ts";
+import { parseJsonFields } from "./tokens.ts";
 
 const BOUNDARY_BYTES = 16;
 const ADVICE: Readonly<Record<number, string>> = {
@@ -66,8 +66,8 @@ export class GoogleStore extends BucketStore {
       accepts: (reply) => replaces !== undefined && isConflict(reply),
     };
     const reply = await this.client.send(request);
-    if (!isSuccess(reply)) throw objectChanged(key);
-    return this.#versionOf(request, fieldsOf(textOf(reply))["generation"]);
+    if (!isSuccess(reply)) throw objectChangedError(key);
+    return this.#versionOf(request, parseJsonFields(replyTextOf(reply))["generation"]);
   }
 
   async get(key: string, replyBytesMax: number): Promise<StoredObject | undefined> {
@@ -89,7 +89,7 @@ export class GoogleStore extends BucketStore {
       key: "",
       query: {
         ...query,
-        maxResults: `${PAGE_KEYS}`,
+        maxResults: `${KEYS_PER_LISTING_PAGE}`,
         fields: "kind,items(name,size),prefixes,nextPageToken",
         ...(token && { pageToken: token }),
       },
@@ -100,7 +100,7 @@ export class GoogleStore extends BucketStore {
       readonly items?: readonly { readonly name: string; readonly size?: string }[];
       readonly prefixes?: readonly string[];
       readonly nextPageToken?: string;
-    } = fieldsOf(textOf(await this.client.send(request)));
+    } = parseJsonFields(replyTextOf(await this.client.send(request)));
     if (page.kind !== "storage#objects") throw this.strangeReply(request, "list of objects");
     return {
       objects: page.items?.map(({ name, size = 0 }) => ({ key: name, bytes: Number(size) })) ?? [],
@@ -117,10 +117,10 @@ export class GoogleStore extends BucketStore {
 
 function googleProtocol({ endpoint, bucket, tokens }: BucketOptions & GoogleAccess): StoreProtocol {
   const base = endpoint.pathname.replace(/\/$/, "");
-  const objects = `/storage/v1/b/${encodeSegment(bucket)}/o`;
+  const objects = `/storage/v1/b/${encodePathSegment(bucket)}/o`;
   return async ({ method, key, query = {}, headers }) => {
     const token = await tokens?.get();
-    const named = key === "" ? objects : `${objects}/${encodeSegment(key)}`;
+    const named = key === "" ? objects : `${objects}/${encodePathSegment(key)}`;
     const path = base + (method === "POST" ? `/upload${objects}` : named);
     const search = encodeQuery(query);
     return {
@@ -130,7 +130,7 @@ function googleProtocol({ endpoint, bucket, tokens }: BucketOptions & GoogleAcce
         const { status } = reply;
         const isStale = status === 401 && token !== undefined;
         if (isStale) tokens?.forget(token);
-        const reason = reasonOf(`${status} ${messageOf(reply)}`, ADVICE[status]);
+        const reason = formatFailureReason(`${status} ${messageOf(reply)}`, ADVICE[status]);
         return { reason, isRetryable: RETRYABLE_STATUSES.has(status), isStale };
       },
     };
@@ -139,8 +139,8 @@ function googleProtocol({ endpoint, bucket, tokens }: BucketOptions & GoogleAcce
 
 /** Returns the message of an error response. It is plain text for downloads, and JSON otherwise. */
 function messageOf(reply: StoreReply): string {
-  const text = textOf(reply);
-  return String(Object(fieldsOf(text)["error"]).message ?? text);
+  const text = replyTextOf(reply);
+  return String(Object(parseJsonFields(text)["error"]).message ?? text);
 }
 
 function isMissing(reply: StoreReply): boolean {
@@ -152,5 +152,5 @@ function isMissing(reply: StoreReply): boolean {
  * constraint.
  */
 function isConflict(reply: StoreReply): boolean {
-  return reply.status === 412 && !/constraint|orgPolicy/i.test(textOf(reply));
+  return reply.status === 412 && !/constraint|orgPolicy/i.test(replyTextOf(reply));
 }

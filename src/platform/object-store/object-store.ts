@@ -59,13 +59,13 @@ export function asUrlPath(path: string): string {
 }
 
 /** The error for an object that is larger than what was written. */
-export function tooLarge(key: string, bytesMax: number): ServerError {
+export function objectTooLargeError(key: string, bytesMax: number): ServerError {
   const message = `"${key}" cannot be used: it has more than ${bytesMax} bytes`;
   return new ServerError("SNAPSHOT_DAMAGED", message, { details: { key } });
 }
 
 /** The error for a conditional write whose condition does not hold. */
-export function objectChanged(key: string): ServerError {
+export function objectChangedError(key: string): ServerError {
   return new ServerError("OBJECT_CHANGED", `Another writer has changed "${key}"`, {
     details: { key },
   });

@@ -2,7 +2,7 @@ import type { Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
 import { ServerError } from "#core/errors/index";
 import {
-  type AwsHost,
+  type CredentialDependencies,
   type CredentialProvider,
   CredentialsError,
   endpointOf,
@@ -46,7 +46,7 @@ export interface ObjectStoreSettings {
 }
 
 /** The dependencies for opening an object store. */
-export interface ObjectStoreHost extends AwsHost {
+export interface ObjectStoreHost extends CredentialDependencies {
   readonly scheduler: Scheduler;
   readonly random: Random;
 }
@@ -157,7 +157,7 @@ function encryptionHeadersOf(settings: ObjectStoreSettings): Record<string, stri
 
 function credentialsOf(
   settings: ObjectStoreSettings & { readonly region: string },
-  host: AwsHost,
+  host: CredentialDependencies,
 ): CredentialProvider {
   try {
     return findCredentials(settings, host);

@@ -8,13 +8,13 @@ import {
   textOfElement,
 } from "#platform/aws/index";
 import {
+  formatFailureReason,
   RETRYABLE_STATUSES,
-  reasonOf,
+  replyTextOf,
   type StoreFailure,
   type StoreProtocol,
   type StoreReply,
   type StoreRequest,
-  textOf,
 } from "./store-client.ts";
 
 export interface S3Access {
@@ -29,7 +29,7 @@ export interface S3Access {
 /** Without this permission, S3 responds the same for a missing object as for a forbidden one. */
 export const LIST_PERMISSION = "s3:ListBucket";
 /** The header with the hexadecimal SHA-256 of the body. A request with a body must set it. */
-export const BODY_HASH = "x-amz-content-sha256";
+export const BODY_HASH_HEADER = "x-amz-content-sha256";
 
 const EMPTY_SHA256 = createHash("sha256").digest("hex");
 /** Error codes that are retryable, although their HTTP status may not be. */
@@ -42,7 +42,7 @@ export function s3Protocol(access: S3Access): StoreProtocol {
     const { method, key, query = {} } = request;
     const path = encodePath(`/${bucket}${key === "" ? "" : `/${key}`}`);
     const headers = { host: endpoint.host, ...request.headers };
-    const bodySha256 = request.headers?.[BODY_HASH] ?? EMPTY_SHA256;
+    const bodySha256 = request.headers?.[BODY_HASH_HEADER] ?? EMPTY_SHA256;
     const search = encodeQuery(query);
     return {
       path: search === "" ? path : `${path}?${search}`,
@@ -51,22 +51,22 @@ export function s3Protocol(access: S3Access): StoreProtocol {
         { credentials, service: "s3", region, nowMs: nowMs() },
       ),
       explain(reply) {
-        const isStale = codeOf(reply) === "ExpiredToken";
+        const isStale = s3ErrorCodeOf(reply) === "ExpiredToken";
         if (isStale) provider.forget(credentials);
-        return { ...failureOf(reply, adviceFor(request, reply, access.section)), isStale };
+        return { ...s3FailureOf(reply, adviceFor(request, reply, access.section)), isStale };
       },
     };
   };
 }
 
-export function codeOf(reply: StoreReply): string {
-  return textOfElement(textOf(reply), "Code") ?? "";
+export function s3ErrorCodeOf(reply: StoreReply): string {
+  return textOfElement(replyTextOf(reply), "Code") ?? "";
 }
 
-export function failureOf(reply: StoreReply, advice: string | undefined): StoreFailure {
-  const code = codeOf(reply);
+export function s3FailureOf(reply: StoreReply, advice: string | undefined): StoreFailure {
+  const code = s3ErrorCodeOf(reply);
   return {
-    reason: reasonOf(`${reply.status} ${code} ${messageOf(reply)}`, advice),
+    reason: formatFailureReason(`${reply.status} ${code} ${messageOf(reply)}`, advice),
     isRetryable: RETRYABLE_STATUSES.has(reply.status) || RETRYABLE_CODES.has(code),
     isSkewed: code === "RequestTimeTooSkewed",
   };
@@ -79,15 +79,15 @@ export function failureOf(reply: StoreReply, advice: string | undefined): StoreF
 export function isUnclearDenial(reply: StoreReply): boolean {
   const message = messageOf(reply);
   const isUnclear = /^(access denied\.?)?$/i.test(message) || message.includes(LIST_PERMISSION);
-  return reply.status === 403 && codeOf(reply) === "AccessDenied" && isUnclear;
+  return reply.status === 403 && s3ErrorCodeOf(reply) === "AccessDenied" && isUnclear;
 }
 
 function messageOf(reply: StoreReply): string {
-  return textOfElement(textOf(reply), "Message") ?? "";
+  return textOfElement(replyTextOf(reply), "Message") ?? "";
 }
 
 function adviceFor(request: StoreRequest, reply: StoreReply, section: string): string | undefined {
-  const code = codeOf(reply);
+  const code = s3ErrorCodeOf(reply);
   if (reply.status === 301 || code === "AuthorizationHeaderMalformed") {
     const region = reply.headers["x-amz-bucket-region"];
     return `The bucket is in another region${region === undefined ? "" : `, "${region}"`}`;

@@ -8,16 +8,16 @@ import {
   PAGE_BYTES_MAX,
 } from "./bucket-store.ts";
 import { DenialCheck } from "./denial-check.ts";
-import { objectChanged, type PutOptions, type StoredObject } from "./object-store.ts";
+import { objectChangedError, type PutOptions, type StoredObject } from "./object-store.ts";
 import {
-  BODY_HASH,
-  codeOf,
-  failureOf,
+  BODY_HASH_HEADER,
   isUnclearDenial,
   type S3Access,
+  s3ErrorCodeOf,
+  s3FailureOf,
   s3Protocol,
 } from "./s3-protocol.ts";
-import { isSuccess, type StoreReply, type StoreRequest, textOf } from "./store-client.ts";
+import { isSuccess, replyTextOf, type StoreReply, type StoreRequest } from "./store-client.ts";
 
 export interface S3StoreOptions extends BucketOptions, S3Access {
   /** If true, nothing may be written, not even to probe permissions. */
@@ -54,7 +54,7 @@ export class S3Store extends BucketStore {
         key: this.prefix + key,
         headers: {
           "content-length": `${bytes.length}`,
-          [BODY_HASH]: sha256,
+          [BODY_HASH_HEADER]: sha256,
           // Buckets with object lock require this checksum. The hash in the signature does not
           // count.
           "x-amz-checksum-sha256": Buffer.from(sha256, "hex").toString("base64"),
@@ -68,10 +68,10 @@ export class S3Store extends BucketStore {
       replaces?.version === undefined
         ? await write(replaces === undefined ? {} : { "if-none-match": "*" })
         : await this.#replace(key, replaces.version, (tag) => write({ "if-match": tag }));
-    if (!isSuccess(reply)) throw objectChanged(key);
+    if (!isSuccess(reply)) throw objectChangedError(key);
     // Tolerate a response without an ETag, unless it is an HTML page, which cannot come from the
     // object store.
-    if (reply.headers.etag === undefined && /<html/i.test(textOf(reply))) {
+    if (reply.headers.etag === undefined && /<html/i.test(replyTextOf(reply))) {
       throw this.strangeReply({ method: "PUT", key: this.prefix + key }, "ETag");
     }
     return reply.headers.etag ?? "";
@@ -108,7 +108,7 @@ export class S3Store extends BucketStore {
     if (isSuccess(reply)) return { bytes: reply.body, version: reply.headers.etag ?? "" };
     const advice = reply.status === 403 ? await this.#denials.adviceFor(key) : undefined;
     if (advice === undefined) return undefined;
-    throw this.client.errorOf(request, failureOf(reply, advice));
+    throw this.client.errorOf(request, s3FailureOf(reply, advice));
   }
 
   async delete(key: string): Promise<void> {
@@ -122,7 +122,7 @@ export class S3Store extends BucketStore {
       query: { "list-type": "2", ...query, ...(token && { "continuation-token": token }) },
       replyBytesMax: PAGE_BYTES_MAX,
     };
-    const xml = textOf(await this.client.send(request));
+    const xml = replyTextOf(await this.client.send(request));
     if (!/<(\w+:)?(ListBucket|IsTruncated|Contents)/.test(xml))
       throw this.strangeReply(request, "list of objects");
     const root = /<(?:\w+:)?(ListBucket\w*)/.exec(xml)?.[1];
@@ -149,7 +149,7 @@ export class S3Store extends BucketStore {
 }
 
 function isMissing(reply: StoreReply): boolean {
-  return reply.status === 404 && codeOf(reply) !== "NoSuchBucket";
+  return reply.status === 404 && s3ErrorCodeOf(reply) !== "NoSuchBucket";
 }
 
 /**

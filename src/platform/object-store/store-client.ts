@@ -3,15 +3,15 @@ import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { ServerError } from "#core/errors/index";
-import { type AwsHost, CredentialsError } from "#platform/aws/index";
+import { type CredentialDependencies, CredentialsError } from "#platform/aws/index";
 import {
-  agentFor,
   type BoundedResponse,
+  httpAgentFor,
   IncompleteResponseError,
-  sendBounded,
+  sendBoundedRequest,
 } from "#platform/outbound/bounded-request";
 import { ProxyRules, proxySettingsOf, trustSystemCertificates } from "#platform/outbound/index";
-import { tooLarge } from "./object-store.ts";
+import { objectTooLargeError } from "./object-store.ts";
 import { type RequestRetryPolicy, retryPauseMs } from "./retry.ts";
 
 /** The address of a bucket, and the dependencies for requests to it. */
@@ -22,7 +22,7 @@ export interface StoreClientOptions {
   readonly root: string;
   readonly retryPolicy: RequestRetryPolicy;
   /** Supplies the variables for proxies and trusted certificates. */
-  readonly environment: AwsHost["environment"];
+  readonly environment: CredentialDependencies["environment"];
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly random: Random;
@@ -110,7 +110,7 @@ export class StoreClient {
     const { endpoint, environment } = options;
     const proxies = new ProxyRules(proxySettingsOf(environment));
     const way = { proxies, trustSystem: () => trustSystemCertificates(environment) };
-    this.#agent = agentFor(endpoint, way, { keepAlive: true, maxSockets: CONNECTIONS_MAX });
+    this.#agent = httpAgentFor(endpoint, way, { keepAlive: true, maxSockets: CONNECTIONS_MAX });
   }
 
   /**
@@ -197,10 +197,10 @@ export class StoreClient {
       isSuccess({ status }) ? replyBytesMax : SMALL_REPLY_BYTES_MAX;
     const bounds = { timeoutMs: SILENCE_MS_MAX, timesSilenceOnly: true, answerBytesMax };
     try {
-      return await sendBounded({ method, url, path, headers, body, ...bounds }, this.#agent);
+      return await sendBoundedRequest({ method, url, path, headers, body, ...bounds }, this.#agent);
     } catch (error) {
       if (!(error instanceof IncompleteResponseError && error.isTooLarge)) throw error;
-      if (isSuccess(error.answer)) throw tooLarge(key, replyBytesMax);
+      if (isSuccess(error.answer)) throw objectTooLargeError(key, replyBytesMax);
       return error.answer;
     }
   }
@@ -221,12 +221,12 @@ export function isSuccess({ status }: Pick<StoreReply, "status">): boolean {
   return status >= 200 && status < 300;
 }
 
-export function textOf({ body }: StoreReply): string {
+export function replyTextOf({ body }: StoreReply): string {
   return new TextDecoder().decode(body);
 }
 
 /** Formats a service's error message as one line, followed by the advice. */
-export function reasonOf(said: string, advice: string | undefined): string {
+export function formatFailureReason(said: string, advice: string | undefined): string {
   const line = said.replace(/\s+/g, " ").trim().slice(0, 1_000);
   return advice === undefined ? line : `${line.replace(/\.$/, "")}. ${advice}`;
 }

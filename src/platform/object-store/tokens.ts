@@ -1,13 +1,13 @@
 /** Requests access tokens from Google and Azure, and parses the responses. */
 import {
   type AwsEnvironment,
-  type AwsHost,
+  type CredentialDependencies,
   type CredentialServiceRequest,
   CredentialsError,
   callCredentialService,
   isTemporaryStatus,
 } from "#platform/aws/index";
-import { reasonOf } from "./store-client.ts";
+import { formatFailureReason } from "./store-client.ts";
 
 export interface AccessToken {
   readonly value: string;
@@ -24,7 +24,7 @@ export type JsonFields = Readonly<Record<string, unknown>>;
  * Parses a JSON object. Invalid JSON gives an empty object, since the parser's error could quote
  * secrets.
  */
-export function fieldsOf(text: string): JsonFields {
+export function parseJsonFields(text: string): JsonFields {
   try {
     return Object(JSON.parse(text));
   } catch {
@@ -33,7 +33,7 @@ export function fieldsOf(text: string): JsonFields {
 }
 
 /** The value of the first of these variables that is set. */
-export function firstVariable(
+export function firstSetEnvVariable(
   { environment }: AwsEnvironment,
   ...names: string[]
 ): string | undefined {
@@ -41,12 +41,12 @@ export function firstVariable(
 }
 
 export function isVariableOn(world: AwsEnvironment, name: string): boolean {
-  return /^(1|true|on|yes|y)$/i.test(firstVariable(world, name) ?? "");
+  return /^(1|true|on|yes|y)$/i.test(firstSetEnvVariable(world, name) ?? "");
 }
 
 /** Whether a cloud's metadata service may be queried at its well-known address. */
 export function mayQueryMetadataService(world: AwsEnvironment): boolean {
-  const isOff = firstVariable(world, "METADATA_SERVER_DETECTION")?.toLowerCase() === "none";
+  const isOff = firstSetEnvVariable(world, "METADATA_SERVER_DETECTION")?.toLowerCase() === "none";
   return world.mayAskInstance === true && !isOff;
 }
 
@@ -64,7 +64,7 @@ export function requireTls(url: URL, allowedBy: string, world: AwsEnvironment): 
 }
 
 /** Builds a form-encoded POST request, as OAuth uses. */
-export function postForm(url: URL, form: Readonly<Record<string, string>>) {
+export function formPostRequest(url: URL, form: Readonly<Record<string, string>>) {
   const headers = { "content-type": "application/x-www-form-urlencoded" };
   const body = new URLSearchParams(form).toString();
   return { method: "POST", url, headers, body, isLocal: false } as const;
@@ -80,13 +80,13 @@ export async function fetchText(
 ): Promise<string> {
   const { status, text } = await callCredentialService(request, world);
   if (status === 200) return text;
-  const { error, error_description: description, message } = fieldsOf(text);
+  const { error, error_description: description, message } = parseJsonFields(text);
   const words = [error, Object(error).message, description, message];
   const said = [status, ...words.filter((each) => typeof each === "string")].join(" ");
   // Azure's metadata service returns 410 while it is being updated.
   const mayPass = isTemporaryStatus(status) || status === 410;
   throw new CredentialsError(
-    `${request.origin} answered with ${reasonOf(said, undefined)}`,
+    `${request.origin} answered with ${formatFailureReason(said, undefined)}`,
     mayPass,
   );
 }
@@ -94,10 +94,10 @@ export async function fetchText(
 /** @throws CredentialsError */
 export async function fetchAccessToken(
   request: CredentialServiceRequest,
-  host: AwsHost,
+  host: CredentialDependencies,
 ): Promise<AccessToken> {
   const requestedAtMs = host.clock.nowMs();
-  const fields = fieldsOf(await fetchText(request, host));
+  const fields = parseJsonFields(await fetchText(request, host));
   const value = fields["access_token"] ?? fields["accessToken"];
   if (typeof value !== "string" || value === "") {
     throw new CredentialsError(`${request.origin} answered without an access token`);
@@ -117,7 +117,7 @@ export async function fetchAccessToken(
  * advice in `none`. This machine may not be in that cloud at all, and most users who get here just
  * lack their keys.
  */
-export function asLastResort(source: TokenSource, none: string): TokenSource {
+export function withAdviceOnError(source: TokenSource, none: string): TokenSource {
   return () =>
     source().catch((error: CredentialsError) => {
       throw new CredentialsError(`${none}. ${error.message}`, error.isTemporary);
@@ -128,7 +128,7 @@ export function asLastResort(source: TokenSource, none: string): TokenSource {
  * Reads a token from a file that the platform renews.
  * @throws CredentialsError
  */
-export function readTokenFile(path: string, host: AwsHost): string {
+export function readTokenFile(path: string, host: CredentialDependencies): string {
   const text = host.readFile(path)?.trim();
   if (text) return text;
   // Every JWT begins with `eyJ`. Do not quote a token that was given instead of a path.

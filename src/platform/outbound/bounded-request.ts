@@ -51,7 +51,7 @@ export class IncompleteResponseError extends Error {
 const HEAD_BYTES_MAX = 256 * 1024;
 
 /** Creates an HTTP agent for one address. The caller destroys it. */
-export function agentFor(url: URL, way: OutboundRules, options: AgentOptions = {}): Agent {
+export function httpAgentFor(url: URL, way: OutboundRules, options: AgentOptions = {}): Agent {
   const secure = url.protocol === "https:";
   const port = Number(url.port) || (secure ? 443 : 80);
   const proxy = way.proxies.proxyFor({ secure, host: url.hostname, port });
@@ -67,12 +67,12 @@ export function agentFor(url: URL, way: OutboundRules, options: AgentOptions = {
  * @throws IncompleteResponseError, or an Error if there is no response; the message gives the
  *   reason
  */
-export async function sendBounded(
+export async function sendBoundedRequest(
   request: BoundedRequest,
   via: Agent | OutboundRules,
 ): Promise<BoundedResponse> {
   if (via instanceof Agent) return await exchange(request, via);
-  const agent = agentFor(request.url, via);
+  const agent = httpAgentFor(request.url, via);
   try {
     return await exchange(request, agent);
   } finally {

@@ -3,10 +3,10 @@
  * the trusted certificates.
  *
  * For one request, use `bounded-request.ts`, which is not exported here since it loads `node:http`:
- *     const way = { proxies: new ProxyRules(proxySettingsOf(environment)), trustSystem };
- *     const answer = await sendBounded({ method, url, headers, timeoutMs, answerBytesMax }, way);
+ * const way = { proxies: new ProxyRules(proxySettingsOf(environment)), trustSystem }; const answer
+ * = await sendBoundedRequest({ method, url, headers, timeoutMs, answerBytesMax }, way);
  *
- * A client that keeps its connections passes `agentFor(url, way, { keepAlive: true })` instead.
+ * A client that keeps its connections passes `httpAgentFor(url, way, { keepAlive: true })` instead.
  */
 export { type AddressRuleSettings, AddressRules } from "./address-rules.ts";
 export { parseHostPattern } from "./host-pattern.ts";

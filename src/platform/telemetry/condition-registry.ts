@@ -4,7 +4,7 @@ import {
   type Condition,
   type ConditionFinding,
   type ConditionSubject,
-  describeSubject,
+  describeConditionSubject,
 } from "#base/conditions";
 import { parseDurationMs } from "#base/duration";
 import type { Logger } from "#base/logger";
@@ -280,7 +280,7 @@ function aboutOf(cases: readonly TrackedCondition[]): {
   readonly about?: string;
   readonly count?: number;
 } {
-  const texts = cases.slice(0, LISTED_MAX).map(({ finding }) => describeSubject(finding));
+  const texts = cases.slice(0, LISTED_MAX).map(({ finding }) => describeConditionSubject(finding));
   const about = texts.filter((text) => text !== "").join("; ");
   return {
     ...(about === "" ? {} : { about }),

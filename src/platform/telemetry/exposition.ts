@@ -1,7 +1,7 @@
-import type { Collectable } from "./metric-family.ts";
+import type { CollectableFamily } from "./metric-family.ts";
 
 /** Content type of what `printFamilies` returns. */
-export const EXPOSITION_TYPE = "text/plain; version=0.0.4; charset=utf-8";
+export const METRICS_CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8";
 
 /**
  * Prints families in the Prometheus text format. Families without samples are left out.
@@ -9,7 +9,7 @@ export const EXPOSITION_TYPE = "text/plain; version=0.0.4; charset=utf-8";
  * @param globalLabels  added to every series
  */
 export async function printFamilies(
-  families: Iterable<Collectable>,
+  families: Iterable<CollectableFamily>,
   globalLabels: Readonly<Record<string, string>>,
 ): Promise<string> {
   // Load the package at the first scrape, so that startup does not wait for it. Use the default

@@ -8,7 +8,7 @@
 
 export { backgroundScheduler } from "#async/timers";
 export { ConditionRegistry } from "./condition-registry.ts";
-export { EXPOSITION_TYPE, joinExpositions } from "./exposition.ts";
+export { joinExpositions, METRICS_CONTENT_TYPE } from "./exposition.ts";
 export { ENGINE_PROPERTIES } from "./families/storage.ts";
 export type { LoggerOptions } from "./logger.ts";
 export { createLogger } from "./logger.ts";

@@ -12,7 +12,7 @@ export interface LogOutputOptions {
 }
 
 /** The most bytes buffered for a stalled reader: more than a busy node logs in a minute. */
-export const WAITING_BYTES_MAX = 1024 * 1024;
+export const LOG_BUFFER_BYTES_MAX = 1024 * 1024;
 /** The largest atomic write to a pipe. Several nodes of a machine write to the same pipe. */
 const PIPE_BYTES_MAX = 4_096;
 /** Bounds of the retry backoff. A slow reader needs a short delay, but a full disk does not. */
@@ -54,7 +54,8 @@ export class LogOutput {
     const bytes = Buffer.from(line);
     const rest = this.#waiting.length > 0 ? bytes : this.#attempt(bytes);
     if (rest === undefined) return;
-    const isFull = this.#waiting.length > 0 && this.#waitingBytes + rest.length > WAITING_BYTES_MAX;
+    const isFull =
+      this.#waiting.length > 0 && this.#waitingBytes + rest.length > LOG_BUFFER_BYTES_MAX;
     if (isFull || this.#droppedCount > 0) {
       this.#droppedCount += 1;
       this.#options.onDropped(REASONS[this.#failure] ?? this.#failure);

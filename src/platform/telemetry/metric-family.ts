@@ -27,7 +27,7 @@ export interface FamilyDescription {
 }
 
 /** A metric family whose samples can be collected for a scrape. */
-export interface Collectable extends FamilyDescription {
+export interface CollectableFamily extends FamilyDescription {
   samples(): MetricSample[];
   /** Starts a new period of the sliding windows that quantiles cover. */
   rotate(): void;
@@ -51,7 +51,7 @@ abstract class Described implements FamilyDescription {
  * Metrics of one name that differ in their labels. Callers keep the bound metric where the labels
  * are known beforehand; `with` costs a map lookup per label.
  */
-export class MetricFamily<Metric> extends Described implements Collectable {
+export class MetricFamily<Metric> extends Described implements CollectableFamily {
   readonly #create: () => Metric & MetricSeries;
   readonly #series = new Map<string, BoundSeries<Metric & MetricSeries>>();
   readonly #root: LabelNode<Metric> = { children: new Map(), metric: undefined };
@@ -181,7 +181,7 @@ const HISTOGRAM_BOUNDS: readonly number[] = Array.from({ length: 20 }, (_, i) =>
  * Exports the values of a summary family as a histogram, which unlike quantiles can be aggregated
  * over nodes. It costs nothing until it is printed.
  */
-export class HistogramView extends Described implements Collectable {
+export class HistogramView extends Described implements CollectableFamily {
   readonly #source: MetricFamily<Summary>;
 
   constructor(source: MetricFamily<Summary>) {
@@ -224,7 +224,7 @@ export type LabelledValue = readonly [labels: readonly string[], value: number];
  * A metric family whose values come from a callback at scrape time, so it costs nothing between
  * scrapes.
  */
-export class CallbackFamily extends Described implements Collectable {
+export class CallbackFamily extends Described implements CollectableFamily {
   #read: () => Iterable<LabelledValue> = () => [];
 
   /** Sets the callback that supplies the values. Until then, the family prints nothing. */

@@ -1,6 +1,11 @@
 import type { Counter, Gauge, Summary } from "#base/metric";
 import { printFamilies } from "./exposition.ts";
-import type { Collectable, FamilyDescription, FamilyType, MetricSeries } from "./metric-family.ts";
+import type {
+  CollectableFamily,
+  FamilyDescription,
+  FamilyType,
+  MetricSeries,
+} from "./metric-family.ts";
 import {
   CallbackFamily,
   HistogramView,
@@ -20,7 +25,7 @@ const WINDOW_MS = 30_000;
 
 /** Declares metrics, and prints them in the Prometheus text format. */
 export class MetricRegistry {
-  readonly #families: Collectable[] = [];
+  readonly #families: CollectableFamily[] = [];
   readonly #globalLabels: Readonly<Record<string, string>>;
   #rotatedAtMs = 0;
 
@@ -67,7 +72,7 @@ export class MetricRegistry {
   }
 
   /** Registers a metric family that supplies its own samples at scrape time. */
-  observe(collectable: FamilyDescription & Pick<Collectable, "samples">): void {
+  observe(collectable: FamilyDescription & Pick<CollectableFamily, "samples">): void {
     const { name, help, type, labels } = collectable;
     this.#add({ name, help, type, labels, samples: () => collectable.samples(), rotate: () => {} });
   }
@@ -102,7 +107,7 @@ export class MetricRegistry {
     }) as Declare<Metric>;
   }
 
-  #add(family: Collectable): void {
+  #add(family: CollectableFamily): void {
     this.#families.push(family);
   }
 }

@@ -9,17 +9,17 @@ import {
   type InvocationTarget,
   type Retention,
 } from "#core/model/index";
-import { type CallFlowResult, findFlow } from "./call-flow.ts";
-import { type GroupedCall, withGroup } from "./call-group.ts";
+import { type CallFlowResult, readCallFlowControl } from "./call-flow.ts";
+import { type GroupedCall, withCallGroup } from "./call-group.ts";
 import {
+  type CallIdDependencies,
   type CallIdentity,
-  type IdDetails,
-  type IdSources,
+  type CallIdInputs,
   identifyCall,
 } from "./call-identity.ts";
 import type { HandlerEntry } from "./handler-cache.ts";
 import { checkScope, type FlowCheckResult, type FlowFeatures } from "./scope-checks.ts";
-import { WAYS_IN, type WayIn } from "./ways-in.ts";
+import { CALL_ENTRY_POINTS, type CallEntryPoint } from "./ways-in.ts";
 
 /** The key and scope that select an instance of a service. */
 export interface ServiceInstanceKey {
@@ -42,11 +42,11 @@ export function resolveTarget(
 }
 
 interface IncomingCall extends GroupedCall {
-  readonly wayIn: WayIn;
+  readonly wayIn: CallEntryPoint;
 }
 
 /** A call whose contents are not encrypted yet. Its limit key has passed `checkLimitKey`. */
-export interface NewCall extends IncomingCall, IdDetails {
+export interface NewCall extends IncomingCall, CallIdInputs {
   /**
    * The hash bucket that selects the partition, if nothing else determines the call's id. Defaults
    * to the bucket of the call group, or a random one.
@@ -55,7 +55,7 @@ export interface NewCall extends IncomingCall, IdDetails {
 }
 
 /** The retention and flow control of an invocation, as its handler's metadata sets them. */
-export interface CallTerms {
+export interface RetentionAndFlow {
   readonly retention: Retention;
   readonly flow: CallFlow | undefined;
   /**
@@ -65,9 +65,13 @@ export interface CallTerms {
   readonly problem: string | undefined;
 }
 
-export type BuiltCall = CallIdentity & CallTerms;
+export type BuiltCall = CallIdentity & RetentionAndFlow;
 
-export function buildCall(entry: HandlerEntry, call: NewCall, sources: IdSources): BuiltCall {
+export function buildCall(
+  entry: HandlerEntry,
+  call: NewCall,
+  sources: CallIdDependencies,
+): BuiltCall {
   const found = readFlow(entry, call);
   const group = found?.flow.group;
   // A call in a group goes to the group's partition, so that the group's calls keep their order.
@@ -81,11 +85,11 @@ export function buildCall(entry: HandlerEntry, call: NewCall, sources: IdSources
  * Computes a call's retention and flow control, but no id. Used by schedules and restarts, which
  * derive their own ids.
  */
-export function buildTerms(
+export function buildRetentionAndFlow(
   entry: HandlerEntry,
   call: IncomingCall,
   { hasIdempotencyKey }: { readonly hasIdempotencyKey: boolean },
-): CallTerms {
+): RetentionAndFlow {
   const found = readFlow(entry, call);
   const retention = hasIdempotencyKey ? entry.retentionWithKey : entry.retention;
   return { retention, flow: found?.flow, problem: found?.problem };
@@ -93,9 +97,14 @@ export function buildTerms(
 
 function readFlow(entry: HandlerEntry, call: IncomingCall): CallFlowResult | undefined {
   const { target, headers, payload } = call;
-  const declared = findFlow(entry, { key: target.key, scope: target.scope, headers, payload });
-  const found = declared && withGroup(declared, entry, call);
-  const { refusable } = WAYS_IN[call.wayIn];
+  const declared = readCallFlowControl(entry, {
+    key: target.key,
+    scope: target.scope,
+    headers,
+    payload,
+  });
+  const found = declared && withCallGroup(declared, entry, call);
+  const { refusable } = CALL_ENTRY_POINTS[call.wayIn];
   if (refusable === "until-start" || !entry.allowsWaits()) return found;
   // Set `refusable` even if the handler declares no flow control, since a rule may limit the call's
   // scope.

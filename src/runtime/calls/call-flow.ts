@@ -4,7 +4,7 @@
 import {
   asLimitComponent,
   findHeaderValue,
-  type Parsed,
+  type ParseResult,
   readField,
   type Template,
   type TemplateInput,
@@ -20,13 +20,13 @@ import { type CallFlow, PRIORITY_HEADER, UNREADABLE_COST, type Units } from "#co
 /**
  * Called when a template in a handler's metadata finds no value. `detail` contains no user data.
  */
-export type ReportUnreadable = (
+export type TemplateFailureReporter = (
   metadata: "limit" | "cost" | "used" | "group",
   detail: string,
 ) => void;
 
 /** The parts of a handler that flow control needs. */
-export interface FlowSource {
+export interface HandlerFlowContext {
   readonly flow: HandlerFlow | undefined;
   /** Whether all nodes run a version that can read stored flow control data. */
   allowsFlow(): boolean;
@@ -35,7 +35,7 @@ export interface FlowSource {
    * limit before other limits.
    */
   allowsWaits(): boolean;
-  readonly reportUnreadable: ReportUnreadable;
+  readonly reportUnreadable: TemplateFailureReporter;
 }
 
 /** The flow control of a call. `problem` quotes no value, since it may be stored unencrypted. */
@@ -53,11 +53,14 @@ const AMOUNT = /^\s*\d+(?:\.\d+)?(?:[eE][+-]?\d+)?\s*$/;
  * Returns undefined if neither the handler's metadata nor the priority header sets any flow
  * control.
  */
-export function findFlow(source: FlowSource, call: TemplateInput): CallFlowResult | undefined {
+export function readCallFlowControl(
+  source: HandlerFlowContext,
+  call: TemplateInput,
+): CallFlowResult | undefined {
   const declared = source.flow;
   const header = findHeaderValue(call.headers, PRIORITY_HEADER);
   if ((declared === undefined && header === undefined) || !source.allowsFlow()) return undefined;
-  const requested: Parsed<number | undefined> =
+  const requested: ParseResult<number | undefined> =
     header === undefined ? { ok: true, value: undefined } : parsePriority(header.trim());
   const { units, problem } = readCost(source, call);
   const hasBoth = call.scope !== undefined && declared?.limit !== undefined;
@@ -75,7 +78,7 @@ export function findFlow(source: FlowSource, call: TemplateInput): CallFlowResul
 function readLimit(
   parts: readonly Template[],
   call: TemplateInput,
-  report: ReportUnreadable,
+  report: TemplateFailureReporter,
 ): string {
   const fill = (part: Template[number]): string => {
     const value = typeof part === "string" ? part : readField(part, call);
@@ -86,7 +89,7 @@ function readLimit(
   return parts.map((part) => asLimitComponent(part.map(fill).join(""))).join("/");
 }
 
-function readCost({ flow, reportUnreadable }: FlowSource, call: TemplateInput) {
+function readCost({ flow, reportUnreadable }: HandlerFlowContext, call: TemplateInput) {
   let problem: string | undefined;
   const units: Units = (flow?.cost ?? []).map(([unit, amount]) => {
     const count = readAmount(amount, call, Number.isSafeInteger);
@@ -104,10 +107,10 @@ function readCost({ flow, reportUnreadable }: FlowSource, call: TemplateInput) {
  * anything here: it rounds a fraction up, and leaves out a unit that it cannot read.
  * @param results the result of a single call, or each call's part of the result of a batch
  */
-export function readUsed(
+export function readUsedUnits(
   template: UnitsTemplate,
   results: readonly Uint8Array[],
-  report: ReportUnreadable,
+  report: TemplateFailureReporter,
 ): Units {
   const all = results.map((payload) => ({
     key: undefined,

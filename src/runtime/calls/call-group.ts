@@ -5,16 +5,19 @@
 import { readField, type Template, type TemplateInput } from "#core/model/flow/call-template";
 import {
   BATCH_BYTES_MAX,
+  BATCH_NEEDS_LIST_MESSAGE,
   type CallGroup,
   groupIdOf,
   type InvocationRequest,
   isExclusive,
   isWorkflowRun,
-  NO_LIST_PROBLEM,
 } from "#core/model/index";
 import { countJsonItems } from "#core/model/json/json-scan";
-import { keysWithin, type TokenRestrictions } from "#security/permissions/token-restrictions";
-import type { CallFlowResult, FlowSource, ReportUnreadable } from "./call-flow.ts";
+import {
+  allowedKeyPatterns,
+  type TokenRestrictions,
+} from "#security/permissions/token-restrictions";
+import type { CallFlowResult, HandlerFlowContext, TemplateFailureReporter } from "./call-flow.ts";
 
 /** The fields of a call that determine its call group (debounce, batch or singleton). */
 export type GroupedCall = Pick<InvocationRequest, "target" | "limitKey" | "headers" | "payload"> & {
@@ -33,9 +36,9 @@ const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * declares one. If the template for the group's name finds no value, the call runs alone, so that
  * unrelated callers do not share a result.
  */
-export function withGroup(
+export function withCallGroup(
   found: CallFlowResult,
-  source: Pick<FlowSource, "flow" | "reportUnreadable" | "allowsWaits">,
+  source: Pick<HandlerFlowContext, "flow" | "reportUnreadable" | "allowsWaits">,
   { target, limitKey, headers, payload, tokenLimits }: GroupedCall,
 ): CallFlowResult {
   if (source.flow?.group === undefined) return found;
@@ -44,7 +47,8 @@ export function withGroup(
   const items = isBatch ? lengthOf(payload) : undefined;
   // Refuse a batch call whose input is not a JSON list. The batch would refuse it later, but only a
   // waiting caller would see that.
-  const problem = found.problem ?? (isBatch && items === undefined ? NO_LIST_PROBLEM : undefined);
+  const problem =
+    found.problem ?? (isBatch && items === undefined ? BATCH_NEEDS_LIST_MESSAGE : undefined);
   const input = { key: target.key, scope: target.scope, headers, payload };
   const fields = name && readName(name, input, source.reportUnreadable);
   if (name !== undefined && fields === undefined) return { flow: found.flow, problem };
@@ -59,7 +63,7 @@ export function withGroup(
   // group spans object keys, a caller whose token is restricted to some keys is grouped only with
   // callers that have the same keys.
   const spansKeys = key !== target.key && !hasKey && policy.mode !== "refuse";
-  const keys = spansKeys ? keysWithin(tokenLimits, target) : undefined;
+  const keys = spansKeys ? allowedKeyPatterns(tokenLimits, target) : undefined;
   // A batch's id includes the key and the limit, since the one invocation that runs the batch has
   // only one of each.
   const id = isBatch
@@ -76,7 +80,7 @@ export function withGroup(
 function readName(
   name: Template,
   call: TemplateInput,
-  report: ReportUnreadable,
+  report: TemplateFailureReporter,
 ): readonly string[] | undefined {
   const parts = name.map((part) => (typeof part === "string" ? part : readField(part, call)));
   const problem = parts.find((part) => typeof part !== "string")?.problem;

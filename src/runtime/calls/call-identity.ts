@@ -3,11 +3,11 @@ import { assertPresent } from "#base/assert";
 import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
 import {
+  adjustKeyToBucket,
   deriveInvocationId,
   formatUlid,
   type InvocationId,
   type InvocationTarget,
-  keyInBucket,
   mintInvocationId,
   SERVICE_BUCKET_COUNT,
   serviceBucketOf,
@@ -16,7 +16,7 @@ import {
 } from "#core/model/index";
 
 /** The parts of a call that decide its id. */
-export interface IdDetails {
+export interface CallIdInputs {
   readonly target: InvocationTarget;
   /** Ignored for a workflow run, since the workflow key already identifies the run. */
   readonly idempotencyKey: string | undefined;
@@ -36,7 +36,7 @@ export interface CallIdentity {
 }
 
 /** The dependencies for generating invocation ids. */
-export interface IdSources {
+export interface CallIdDependencies {
   readonly clock: Clock;
   readonly random: Random;
   /** Omitted if calls need not prefer the partitions that this node leads. */
@@ -60,9 +60,9 @@ const ulidBytes = new Uint8Array(16);
  * @param bucket selects the partition if nothing else determines it; undefined picks one at random
  */
 export function identifyCall(
-  details: IdDetails,
+  details: CallIdInputs,
   bucket: number | undefined,
-  { clock, random, partitions }: IdSources,
+  { clock, random, partitions }: CallIdDependencies,
 ): CallIdentity {
   const { target } = details;
   const idempotencyKey = target.handlerType === "workflow" ? undefined : details.idempotencyKey;
@@ -76,7 +76,7 @@ export function identifyCall(
     return { id, idempotencyKey: undefined, isFresh: true };
   }
   let generatedKey = formatUlid(ulid);
-  if (isSpread && bucket !== undefined) generatedKey = keyInBucket(generatedKey, bucket);
+  if (isSpread && bucket !== undefined) generatedKey = adjustKeyToBucket(generatedKey, bucket);
   else if (localBuckets !== undefined) generatedKey = keyInLocalBucket(generatedKey, localBuckets);
   const id = assertPresent(
     deriveInvocationId({ target, idempotencyKey: generatedKey }),

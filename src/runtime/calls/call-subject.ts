@@ -3,7 +3,7 @@ import { assertPresent } from "#base/assert";
 import { deriveInvocationId, type InvocationId } from "#core/model/index";
 
 /** The run of a workflow, or the request with an idempotency key; neither need exist. */
-export type CallSubject =
+export type InvocationLookupKey =
   | {
       readonly kind: "workflow";
       readonly workflow: string;
@@ -20,21 +20,21 @@ export type CallSubject =
       readonly scope: string | undefined;
     };
 
-export function invocationIdOf(subject: CallSubject): InvocationId {
+export function invocationIdOf(subject: InvocationLookupKey): InvocationId {
   return assertPresent(
     subject.kind === "workflow" ? runIdOf(subject) : requestIdOf(subject),
     "a workflow run, and whatever has an idempotency key, has an id",
   );
 }
 
-function runIdOf({ workflow, key, scope }: CallSubject & { readonly kind: "workflow" }) {
+function runIdOf({ workflow, key, scope }: InvocationLookupKey & { readonly kind: "workflow" }) {
   const types = { serviceType: "workflow", handlerType: "workflow" } as const;
   // A workflow key has only one run, so the handler's name does not matter.
   const target = { ...types, service: workflow, handler: "", key, scope };
   return deriveInvocationId({ target, idempotencyKey: undefined });
 }
 
-function requestIdOf(subject: CallSubject & { readonly kind: "idempotent-request" }) {
+function requestIdOf(subject: InvocationLookupKey & { readonly kind: "idempotent-request" }) {
   const { service, handler, key, scope, idempotencyKey } = subject;
   const serviceType = key === undefined ? "service" : "virtual-object";
   // The exact service and handler types do not affect the id, as long as they do not describe a

@@ -1,6 +1,6 @@
 import type { DeploymentId, InvocationTarget, Retention, ServiceType } from "#core/model/index";
 import type { ResolvedHandler, SchemaView } from "#runtime/schema/index";
-import type { FlowSource, ReportUnreadable } from "./call-flow.ts";
+import type { HandlerFlowContext, TemplateFailureReporter } from "./call-flow.ts";
 import { retentionOf } from "./retention.ts";
 
 /** Oldest protocol version that the invoker still speaks; deployments below it are deprecated. */
@@ -10,7 +10,7 @@ const HEADER_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
 const DEFAULT_CONTENT_TYPE = "application/json";
 
 /** A handler, with everything that the ingress derives from its registration. */
-export interface HandlerEntry extends FlowSource {
+export interface HandlerEntry extends HandlerFlowContext {
   readonly resolved: ResolvedHandler;
   /**
    * The target without key and scope. All unscoped calls to an unkeyed service share this object.
@@ -97,10 +97,10 @@ export function findHandler(
   return resolved && entryOf(resolved, view);
 }
 
-export function unreadableReporter(
+export function templateFailureReporter(
   view: SchemaView,
   { service, handler }: ResolvedHandler,
-): ReportUnreadable {
+): TemplateFailureReporter {
   return (name, detail) =>
     view.onUnreadable?.({ service, handler, metadata: `stet.${name}`, detail });
 }
@@ -115,7 +115,7 @@ function entryOf(resolved: ResolvedHandler, view: SchemaView): HandlerEntry {
     flow: resolved.flow,
     allowsFlow: view.allowsFlow ?? (() => true),
     allowsWaits: view.allowsWaits ?? (() => true),
-    reportUnreadable: unreadableReporter(view, resolved),
+    reportUnreadable: templateFailureReporter(view, resolved),
     plainTarget: {
       serviceType: resolved.serviceType,
       handlerType,

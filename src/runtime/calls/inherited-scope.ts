@@ -10,19 +10,23 @@ import type { SchemaView } from "#runtime/schema/index";
 import { scopeRuleOf } from "#runtime/schema/scope-rule";
 
 /** The error message for a handler that is confined to its own scope but names another. */
-export const CONFINED_PROBLEM = "the service is confined to the scope of its call (stet.scope)";
+export const SCOPE_CONFINED_MESSAGE =
+  "the service is confined to the scope of its call (stet.scope)";
 
 /**
  * Returns true if the handler is confined to its own scope, and its command names another scope.
  * @param named scopes in the command: `undefined` names none, and "" means outside all scopes
  */
-export function leavesScope(caller: CallingHandler | undefined, ...named: unknown[]): boolean {
+export function violatesScopeConfinement(
+  caller: CallingHandler | undefined,
+  ...named: unknown[]
+): boolean {
   if (!caller?.scopeRule?.isConfined) return false;
   return named.some((scope) => scope !== undefined && scope !== (caller.target.scope ?? ""));
 }
 
 /** Returns a stream's name without the prefix `@scope/`. The prefix of any other scope is kept. */
-export function nameInScope(key: string, scope: string | undefined): string {
+export function streamNameInScope(key: string, scope: string | undefined): string {
   const prefix = `@${scope}/`;
   return scope !== undefined && key.startsWith(prefix) ? key.slice(prefix.length) : key;
 }
@@ -38,8 +42,9 @@ export function streamOfCall(
   caller: CallingHandler | undefined,
 ): StreamAddress | string {
   const own = caller?.scopeRule && caller.target.scope;
-  if (leavesScope(caller, named || undefined)) return CONFINED_PROBLEM;
-  if (caller?.scopeRule?.isConfined) return checked({ scope: own, name: nameInScope(key, own) });
+  if (violatesScopeConfinement(caller, named || undefined)) return SCOPE_CONFINED_MESSAGE;
+  if (caller?.scopeRule?.isConfined)
+    return checked({ scope: own, name: streamNameInScope(key, own) });
   const address = parseStreamAddress(key);
   if (typeof address === "string") return address;
   if (named && (address.scope ?? named) !== named) {

@@ -8,14 +8,14 @@ import {
   type ScheduledCallee,
   scheduledCallOf,
 } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { SchemaView } from "#runtime/schema/index";
 import { lacksScope } from "#runtime/schema/scope-rule";
 import type { Encryption } from "#security/encryption/index";
-import { buildTerms } from "./build-call.ts";
+import { buildRetentionAndFlow } from "./build-call.ts";
 import { findHandler } from "./handler-cache.ts";
 
-export interface CalleeSources {
+export interface CalleeDependencies {
   readonly schema: SchemaView;
   /** Decrypts the payload and the headers, which flow control may have to read. */
   readonly encryption?: Encryption | undefined;
@@ -29,7 +29,7 @@ export interface CalleeSources {
  * @param dueMs undefined for a record that starts no call
  */
 export function resolveCallee(
-  { schema, encryption, format }: CalleeSources,
+  { schema, encryption, format }: CalleeDependencies,
   { name, call }: Pick<ScheduleDefinition, "name" | "call">,
   dueMs: number | undefined,
 ): ResolvedCallee | undefined {
@@ -45,12 +45,12 @@ export function resolveCallee(
     const definition = { name, call: readable(call, encryption) };
     const fired = scheduledCallOf(definition, callee, { dueMs: timeMs, cause: "time" });
     const contents = { ...fired, wayIn: "schedule", limitKey } as const;
-    const { flow, problem } = buildTerms(entry, contents, { hasIdempotencyKey: true });
+    const { flow, problem } = buildRetentionAndFlow(entry, contents, { hasIdempotencyKey: true });
     return { flow, problem };
   };
   // In storage format 5, any log record may start the schedule's waiting calls, with the flow
   // control that was read last. So always read it.
-  if (!allows(format, "read-firings")) return { ...callee, flow: read(dueMs ?? 0).flow };
+  if (!formatAllows(format, "read-firings")) return { ...callee, flow: read(dueMs ?? 0).flow };
   return {
     ...callee,
     isReadPerCall: true,

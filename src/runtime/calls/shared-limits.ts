@@ -1,5 +1,5 @@
-import { fitsPattern } from "#base/fits-pattern";
-import { globOf, type SchemaView } from "#runtime/schema/index";
+import { matchesWildcard } from "#base/fits-pattern";
+import { type SchemaView, templateToGlob } from "#runtime/schema/index";
 import type { IsSharedLimit } from "#security/permissions/rule-visibility";
 
 /**
@@ -14,9 +14,9 @@ export function findSharedLimits(schema: SchemaView): IsSharedLimit {
       const first = schema.resolveHandler(service, handler)?.flow?.limit?.[0] ?? [];
       const [only] = first;
       if (first.length === 1 && typeof only === "object" && only.kind === "scope") continue;
-      patterns.add(globOf(first));
+      patterns.add(templateToGlob(first));
     }
   }
   const all = [...patterns];
-  return (name) => all.some((pattern) => fitsPattern(pattern, name));
+  return (name) => all.some((pattern) => matchesWildcard(pattern, name));
 }

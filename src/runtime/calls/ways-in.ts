@@ -21,7 +21,7 @@ interface WayInRules {
   readonly refusable: "until-start" | NonNullable<CallFlow["refusable"]>;
 }
 
-export const WAYS_IN = {
+export const CALL_ENTRY_POINTS = {
   http: { title: "HTTP", refusable: "until-start" },
   grpc: { title: "gRPC", refusable: "until-start" },
   contract: { title: "your own contract", refusable: "until-start" },
@@ -36,4 +36,4 @@ export const WAYS_IN = {
   outbox: { title: "the outbox", refusable: "never" },
 } as const satisfies Readonly<Record<string, WayInRules>>;
 
-export type WayIn = keyof typeof WAYS_IN;
+export type CallEntryPoint = keyof typeof CALL_ENTRY_POINTS;

@@ -1,8 +1,8 @@
 import type {
   AttemptEvent,
   AttemptFailure,
-  ContentOwner,
   DeploymentId,
+  EncryptionContext,
   Future,
   InvocationId,
   InvocationTarget,
@@ -11,7 +11,7 @@ import type { RetryPolicy } from "#runtime/schema/index";
 import { type Deadline, NOT_SCHEDULED } from "./deadlines.ts";
 import type { AttemptStream } from "./execution/attempt-stream.ts";
 import type { AttemptTrace } from "./execution/attempt-tracer.ts";
-import type { Trial } from "./execution/release-trial.ts";
+import type { ReleaseTrial } from "./execution/release-trial.ts";
 import type {
   AttemptToken,
   InvocationHandover,
@@ -52,7 +52,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   readonly token: AttemptToken;
   readonly target: InvocationTarget;
   readonly pinnedId: DeploymentId | undefined;
-  owner: ContentOwner;
+  owner: EncryptionContext;
   phase: "following" | "ready" | "starting" | "running" | "recording" | "backing-off" | "over" =
     "following";
   /** The phase that `status` showed when the invocation ended. */
@@ -107,7 +107,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
    * Records the current attempt's outcome for a gradual release (canary). Undefined if no release
    * counts the attempt.
    */
-  trial: Trial | undefined;
+  trial: ReleaseTrial | undefined;
   /** The trace context of the last attempt, for the deployment and the log. */
   traceParent: string | undefined;
   /** The time at which the wait for a slot began. Only set if the node exports traces. */

@@ -11,8 +11,8 @@ export type { KnownNode, KnownNodes } from "./dial-in/known-nodes.ts";
 export { knownNodesMessage } from "./dial-in/known-nodes.ts";
 export type { DialInHead, DialInPart } from "./dial-in/part.ts";
 export {
+  dialInPartCodec,
   fromHeaders,
-  partMessage,
   RECEIPT_HEADER,
   RECEIVED_STATUS,
   REQUEST_BYTES_MAX,
@@ -22,7 +22,12 @@ export { encodeReplay } from "./execution/attempt-plan.ts";
 export type { AttemptTrace, AttemptTracer, BegunAttempt } from "./execution/attempt-tracer.ts";
 export type { BuiltInCallResult, BuiltInCalls } from "./execution/call-resolver.ts";
 export { CrashSuspects } from "./execution/crash-suspects.ts";
-export type { Trial, TrialFailure, TrialInfo, Trials } from "./execution/release-trial.ts";
+export type {
+  ReleaseTrial,
+  ReleaseTrialFailure,
+  ReleaseTrialInfo,
+  ReleaseTrialTracker,
+} from "./execution/release-trial.ts";
 export type { IdentityHeaders, RequestIdentityOptions } from "./execution/request-identity.ts";
 export { RequestIdentity } from "./execution/request-identity.ts";
 export { createInvoker } from "./invoker.ts";

@@ -2,8 +2,8 @@ import type {
   AttemptEvent,
   AttemptFailure,
   CallGroup,
-  ContentOwner,
   DeploymentId,
+  EncryptionContext,
   Future,
   InvocationId,
   InvocationTarget,
@@ -69,7 +69,7 @@ export interface AttemptInput {
    * Says how to encrypt the attempt's events, and is passed back with each report of them.
    * Undefined if the target's scope is enough for that.
    */
-  readonly owner?: ContentOwner | undefined;
+  readonly owner?: EncryptionContext | undefined;
 }
 
 /** State of a keyed instance, in byte order of the keys, truncated at the size limit. */
@@ -107,7 +107,7 @@ export interface InvokerHost {
     invocationId: InvocationId,
     token: AttemptToken,
     events: readonly AttemptEvent[],
-    owner?: ContentOwner,
+    owner?: EncryptionContext,
   ): void;
   /** Whether a rule may limit the calls of a target, so that their retries need a grant. */
   isLimited(target: InvocationTarget): boolean;

@@ -7,7 +7,7 @@ import type { ResolvedDeployment, SchemaView } from "#runtime/schema/index";
 import type { AttemptTracer } from "./execution/attempt-tracer.ts";
 import type { BuiltInCalls } from "./execution/call-resolver.ts";
 import type { CrashSuspects } from "./execution/crash-suspects.ts";
-import type { Trials } from "./execution/release-trial.ts";
+import type { ReleaseTrialTracker } from "./execution/release-trial.ts";
 import type { RequestIdentity } from "./execution/request-identity.ts";
 import type { InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerLimits } from "./resource-limits.ts";
@@ -50,7 +50,7 @@ export interface InvokerOptions {
   readonly observer?: InvokerObserver;
   readonly tracer?: AttemptTracer | undefined;
   /** Counts the outcomes on both sides of running gradual releases. */
-  readonly trials?: Trials | undefined;
+  readonly trials?: ReleaseTrialTracker | undefined;
   /** Records which invocation's message was being read when the process crashed. Optional. */
   readonly suspects?: CrashSuspects | undefined;
 }

@@ -9,25 +9,25 @@ import type {
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { ActiveInvocation, type ActiveInvocationDriver } from "./active-invocation.ts";
 import type { AttemptOutcome } from "./attempt/attempt.ts";
-import { causeOf } from "./attempt/failure-cause.ts";
+import { attemptFailureOf } from "./attempt/failure-cause.ts";
 import { Deadlines } from "./deadlines.ts";
 import { AbandonedAttempts } from "./execution/abandoned-attempts.ts";
 import { AttemptStarter } from "./execution/attempt-starter.ts";
 import type { AttemptStream, StreamEnvironment } from "./execution/attempt-stream.ts";
 import { CallResolver } from "./execution/call-resolver.ts";
 import { DeploymentCalls } from "./execution/deployment-call.ts";
-import { withRace } from "./execution/earlier-races.ts";
+import { addRacedFutures } from "./execution/earlier-races.ts";
 import {
   attemptResultOf,
   describeCrashes,
-  exhaustedEvent,
   failureActionOf,
   finalEventOf,
-  refundEvent,
+  limitRefundEvent,
+  retriesExhaustedEvent,
 } from "./execution/last-events.ts";
-import { LastReports } from "./execution/last-reports.ts";
+import { PendingFinalReports } from "./execution/last-reports.ts";
 import { MemoryBudget } from "./execution/memory-budget.ts";
-import { observeEnd } from "./execution/observe-end.ts";
+import { observeAttemptEnd } from "./execution/observe-end.ts";
 import { windDown } from "./execution/wind-down.ts";
 import type {
   AttemptToken,
@@ -37,11 +37,11 @@ import type {
 } from "./invoker-contract.ts";
 import type { InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
-import { failureNoteOf, InvocationLimits } from "./limits/invocation-limits.ts";
+import { attemptFailureReportOf, InvocationLimits } from "./limits/invocation-limits.ts";
 import { holdLatePermit } from "./limits/late-grants.ts";
 import { LimitPreemption } from "./limits/limit-preemption.ts";
 import type { InvokerStatistics, NodeInvoker, TrackedAttempt } from "./node-invoker.ts";
-import { countWork } from "./queues/deployment-work.ts";
+import { countWorkByDeployment } from "./queues/deployment-work.ts";
 import { IntrusiveQueue } from "./queues/intrusive-queue.ts";
 import { SlotPreemption } from "./queues/slot-preemption.ts";
 import { SlotQuota } from "./queues/slot-quota.ts";
@@ -72,7 +72,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   readonly #limits: InvokerLimits;
   readonly #observer: InvokerObserver;
   readonly #invocations = new ChurningMap<InvocationId, ActiveInvocation>();
-  readonly #lastReports = new LastReports();
+  readonly #lastReports = new PendingFinalReports();
   readonly #quota: SlotQuota;
   readonly #deadlines: Deadlines;
   readonly #preemption: SlotPreemption;
@@ -139,7 +139,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       ownerOf: (active) => ({
         onProgress: (stream, events, outcome) => this.#onProgress(active, stream, events, outcome),
         onAwaiting: (stream) => {
-          active.earlierRaces = withRace(active.earlierRaces, stream.awaitingOn, active.target);
+          const { earlierRaces, target } = active;
+          active.earlierRaces = addRacedFutures(earlierRaces, stream.awaitingOn, target);
           this.#noteRecovery(active, stream);
           active.host.onAwaiting(active.invocationId);
           this.#outages.noteAnswer(active);
@@ -410,7 +411,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   work() {
     const counted = { parked: this.#outages.parked, stored: this.stored };
-    return countWork(this.#invocations.values(), counted, this.#options);
+    return countWorkByDeployment(this.#invocations.values(), counted, this.#options);
   }
 
   /** Called by an invocation whose retry is due. */
@@ -437,7 +438,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     if (ends !== undefined) {
       this.#report(
         active,
-        [{ kind: "pause", cause: causeOf(undefined, describeCrashes(ends)) }],
+        [{ kind: "pause", cause: attemptFailureOf(undefined, describeCrashes(ends)) }],
         "over",
       );
       return;
@@ -478,7 +479,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       return;
     }
     events.push(finalEventOf(outcome, active.earlierRaces));
-    observeEnd(this.#options, active, attemptResultOf(outcome), failureActionOf(outcome));
+    observeAttemptEnd(this.#options, active, attemptResultOf(outcome), failureActionOf(outcome));
     this.#report(active, events, "over");
     this.#outages.noteAnswer(active);
   }
@@ -505,10 +506,10 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       this.#failures,
     );
     const next = decision.kind === "retry" ? "retry" : decision.onMaxAttempts;
-    observeEnd(this.#options, active, "failed", next);
+    observeAttemptEnd(this.#options, active, "failed", next);
     if (decision.kind === "exhausted") {
-      if (failed.neverStarted && active.limits?.isMetered) events.push(refundEvent(cause));
-      events.push(exhaustedEvent(decision.onMaxAttempts, cause));
+      if (failed.neverStarted && active.limits?.isMetered) events.push(limitRefundEvent(cause));
+      events.push(retriesExhaustedEvent(decision.onMaxAttempts, cause));
       this.#report(active, events, "over");
       return;
     }
@@ -517,7 +518,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     active.skippedRetryAtMs = undefined;
     active.nextRetryAtMs = skippedMs ?? this.#options.clock.nowMs() + Math.ceil(decision.delayMs);
     const waitMs = active.nextRetryAtMs - this.#options.clock.nowMs();
-    const limits = this.#isLimited(active) && failureNoteOf(failed, waitMs, rejection);
+    const limits = this.#isLimited(active) && attemptFailureReportOf(failed, waitMs, rejection);
     active.keepsLimitSlots = limits !== false && !limits.freesSlots;
     events.push({ kind: "fail-attempt", cause, ...(limits && { limits }) });
     this.#report(active, events, "recording");

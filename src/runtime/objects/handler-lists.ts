@@ -5,9 +5,9 @@ import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
 import { failureOf, OBJECTS_SERVICE } from "#core/model/index";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { CallRequest } from "#core/service-protocol/index";
-import { CONFINED_PROBLEM } from "#runtime/calls/inherited-scope";
+import { SCOPE_CONFINED_MESSAGE } from "#runtime/calls/inherited-scope";
 import type { BuiltInCallResult, BuiltInCalls } from "#runtime/invoker/index";
-import type { ListRange, ObjectLists } from "./object-lists.ts";
+import type { ListedScopes, ObjectLists } from "./object-lists.ts";
 import { parseQuery } from "./read-query.ts";
 
 /** The handler gets these as terminal errors. After any other error, Stet retries the attempt. */
@@ -23,7 +23,7 @@ const TERMINAL: ReadonlySet<ErrorCode> = new Set([
  * Creates the built-in service `stet.objects`, with which handlers list objects. A call starts no
  * invocation: its command and its result reach the journal in one log record.
  */
-export function handlerLists(lists: Pick<ObjectLists, "list">): BuiltInCalls {
+export function builtInObjectListCalls(lists: Pick<ObjectLists, "list">): BuiltInCalls {
   return (request, { isSend, caller }) => {
     const { handler, key, limitKey, idempotencyKey } = request;
     if (handler !== "list") return { problem: `${OBJECTS_SERVICE} has only the handler list` };
@@ -49,7 +49,7 @@ async function answer(
   const range = rangeOf(named, caller?.target.scope);
   const isOwn = range !== "all-scopes" && range.scope === caller?.target.scope;
   if (!isOwn && caller?.scopeRule?.isConfined) {
-    throw invalid(`${OBJECTS_SERVICE}/list: ${CONFINED_PROBLEM}`);
+    throw invalid(`${OBJECTS_SERVICE}/list: ${SCOPE_CONFINED_MESSAGE}`);
   }
   const value = encodeJson(await lists.list(service, range, query));
   return { kind: "answered", result: { kind: "success", value } };
@@ -58,7 +58,7 @@ async function answer(
 function rangeOf(
   { scope, isAll }: { readonly scope: unknown; readonly isAll: unknown },
   ownScope: string | undefined,
-): ListRange {
+): ListedScopes {
   if (typeof isAll !== "boolean") throw invalid('"all_scopes" is true or false');
   if (scope === undefined) return isAll ? "all-scopes" : { scope: ownScope };
   if (isAll) throw invalid('Give either "scope" or "all_scopes"');

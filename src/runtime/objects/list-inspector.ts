@@ -7,13 +7,17 @@ import { ServerError } from "#core/errors/index";
 import { UNREADABLE_INDEX_VALUE } from "#core/model/services/object-settings";
 import type { KeyValueEngine } from "#engine";
 import type { Inspector, PartitionHost } from "#runtime/partition/index";
-import { notLeader } from "#runtime/partition/inspection/leader-query";
+import { notLeaderError } from "#runtime/partition/inspection/leader-query";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Encryption } from "#security/encryption/index";
-import { countFitting, type PartitionListQuery, type PartitionListResponse } from "./list-query.ts";
+import {
+  countFittingInPage,
+  type PartitionListQuery,
+  type PartitionListResponse,
+} from "./list-query.ts";
 import { ScanQueue } from "./scan-queue.ts";
 import { scanState } from "./scan-state.ts";
-import { findUnreadable, searchIndex } from "./search-index.ts";
+import { findObjectWithInvalidJson, searchIndex } from "./search-index.ts";
 
 export const LIST_INSPECTOR = "objects.list";
 
@@ -24,7 +28,7 @@ const ENCRYPTED_BYTES_MAX = 64 * 1024 * 1024;
  * With encryption, a listing scans the state instead of an index. These are the bounds of that scan
  * in one partition.
  */
-export const ENCRYPTED_SCAN = { rowsMax: ENCRYPTED_ROWS_MAX, bytesMax: ENCRYPTED_BYTES_MAX };
+export const ENCRYPTED_SCAN_BOUNDS = { rowsMax: ENCRYPTED_ROWS_MAX, bytesMax: ENCRYPTED_BYTES_MAX };
 /** Bounds on the scan while an index is built. Beyond them, the list uses the incomplete index. */
 const BUILDING_SCAN = { rowsMax: 5_000, bytesMax: 8 * MEBIBYTE };
 
@@ -40,7 +44,7 @@ export function listInspector(options: ListInspectorOptions): Inspector {
   return async ({ partitionId }, request) => {
     const query = request as PartitionListQuery;
     const store = options.host.processor(partitionId)?.store;
-    if (store === undefined) throw notLeader(partitionId);
+    if (store === undefined) throw notLeaderError(partitionId);
     const serviceNow = () => store.catalogue.services().get(query.service);
     const service = serviceNow();
     const isBuilt = query.sources.every((source) =>
@@ -49,7 +53,7 @@ export function listInspector(options: ListInspectorOptions): Inspector {
     const encryption = options.encryption();
     const isEncrypted = encryption?.isActive === true;
     if (isEncrypted || !isBuilt) {
-      const bounds = isEncrypted ? ENCRYPTED_SCAN : BUILDING_SCAN;
+      const bounds = isEncrypted ? ENCRYPTED_SCAN_BOUNDS : BUILDING_SCAN;
       const decrypt = (value: Uint8Array) => encryption?.decryptor.requireValue(value) ?? value;
       const decryptorOf = (scope?: string) => (encryption?.problemOf(scope) ? undefined : decrypt);
       await options.host.flush();
@@ -71,7 +75,7 @@ export function listInspector(options: ListInspectorOptions): Inspector {
       const context = { store, reader, service };
       return {
         ...(await searchIndex(context, query)),
-        unreadable: await findUnreadable(context, query),
+        unreadable: await findObjectWithInvalidJson(context, query),
       };
     });
     // A field may have been dropped from the index during the read, with its entries. The result is
@@ -88,7 +92,7 @@ function answer(
   page: Omit<PartitionListResponse, "state">,
   state: PartitionListResponse["state"],
 ): PartitionListResponse {
-  const found = page.found.slice(0, countFitting(page.found));
+  const found = page.found.slice(0, countFittingInPage(page.found));
   const frontier = found.length < page.found.length ? found.at(-1)?.position : page.frontier;
   const shown = found.map((each) => {
     return {

@@ -60,11 +60,11 @@ export interface PartitionListResponse {
 
 export function matchesFilters(query: PartitionListQuery, values: readonly IndexValue[]): boolean {
   return query.filters.every((filter) =>
-    isWithin(encodeValue(values[query.sources.indexOf(filter.source)] ?? null), filter),
+    isWithinBounds(encodeValue(values[query.sources.indexOf(filter.source)] ?? null), filter),
   );
 }
 
-export function isWithin(text: string, { from, to }: IndexBounds): boolean {
+export function isWithinBounds(text: string, { from, to }: IndexBounds): boolean {
   return text >= from && text < to;
 }
 
@@ -90,7 +90,7 @@ export function firstPageOf(all: FoundObject[], { isDescending, limit }: Partiti
 }
 
 /** Returns how many of these objects fit into a page. */
-export function countFitting(found: readonly FoundObject[]): number {
+export function countFittingInPage(found: readonly FoundObject[]): number {
   let left = PAGE_CHARACTERS_MAX;
   const last = found.findIndex(({ instance, values }) => {
     left -= instance.length + values.join().length;

@@ -6,17 +6,17 @@ import type { IndexField } from "#core/model/services/object-settings";
 import type { PartitionInspection } from "#runtime/partition/index";
 import { askLeader } from "#runtime/partition/inspection/inspectors";
 import { ALL_SCOPES, NO_SCOPE } from "#runtime/partition-store/rows/index-keys";
-import { ENCRYPTED_SCAN, LIST_INSPECTOR } from "./list-inspector.ts";
+import { ENCRYPTED_SCAN_BOUNDS, LIST_INSPECTOR } from "./list-inspector.ts";
 import {
   comparePositions,
-  countFitting,
+  countFittingInPage,
   type PartitionListQuery,
   type PartitionListResponse,
 } from "./list-query.ts";
 import { cursorOf, readQuery } from "./read-query.ts";
 
 /** The scopes whose objects are listed. `scope: undefined` selects objects without a scope. */
-export type ListRange = { readonly scope: string | undefined } | "all-scopes";
+export type ListedScopes = { readonly scope: string | undefined } | "all-scopes";
 
 export interface ObjectListsOptions {
   readonly partitions: PartitionInspection;
@@ -46,7 +46,7 @@ export class ObjectLists {
    * @throws ServerError `INVALID_ARGUMENT`, `LIST_TOO_LARGE`, `TOO_MANY_REQUESTS`, and the errors
    *   of `fieldsOf` and `requireKey`
    */
-  async list(service: string, range: ListRange, rawQuery: unknown): Promise<ObjectList> {
+  async list(service: string, range: ListedScopes, rawQuery: unknown): Promise<ObjectList> {
     const fields = this.#options.fieldsOf(service);
     const query = readQuery(rawQuery, fields);
     // Request one extra object, to find out whether there is another page.
@@ -65,7 +65,7 @@ export class ObjectLists {
       .flatMap(({ found }) => found)
       .filter(({ position }) => frontier === undefined || compare(position, frontier) <= 0)
       .sort((left, right) => compare(left.position, right.position));
-    const page = certain.slice(0, Math.min(query.limit, countFitting(certain)));
+    const page = certain.slice(0, Math.min(query.limit, countFittingInPage(certain)));
     const last = certain.length > page.length ? page.at(-1)?.position : frontier;
     const objects = page.map(({ instance, values }): ListedObject => {
       const { scope = null, key } = splitInstance(instance);
@@ -83,7 +83,7 @@ export class ObjectLists {
   }
 
   async #queryPartitions(
-    range: ListRange,
+    range: ListedScopes,
     query: Omit<PartitionListQuery, "space">,
   ): Promise<readonly PartitionListResponse[]> {
     const targets = this.#targetsOf(range);
@@ -106,7 +106,7 @@ export class ObjectLists {
   }
 
   #targetsOf(
-    range: ListRange,
+    range: ListedScopes,
   ): readonly { readonly partitionId: number; readonly space: string }[] {
     const { partitions } = this.#options;
     if (range === "all-scopes" || range.scope === undefined) {
@@ -136,7 +136,7 @@ function findUnreadable(
 }
 
 function tooLarge(): ServerError {
-  const { rowsMax, bytesMax } = ENCRYPTED_SCAN;
+  const { rowsMax, bytesMax } = ENCRYPTED_SCAN_BOUNDS;
   return new ServerError(
     "LIST_TOO_LARGE",
     "A cluster that encrypts stores no index, so a list reads the state itself: at most " +

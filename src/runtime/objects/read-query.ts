@@ -3,9 +3,9 @@ import { ServerError } from "#core/errors/index";
 import { xxh3 } from "#core/model/index";
 import {
   asIndexValue,
+  INDEX_TEXT_LENGTH_MAX,
   type IndexField,
-  KEY_SOURCE,
-  TEXT_LENGTH_MAX,
+  KEY_ORDER_INDEX_SOURCE,
 } from "#core/model/services/object-settings";
 import {
   afterPrefix,
@@ -71,13 +71,13 @@ export function readQuery(
   );
   const isDescending = sort?.startsWith("-") === true;
   const sortName = sort?.slice(isDescending ? 1 : 0) ?? "key";
-  const source = sortName === "key" ? KEY_SOURCE : sourceOf(sortName, fields);
+  const source = sortName === "key" ? KEY_ORDER_INDEX_SOURCE : sourceOf(sortName, fields);
   // To sort by key, scan the index entries of an equality filter if there is one. They are in key
   // order, and far fewer than all objects.
   const single = sortName === "key" ? filters.find(isSingleValue) : undefined;
   const whole = single ??
     filters.find((each) => each.source === source) ?? { source, ...EVERYTHING };
-  const sources = [...new Set([KEY_SOURCE, ...fields.map((field) => field.source)])];
+  const sources = [...new Set([KEY_ORDER_INDEX_SOURCE, ...fields.map((field) => field.source)])];
   const query = { sources, filters, order: whole, isDescending, limit };
   if (cursor === undefined) return query;
   const rest = boundsAfter(readCursor(cursor, query), EVERYTHING, isDescending);
@@ -135,7 +135,7 @@ function conditionOf(name: string, how: string, value: unknown): IndexBounds {
  * only its start.
  */
 function isPrefix(text: string): boolean {
-  return text.length <= TEXT_LENGTH_MAX && asIndexValue(text) === text;
+  return text.length <= INDEX_TEXT_LENGTH_MAX && asIndexValue(text) === text;
 }
 
 /**

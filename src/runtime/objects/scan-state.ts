@@ -1,7 +1,7 @@
 /** Answers a query by reading the state itself: under encryption, and while an index is built. */
 import { splitInstance } from "#core/model/index";
 import {
-  fieldReader,
+  indexFieldReader,
   stateNameOf,
   UNREADABLE_INDEX_VALUE,
 } from "#core/model/services/object-settings";
@@ -14,11 +14,11 @@ import {
   TABLES,
   tablePrefix,
 } from "#runtime/partition-store/keys";
-import { ALL_SCOPES, NO_SCOPE, positionOf } from "#runtime/partition-store/rows/index-keys";
+import { ALL_SCOPES, indexPositionOf, NO_SCOPE } from "#runtime/partition-store/rows/index-keys";
 import {
   type FoundObject,
   firstPageOf,
-  isWithin,
+  isWithinBounds,
   matchesFilters,
   type PartitionListQuery,
   type PartitionListResponse,
@@ -57,7 +57,7 @@ export async function scanState(
       ({ source }) => values[query.sources.indexOf(source)] === UNREADABLE_INDEX_VALUE,
     );
     unreadable ??= unknown && { instance, source: unknown.source };
-    if (matchesFilters(query, values) && isWithin(position, query.order)) all.push(found);
+    if (matchesFilters(query, values) && isWithinBounds(position, query.order)) all.push(found);
   };
   let [rowCount, bytes] = [0, 0];
   let object: StoredObject | undefined;
@@ -97,11 +97,11 @@ function examine(
   const isInSpace = query.space === (scope ?? NO_SCOPE) || (query.space === ALL_SCOPES && !!scope);
   const decrypt = service === query.service && isInSpace ? context.decryptorOf(scope) : undefined;
   if (decrypt === undefined) return undefined;
-  const read = fieldReader((name) => {
+  const read = indexFieldReader((name) => {
     const stored = state.get(name);
     return stored && decrypt(stored);
   });
   const values = query.sources.map(read);
-  const position = positionOf(read(query.order.source), instance);
+  const position = indexPositionOf(read(query.order.source), instance);
   return { position, instance, values };
 }

@@ -8,15 +8,15 @@ import {
   encodeValue,
   entryKey,
   fieldPrefix,
-  instanceAt,
-  positionOf,
+  indexPositionOf,
+  instanceAtIndexPosition,
 } from "#runtime/partition-store/rows/index-keys";
 import {
   boundsAfter,
   type FieldFilter,
   type FoundObject,
   firstPageOf,
-  isWithin,
+  isWithinBounds,
   matchesFilters,
   type PartitionListQuery,
   type PartitionListResponse,
@@ -79,7 +79,7 @@ export async function searchIndex(
 }
 
 /** Finds one object in the listed scopes whose state for a filtered field is not valid JSON. */
-export async function findUnreadable(
+export async function findObjectWithInvalidJson(
   context: IndexSearchContext,
   query: PartitionListQuery,
 ): Promise<PartitionListResponse["unreadable"]> {
@@ -87,7 +87,8 @@ export async function findUnreadable(
   const first = { from, to: afterPrefix(from), count: 1, bytesLeft: WALKED_BYTES_MAX };
   for (const { source } of query.filters) {
     const [position] = (await readPositions(context, query, { source, ...first })).positions;
-    if (position !== undefined) return { instance: instanceAt(position, query.service), source };
+    if (position !== undefined)
+      return { instance: instanceAtIndexPosition(position, query.service), source };
   }
   return undefined;
 }
@@ -141,7 +142,7 @@ async function readObjects(
   positions: readonly string[],
 ): Promise<FoundObject[]> {
   if (positions.length === 0) return [];
-  const instances = positions.map((position) => instanceAt(position, query.service));
+  const instances = positions.map((position) => instanceAtIndexPosition(position, query.service));
   const rows = await store.catalogue.readValues(reader, service.epoch, instances);
   const numberOf = (source: string) =>
     service.fields.find((each) => each.source === source)?.number;
@@ -153,7 +154,7 @@ async function readObjects(
     // rather than show it with `null`.
     const values = numbers.map((number) => row.get(number ?? 0));
     if (!values.every((value) => value !== undefined) || !matchesFilters(query, values)) return [];
-    const position = positionOf(values[orderAt] ?? null, instance);
-    return isWithin(position, query.order) ? { position, instance, values } : [];
+    const position = indexPositionOf(values[orderAt] ?? null, instance);
+    return isWithinBounds(position, query.order) ? { position, instance, values } : [];
   });
 }

@@ -6,7 +6,7 @@
  * range of rows in each table.
  */
 
-import { allocateShared } from "#base/shared-bytes";
+import { allocateFromSharedChunk } from "#base/shared-bytes";
 import { utf8Length, writeUtf8 } from "#base/utf8";
 import {
   type InvocationId,
@@ -15,7 +15,7 @@ import {
   scopePartitionKey,
   splitInstance,
   writeInvocationId,
-  writeKeyPartition,
+  writeKeyedPartitionKey,
 } from "#core/model/index";
 
 /** Tables by number; numbers are never reused. */
@@ -91,27 +91,27 @@ export function partitionOfKey(key: Uint8Array): number {
   return (key[0] as number) * 256 + (key[1] as number);
 }
 
-export function markerKey(partitionId: number): Uint8Array {
+export function partitionMarkerKey(partitionId: number): Uint8Array {
   return tablePrefix(partitionId, MARKER_TABLE);
 }
 
 /** Returns the key of a change note: the partition's marker key, followed by the log index. */
-export function noteKey(partitionId: number, index: number): Uint8Array {
-  return sequenceKey(markerKey(partitionId), index);
+export function changeNoteKey(partitionId: number, index: number): Uint8Array {
+  return sequenceKey(partitionMarkerKey(partitionId), index);
 }
 
-/** Reads the log index from a key made by `noteKey`. */
-export const sequenceOfNote = timeOfKey;
+/** Reads the log index from a key made by `changeNoteKey`. */
+export const logIndexOfChangeNoteKey = timeOfKey;
 
 /**
  * The key range of a partition's change notes, which record the invocations that each flush
  * changed.
  */
-export function noteRange(partitionId: number): {
+export function changeNoteRange(partitionId: number): {
   readonly start: Uint8Array;
   readonly end: Uint8Array;
 } {
-  return { start: noteKey(partitionId, 0), end: scopesKey(partitionId) };
+  return { start: changeNoteKey(partitionId, 0), end: scopesKey(partitionId) };
 }
 
 /**
@@ -119,7 +119,7 @@ export function noteRange(partitionId: number): {
  * which share its prefix.
  */
 export function scopesKey(partitionId: number): Uint8Array {
-  return concat(markerKey(partitionId), Uint8Array.of(1));
+  return concat(partitionMarkerKey(partitionId), Uint8Array.of(1));
 }
 
 /** The key range of all tables of a partition, without the partition marker row. */
@@ -154,7 +154,7 @@ export function keyAfter(key: Uint8Array): Uint8Array {
 export function concat(...parts: readonly Uint8Array[]): Uint8Array {
   let length = 0;
   for (const part of parts) length += part.length;
-  const result = allocateShared(length);
+  const result = allocateFromSharedChunk(length);
   let at = 0;
   for (const part of parts) {
     result.set(part, at);
@@ -164,34 +164,38 @@ export function concat(...parts: readonly Uint8Array[]): Uint8Array {
 }
 
 export function invocationKey(prefix: Uint8Array, id: InvocationId): Uint8Array {
-  const key = allocateShared(TABLE_PREFIX_BYTES + ID_BYTES);
+  const key = allocateFromSharedChunk(TABLE_PREFIX_BYTES + ID_BYTES);
   key.set(prefix);
   writeInvocationId(id, key, TABLE_PREFIX_BYTES);
   return key;
 }
 
-/** Invocation id in a key made by `invocationKey` or `numberedKey`. */
+/** Invocation id in a key made by `invocationKey` or `numberedInvocationKey`. */
 export function invocationIdOfKey(key: Uint8Array, offset = TABLE_PREFIX_BYTES): InvocationId {
   return invocationIdFromBytes(key.subarray(offset, offset + ID_BYTES));
 }
 
 /** Key of the n-th row under an invocation: journal chunks and events. */
-export function numberedKey(prefix: Uint8Array, id: InvocationId, number: number): Uint8Array {
-  const key = allocateShared(TABLE_PREFIX_BYTES + ID_BYTES + 4);
+export function numberedInvocationKey(
+  prefix: Uint8Array,
+  id: InvocationId,
+  number: number,
+): Uint8Array {
+  const key = allocateFromSharedChunk(TABLE_PREFIX_BYTES + ID_BYTES + 4);
   key.set(prefix);
   writeInvocationId(id, key, TABLE_PREFIX_BYTES);
   writeUint32(key, TABLE_PREFIX_BYTES + ID_BYTES, number);
   return key;
 }
 
-/** Number in a key made by `numberedKey`. */
+/** Number in a key made by `numberedInvocationKey`. */
 export function numberOfKey(key: Uint8Array): number {
   return readUint32(key, TABLE_PREFIX_BYTES + ID_BYTES);
 }
 
 /** Key of a row that sorts by time (8 bytes) and is named by the rest. */
 function timedKey(prefix: Uint8Array, timeMs: number, rest: Uint8Array): Uint8Array {
-  const key = allocateShared(TABLE_PREFIX_BYTES + 8 + rest.length);
+  const key = allocateFromSharedChunk(TABLE_PREFIX_BYTES + 8 + rest.length);
   key.set(prefix);
   writeUint64(key, TABLE_PREFIX_BYTES, timeMs);
   key.set(rest, TABLE_PREFIX_BYTES + 8);
@@ -204,7 +208,7 @@ export function timeOfKey(key: Uint8Array): number {
 }
 
 export function sequenceKey(prefix: Uint8Array, sequence: number): Uint8Array {
-  return timedKey(prefix, sequence, allocateShared(0));
+  return timedKey(prefix, sequence, allocateFromSharedChunk(0));
 }
 
 export function instancePartitionKey(instance: string): bigint {
@@ -228,10 +232,10 @@ const partitionKeyBytes = new Uint8Array(8);
 /** Returns the prefix of all keys of one instance in a table: partition key, length, name. */
 export function instancePrefix(prefix: Uint8Array, instance: string): Uint8Array {
   const length = utf8Length(instance);
-  const key = allocateShared(TABLE_PREFIX_BYTES + 8 + 4 + length);
+  const key = allocateFromSharedChunk(TABLE_PREFIX_BYTES + 8 + 4 + length);
   key.set(prefix);
   const parts = splitInstance(instance);
-  writeKeyPartition(parts.scope ?? parts.key, partitionKeyBytes);
+  writeKeyedPartitionKey(parts.scope ?? parts.key, partitionKeyBytes);
   key.set(partitionKeyBytes, TABLE_PREFIX_BYTES);
   writeUint32(key, TABLE_PREFIX_BYTES + 8, length);
   writeUtf8(instance, key, TABLE_PREFIX_BYTES + 12);
@@ -253,7 +257,7 @@ export function readInstanceKey(key: Uint8Array): {
 
 /** UTF-8 form of a text, for the end of a key. */
 export function textKey(text: string): Uint8Array {
-  const bytes = allocateShared(utf8Length(text));
+  const bytes = allocateFromSharedChunk(utf8Length(text));
   writeUtf8(text, bytes, 0);
   return bytes;
 }
@@ -264,7 +268,7 @@ export function readTextKey(bytes: Uint8Array): string {
 
 /** Big-endian form of a safe integer. */
 export function uint64Key(value: number): Uint8Array {
-  const bytes = allocateShared(8);
+  const bytes = allocateFromSharedChunk(8);
   writeUint64(bytes, 0, value);
   return bytes;
 }

@@ -1,19 +1,19 @@
 import type { InvocationId } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { PartitionRule, PartitionState } from "#core/state-machine/index";
 import type { WriteBatch } from "#engine";
-import { type MissingRows, MissSignal } from "./cache/miss.ts";
+import { CacheMissSignal, type MissingRows } from "./cache/miss.ts";
 import { tablePrefixes } from "./keys.ts";
 import { CurrentMetadata } from "./metadata/current-metadata.ts";
-import { type Cut, MetadataRows } from "./metadata/partition-metadata.ts";
+import { type BackupCutPosition, MetadataRows } from "./metadata/partition-metadata.ts";
 import { ReplicaRollbacks } from "./metadata/replica-rollbacks.ts";
 import { ReplicaReader } from "./reads/replica-reader.ts";
 import { AuditRows } from "./rows/audit-rows.ts";
-import { CatalogueRows } from "./rows/catalogue-rows.ts";
-import { ChangeRows } from "./rows/change-rows.ts";
+import { ObjectCatalogueRows } from "./rows/catalogue-rows.ts";
+import { ChangeFeedRows } from "./rows/change-rows.ts";
 import { EndedRequests } from "./rows/ended-requests.ts";
 import { FlowRows } from "./rows/flow-rows.ts";
-import { groupRows } from "./rows/group-rows.ts";
+import { callGroupRows } from "./rows/group-rows.ts";
 import { InvocationRows } from "./rows/invocation-rows.ts";
 import type { JournalRows } from "./rows/journal-rows.ts";
 import { LimitRows } from "./rows/limit-rows.ts";
@@ -22,7 +22,7 @@ import { OutboxRows } from "./rows/outbox-rows.ts";
 import { ReplyRows } from "./rows/reply-rows.ts";
 import { ScheduleRows } from "./rows/schedule-rows.ts";
 import { DeliveryRows, producerRows } from "./rows/sender-rows.ts";
-import { SinkPageRows } from "./rows/sink-page-rows.ts";
+import { ResponseSinkPageRows } from "./rows/sink-page-rows.ts";
 import { StreamRows } from "./rows/stream-rows.ts";
 import { TimerRows } from "./rows/timer-rows.ts";
 import { PartitionTables } from "./scans.ts";
@@ -46,7 +46,8 @@ const TRIM_RECORDS = 64;
  * changes is harmless, since the log still has their records.
  *
  * The processor applies a record to the tables, and then calls `commitRecord`. If a table throws
- * `MissSignal`, it calls `rollBackRecord`, loads the missing rows, and applies the record again.
+ * `CacheMissSignal`, it calls `rollBackRecord`, loads the missing rows, and applies the record
+ * again.
  */
 export class PartitionStore implements PartitionState, RecordObservers {
   readonly partitionId: number;
@@ -55,7 +56,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly invocations: InvocationRows;
   readonly journals: JournalRows;
   readonly objects: ObjectRows;
-  readonly sinkPages: SinkPageRows;
+  readonly sinkPages: ResponseSinkPageRows;
   readonly schedules: ScheduleRows;
   readonly timers: TimerRows;
   readonly outbox: OutboxRows;
@@ -65,11 +66,11 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly limits: LimitRows;
   readonly groups: PartitionState["groups"];
   readonly streams: StreamRows;
-  readonly catalogue: CatalogueRows;
+  readonly catalogue: ObjectCatalogueRows;
   readonly replies: ReplyRows;
   readonly endedRequests: EndedRequests;
   readonly audit: AuditRows;
-  readonly changes: ChangeRows;
+  readonly changes: ChangeFeedRows;
   /** Types of the journal entries that the current record has appended. The caller empties it. */
   readonly appendedTypes: number[] = [];
   /** While it is set, the store adds the id of each invocation that a record changes. */
@@ -118,7 +119,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.invocations = new InvocationRows(context, options, this);
     this.journals = this.invocations.journals;
     this.objects = new ObjectRows(context);
-    this.sinkPages = new SinkPageRows(context);
+    this.sinkPages = new ResponseSinkPageRows(context);
     this.schedules = new ScheduleRows(context);
     this.timers = new TimerRows(context);
     this.outbox = new OutboxRows(context);
@@ -126,13 +127,13 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.producers = producerRows(context);
     this.flow = new FlowRows(context);
     this.limits = new LimitRows(context, this.invocations, (id) => this.isLocal(id));
-    this.groups = groupRows(context);
+    this.groups = callGroupRows(context);
     this.streams = new StreamRows(context);
-    this.catalogue = new CatalogueRows(context);
+    this.catalogue = new ObjectCatalogueRows(context);
     this.replies = new ReplyRows(context);
     this.endedRequests = new EndedRequests(context);
     this.audit = new AuditRows(context);
-    this.changes = new ChangeRows(context);
+    this.changes = new ChangeFeedRows(context);
   }
 
   async #load({ engine }: PartitionStoreOptions): Promise<void> {
@@ -220,7 +221,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
    * miss.
    */
   missingOf(error: unknown): MissingRows | undefined {
-    return error instanceof MissSignal ? error.missing : undefined;
+    return error instanceof CacheMissSignal ? error.missing : undefined;
   }
 
   /**
@@ -287,9 +288,9 @@ export class PartitionStore implements PartitionState, RecordObservers {
     const isAlone = this.#collectedIndex === undefined;
     this.#assert(isAlone, "one write of a partition is under way at a time", appliedIndex);
     const format = this.#options.format();
-    this.#tables.collect(batch, allows(format, "side-notes"));
+    this.#tables.collect(batch, formatAllows(format, "side-notes"));
     this.#metadata.set({ appliedIndex });
-    this.#metadataRows.write(batch, this.#metadata.row, allows(format, "own-rules"));
+    this.#metadataRows.write(batch, this.#metadata.row, formatAllows(format, "own-rules"));
     this.#metadata.isDirty = false;
     this.#collectedIndex = appliedIndex;
     const { partitionId, follower } = this.#options;
@@ -323,7 +324,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     this.flow.onRulesChanged();
   }
 
-  get cut(): Cut | undefined {
+  get cut(): BackupCutPosition | undefined {
     return this.#metadata.row.cut;
   }
 

@@ -46,25 +46,29 @@ import {
   tablePrefix,
   uint64Key,
 } from "./keys.ts";
-import { type NotedState, readChangedIds, readNotedState } from "./metadata/change-notes.ts";
+import {
+  type ChangeNotePosition,
+  readChangedIds,
+  readChangeNotePosition,
+} from "./metadata/change-notes.ts";
 import { readPartitionMetadata } from "./metadata/partition-metadata.ts";
 import {
+  encodeJournalRun,
   entriesOfRun,
+  JournalScanPageSizes,
   type JournalSelection,
-  RunPageSizes,
   readStoredRuns,
-  runOf,
   type StoredJournalRun,
 } from "./reads/journal-runs.ts";
 import { PageSize, readRange } from "./reads/large-rows.ts";
 import { readFirstEntries, readPayloads, type StoredPayloads } from "./reads/payload-rows.ts";
-import { AUDIT_SEGMENTS } from "./rows/audit-rows.ts";
-import { readJournals, statusIn } from "./rows/ended-rows.ts";
-import { OUTBOX } from "./rows/outbox-rows.ts";
+import { AUDIT_SEGMENT_LAYOUT } from "./rows/audit-rows.ts";
+import { readJournals, statusInRow } from "./rows/ended-rows.ts";
+import { OUTBOX_LAYOUT } from "./rows/outbox-rows.ts";
 import { decodeInstance } from "./rows/row-formats.ts";
-import { SCHEDULES } from "./rows/schedule-rows.ts";
-import { SINK_PAGES } from "./rows/sink-page-rows.ts";
-import { STREAM_HEADS } from "./rows/stream-rows.ts";
+import { SCHEDULE_LAYOUT } from "./rows/schedule-rows.ts";
+import { RESPONSE_SINK_PAGE_LAYOUT } from "./rows/sink-page-rows.ts";
+import { STREAM_HEAD_LAYOUT } from "./rows/stream-rows.ts";
 import { readTimerKey, timerKey } from "./rows/timer-keys.ts";
 import { encodedRows, prefixOf, type RowLayout } from "./tables/row-layout.ts";
 
@@ -102,7 +106,7 @@ export interface ScopeFilter {
 }
 
 /** Decrypts the user data in stored rows. */
-export interface ContentReader {
+export interface ContentDecryptor {
   /** Decrypts a status for lists, except for a successful result, which lists do not show. */
   listed(status: InvocationStatus): InvocationStatus;
   status(status: InvocationStatus): InvocationStatus;
@@ -117,10 +121,10 @@ export interface ContentReader {
 export class PartitionTables {
   readonly #reader: KeyValueReader;
   readonly #partitionId: number;
-  readonly #contents: ContentReader | undefined;
+  readonly #contents: ContentDecryptor | undefined;
 
   /** @param contents decrypts the contents of all tables except the outbox */
-  constructor(reader: KeyValueReader, partitionId: number, contents?: ContentReader) {
+  constructor(reader: KeyValueReader, partitionId: number, contents?: ContentDecryptor) {
     this.#reader = reader;
     this.#partitionId = partitionId;
     this.#contents = contents;
@@ -175,15 +179,15 @@ export class PartitionTables {
    * Returns the log index and writing process that identify the stored state, for the SQL copy of
    * the invocations. Undefined if the partition has no change notes.
    */
-  async notedState(): Promise<NotedState | undefined> {
-    return readNotedState(this.#reader, this.#partitionId, await this.appliedIndex());
+  async notedState(): Promise<ChangeNotePosition | undefined> {
+    return readChangeNotePosition(this.#reader, this.#partitionId, await this.appliedIndex());
   }
 
   /**
    * Returns the ids of the invocations written after `since`, or undefined if the change notes
    * since then have a gap.
    */
-  async changedSince(since: NotedState): Promise<readonly Uint8Array[] | undefined> {
+  async changedSince(since: ChangeNotePosition): Promise<readonly Uint8Array[] | undefined> {
     const appliedIndex = await this.appliedIndex();
     return readChangedIds(this.#reader, this.#partitionId, { since, appliedIndex });
   }
@@ -194,7 +198,7 @@ export class PartitionTables {
     const rows = await this.#reader.getMany(ids.map((id) => concat(prefix, id)));
     return ids.flatMap((id, i) => {
       const row = rows[i];
-      return row === undefined ? [] : [{ id, status: statusIn(row), row }];
+      return row === undefined ? [] : [{ id, status: statusInRow(row), row }];
     });
   }
 
@@ -219,7 +223,7 @@ export class PartitionTables {
     const prefix = tablePrefix(this.#partitionId, TABLES.invocation);
     const start = after === undefined ? prefix : keyAfter(concat(prefix, after));
     for await (const { key, value } of this.#largeRows(start, prefixEnd(prefix))) {
-      yield { id: key.subarray(TABLE_PREFIX_BYTES), status: statusIn(value), row: value };
+      yield { id: key.subarray(TABLE_PREFIX_BYTES), status: statusInRow(value), row: value };
     }
   }
 
@@ -235,7 +239,7 @@ export class PartitionTables {
   /** Like `journal`, for large reads: pages of encoded entries, with journals in any order. */
   async *journalRuns(
     id?: InvocationId,
-    { sizes = new RunPageSizes(), ...choice }: Partial<Omit<JournalSelection, "id">> = {},
+    { sizes = new JournalScanPageSizes(), ...choice }: Partial<Omit<JournalSelection, "id">> = {},
   ): AsyncIterable<readonly StoredJournalRun[]> {
     const contents = this.#contents;
     const selection = { ...choice, id, sizes };
@@ -389,10 +393,10 @@ export class PartitionTables {
 
   /** Yields the messages to other partitions, starting at sequence number `from`. */
   async *outbox(from = 0): AsyncIterable<DeliveredMessage> {
-    const prefix = prefixOf(OUTBOX, this.#partitionId);
-    const start = OUTBOX.key(prefix, from);
+    const prefix = prefixOf(OUTBOX_LAYOUT, this.#partitionId);
+    const start = OUTBOX_LAYOUT.key(prefix, from);
     for await (const row of this.#largeRows(start, prefixEnd(prefix), OUTBOX_ROWS_MAX)) {
-      yield { sequence: OUTBOX.readKey(row.key), message: OUTBOX.decode(row.value) };
+      yield { sequence: OUTBOX_LAYOUT.readKey(row.key), message: OUTBOX_LAYOUT.decode(row.value) };
     }
   }
 
@@ -401,13 +405,13 @@ export class PartitionTables {
    * promise that they wait for.
    */
   async *sinkPages(): AsyncIterable<readonly ResponseSink[]> {
-    for await (const [, { sinks }] of this.scan(SINK_PAGES)) yield sinks;
+    for await (const [, { sinks }] of this.scan(RESPONSE_SINK_PAGE_LAYOUT)) yield sinks;
   }
 
   async schedule(id: InvocationId): Promise<ScheduleStatus | undefined> {
-    const prefix = prefixOf(SCHEDULES, this.#partitionId);
-    const row = await this.#reader.get(SCHEDULES.key(prefix, id));
-    return row === undefined ? undefined : this.#schedule(SCHEDULES.decode(row));
+    const prefix = prefixOf(SCHEDULE_LAYOUT, this.#partitionId);
+    const row = await this.#reader.get(SCHEDULE_LAYOUT.key(prefix, id));
+    return row === undefined ? undefined : this.#schedule(SCHEDULE_LAYOUT.decode(row));
   }
 
   #schedule(status: ScheduleStatus): ScheduleStatus {
@@ -416,16 +420,16 @@ export class PartitionTables {
 
   /** All schedules, or those whose ids follow `after`. */
   async *schedules(after?: InvocationId): AsyncIterable<ScheduleStatus> {
-    const prefix = prefixOf(SCHEDULES, this.#partitionId);
-    const start = after === undefined ? prefix : keyAfter(SCHEDULES.key(prefix, after));
+    const prefix = prefixOf(SCHEDULE_LAYOUT, this.#partitionId);
+    const start = after === undefined ? prefix : keyAfter(SCHEDULE_LAYOUT.key(prefix, after));
     const rows = this.#reader.iterate({ start, end: prefixEnd(prefix) }, UNEVEN);
-    for await (const row of rows) yield this.#schedule(SCHEDULES.decode(row.value));
+    for await (const row of rows) yield this.#schedule(SCHEDULE_LAYOUT.decode(row.value));
   }
 
   async stream(id: InvocationId): Promise<StreamHead | undefined> {
-    const prefix = prefixOf(STREAM_HEADS, this.#partitionId);
-    const row = await this.#reader.get(STREAM_HEADS.key(prefix, id));
-    return row === undefined ? undefined : STREAM_HEADS.decode(row);
+    const prefix = prefixOf(STREAM_HEAD_LAYOUT, this.#partitionId);
+    const row = await this.#reader.get(STREAM_HEAD_LAYOUT.key(prefix, id));
+    return row === undefined ? undefined : STREAM_HEAD_LAYOUT.decode(row);
   }
 
   /**
@@ -437,13 +441,13 @@ export class PartitionTables {
     readonly after?: InvocationId | undefined;
   }): AsyncIterable<readonly [InvocationId, StreamHead]> {
     const { scope, after } = range;
-    const prefix = prefixOf(STREAM_HEADS, this.#partitionId);
+    const prefix = prefixOf(STREAM_HEAD_LAYOUT, this.#partitionId);
     const first = scope === undefined ? prefix : scopePrefix(prefix, scope);
-    const behind = after === undefined ? first : keyAfter(STREAM_HEADS.key(prefix, after));
+    const behind = after === undefined ? first : keyAfter(STREAM_HEAD_LAYOUT.key(prefix, after));
     const [start, end] = [Buffer.compare(behind, first) > 0 ? behind : first, prefixEnd(first)];
     if (Buffer.compare(start, end) >= 0) return;
     for await (const { key, value } of this.#reader.iterate({ start, end }, UNEVEN)) {
-      yield [STREAM_HEADS.readKey(key), STREAM_HEADS.decode(value)];
+      yield [STREAM_HEAD_LAYOUT.readKey(key), STREAM_HEAD_LAYOUT.decode(value)];
     }
   }
 
@@ -473,7 +477,7 @@ export class PartitionTables {
   /** The segments of the audit log, oldest first. */
   async auditSegments(): Promise<readonly AuditSegment[]> {
     const segments: AuditSegment[] = [];
-    for await (const [, segment] of this.scan(AUDIT_SEGMENTS)) segments.push(segment);
+    for await (const [, segment] of this.scan(AUDIT_SEGMENT_LAYOUT)) segments.push(segment);
     return segments;
   }
 
@@ -516,13 +520,13 @@ function startOf(prefix: Uint8Array, only: ScopeFilter | undefined): Uint8Array 
 
 function* decryptedRuns(
   runs: readonly StoredJournalRun[],
-  contents: ContentReader,
+  contents: ContentDecryptor,
 ): Iterable<StoredJournalRun[]> {
   let page: StoredJournalRun[] = [];
   let count = 0;
   for (const run of runs) {
     const entries = entriesOfRun(run).map((entry) => contents.entry(entry));
-    page.push({ ...run, ...runOf(run.id, run.first, entries) });
+    page.push({ ...run, ...encodeJournalRun(run.id, run.first, entries) });
     count += run.count;
     if (count < OPENED_ENTRIES) continue;
     yield page;

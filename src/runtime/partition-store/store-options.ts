@@ -2,7 +2,7 @@ import type { InvocationId, InvocationStatus } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
 import type { KeyValueEngine, WriteBatch } from "#engine";
 import type { CacheBudgets } from "./cache/cache-budgets.ts";
-import type { RowFollower } from "./tables/row-table.ts";
+import type { RowWriteListener } from "./tables/row-table.ts";
 
 /** A write of a partition, which has the changes between two log indexes. */
 export interface CollectedWrite {
@@ -12,7 +12,7 @@ export interface CollectedWrite {
 }
 
 /** A listener for all invocation rows that a store writes. */
-export interface InvocationFollower extends RowFollower<InvocationStatus> {
+export interface InvocationWriteListener extends RowWriteListener<InvocationStatus> {
   /** Called after `onWritten` for all rows of a write. It may add rows to the batch. */
   onCollected(batch: WriteBatch, write: CollectedWrite): void;
 }
@@ -29,5 +29,5 @@ export interface PartitionStoreOptions {
   /** Wraps the tables in a view that decrypts user data, if that is encrypted. */
   readonly readable?: ((state: PartitionState) => PartitionState) | undefined;
   /** Notified of invocations when they are written. */
-  readonly follower?: InvocationFollower | undefined;
+  readonly follower?: InvocationWriteListener | undefined;
 }

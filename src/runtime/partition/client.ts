@@ -1,4 +1,4 @@
-import type { LevelUse } from "#core/api-types/limit-usage";
+import type { LimitPathUsage } from "#core/api-types/limit-usage";
 import type {
   DeploymentId,
   InvocationId,
@@ -14,9 +14,9 @@ import type { ImportBatch } from "#core/state-machine/imported-rows";
 import type {
   AuditBatch,
   ChangeLogRequest,
-  GivenResult,
   IngestBatch,
   OperationRefusal,
+  OperatorStepResult,
   PartitionReply,
   ProducerList,
   ScheduleRefusal,
@@ -68,7 +68,7 @@ export type PartitionRequest =
       readonly kind: "resume-invocation";
       readonly invocationId: InvocationId;
       readonly deployment: DeploymentChoice;
-      readonly given?: GivenResult | undefined;
+      readonly given?: OperatorStepResult | undefined;
     }
   | {
       readonly kind: "restart-invocation";
@@ -79,7 +79,7 @@ export type PartitionRequest =
       readonly input?: Uint8Array | undefined;
       readonly inputType?: string | undefined;
       readonly checksState?: boolean | undefined;
-      readonly given?: GivenResult | undefined;
+      readonly given?: OperatorStepResult | undefined;
       /**
        * The key patterns that the caller's token is restricted to, set by `restrictClient`. They
        * help determine the call group of the restarted invocation.
@@ -350,7 +350,7 @@ export interface PartitionScanner {
    * Yields the usage of each active limit path, such as `openai/acme`. Yields no page unless the
    * rules use fair queueing.
    */
-  limitLevels(): AsyncIterable<readonly LevelUse[]>;
+  limitLevels(): AsyncIterable<readonly LimitPathUsage[]>;
   limitWaits(): AsyncIterable<readonly LimitWaitRow[]>;
   limitHolders(): AsyncIterable<readonly LimitHolderRow[]>;
   /** Lines of the audit log, oldest first. */

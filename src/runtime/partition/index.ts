@@ -47,18 +47,18 @@ export type { GroupWait } from "./limit-usage/group-wait.ts";
 export {
   holderInspectors,
   type LimitHolderRow,
-  queryCalls,
+  queryCallStatuses,
   queryGroupWaits,
-  queryHolders,
+  querySlotHolders,
 } from "./limit-usage/holder-queries.ts";
 export {
   type LimitWaitRow,
   limitInspectors,
   queryTicketPositions,
-  scanLevels,
+  scanLimitLevels,
 } from "./limit-usage/limit-queries.ts";
 export { HISTORY_STEP_MS, LimitWatch } from "./limit-usage/limit-watch.ts";
-export { RuleUses } from "./limit-usage/rule-use.ts";
+export { RuleUsageAggregator } from "./limit-usage/rule-use.ts";
 export type { GroupUse, Stall } from "./limit-usage/stall-search.ts";
 export { describeStall, StallWatch } from "./limit-usage/stall-watch.ts";
 export type {
@@ -73,9 +73,9 @@ export type {
   ProgressRequest,
   ProgressState,
 } from "./progress/progress.ts";
-export { progressMarkOf } from "./progress/progress.ts";
+export { progressTokenOf } from "./progress/progress.ts";
 export { ProgressFollower, type ProgressUpdate } from "./progress/progress-follower.ts";
-export { outsideLimits, restrictClient } from "./restricted-client.ts";
+export { outsideRestrictionsError, restrictClient } from "./restricted-client.ts";
 export type { PartitionPeers } from "./routing/partition-router.ts";
 export type { ForwardOutcome, RoutingObserver } from "./routing/routing-observer.ts";
 export { createScanner } from "./scanner.ts";

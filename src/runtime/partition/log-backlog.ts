@@ -13,7 +13,7 @@ export interface BackloggedReplica {
 }
 
 const CHECK_MS = 500;
-/** A leader is stuck if it applied nothing in this many checks while other replicas advanced. */
+/** A leader with a backlog is stuck after this many checks in which only other partitions moved. */
 const STUCK_CHECKS = 6;
 
 interface Seen {

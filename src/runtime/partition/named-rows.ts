@@ -9,7 +9,7 @@ import {
 import { forEachInvocation } from "#core/records/command-kinds";
 import { type Command, type LogRecord, streamProgressOf } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
-import { loadScheduled, namesSchedules } from "./scheduled-rows.ts";
+import { commandReadsSchedules, preloadScheduleRows } from "./scheduled-rows.ts";
 
 type Records = readonly { readonly record: LogRecord }[];
 
@@ -17,19 +17,19 @@ type Records = readonly { readonly record: LogRecord }[];
  * Loads, concurrently, the rows that these records refer to. Returns undefined if all are already
  * in memory.
  */
-export function loadNamedRows(
+export function preloadReferencedRows(
   records: Records,
   store: PartitionStore,
 ): Promise<unknown> | undefined {
   const missing = missingInvocations(records, store);
   const instances = missingInstances(records, store);
-  const hasSchedules = records.some(({ record }) => namesSchedules(record.command));
+  const hasSchedules = records.some(({ record }) => commandReadsSchedules(record.command));
   if (missing.length + instances.length === 0 && !hasSchedules) return undefined;
   const commands = hasSchedules ? records.map(({ record }) => record.command) : [];
   return Promise.all([
     store.invocations.preload(missing),
     store.objects.preload(instances),
-    hasSchedules ? loadScheduled(commands, store) : undefined,
+    hasSchedules ? preloadScheduleRows(commands, store) : undefined,
   ]);
 }
 

@@ -7,7 +7,7 @@ import {
   partitionKeyLow32,
   type ScheduleProblem,
 } from "#core/model/index";
-import { allows, NEWEST_FORMAT } from "#core/records/formats";
+import { formatAllows, NEWEST_FORMAT } from "#core/records/formats";
 import type { PartitionRule } from "#core/state-machine/index";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import {
@@ -28,7 +28,7 @@ import { type InvocationChanges, InvocationNotifier } from "./changed-ids/invoca
 import type { PartitionClient, PartitionReply, PartitionRequest } from "./client.ts";
 import type { DigestVerdict } from "./digest/compare-digests.ts";
 import { Digester } from "./digest/digester.ts";
-import { registerVerify } from "./digest/verify-service.ts";
+import { registerVerifyService } from "./digest/verify-service.ts";
 import { FlushSchedule } from "./flush-schedule.ts";
 import type { DigestReport, PartitionHostOptions } from "./host-options.ts";
 import type {
@@ -44,12 +44,12 @@ import {
   SCOPES_QUERY,
   WATCH_QUERY,
 } from "./inspection/leader-queries.ts";
-import { notLeader } from "./inspection/leader-query.ts";
+import { notLeaderError } from "./inspection/leader-query.ts";
 import { queryBusyHandlers, registerBusyHandlers } from "./leadership/busy-handlers.ts";
-import { KnownRules } from "./leadership/known-rules.ts";
+import { PartitionRuleCache } from "./leadership/known-rules.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";
 import type { LeaderStatistics } from "./leadership/leader-statistics.ts";
-import { leaderBudgets } from "./leadership/waiting-budget.ts";
+import { createSharedLeaderBudgets } from "./leadership/waiting-budget.ts";
 import { SLOT_INSPECTORS } from "./leadership/wanted-slots.ts";
 import { LogBacklog } from "./log-backlog.ts";
 import { LogCompaction } from "./log-compaction.ts";
@@ -118,7 +118,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   readonly #inspectors = new Map<string, Inspector>(SLOT_INSPECTORS);
   /** Records that the leaders of this node have proposed and not applied yet. */
   readonly backlog: LogBacklog;
-  readonly rules = new KnownRules();
+  readonly rules = new PartitionRuleCache();
   #isClosed = false;
 
   constructor(options: PartitionHostOptions) {
@@ -189,13 +189,13 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
         engine,
         // A simulated node has no SQL index that outlives it, so it needs no session id.
         session: engine.directory === undefined ? "" : this.#mintId(),
-        isAllowed: () => allows(this.#format(), "side-notes"),
+        isAllowed: () => formatAllows(this.#format(), "side-notes"),
       }),
       flush,
     });
     this.#services = this.#leaderServices();
     registerBusyHandlers(options.peers.calls, invoker);
-    registerVerify({
+    registerVerifyService({
       calls: options.peers.calls,
       ledPartitions: () =>
         [...this.#processors].filter(([, each]) => each.isLeader).map(([id]) => id),
@@ -395,7 +395,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
 
   #readerOf(partitionId: number): PartitionStore["reader"] {
     const store = this.#processors.get(partitionId)?.store;
-    if (store === undefined) throw notLeader(partitionId);
+    if (store === undefined) throw notLeaderError(partitionId);
     return store.reader;
   }
 
@@ -539,7 +539,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       busyShare: () => peers.load?.().own ?? 0,
       metrics: this.#metrics,
       changes: this.#changes,
-      ...leaderBudgets(this.#options),
+      ...createSharedLeaderBudgets(this.#options),
       schema: () => this.#options.schema(),
       format: () => this.#format(),
       released: () => this.#options.released?.(),

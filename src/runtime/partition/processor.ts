@@ -12,7 +12,11 @@ import {
   type Effect,
   type LogRecord,
 } from "#core/state-machine/index";
-import type { Cut, PartitionImage, PartitionStore } from "#runtime/partition-store/index";
+import type {
+  BackupCutPosition,
+  PartitionImage,
+  PartitionStore,
+} from "#runtime/partition-store/index";
 import type { LogTap } from "./backup/log-tap.ts";
 import type { Caller } from "./caller.ts";
 import type { PartitionReply, PartitionRequest } from "./client.ts";
@@ -22,9 +26,9 @@ import type { FlushSchedule } from "./flush-schedule.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";
 import type { DeliveryOutcome } from "./leadership/outbox-shuffle.ts";
 import { PartitionLeader } from "./leadership/partition-leader.ts";
-import { LARGE_BYTES } from "./leadership/proposal-backlog.ts";
-import { refusalOf } from "./leadership/refusals.ts";
-import { loadNamedRows } from "./named-rows.ts";
+import { LARGE_PROPOSAL_BYTES } from "./leadership/proposal-backlog.ts";
+import { proposalRefusalError } from "./leadership/refusals.ts";
+import { preloadReferencedRows } from "./named-rows.ts";
 import type { RecordTrace } from "./partition-tracer.ts";
 import { readAhead } from "./read-ahead.ts";
 
@@ -159,7 +163,7 @@ export class PartitionProcessor implements StateMachine {
     const start = { from: 0, loads: 0, end: { lastIndex, bytes } };
     this.tap?.push(entries);
     this.isStuck = false;
-    const loading = loadNamedRows(records, this.#store);
+    const loading = preloadReferencedRows(records, this.#store);
     if (loading === undefined) return this.#applyFrom(records, start);
     return loading.then(() => this.#applyFrom(records, start));
   }
@@ -226,7 +230,7 @@ export class PartitionProcessor implements StateMachine {
     if (this.#leader === undefined) return Promise.reject(this.#notLeader());
     if (this.isStuck && request.kind === "append-invocation") {
       const { partitionId } = this;
-      return Promise.reject(refusalOf("overloaded", { partitionId, isAlone: false }));
+      return Promise.reject(proposalRefusalError("overloaded", { partitionId, isAlone: false }));
     }
     return this.#leader.submit(request, deduplicationId, caller);
   }
@@ -245,10 +249,10 @@ export class PartitionProcessor implements StateMachine {
    * incoming message has already moved the partition past that cut. Resolves with the partition's
    * latest cut. Rejects with `PARTITION_NOT_LEADER`, also while the log is full.
    */
-  markCut(cut: number): Promise<Cut> {
+  markCut(cut: number): Promise<BackupCutPosition> {
     return new Promise((resolve, reject) => {
       const refuse = () => reject(this.#notLeader());
-      const answer = () => resolve(this.#store.cut as Cut);
+      const answer = () => resolve(this.#store.cut as BackupCutPosition);
       const command = { kind: "mark-cut", cut } as const;
       if (!this.isLeader || this.#propose(command, answer, refuse) !== "accepted") refuse();
     });
@@ -319,7 +323,7 @@ export class PartitionProcessor implements StateMachine {
     const payloadBytes = payloadBytesOf(command);
     // Avoid encoding a large record that the log would refuse. For a small record, the log itself
     // reports the reason for a refusal.
-    if (payloadBytes > LARGE_BYTES && !log.hasCapacity(payloadBytes)) return "overloaded";
+    if (payloadBytes > LARGE_PROPOSAL_BYTES && !log.hasCapacity(payloadBytes)) return "overloaded";
     // Use the wall clock as it is, even if it has jumped back. Due times are compared with times
     // that callers and timers take from the same clock, and a delay must not get shorter.
     const record: LogRecord = { timeMs: this.#options.services.clock.nowMs(), command };

@@ -1,8 +1,8 @@
 import { ServerError } from "#core/errors/index";
 import {
+  allowedKeyPatterns,
   describeRefusal,
   isWithinRestrictions,
-  keysWithin,
   type RestrictedTarget,
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
@@ -23,7 +23,7 @@ export function restrictClient(
   const check = (belongings: RestrictedTarget): void => {
     if (isWithinRestrictions(limits, belongings)) return;
     onOutside();
-    throw outsideLimits(limits);
+    throw outsideRestrictionsError(limits);
   };
   const progress: PartitionClient["progress"] = async (...args) => {
     const found = await client.progress(...args);
@@ -41,7 +41,7 @@ export function restrictClient(
       if (owner === undefined) return GONE;
       check(owner);
       if (request.kind !== "restart-invocation") return client.request(id, request, caller);
-      const keys = keysWithin(limits, owner);
+      const keys = allowedKeyPatterns(limits, owner);
       return client.request(id, keys ? { ...request, tokenLimits: { keys } } : request, caller);
     },
     async requestByPartitionKey(partitionKey, request, caller): Promise<PartitionReply> {
@@ -56,7 +56,7 @@ export function restrictClient(
 const GONE: PartitionReply = { kind: "not-found" };
 
 /** Returns the error for a request that is outside a token's restrictions. */
-export function outsideLimits(limits: TokenRestrictions): ServerError {
+export function outsideRestrictionsError(limits: TokenRestrictions): ServerError {
   return new ServerError("ROLE_INSUFFICIENT", describeRefusal(limits));
 }
 
@@ -69,6 +69,6 @@ function belongingsOf(
   limits: TokenRestrictions,
 ): RestrictedTarget | undefined {
   const owner = requestKindOf(request).owner(request);
-  if (owner === "cluster") throw outsideLimits(limits);
+  if (owner === "cluster") throw outsideRestrictionsError(limits);
   return "service" in owner ? owner : undefined;
 }

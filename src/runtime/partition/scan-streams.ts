@@ -16,7 +16,7 @@ import type { PartitionHost } from "./partition-host.ts";
  * Yields the head row (the metadata) of each matching stream, and undefined for each row that is
  * filtered out.
  */
-export async function* streamRows(
+export async function* scanStreamHeads(
   host: PartitionHost,
   { scope, stream }: ScanFilter,
 ): AsyncIterable<StreamHead | undefined> {
@@ -40,11 +40,11 @@ export async function* streamRows(
   }
 }
 
-export async function* streamMessageRows(
+export async function* scanStreamMessages(
   host: PartitionHost,
   filter: ScanFilter,
 ): AsyncIterable<StreamMessageRow | undefined> {
-  for await (const head of streamRows(host, filter)) {
+  for await (const head of scanStreamHeads(host, filter)) {
     yield undefined;
     if (head !== undefined) yield* messagesOf(host, head);
   }

@@ -8,8 +8,8 @@ import {
 import type { JournalEvent } from "#core/state-machine/index";
 import {
   instancePartitionKey,
+  JournalScanPageSizes,
   type PartitionTables,
-  RunPageSizes,
   type StoredJournalRun,
 } from "#runtime/partition-store/index";
 import { openAuditStore } from "./audit-store.ts";
@@ -26,10 +26,10 @@ import type {
 } from "./client.ts";
 import { eventJson } from "./event-json.ts";
 import { invocationRow } from "./invocation-row.ts";
-import { scanHolders } from "./limit-usage/holder-queries.ts";
-import { scanLevels, scanWaits } from "./limit-usage/limit-queries.ts";
+import { scanSlotHolders } from "./limit-usage/holder-queries.ts";
+import { scanLimitLevels, scanLimitWaits } from "./limit-usage/limit-queries.ts";
 import type { PartitionHost, PartitionView } from "./partition-host.ts";
-import { streamMessageRows, streamRows } from "./scan-streams.ts";
+import { scanStreamHeads, scanStreamMessages } from "./scan-streams.ts";
 
 const PAGE_ROWS = 500;
 /** A page ends with the row that brings its contents to this size. */
@@ -50,11 +50,12 @@ export function createScanner(host: PartitionHost): PartitionScanner {
     locks: (filter) => pages(lockRows(host, filter)),
     schedules: (filter) =>
       pages(scheduleRows(host, filter), (row) => row.definition.call.payload.length),
-    streams: (filter) => pages(streamRows(host, filter)),
-    streamMessages: (filter) => pages(streamMessageRows(host, filter), (row) => row.message.length),
-    limitLevels: () => scanLevels(host),
-    limitWaits: () => scanWaits(host),
-    limitHolders: () => scanHolders(host),
+    streams: (filter) => pages(scanStreamHeads(host, filter)),
+    streamMessages: (filter) =>
+      pages(scanStreamMessages(host, filter), (row) => row.message.length),
+    limitLevels: () => scanLimitLevels(host),
+    limitWaits: () => scanLimitWaits(host),
+    limitHolders: () => scanSlotHolders(host),
     audit: () => pages(openAuditStore(host).lines(0)),
   };
 }
@@ -164,7 +165,7 @@ async function* journalPages(
 ): AsyncIterable<readonly StoredJournalRun[]> {
   await host.flush();
   const { invocationId, scope, withScopes } = filter;
-  const choice = { scope, withScopes, sizes: new RunPageSizes() };
+  const choice = { scope, withScopes, sizes: new JournalScanPageSizes() };
   for (const partitionId of partitionsOf(host, filter)) {
     for await (const runs of tablesFor(host, partitionId, filter).journalRuns(
       invocationId,

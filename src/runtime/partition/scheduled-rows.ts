@@ -3,15 +3,15 @@ import {
   type InvocationId,
   instanceOf,
   isExclusive,
-  isFirstCall,
-  SCHEDULE_RESULT,
+  isFirstCallForDueTime,
+  SCHEDULE_RESULT_TYPE,
   scheduledCallOf,
 } from "#core/model/index";
 import { type Command, type OutboxMessage, receiverOf } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 
 /** Returns true if a command reads schedules. Most commands do not. */
-export function namesSchedules(command: Command): boolean {
+export function commandReadsSchedules(command: Command): boolean {
   const { kind } = command;
   if (kind === "fire-schedules" || kind === "put-schedule" || kind === "change-schedule")
     return true;
@@ -19,7 +19,7 @@ export function namesSchedules(command: Command): boolean {
 }
 
 function isResult(message: OutboxMessage): boolean {
-  return message.kind === "complete" && message.notificationType === SCHEDULE_RESULT;
+  return message.kind === "complete" && message.notificationType === SCHEDULE_RESULT_TYPE;
 }
 
 function schedulesOf(commands: readonly Command[]): readonly InvocationId[] {
@@ -44,7 +44,7 @@ function schedulesOf(commands: readonly Command[]): readonly InvocationId[] {
  * Loads the schedules that the commands read, and the rows needed by the calls that these schedules
  * make in this partition.
  */
-export async function loadScheduled(
+export async function preloadScheduleRows(
   commands: readonly Command[],
   store: PartitionStore,
 ): Promise<void> {
@@ -56,7 +56,7 @@ export async function loadScheduled(
     const status = store.schedules.get(scheduleId);
     if (status === undefined || callee === undefined) return [];
     return firings.flatMap((firing) => {
-      return isFirstCall(status, callee, firing)
+      return isFirstCallForDueTime(status, callee, firing)
         ? []
         : scheduledCallOf(status.definition, callee, firing);
     });

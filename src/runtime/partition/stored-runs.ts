@@ -2,4 +2,8 @@
  * Decoders for the output of `PartitionScanner.journal`. A thread can import them without loading
  * the processor.
  */
-export { entriesOfRun, runOf, type StoredJournalRun } from "#runtime/partition-store/index";
+export {
+  encodeJournalRun,
+  entriesOfRun,
+  type StoredJournalRun,
+} from "#runtime/partition-store/index";

@@ -2,9 +2,9 @@
  * Makes a gradual release wait for an operator after a restore, since the restored cluster has no
  * record of what happened to the release after the restored moment.
  */
-import { lastChangeOf, type Release } from "#runtime/schema/release";
+import { lastReleaseChange, type Release } from "#runtime/schema/release";
 
-export const WAITS_AFTER_RESTORE =
+export const RESTORED_RELEASE_WAIT_TEXT =
   "An operator, since the cluster was restored, and the release may have been rolled back after " +
   "the restored moment. Roll it back, promote it, or set its share or steps again";
 
@@ -14,7 +14,7 @@ export const WAITS_AFTER_RESTORE =
  */
 export function describeRestoredRelease(release: Release): string {
   const { deploymentId: id, address, policy } = release;
-  const { percent } = lastChangeOf(release);
+  const { percent } = lastReleaseChange(release);
   const steps = [percent, ...policy.steps.filter((each) => each > percent)];
   const choice = policy.steps.length === 0 ? `--share ${percent}%` : `--steps ${steps.join("%,")}%`;
   return (

@@ -1,11 +1,11 @@
 /** Computes how likely it is that equally good code looks as bad as the new side of a release. */
 import {
-  CELL_COUNT,
-  isNewCell,
+  isNewDeploymentCell,
   type ReleaseTally,
   readCounter,
+  sumTallyCounter,
+  TALLY_CELL_COUNT,
   type TallyCounter,
-  totalOf,
 } from "./tally.ts";
 
 const SEARCH_STEPS = 60;
@@ -29,19 +29,23 @@ const SLOPE_MAX = 200;
  *
  * @param share the new side's share of the calls, strictly between 0 and 1
  */
-export function chanceOf(
+export function pValueUpperBound(
   tally: ReleaseTally,
   amount: TallyCounter,
   base: TallyCounter,
   share: number,
 ): number {
-  const both = (count: TallyCounter) => totalOf(tally, true, count) + totalOf(tally, false, count);
+  const both = (count: TallyCounter) =>
+    sumTallyCounter(tally, true, count) + sumTallyCounter(tally, false, count);
   const rate = both(amount) / both(base);
   const excesses = Array.from(
-    { length: CELL_COUNT },
+    { length: TALLY_CELL_COUNT },
     (_, cell) => readCounter(tally, cell, amount) - rate * readCounter(tally, cell, base),
   );
-  const observed = excesses.reduce((sum, each, cell) => (isNewCell(cell) ? sum + each : sum), 0);
+  const observed = excesses.reduce(
+    (sum, each, cell) => (isNewDeploymentCell(cell) ? sum + each : sum),
+    0,
+  );
   if (!(observed > 0)) return 1;
   const logBound = (slope: number) =>
     excesses.reduce((sum, each) => sum + logMean(slope * each, share), -slope * observed);

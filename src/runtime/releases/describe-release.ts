@@ -1,10 +1,10 @@
 /** Converts a release to the form that the admin API and events show. */
 import { formatDuration } from "#base/duration";
 import type { ReleaseChangeReply, ReleaseReply } from "#core/api-types/releases";
-import { lastChangeOf, type Release, type ReleaseChange } from "#runtime/schema/release";
+import { lastReleaseChange, type Release, type ReleaseChange } from "#runtime/schema/release";
 
 export function describeRelease(release: Release): ReleaseReply {
-  const { state, percent } = lastChangeOf(release);
+  const { state, percent } = lastReleaseChange(release);
   const { policy } = release;
   return {
     deployment_id: release.deploymentId,
@@ -19,10 +19,10 @@ export function describeRelease(release: Release): ReleaseReply {
     auto_rollback: policy.rollsBack,
     max_slowdown: policy.slowdownMax,
     notes: release.notes,
-    history: release.history.map(describeChange),
+    history: release.history.map(toReleaseChangeReply),
   };
 }
 
-export function describeChange({ atMs, ...change }: ReleaseChange): ReleaseChangeReply {
+export function toReleaseChangeReply({ atMs, ...change }: ReleaseChange): ReleaseChangeReply {
   return { at: new Date(atMs).toISOString(), ...change };
 }

@@ -3,7 +3,7 @@ import type { ConditionFinding } from "#base/conditions";
 import { errorMessage } from "#base/error-message";
 import type { Logger } from "#base/logger";
 import type { SchemaRegistry } from "#runtime/schema/index";
-import { isRunning, type Release, releaseNameOf } from "#runtime/schema/release";
+import { isReleaseRunning, type Release, releaseNameOf } from "#runtime/schema/release";
 import {
   applyReleaseDecision,
   type ReleaseDecision,
@@ -44,7 +44,7 @@ export interface ReleaseControllerOptions {
 
 /** Whether the controller has work for this release: it is running, or has unannounced changes. */
 export function needsController(release: Release): boolean {
-  return isRunning(release) || release.announcedCount < release.history.length;
+  return isReleaseRunning(release) || release.announcedCount < release.history.length;
 }
 
 /**
@@ -75,7 +75,7 @@ export class ReleaseController {
       const releases =
         this.#options.registry.view().document.releases?.filter(needsController) ?? [];
       const isController = this.#options.isController();
-      const controlled = isController ? releases.filter(isRunning).map(releaseNameOf) : [];
+      const controlled = isController ? releases.filter(isReleaseRunning).map(releaseNameOf) : [];
       for (const name of this.#problems.keys())
         if (!controlled.includes(name)) this.#problems.delete(name);
       if (releases.length === 0) return this.#errors.clear();
@@ -94,7 +94,7 @@ export class ReleaseController {
     release: Release,
   ): Promise<Partial<ReleaseVerdict> & Pick<ReleaseCounts, "silentNodes">> {
     const { cohorts, silentNodes } = await this.#options.count(release);
-    if (!isRunning(release)) return { silentNodes };
+    if (!isReleaseRunning(release)) return { silentNodes };
     const isInherited = await this.#options.isInherited(release);
     return {
       ...judgeRelease(release, cohorts, this.#options.clock.nowMs(), isInherited),
@@ -113,7 +113,8 @@ export class ReleaseController {
     const isDue = release.announcedCount < release.history.length;
     // The jobs run concurrently, so that a blocked announcement cannot delay a rollback.
     await Promise.all([
-      isRunning(release) && this.#runExclusive(release, "decide", () => this.#decide(release)),
+      isReleaseRunning(release) &&
+        this.#runExclusive(release, "decide", () => this.#decide(release)),
       isDue && this.#runExclusive(release, "announce", () => this.#announce(release)),
     ]);
   }
@@ -190,7 +191,7 @@ export class ReleaseController {
  * is bad at any share.
  */
 function holdsFor(decision: ReleaseDecision, judged: Release, release: Release): boolean {
-  if (!isRunning(release)) return false;
+  if (!isReleaseRunning(release)) return false;
   const isSamePolicy = JSON.stringify(release.policy) === JSON.stringify(judged.policy);
   const isSameShare = release.history.length === judged.history.length;
   return isSamePolicy && (isSameShare || decision.to === "rolled-back");

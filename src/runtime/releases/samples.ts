@@ -1,17 +1,17 @@
 /** The sets of calls over which the two sides of a release are compared. */
-import type { ReleaseFigures } from "#core/api-types/releases";
+import type { ReleaseStats } from "#core/api-types/releases";
 import type { Release } from "#runtime/schema/release";
 import {
-  figuresOf,
   type ReleaseCohort,
   type ReleaseTally,
+  sideFiguresOf,
   sumTallies,
-  withMissedCalls,
+  withUncountedStarts,
 } from "./tally.ts";
 
 export interface ReleaseSample {
   readonly step: number;
-  readonly figures: ReleaseFigures;
+  readonly figures: ReleaseStats;
   readonly tally: ReleaseTally;
   /** The counts for the same handlers and release step, limited to the last one to two minutes. */
   readonly recent: ReleaseTally;
@@ -23,7 +23,7 @@ export interface ReleaseSample {
  */
 export interface ReleaseFinding {
   readonly text: string;
-  readonly figures: ReleaseFigures;
+  readonly figures: ReleaseStats;
   readonly chance: number;
 }
 
@@ -32,7 +32,7 @@ export interface ReleaseFinding {
  * handler, both over the whole step and over the recent minutes. Calls that began at different
  * shares are never mixed, since the two sides would then cover different periods.
  */
-export function samplesOf(
+export function buildReleaseSamples(
   { history }: Release,
   cohorts: readonly ReleaseCohort[],
 ): readonly ReleaseSample[] {
@@ -48,10 +48,10 @@ export function samplesOf(
     );
     return [[null, all] as const, ...byHandler].flatMap(([handler, members]) => {
       const sum = (part: "whole" | "recent") =>
-        withMissedCalls(sumTallies(members.map((each) => each[part])));
+        withUncountedStarts(sumTallies(members.map((each) => each[part])));
       const recent = sum("recent");
       return [sum("whole"), recent].map((tally) => {
-        const sides = { new: figuresOf(tally, true), old: figuresOf(tally, false) };
+        const sides = { new: sideFiguresOf(tally, true), old: sideFiguresOf(tally, false) };
         const figures = { handler, percent, is_recent: tally === recent, ...sides };
         return { step, tally, recent, cohorts: members, figures };
       });

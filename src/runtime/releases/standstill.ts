@@ -4,7 +4,7 @@
  */
 import { formatDuration } from "#base/duration";
 import type { ReleaseFinding, ReleaseSample } from "./samples.ts";
-import { type ReleaseCohort, type ReleaseTally, totalOf } from "./tally.ts";
+import { type ReleaseCohort, type ReleaseTally, sumTallyCounter } from "./tally.ts";
 
 /**
  * The new deployment is worse if it has more than this many times the old deployment's stuck calls,
@@ -25,14 +25,14 @@ const STANDSTILL_CHANCE = 0.001;
  * A call that blocks all other calls counts against a release after it has been failing for this
  * long, which is seven attempts under the default retry policy.
  */
-export const BLOCKED_MS = 30_000;
+export const BLOCKING_FAILURE_MS = 30_000;
 /** Allowance for clock skew: the previous call may have ended on a node whose clock is ahead. */
 const SKEW_MS = 2_000;
 
 export function compareStuckCalls(tally: ReleaseTally, percent: number) {
   // The count of stuck calls can be negative, since a call may fail before the counted minutes and
   // recover within them.
-  const countOf = (isNew: boolean) => Math.max(0, totalOf(tally, isNew, "stuck"));
+  const countOf = (isNew: boolean) => Math.max(0, sumTallyCounter(tally, isNew, "stuck"));
   const [own, old] = [countOf(true), countOf(false)];
   const isWorse = own * (100 - percent) > STUCK_FACTOR * old * percent;
   return { own, old, isWorse, text: `${own} on the new deployment, and ${old} on the old one` };
@@ -50,9 +50,9 @@ export function findStandstill({
 }: ReleaseSample): readonly ReleaseFinding[] {
   const { percent, handler, old } = figures;
   const stuck = compareStuckCalls(tally, percent);
-  const oldCount = totalOf(recent, false, "succeeded");
+  const oldCount = sumTallyCounter(recent, false, "succeeded");
   const standsStill =
-    totalOf(recent, true, "succeeded") === 0 &&
+    sumTallyCounter(recent, true, "succeeded") === 0 &&
     oldCount * percent >= MISSED_CALLS_MIN * (100 - percent);
   const isRare = ((old.failed + 1) / old.calls) ** stuck.own < STANDSTILL_CHANCE;
   if (!(standsStill && isRare && stuck.isWorse && stuck.own > stuck.old)) return [];
@@ -72,7 +72,7 @@ export function findStandstill({
  *
  * @param samples the samples of all steps, since the call may have begun at an earlier share
  */
-export function findBlocker(
+export function findBlockingCall(
   samples: readonly ReleaseSample[],
   nowMs: number,
 ): ReleaseFinding | undefined {
@@ -81,14 +81,16 @@ export function findBlocker(
   for (const { figures, cohorts } of own) {
     for (const { handler, progress } of cohorts) {
       const { blocks, blockedSinceMs: sinceMs } = progress ?? {};
-      if (blocks === undefined || sinceMs === undefined || nowMs < sinceMs + BLOCKED_MS) continue;
+      if (blocks === undefined || sinceMs === undefined || nowMs < sinceMs + BLOCKING_FAILURE_MS)
+        continue;
       const queue = queueOf({ handler, progress });
       const peers = all.filter((each) => queueOf(each) === queue);
       if (peers.some((each) => (each.progress?.movedAtMs ?? 0) > sinceMs + SKEW_MS)) continue;
       // Skip if calls on the old deployment are stuck too. For a virtual object, skip if the old
       // deployment has any calls, since the two deployments can then be compared.
       const count = blocks === "key" ? "calls" : "stuck";
-      if (peers.reduce((sum, { whole }) => sum + totalOf(whole, false, count), 0) > 0) continue;
+      if (peers.reduce((sum, { whole }) => sum + sumTallyCounter(whole, false, count), 0) > 0)
+        continue;
       const duration = formatDuration(Math.floor((nowMs - sinceMs) / 1_000) * 1_000);
       const text =
         `A call of ${handler} or its callee has been failing on the new deployment for ` +
@@ -108,7 +110,7 @@ function queueOf({ handler, progress }: { handler: string; progress?: ReleaseCoh
 }
 
 /** Whether most recent calls fail on the old deployment, so that the new code is not to blame. */
-export function hasOutage(samples: readonly ReleaseSample[]): boolean {
+export function hasOldDeploymentOutage(samples: readonly ReleaseSample[]): boolean {
   const recent = samples.filter(({ figures }) => figures.handler === null && figures.is_recent);
   const sum = (count: "calls" | "failed") =>
     recent.reduce((total, { figures }) => total + figures.old[count], 0);

@@ -2,9 +2,9 @@
  * Call counters for the old and the new deployment of a gradual release. Each deployment's calls
  * are hashed into groups, and a tally has one cell of counters for each deployment and group.
  */
-import type { SideFigures } from "#core/api-types/releases";
-import type { ReleaseBlocker } from "#core/model/index";
-import { GROUP_COUNT } from "#runtime/schema/split";
+import type { ReleaseSideStats } from "#core/api-types/releases";
+import type { BlockingCaller } from "#core/model/index";
+import { TALLY_GROUP_COUNT } from "#runtime/schema/split";
 
 /**
  * The offset of each counter in a cell. `logMs` is the sum of the logarithms of the `timed`
@@ -28,20 +28,20 @@ const GROUP_LENGTH = Object.keys(COUNTER_OFFSETS).length;
  * Number of counter cells in a tally. The cells of the new deployment come first, followed by those
  * of the old deployment.
  */
-export const CELL_COUNT = 2 * GROUP_COUNT;
+export const TALLY_CELL_COUNT = 2 * TALLY_GROUP_COUNT;
 
 export type ReleaseTally = number[];
 
 export function emptyTally(): ReleaseTally {
-  return new Array<number>(CELL_COUNT * GROUP_LENGTH).fill(0);
+  return new Array<number>(TALLY_CELL_COUNT * GROUP_LENGTH).fill(0);
 }
 
-export function cellOf(isNew: boolean, group: number): number {
-  return isNew ? group : GROUP_COUNT + group;
+export function tallyCellIndex(isNew: boolean, group: number): number {
+  return isNew ? group : TALLY_GROUP_COUNT + group;
 }
 
-export function isNewCell(cell: number): boolean {
-  return cell < GROUP_COUNT;
+export function isNewDeploymentCell(cell: number): boolean {
+  return cell < TALLY_GROUP_COUNT;
 }
 
 export function readCounter(tally: ReleaseTally, cell: number, count: TallyCounter): number {
@@ -76,8 +76,8 @@ export function sumTallies(tallies: readonly ReleaseTally[]): ReleaseTally {
  * such a call may be missing from the tally: it was before the recent minutes, or on a node that
  * has restarted since.
  */
-export function withMissedCalls(tally: ReleaseTally): ReleaseTally {
-  for (let cell = 0; cell < CELL_COUNT; cell++) {
+export function withUncountedStarts(tally: ReleaseTally): ReleaseTally {
+  for (let cell = 0; cell < TALLY_CELL_COUNT; cell++) {
     const of = (count: TallyCounter) => readCounter(tally, cell, count);
     const missed = Math.max(of("succeeded") + of("terminal"), of("failed")) - of("calls");
     if (missed > 0) addToCounter(tally, cell, "calls", missed);
@@ -85,15 +85,15 @@ export function withMissedCalls(tally: ReleaseTally): ReleaseTally {
   return tally;
 }
 
-export function totalOf(tally: ReleaseTally, isNew: boolean, count: TallyCounter): number {
+export function sumTallyCounter(tally: ReleaseTally, isNew: boolean, count: TallyCounter): number {
   let total = 0;
-  for (let group = 0; group < GROUP_COUNT; group++)
-    total += readCounter(tally, cellOf(isNew, group), count);
+  for (let group = 0; group < TALLY_GROUP_COUNT; group++)
+    total += readCounter(tally, tallyCellIndex(isNew, group), count);
   return total;
 }
 
-export function figuresOf(tally: ReleaseTally, isNew: boolean): SideFigures {
-  const total = (count: TallyCounter) => totalOf(tally, isNew, count);
+export function sideFiguresOf(tally: ReleaseTally, isNew: boolean): ReleaseSideStats {
+  const total = (count: TallyCounter) => sumTallyCounter(tally, isNew, count);
   const typicalMs = Math.expm1(total("logMs") / total("timed"));
   return {
     calls: total("calls"),
@@ -128,7 +128,7 @@ export interface CohortProgress {
   /**
    * Set if each call of the handler blocks the other calls of its key or singleton until it ends.
    */
-  blocks?: ReleaseBlocker["blocks"] | undefined;
+  blocks?: BlockingCaller["blocks"] | undefined;
   /**
    * The last time that a call which blocks other calls ended, or continued after a failure, on
    * either deployment.

@@ -1,30 +1,36 @@
 import type { Clock } from "#base/clock";
 import { type AttemptEvent, divideList, type InvocationResult } from "#core/model/index";
-import type { AttemptResult, Trial, TrialFailure, TrialInfo, Trials } from "#runtime/invoker/index";
+import type {
+  AttemptResult,
+  ReleaseTrial,
+  ReleaseTrialFailure,
+  ReleaseTrialInfo,
+  ReleaseTrialTracker,
+} from "#runtime/invoker/index";
 import { type Release, releaseNameOf } from "#runtime/schema/release";
-import { BLOCKED_MS } from "./standstill.ts";
+import { BLOCKING_FAILURE_MS } from "./standstill.ts";
 import {
   addDuration,
   addToCounter,
   type CohortProgress,
-  cellOf,
   emptyTally,
   type ReleaseCohort,
   type ReleaseTally,
   sumTallies,
   type TallyCounter,
+  tallyCellIndex,
 } from "./tally.ts";
 
 /** Only calls that began during this many of the latest steps are counted. */
 const STEPS_KEPT = 4;
-/** Handlers beyond this number are counted together, as `OTHER_HANDLERS`. */
+/** Handlers beyond this number are counted together, as `OTHER_HANDLERS_LABEL`. */
 const HANDLERS_MAX = 64;
 /**
  * Most handlers that are counted separately if their calls block other calls. It exceeds
  * `HANDLERS_MAX`, since a single such call can trigger a rollback.
  */
 const BLOCKERS_MAX = 256;
-export const OTHER_HANDLERS = "other handlers";
+export const OTHER_HANDLERS_LABEL = "other handlers";
 const WINDOW_MS = 60_000;
 /**
  * New processes are slow, so attempts that end this soon after the start of a release are not
@@ -57,8 +63,8 @@ class CohortCounts {
  * Follows one attempt, and adds its start, duration and outcome to the counters for its handler and
  * release step.
  */
-class OpenTrial implements Trial {
-  readonly #info: TrialInfo;
+class OpenTrial implements ReleaseTrial {
+  readonly #info: ReleaseTrialInfo;
   readonly #counts: CohortCounts;
   /**
    * If a handler's call blocks other calls while this attempt runs, the progress counters of that
@@ -72,7 +78,7 @@ class OpenTrial implements Trial {
   #isTerminal: boolean;
 
   constructor(
-    info: TrialInfo,
+    info: ReleaseTrialInfo,
     counts: CohortCounts,
     blocker: CohortProgress | undefined,
     clock: Clock,
@@ -82,7 +88,7 @@ class OpenTrial implements Trial {
     this.#counts = counts;
     this.#clock = clock;
     this.#isNew = info.deploymentId === info.release.deploymentId;
-    this.#cell = cellOf(this.#isNew, info.group);
+    this.#cell = tallyCellIndex(this.#isNew, info.group);
     this.#isTerminal = info.output !== undefined && this.#isFailure(info.output);
     this.#startMs = clock.monotonicMs();
     if (info.isFirst) this.#count("calls");
@@ -105,7 +111,7 @@ class OpenTrial implements Trial {
     return result.kind === "failure" || (parts.length > 0 && !divideList(result.value, parts));
   }
 
-  end(result: AttemptResult | "abandoned", failure?: TrialFailure): void {
+  end(result: AttemptResult | "abandoned", failure?: ReleaseTrialFailure): void {
     const { isFirst, isRetry } = this.#info;
     const { open, progress } = this.#counts;
     open.delete(this);
@@ -129,10 +135,10 @@ class OpenTrial implements Trial {
     if (this.#isNew && !isFirst) progress.endedLater++;
   }
 
-  #stayStuck({ next, sinceMs }: TrialFailure): void {
+  #stayStuck({ next, sinceMs }: ReleaseTrialFailure): void {
     if (!this.#info.isRetry) this.#count("stuck");
     const blocker = this.#blocker;
-    const mayRecover = next === "retry" && this.#clock.nowMs() < sinceMs + BLOCKED_MS;
+    const mayRecover = next === "retry" && this.#clock.nowMs() < sinceMs + BLOCKING_FAILURE_MS;
     if (blocker !== undefined && this.#isNew && !mayRecover)
       blocker.blockedSinceMs = Math.max(blocker.blockedSinceMs ?? 0, sinceMs);
   }
@@ -186,7 +192,7 @@ type Steps = Map<number, Map<string, CohortCounts>>;
  * nodes. The counts are in memory only. A node that restarts loses the counts of both sides
  * equally, so the comparison just takes longer.
  */
-export class TrialCounts implements Trials {
+export class ReleaseCallCounter implements ReleaseTrialTracker {
   readonly #clock: Clock;
   readonly #releases = new Map<string, Steps>();
 
@@ -194,7 +200,7 @@ export class TrialCounts implements Trials {
     this.#clock = clock;
   }
 
-  begin(info: TrialInfo): Trial | undefined {
+  begin(info: ReleaseTrialInfo): ReleaseTrial | undefined {
     const { release, step } = info;
     if (step < firstKeptStep(release)) return undefined;
     const steps = entryOf(this.#releases, releaseNameOf(release), (): Steps => new Map());
@@ -205,7 +211,7 @@ export class TrialCounts implements Trials {
         : undefined;
     const blocker = info.blocker && find(info.blocker.handler, BLOCKERS_MAX)?.progress;
     const counts =
-      find(info.handler) ?? entryOf(handlers, OTHER_HANDLERS, () => new CohortCounts());
+      find(info.handler) ?? entryOf(handlers, OTHER_HANDLERS_LABEL, () => new CohortCounts());
     if (blocker !== undefined) blocker.blocks = info.blocker?.blocks;
     return new OpenTrial(info, counts, blocker, this.#clock);
   }

@@ -1,13 +1,18 @@
 /** Decides whether a running release advances, waits or is rolled back. */
 import { formatDuration } from "#base/duration";
-import type { ReleaseFigures, SideFigures } from "#core/api-types/releases";
-import { lastChangeOf, type Release } from "#runtime/schema/release";
+import type { ReleaseSideStats, ReleaseStats } from "#core/api-types/releases";
+import { lastReleaseChange, type Release } from "#runtime/schema/release";
 import type { ReleaseDecision } from "#runtime/schema/release-changes";
-import { WAITS_AFTER_RESTORE } from "./after-restore.ts";
-import { chanceOf } from "./chance.ts";
-import { type ReleaseFinding, type ReleaseSample, samplesOf } from "./samples.ts";
-import { compareStuckCalls, findBlocker, findStandstill, hasOutage } from "./standstill.ts";
-import { type ReleaseCohort, type TallyCounter, totalOf } from "./tally.ts";
+import { RESTORED_RELEASE_WAIT_TEXT } from "./after-restore.ts";
+import { pValueUpperBound } from "./chance.ts";
+import { buildReleaseSamples, type ReleaseFinding, type ReleaseSample } from "./samples.ts";
+import {
+  compareStuckCalls,
+  findBlockingCall,
+  findStandstill,
+  hasOldDeploymentOutage,
+} from "./standstill.ts";
+import { type ReleaseCohort, sumTallyCounter, type TallyCounter } from "./tally.ts";
 
 /**
  * A failure rate is worse if it is at least `RATE_FACTOR` times the old side's rate, and at least
@@ -42,7 +47,7 @@ export interface ReleaseVerdict {
    * Call statistics of both deployments at the current traffic share: first for all handlers
    * together, then for each handler.
    */
-  readonly figures: readonly ReleaseFigures[];
+  readonly figures: readonly ReleaseStats[];
   /** Exactly one of `decision` and `waitsFor` is set. */
   readonly decision?: ReleaseDecision;
   readonly waitsFor?: string;
@@ -67,7 +72,7 @@ export function judgeRelease(
   nowMs: number,
   isInherited = false,
 ): ReleaseVerdict {
-  const samples = samplesOf(release, cohorts);
+  const samples = buildReleaseSamples(release, cohorts);
   const present = samples.filter(
     ({ step, figures }) => step === release.history.length - 1 && !figures.is_recent,
   );
@@ -79,8 +84,8 @@ export function judgeRelease(
   const clearOnes = findings.filter((each) =>
     isBelow(CLEAR_CHANCE[each.figures.is_recent ? "recent" : "whole"], each),
   );
-  const blocker = findBlocker(samples, nowMs);
-  const isCompared = lastChangeOf(release).percent < 100 && !hasOutage(samples);
+  const blocker = findBlockingCall(samples, nowMs);
+  const isCompared = lastReleaseChange(release).percent < 100 && !hasOldDeploymentOutage(samples);
   // Prefer a finding about one handler, which helps the operator more than the total.
   const clear =
     clearOnes.find((each) => each.figures.handler !== null) ??
@@ -97,7 +102,7 @@ export function judgeRelease(
   }
   const doubt = findings.find((each) => isBelow(DOUBTFUL_CHANCE, each));
   const problem = doubt?.text ?? blocker?.text ?? present.flatMap(findAllFailed).at(-1);
-  if (isInherited) return { figures, problem, waitsFor: WAITS_AFTER_RESTORE };
+  if (isInherited) return { figures, problem, waitsFor: RESTORED_RELEASE_WAIT_TEXT };
   if (doubt === undefined) return { figures, problem, ...advanceOrWait(release, present, nowMs) };
   return { figures, problem, waitsFor: `More calls, to tell whether this is chance: ${problem}` };
 }
@@ -114,7 +119,7 @@ function advanceOrWait(
 ): Omit<ReleaseVerdict, "figures"> {
   const { figures, recent, cohorts } = present[0] as ReleaseSample;
   const { steps, stepMs, callsMin } = release.policy;
-  const { percent, atMs } = lastChangeOf(release);
+  const { percent, atMs } = lastReleaseChange(release);
   if (steps.length === 0) {
     const isCompared = percent > 0 && percent < 100;
     const note = isCompared
@@ -163,7 +168,7 @@ function findUnended({ figures, cohorts }: ReleaseSample, callsMin: number): rea
   });
 }
 
-function endedOf({ succeeded, terminal }: SideFigures): number {
+function endedOf({ succeeded, terminal }: ReleaseSideStats): number {
   return succeeded + terminal;
 }
 
@@ -172,7 +177,7 @@ function endedOf({ succeeded, terminal }: SideFigures): number {
  * for a rollback.
  */
 function findAllFailed({ figures: { new: own, old, handler } }: ReleaseSample): readonly string[] {
-  const badOf = ({ failed, terminal }: SideFigures) => Math.max(failed, terminal);
+  const badOf = ({ failed, terminal }: ReleaseSideStats) => Math.max(failed, terminal);
   const isAllBad = badOf(own) >= Math.max(WARNING_CALLS_MIN, own.calls - 1);
   if (!isAllBad || RATE_FACTOR * badOf(old) > old.calls) return [];
   const calls = handler === null ? "calls" : `calls of ${handler}`;
@@ -203,7 +208,7 @@ function findWorse(
   ): ReleaseFinding => ({
     text: figures.is_recent ? `${text}, in the last two minutes` : text,
     figures,
-    chance: isCertain ? 0 : chanceOf(tally, amount, base, percent / 100),
+    chance: isCertain ? 0 : pValueUpperBound(tally, amount, base, percent / 100),
   });
   // Scale the required difference in failure rates by the fraction of calls that have an outcome,
   // since calls in progress dilute the rate.
@@ -221,7 +226,7 @@ function findWorse(
   });
   const [ms, oldMs] = [own.typical_ms ?? 0, old.typical_ms ?? Number.POSITIVE_INFINITY];
   const isSlower = ms >= slowdownMax * oldMs && ms >= oldMs + SLOWER_MS_MIN;
-  if (!isSlower || totalOf(tally, true, "timed") < TIMED_CALLS_MIN) return findings;
+  if (!isSlower || sumTallyCounter(tally, true, "timed") < TIMED_CALLS_MIN) return findings;
   const times = `${ms} ms on the new deployment, and ${oldMs} ms on the old one`;
   return [...findings, found("logMs", "timed", `Typical ${calls} took ${times}`)];
 }

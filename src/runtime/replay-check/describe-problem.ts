@@ -3,7 +3,7 @@
 import type { ReplayedStep, ReplayProblem } from "#core/api-types/replay-check";
 import { describeEntry, traitsOfCommand } from "#core/journal/index";
 import type { InvocationId, JournalEntry } from "#core/model/index";
-import { type RecordedCall, stepsOf } from "./recorded-call.ts";
+import { type RecordedCall, replayStepsOf } from "./recorded-call.ts";
 import type { ReplayDifference } from "./verdict.ts";
 
 /** The problem that a replay found in one call. */
@@ -21,7 +21,7 @@ export function describeProblem(
   { step, message, attempted: taken, hasThrown }: ReplayDifference,
 ): ReplayFinding {
   // A difference at step 0, the input, concerns the whole call, so no step is named.
-  const entry = step === undefined || step === 0 ? undefined : stepsOf(entries)[step];
+  const entry = step === undefined || step === 0 ? undefined : replayStepsOf(entries)[step];
   if (entry === undefined) {
     const problem = `${step === undefined ? "after the last step: " : ""}${message.trim()}`;
     return { sort: problem, details: { problem, step } };

@@ -5,8 +5,8 @@ export { type CallSelection, findCalls, type QueryRows, readJournal } from "./re
 export {
   type ReplayedCall,
   type ReplayRequest,
-  ReplayUnanswered,
+  ReplayResponseError,
   replayCalls,
 } from "./replay-calls.ts";
 export { type PostToDeployment, ReplayTarget } from "./replay-target.ts";
-export { type ReplayVerdict, verdictOf } from "./verdict.ts";
+export { type ReplayVerdict, toReplayDifference } from "./verdict.ts";

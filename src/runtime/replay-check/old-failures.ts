@@ -46,7 +46,7 @@ export async function readOldFailures(
  * Whether the call already fails on the old code in the way that the replay found. A failure inside
  * a step does not count, since the old code did reach that step.
  */
-export function failsAlready(
+export function failsOnOldCode(
   { isStopped, awaiting }: Omit<RecordedCall, "entries">,
   {
     journalLength,

@@ -57,7 +57,7 @@ const GUARD: JournalEntry = {
  * Returns the steps to replay, starting with the input. The output is left out, since new code may
  * return a different result.
  */
-export function stepsOf(entries: readonly JournalEntry[]): readonly JournalEntry[] {
+export function replayStepsOf(entries: readonly JournalEntry[]): readonly JournalEntry[] {
   return entries.filter(({ type }) => !isNotificationType(type) && type !== COMMAND_TYPES.output);
 }
 
@@ -66,7 +66,7 @@ export function stepsOf(entries: readonly JournalEntry[]): readonly JournalEntry
  * handler. The SDK never gets past the guard, so it is still replaying when it stops. It therefore
  * runs no function in `ctx.run`, even if that step's result is missing.
  */
-export function guardedJournal(
+export function journalWithGuardStep(
   entries: readonly JournalEntry[],
   count: number,
 ): readonly JournalEntry[] {
@@ -78,7 +78,7 @@ export function guardedJournal(
 }
 
 /** Rebuilds the state as the handler first read it, without the handler's later writes. */
-export function stateOf(entries: readonly JournalEntry[]): {
+export function rebuildInitialState(entries: readonly JournalEntry[]): {
   readonly entries: readonly (readonly [key: string, value: Uint8Array])[];
   readonly partial: boolean;
 } {

@@ -1,7 +1,7 @@
-import type { CodeNeed, ReplayReport } from "#core/api-types/replay-check";
+import type { CodeDependents, ReplayReport } from "#core/api-types/replay-check";
 import type { InvocationId } from "#core/model/index";
 import { describeProblem, type ReplayFinding } from "./describe-problem.ts";
-import { failsAlready, readOldFailures } from "./old-failures.ts";
+import { failsOnOldCode, readOldFailures } from "./old-failures.ts";
 import type { RecordedCall } from "./recorded-call.ts";
 import {
   type CallSelection,
@@ -22,7 +22,7 @@ export interface ReplayRequest extends Omit<CallSelection, "services" | "alsoDep
    * The calls, schedules and subscriptions that still need a handler, as counted by a node. For
    * those without recorded steps, the check only verifies that the new code has their handler.
    */
-  readonly needs?: readonly CodeNeed[] | undefined;
+  readonly needs?: readonly CodeDependents[] | undefined;
   /** The deployment that is registered at the address of the new code, if there is one. */
   readonly replaces?: string | undefined;
   /** Calls whose journal is larger than this are skipped. */
@@ -48,7 +48,7 @@ export interface ReplayedCall {
 /**
  * Thrown when the new code does not respond properly, so that the outcome of a replay is unknown.
  */
-export class ReplayUnanswered extends Error {}
+export class ReplayResponseError extends Error {}
 
 /** A call that the new code fails to replay. */
 interface Broken {
@@ -126,7 +126,7 @@ async function replayOne(
   const recorded = { ...call, entries };
   const verdict: ReplayVerdict = await target.replay(recorded).catch((cause: Error) => {
     const name = `${call.target.service}/${call.target.handler}`;
-    throw new ReplayUnanswered(`${name} cannot repeat ${call.id}: ${cause.message}`, { cause });
+    throw new ReplayResponseError(`${name} cannot repeat ${call.id}: ${cause.message}`, { cause });
   });
   const info = { id: call.id, journalLength: entries.length };
   if (verdict.kind === "same") {
@@ -154,7 +154,7 @@ async function noteBroken(
     excusable.map(({ call }) => call.id),
   );
   for (const { call, finding, ...replay } of broken) {
-    const isOld = failsAlready(call, replay, old.get(call.id));
+    const isOld = failsOnOldCode(call, replay, old.get(call.id));
     draft.note(call.target, { example: call.id, count: 1, finding, isOld });
   }
 }

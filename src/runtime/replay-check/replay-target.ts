@@ -14,7 +14,7 @@ import {
 } from "#core/service-protocol/index";
 import type { Transport } from "#runtime/invoker/index";
 import { createTransport, deploymentPath, encodeReplay, fetchOnce } from "#runtime/invoker/index";
-import { guardedJournal, type RecordedCall, stateOf } from "./recorded-call.ts";
+import { journalWithGuardStep, type RecordedCall, rebuildInitialState } from "./recorded-call.ts";
 import { type HandlerStop, judgeReplay, type ReplayVerdict } from "./verdict.ts";
 
 /** Sends a POST request to a deployment, and resolves with the response whatever its status. */
@@ -127,7 +127,7 @@ export class ReplayTarget {
   /** Runs the handler with the first `count` steps of a call, and returns how it stopped. */
   async #run(call: RecordedCall, { count, version, randomSeed }: RunOptions): Promise<HandlerStop> {
     const { id, target, createdAtMs, idempotencyKey, limitKey } = call;
-    const entries = guardedJournal(call.entries, count);
+    const entries = journalWithGuardStep(call.entries, count);
     const input = {
       ...{ target, entries, createdAtMs, randomSeed, limitKey, idempotencyKey },
       ...{
@@ -137,7 +137,7 @@ export class ReplayTarget {
       },
     };
     const nowMs = Date.now();
-    const state = stateOf(entries);
+    const state = rebuildInitialState(entries);
     const body = Buffer.concat(encodeReplay(id, input, { version, state, retryCount: 0, nowMs }));
     const contentType = invocationContentType(version);
     const answer = await this.#exchange({

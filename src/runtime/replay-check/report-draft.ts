@@ -1,4 +1,8 @@
-import type { HandlerReport, ReplayProblem, ReplayReport } from "#core/api-types/replay-check";
+import type {
+  HandlerReplayReport,
+  ReplayProblem,
+  ReplayReport,
+} from "#core/api-types/replay-check";
 import type { ReplayFinding } from "./describe-problem.ts";
 
 /** The replay outcome of a set of similar calls. */
@@ -38,7 +42,7 @@ export class ReplayReportDraft {
 
   finish(): ReplayReport {
     const handlers = [...this.#handlers].map(
-      ([handler, { calls, problems, old }]): HandlerReport => ({
+      ([handler, { calls, problems, old }]): HandlerReplayReport => ({
         handler,
         calls,
         problems: [...problems.values()],

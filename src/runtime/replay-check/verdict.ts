@@ -2,7 +2,7 @@
 import { COMMAND_TYPES, type JournalEntry, nameOfCommand, type SignalId } from "#core/model/index";
 import type { ErrorMessage } from "#core/service-protocol/index";
 import { findIgnoredSignal } from "./awaited-signals.ts";
-import { type RecordedCall, stepsOf } from "./recorded-call.ts";
+import { type RecordedCall, replayStepsOf } from "./recorded-call.ts";
 
 /** The result of replaying a recorded call against new code. */
 export type ReplayVerdict =
@@ -50,14 +50,14 @@ const WAITS = "The handler now waits before this step, for something that had no
  * signal of the recorded call.
  */
 export async function judgeReplay(call: RecordedCall, rehearse: Rehearse): Promise<ReplayVerdict> {
-  const steps = stepsOf(call.entries);
+  const steps = replayStepsOf(call.entries);
   const count = steps.length;
   const stop = await rehearse(count);
   if (isAtGuard(stop, count)) return SAME;
   const failure = "suspension" in stop || waitsForRun(stop, steps) ? undefined : stop;
   const hasThrown = failure !== undefined && failure.code !== JOURNAL_MISMATCH;
   if (failure !== undefined && (failure.relatedCommandIndex ?? count) < count) {
-    return verdictOf(failure);
+    return toReplayDifference(failure);
   }
   const step = await findStepNotReached(count, rehearse);
   if (!hasThrown && step !== undefined) return { kind: "differs", step, message: WAITS };
@@ -78,7 +78,7 @@ function ignores(signal: SignalId): string {
 }
 
 /** Converts the error that the SDK reports for a handler into a difference. */
-export function verdictOf(
+export function toReplayDifference(
   failure: Pick<ErrorMessage, "code" | "message"> & Partial<ErrorMessage>,
 ): ReplayDifference {
   const { code, message, relatedCommandIndex: step, relatedCommandType: type } = failure;

@@ -8,7 +8,7 @@ import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
 import type {
   ContractField,
   FindContractPath,
-  HandlerMessages,
+  HandlerMessageLookups,
 } from "#core/model/json/contract-path";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { handlerFlowOf } from "./service-flow.ts";
@@ -24,7 +24,7 @@ export interface ServiceContract {
    *
    * @param handlers all handlers of the service, since a method maps to at most one of them
    */
-  messagesOf(handler: string, handlers: readonly string[]): HandlerMessages | undefined;
+  messagesOf(handler: string, handlers: readonly string[]): HandlerMessageLookups | undefined;
 }
 
 type PathField = Extract<TemplateField, { readonly kind: "path" }>;
@@ -50,9 +50,9 @@ const TYPE_WORDS: Readonly<Record<ContractField["type"], string>> = {
  * @param isAllowed whether all nodes resolve paths this way. It is called on each read, since
  *   finishing an upgrade creates no new registry snapshot.
  */
-export function withContract(
+export function bindFlowToContract(
   flow: HandlerFlow,
-  messages: () => HandlerMessages | undefined,
+  messages: () => HandlerMessageLookups | undefined,
   isAllowed: () => boolean,
 ): HandlerFlow {
   const found = Object.values(pathsOf(flow)).flat().length > 0 ? messages() : undefined;
@@ -123,7 +123,7 @@ export function findContractMismatches(
 
 function checkFlow(
   flow: HandlerFlow,
-  messages: () => HandlerMessages | undefined,
+  messages: () => HandlerMessageLookups | undefined,
   where: string,
 ): readonly string[] {
   return Object.entries(pathsOf(flow)).flatMap(([metadata, fields]) =>
@@ -156,7 +156,7 @@ function checkName({ type, hasPresence, defaultValue }: ContractField): string |
  */
 function checkAbout(
   { options, metadata }: StoredService | StoredHandler,
-  messages: () => readonly (HandlerMessages | undefined)[],
+  messages: () => readonly (HandlerMessageLookups | undefined)[],
   where: string,
 ): readonly string[] {
   const { fields } = parseAboutFields(options.about ?? metadata?.[ABOUT_METADATA] ?? "");

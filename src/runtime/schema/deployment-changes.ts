@@ -1,8 +1,8 @@
 import { ServerError } from "#core/errors/index";
 import type { DeploymentId, Manifest } from "#core/model/index";
 import { sameAddressMatcher } from "./deployment-address.ts";
-import { guardUri, revealUri } from "./deployment-secrets.ts";
-import { carrySettings } from "./lasting-settings.ts";
+import { maskUriSecrets, revealUri } from "./deployment-secrets.ts";
+import { carryOverExpirySettings } from "./lasting-settings.ts";
 import { canaryDeploymentsOf, latestRevisionsOf, newestRevisionsOf } from "./latest-services.ts";
 import { checkServices } from "./manifest-check.ts";
 import {
@@ -116,7 +116,7 @@ export function registerDeployment(
   const known = findDeployments(document, registration, context.routingHeaders);
   const present = known[0];
   if (present !== undefined && !registration.isForced) {
-    requireRepeatable(document, present, registration.release);
+    checkReregistration(document, present, registration.release);
     return { document, deployment: present, outcome: "unchanged" };
   }
   if (known.length > 1) {
@@ -164,7 +164,7 @@ export function registerDeployment(
  *
  * @throws ServerError `RELEASE_ENDED`, `RELEASE_RUNNING`
  */
-export function requireRepeatable(
+export function checkReregistration(
   document: SchemaDocument,
   known: StoredDeployment,
   requested: RequestedReleaseSettings | undefined,
@@ -246,13 +246,13 @@ export function importDeployment(document: SchemaDocument, imported: ImportedDep
 }
 
 function withRegistered(before: SchemaDocument, deployment: StoredDeployment) {
-  const document = carrySettings(before, withDeployment(before, deployment));
+  const document = carryOverExpirySettings(before, withDeployment(before, deployment));
   return { document, deployment: requireDeployment(document, deployment.id) };
 }
 
 /**
  * Removes deployments; the next lower revisions of their services become the latest. Calls that
- * were accepted before may still go there, until `forgetRemoved`.
+ * were accepted before may still go there, until `purgeRemovedDeployments`.
  *
  * @throws ServerError `DEPLOYMENT_NOT_FOUND`, `RELEASE_RUNNING`
  */
@@ -273,7 +273,7 @@ export function deleteDeployments(
     }),
   );
   // Remove all deployments in one step, since partitions never see the intermediate revisions.
-  return carrySettings(document, {
+  return carryOverExpirySettings(document, {
     ...document,
     deployments: document.deployments.filter((other) => !gone.has(other)),
     removed: [...document.removed, ...removed],
@@ -296,7 +296,7 @@ function withoutDescription(service: StoredService): StoredService {
 }
 
 /** Drops removed deployments that no call needs any more. */
-export function forgetRemoved(
+export function purgeRemovedDeployments(
   document: SchemaDocument,
   ids: ReadonlySet<DeploymentId>,
 ): SchemaDocument {
@@ -340,7 +340,7 @@ function storedConnection(
   discovered: DiscoveredDeployment,
 ): Omit<StoredDeployment, "id" | "metadata" | "createdAtMs" | "services"> {
   return {
-    ...guardUri(revealUri(connection)),
+    ...maskUriSecrets(revealUri(connection)),
     lambda: lambdaSettingsOf(connection, discovered),
     httpVersion: connection.httpVersion,
     additionalHeaders: connection.additionalHeaders,

@@ -13,7 +13,7 @@ type Address = Pick<ResolvedDeployment, "uri" | "secretUri">;
  * Masks the credentials and query of an address. If it has any, the full address is kept as a
  * secret.
  */
-export function guardUri(whole: string): Address {
+export function maskUriSecrets(whole: string): Address {
   const uri = maskAddress(whole);
   return { uri, secretUri: uri === whole ? undefined : new Secret(whole) };
 }
@@ -34,7 +34,7 @@ export function deploymentCodec(secrets: SecretEncryptor): SecretCodec<StoredDep
     read(stored) {
       const deployment = codec.read(stored);
       const isGuarded = deployment.secretUri !== undefined;
-      return isGuarded ? deployment : { ...deployment, ...guardUri(deployment.uri) };
+      return isGuarded ? deployment : { ...deployment, ...maskUriSecrets(deployment.uri) };
     },
     write(deployment) {
       const stored = codec.write(deployment) as { readonly secretUri?: unknown };

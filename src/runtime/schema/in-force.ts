@@ -2,19 +2,19 @@
 import { formatDuration } from "#base/duration";
 import type { MetadataEffect } from "#core/api-types/registry";
 import {
-  componentOfName,
+  nameToLimitComponent,
   readConcurrencyAndRates,
   type UnitsTemplate,
 } from "#core/model/flow/flow-metadata";
-import type { HandlerGroup } from "#core/model/flow/group-metadata";
+import type { HandlerGroupSettings } from "#core/model/flow/group-metadata";
 import { CALLS_UNIT, readFlowSettings } from "#core/model/index";
 import type { ScopeRule } from "#core/model/services/calling-handler";
 import {
+  LISTED_NAMES_MAX,
   type LimitLevelRules,
   type LimitRules,
-  listSome,
-  NAMES_MAX,
-  printLimit,
+  listFirstNames,
+  printLimitTemplate,
   printTemplate,
 } from "./limit-rules.ts";
 import { objectSettingsOf } from "./object-settings.ts";
@@ -42,14 +42,14 @@ const SINGLETONS = {
  *
  * @param rules undefined if the client may not see the rules
  */
-export function describeInForce(
+export function describeEffectiveSettings(
   service: StoredService,
   rules: LimitRules | undefined,
 ): readonly MetadataEffect[] {
   const own = service.handlers.map((handler) => describeFlow(service, handler, rules));
   const shared = (own[0] ?? []).filter((text) => own.every((texts) => texts.includes(text)));
   const [ofService = [], ...ofHandlers] = describeShortForms(service, rules);
-  const general = [...describeObjects(service), ...describeScope(declaredScopeRule(service))];
+  const general = [...describeObjects(service), ...describeScopeRule(declaredScopeRule(service))];
   return [
     ...[...general, ...ofService, ...shared].map((text) => ({ subject: service.name, text })),
     ...service.handlers.flatMap(({ name }, at) =>
@@ -88,7 +88,7 @@ function describeObjects(service: StoredService): readonly string[] {
   );
 }
 
-export function describeScope(rule: ScopeRule | undefined): readonly string[] {
+export function describeScopeRule(rule: ScopeRule | undefined): readonly string[] {
   return present(
     rule?.isRequired && "calls without a scope are refused",
     rule?.inherits && "a call from a handler inherits the scope of that handler",
@@ -105,7 +105,7 @@ function describeShortForms(service: StoredService, rules: LimitRules | undefine
     const short = readConcurrencyAndRates(declaration);
     if (short === undefined) return [];
     const path = (at === 0 ? [service.name] : [service.name, declaration.name]).map(
-      componentOfName,
+      nameToLimitComponent,
     );
     const pattern = path.join("/");
     const rule = rules?.byRoot.get(path[0] ?? "")?.find((each) => each.pattern === pattern);
@@ -137,7 +137,7 @@ function describeFlow(
   );
   const under = limit && rules ? `, under ${describeRules(rules.levelsOf(limit))}` : "";
   return present(
-    isNamed && limit && `calls count against the limit ${printLimit(limit)}${under}`,
+    isNamed && limit && `calls count against the limit ${printLimitTemplate(limit)}${under}`,
     cost.length > 0 && `each start costs ${printUnits(cost)}`,
     used && `the result says what was used: ${printUnits(used)}`,
     priority !== undefined && `calls have the priority ${priority}`,
@@ -148,9 +148,11 @@ function describeFlow(
 function describeRules(levels: readonly LimitLevelRules[]): string {
   const count = levels.reduce((sum, { rules }) => sum + rules.length, 0);
   const names = levels
-    .flatMap(({ rules }) => rules.slice(0, NAMES_MAX))
+    .flatMap(({ rules }) => rules.slice(0, LISTED_NAMES_MAX))
     .map(({ name, stored }) => (stored?.disabled ? `${name} (disabled)` : name));
-  return count === 0 ? "no rule" : `the rule${count === 1 ? "" : "s"} ${listSome(names, count)}`;
+  return count === 0
+    ? "no rule"
+    : `the rule${count === 1 ? "" : "s"} ${listFirstNames(names, count)}`;
 }
 
 function printUnits(units: UnitsTemplate): string {
@@ -159,7 +161,7 @@ function printUnits(units: UnitsTemplate): string {
     .join(" and ");
 }
 
-function describePolicy({ policy }: HandlerGroup): string {
+function describePolicy({ policy }: HandlerGroupSettings): string {
   const { mode, quietMs, maxWaitMs, itemsMax } = policy;
   if (mode !== "debounce" && mode !== "batch") return SINGLETONS[mode];
   const moments = present(
@@ -171,7 +173,7 @@ function describePolicy({ policy }: HandlerGroup): string {
   return `${effect}, ${moments.join(", or ")}`;
 }
 
-function describeGroupName({ type }: StoredService, { name }: HandlerGroup): string {
+function describeGroupName({ type }: StoredService, { name }: HandlerGroupSettings): string {
   if (name?.some((part) => typeof part !== "string")) {
     return `; each ${printTemplate(name)} is a group`;
   }

@@ -15,12 +15,12 @@ export type {
   DeploymentRegistration,
   DiscoveredDeployment,
 } from "./deployment-changes.ts";
-export { findDeployment, lambdaSettingsOf, requireRepeatable } from "./deployment-changes.ts";
-export { guardUri, revealUri } from "./deployment-secrets.ts";
+export { checkReregistration, findDeployment, lambdaSettingsOf } from "./deployment-changes.ts";
+export { maskUriSecrets, revealUri } from "./deployment-secrets.ts";
 export { filterSnapshot } from "./filter-snapshot.ts";
 export { findFlowChanges } from "./flow-changes.ts";
 export type { ServiceRevision } from "./latest-services.ts";
-export { globOf } from "./limit-rules.ts";
+export { templateToGlob } from "./limit-rules.ts";
 export { resolveServiceOptions, statePreloadOf } from "./resolve.ts";
 export type { FlowRule, RuleDocument, RulePrecondition, RuleWrite } from "./rule-document.ts";
 export { findPatternProblem, nameOfRule } from "./rule-document.ts";
@@ -28,10 +28,10 @@ export { RuleRegistry } from "./rule-registry.ts";
 export type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
 export { SchemaRegistry } from "./schema-registry.ts";
 export { SchemaSnapshot } from "./schema-snapshot.ts";
-export { findFlowProblems, fixedLimits, impliedRules } from "./service-flow.ts";
+export { constantHandlerLimits, findFlowProblems, impliedRules } from "./service-flow.ts";
 export {
+  cachedServiceReports,
   checkContract,
-  currentReports,
   ServiceReports,
   servingRevisions,
 } from "./service-reports.ts";

@@ -10,7 +10,10 @@ import { objectSettingsOf } from "./object-settings.ts";
 import type { SchemaDocument, StoredService } from "./schema-document.ts";
 
 /** Returns the service without the named operator settings, so that its metadata applies again. */
-export function withoutSettings(service: StoredService, names: readonly string[]): StoredService {
+export function withoutOperatorSettings(
+  service: StoredService,
+  names: readonly string[],
+): StoredService {
   const options = Object.entries(service.options).filter(([name]) => !names.includes(name));
   const operatorOptions = service.operatorOptions?.filter((name) => !names.includes(name));
   const isTimeKept = names.includes("expires_after") ? undefined : service.isTimeKept;
@@ -25,7 +28,10 @@ export function withoutSettings(service: StoredService, names: readonly string[]
  * @throws ServerError `INVALID_ARGUMENT` if a registration lacks the `on_expiry` handler that an
  *   operator set
  */
-export function carrySettings(before: SchemaDocument, after: SchemaDocument): SchemaDocument {
+export function carryOverExpirySettings(
+  before: SchemaDocument,
+  after: SchemaDocument,
+): SchemaDocument {
   const earlier = latestRevisionsOf(before);
   const known = new Set(stableDeploymentsOf(before).flatMap(({ services }) => services));
   const replaced = new Map<StoredService, StoredService>();
@@ -57,7 +63,7 @@ export function carrySettings(before: SchemaDocument, after: SchemaDocument): Sc
 function withSettingsOf(old: StoredService, service: StoredService): StoredService {
   const carried = withSettings(service, old.options);
   if (old.isTimeKept !== true) return carried;
-  const own = withoutSettings(carried, ["expires_after"]);
+  const own = withoutOperatorSettings(carried, ["expires_after"]);
   const [ms, keptMs = 0] = [own, old].map((each) => objectSettingsOf(each).expiresAfterMs);
   return ms === undefined || ms >= keptMs ? own : { ...carried, isTimeKept: true };
 }
@@ -65,7 +71,7 @@ function withSettingsOf(old: StoredService, service: StoredService): StoredServi
 function withSettings(service: StoredService, wanted: StoredService["options"]): StoredService {
   if (PERSISTENT_SETTINGS.every((name) => service.options[name] === wanted[name])) return service;
   const names = PERSISTENT_SETTINGS.filter((name) => wanted[name] !== undefined);
-  const { options, operatorOptions = [] } = withoutSettings(service, PERSISTENT_SETTINGS);
+  const { options, operatorOptions = [] } = withoutOperatorSettings(service, PERSISTENT_SETTINGS);
   return {
     ...service,
     options: { ...options, ...Object.fromEntries(names.map((name) => [name, wanted[name]])) },

@@ -1,4 +1,4 @@
-import { isRunning } from "./release.ts";
+import { isReleaseRunning } from "./release.ts";
 import type { SchemaDocument, StoredDeployment, StoredService } from "./schema-document.ts";
 
 /** A service revision and the deployment that serves it. */
@@ -32,7 +32,7 @@ export function stableDeploymentsOf({ deployments }: SchemaDocument): readonly S
 
 /** Returns the new deployments of running releases. No two of them have a service in common. */
 export function canaryDeploymentsOf(document: SchemaDocument): readonly StoredDeployment[] {
-  const ids = (document.releases ?? []).filter(isRunning).map((each) => each.deploymentId);
+  const ids = (document.releases ?? []).filter(isReleaseRunning).map((each) => each.deploymentId);
   return document.deployments.filter(({ id }) => ids.includes(id));
 }
 

@@ -2,7 +2,7 @@
  * Finds the flow-control rules that may apply to a handler, judging only by its `stet.limit`
  * template and not by actual calls.
  */
-import { fitsPattern } from "#base/fits-pattern";
+import { matchesWildcard } from "#base/fits-pattern";
 import type { Template } from "#core/model/flow/call-template";
 import { printBudget, printRate } from "#core/model/flow/rate-text";
 import { CALLS_UNIT, type FlowLimits, readFlowSettings } from "#core/model/index";
@@ -70,7 +70,7 @@ export class LimitRules {
 
   /** Returns the levels of a limit to which at least one rule may apply. */
   levelsOf(limit: readonly Template[]): readonly LimitLevelRules[] {
-    const globs = limit.map(globOf);
+    const globs = limit.map(templateToGlob);
     const levels = globs.map((_, at) => this.#levelOf(globs.slice(0, at + 1)));
     return levels.filter(({ rules }) => rules.length > 0);
   }
@@ -105,7 +105,7 @@ function amountsOf(flow: FlowLimits | undefined): StoredOrImpliedRule["amounts"]
 }
 
 /** Converts one path component of a limit template to a glob, with `*` for each template field. */
-export function globOf(template: Template): string {
+export function templateToGlob(template: Template): string {
   return template.map((part) => (typeof part === "string" ? part : "*")).join("");
 }
 
@@ -114,7 +114,7 @@ function mayMatch(parts: readonly string[], globs: readonly string[]): boolean {
   return parts.every((part, at) => {
     const glob = globs[at] ?? "";
     if (part === "*" || glob === "*" || glob === part) return true;
-    return glob.includes("*") && (fitsPattern(glob, part) || HASH.test(part));
+    return glob.includes("*") && (matchesWildcard(glob, part) || HASH.test(part));
   });
 }
 
@@ -122,18 +122,18 @@ export function printTemplate(template: Template): string {
   return template.map((part) => (typeof part === "string" ? part : `{${part.text}}`)).join("");
 }
 
-export function printLimit(limit: readonly Template[]): string {
+export function printLimitTemplate(limit: readonly Template[]): string {
   return limit.map(printTemplate).join("/");
 }
 
-export const NAMES_MAX = 3;
+export const LISTED_NAMES_MAX = 3;
 
 /**
  * Lists the first few names, as in `a, b, c and 7 more`.
  *
  * @param count the total number of names, if `names` has only the first few
  */
-export function listSome(names: readonly string[], count = names.length): string {
-  const more = count > NAMES_MAX ? ` and ${count - NAMES_MAX} more` : "";
-  return `${names.slice(0, NAMES_MAX).join(", ")}${more}`;
+export function listFirstNames(names: readonly string[], count = names.length): string {
+  const more = count > LISTED_NAMES_MAX ? ` and ${count - LISTED_NAMES_MAX} more` : "";
+  return `${names.slice(0, LISTED_NAMES_MAX).join(", ")}${more}`;
 }

@@ -5,18 +5,18 @@
 
 import { shortenText } from "#core/model/encoding/shorten-text";
 import { compileTemplate } from "#core/model/flow/call-template";
-import { FLOW_METADATA, withoutInput } from "#core/model/flow/flow-metadata";
+import { FLOW_METADATA, flowForCallWithoutInput } from "#core/model/flow/flow-metadata";
 import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
 import { OBJECT_METADATA } from "#core/model/services/object-settings";
 import { suggestKey } from "#platform/config/suggestion";
 import type { ServiceRevision } from "./latest-services.ts";
-import { printLimit } from "./limit-rules.ts";
+import { printLimitTemplate } from "./limit-rules.ts";
 import { objectSettingsOf, objectSettingText } from "./object-settings.ts";
 import type { StoredService } from "./schema-document.ts";
 import { declaredScopeRule, SCOPE_METADATA } from "./scope-rule.ts";
 import { flowDeclarationsOf, handlerFlowOf } from "./service-flow.ts";
 
-export const KNOWN_NAMES: readonly string[] = [
+export const KNOWN_METADATA_NAMES: readonly string[] = [
   ...FLOW_METADATA.map((field) => `stet.${field}`),
   ...Object.values(OBJECT_METADATA),
   SCOPE_METADATA,
@@ -57,7 +57,7 @@ export function findIneffectiveMetadata({
   return [
     ...declarations.flatMap(({ where, metadata }) => [
       ...ourNames(metadata)
-        .filter((name) => !KNOWN_NAMES.includes(name))
+        .filter((name) => !KNOWN_METADATA_NAMES.includes(name))
         .map((name) => describeUnknown(name, where)),
       ...checkAbout(metadata?.[ABOUT_METADATA], where),
     ]),
@@ -80,11 +80,13 @@ function quote(name: string): string {
 
 function describeUnknown(name: string, where: string): string {
   const word = name.replace(OUR_NAME, "").trim().toLowerCase().slice(0, NAME_LENGTH_MAX);
-  const words = KNOWN_NAMES.map((each) => each.replace("stet.", ""));
+  const words = KNOWN_METADATA_NAMES.map((each) => each.replace("stet.", ""));
   const near = suggestKey(word, words) ?? words.find((each) => word.startsWith(each));
   const meant =
     OTHER_WORDS.find(([pattern]) => pattern.test(word))?.[1] ?? (near && `stet.${near}`);
-  const advice = meant ? ` (did you mean ${meant}?)` : `. The names are ${KNOWN_NAMES.join(", ")}`;
+  const advice = meant
+    ? ` (did you mean ${meant}?)`
+    : `. The names are ${KNOWN_METADATA_NAMES.join(", ")}`;
   return `${quote(name)} of the ${where} is unknown, and has no effect${advice}`;
 }
 
@@ -122,7 +124,7 @@ function findLonelyNames(service: StoredService): readonly string[] {
 /**
  * Returns a warning for each template field that may not read the value that it appears to read.
  */
-export function findUnclearFields(service: StoredService): readonly string[] {
+export function findAmbiguousTemplateFields(service: StoredService): readonly string[] {
   const hasScopeRule = declaredScopeRule(service) !== undefined;
   const found = flowDeclarationsOf(service).flatMap(({ name, texts }, at) => {
     const where = at === 0 ? `service ${name}` : `handler ${service.name}/${name}`;
@@ -170,11 +172,12 @@ function findFixedGroups(service: StoredService): readonly string[] {
 function checkExpiryLimit(service: StoredService): readonly string[] {
   const handler = service.handlers.find(({ name }) => name === objectSettingsOf(service).handler);
   const flow = handler && handlerFlowOf(service, handler);
-  const left = flow && withoutInput(flow).limit;
+  const left = flow && flowForCallWithoutInput(flow).limit;
   if (flow?.limit === undefined || left?.length === flow.limit.length) return [];
   return [
     `An expiry calls ${service.name}/${handler?.name} without input, so it counts against ` +
-      `${left ? `only ${printLimit(left)}` : "no limit"} instead of ${printLimit(flow.limit)}. ` +
+      `${left ? `only ${printLimitTemplate(left)}` : "no limit"} ` +
+      `instead of ${printLimitTemplate(flow.limit)}. ` +
       "Give that handler a stet.limit with {scope} or {key}",
   ];
 }

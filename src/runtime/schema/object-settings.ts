@@ -1,5 +1,5 @@
 /** The expiry and index settings of a service, from its metadata or from an operator. */
-import type { Parsed } from "#core/model/flow/call-template";
+import type { ParseResult } from "#core/model/flow/call-template";
 import {
   type IndexField,
   OBJECT_METADATA,
@@ -44,7 +44,10 @@ function readSettings(service: StoredService): ObjectSettings {
       .filter((field) => metadata?.[field] !== undefined)
       .map((field) => `${field} of the handler ${service.name}/${name} belongs on its service`),
   );
-  function read<T>(name: ObjectSettingName, parse: (text: string) => Parsed<T>): T | undefined {
+  function read<T>(
+    name: ObjectSettingName,
+    parse: (text: string) => ParseResult<T>,
+  ): T | undefined {
     const text = objectSettingText(service, name);
     if (text === undefined) return undefined;
     const parsed = findMisplaced(service, name) ?? parse(text);
@@ -67,13 +70,13 @@ function readSettings(service: StoredService): ObjectSettings {
 function findMisplaced(
   { type }: StoredService,
   name: ObjectSettingName,
-): Parsed<never> | undefined {
+): ParseResult<never> | undefined {
   if (type === "service") return { ok: false, problem: "a plain service has no state" };
   if (type !== "workflow" || name === "index") return undefined;
   return { ok: false, problem: "the state of a workflow goes with its retention" };
 }
 
-function readHandler({ handlers }: StoredService, name: string): Parsed<string> {
+function readHandler({ handlers }: StoredService, name: string): ParseResult<string> {
   const handler = handlers.find((each) => each.name === name);
   if (handler?.type === "exclusive") return { ok: true, value: name };
   const problem = handler ? `${name} is a shared handler` : `the service has no handler ${name}`;

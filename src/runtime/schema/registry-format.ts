@@ -9,7 +9,7 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { assert } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Random } from "#base/random";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
 import { type SecretCodec, SecretEncryptor } from "#platform/documents/secret-encryptor";
 import type {
@@ -44,14 +44,14 @@ const PART_BYTES_MIN = 2_048;
 const NONCE_BYTES = 9;
 
 /** A document store that can also read and list this node's local copies, and delete documents. */
-export interface PartStore extends DocumentStore {
+export interface RegistryDocumentStore extends DocumentStore {
   get(name: string): Promise<StoredDocument | undefined>;
   list(prefix: string): Promise<readonly string[]>;
   delete(name: string, expectedVersion: number): Promise<unknown>;
 }
 
 export interface RegistryFormatOptions {
-  readonly documents: PartStore;
+  readonly documents: RegistryDocumentStore;
   readonly random: Random;
   /** Returns the format that the cluster has enabled. Defaults to the newest format. */
   readonly format?: () => number;
@@ -97,7 +97,9 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
    */
   get #hasParts(): boolean {
     const { format } = this.#options;
-    return this.#parts.size > 0 || format === undefined || allows(format(), "deployment-documents");
+    return (
+      this.#parts.size > 0 || format === undefined || formatAllows(format(), "deployment-documents")
+    );
   }
 
   weigh(contents: Uint8Array): number {

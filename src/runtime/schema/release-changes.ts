@@ -1,12 +1,12 @@
 /** Registry changes that start, adjust and end a gradual release. */
 import { ServerError } from "#core/errors/index";
 import type { DeploymentId } from "#core/model/index";
-import { carrySettings } from "./lasting-settings.ts";
+import { carryOverExpirySettings } from "./lasting-settings.ts";
 import { newestRevisionsOf, stableDeploymentsOf } from "./latest-services.ts";
 import {
-  DEFAULT_POLICY,
-  isRunning,
-  lastChangeOf,
+  DEFAULT_RELEASE_POLICY,
+  isReleaseRunning,
+  lastReleaseChange,
   type Release,
   type ReleaseChange,
   type ReleasePolicy,
@@ -85,7 +85,7 @@ export function startRelease(
   requireStartable(document, deployment);
   const latest = newestRevisionsOf(stableDeploymentsOf(document));
   const oldIds = new Set(services.flatMap(({ name }) => latest.get(name)?.deployment.id ?? []));
-  const policy = policyOf(DEFAULT_POLICY, requested);
+  const policy = policyOf(DEFAULT_RELEASE_POLICY, requested);
   const percent = requested.percent ?? policy.steps[0] ?? 0;
   const earlier = findRelease(document, id);
   const atMs = Math.max(Math.floor(nowMs), (earlier?.history[0].atMs ?? 0) + 1);
@@ -119,7 +119,7 @@ export function startRelease(
 function requireStartable(document: SchemaDocument, deployment: StoredDeployment): void {
   const [other] = runningBeside(document, deployment);
   if (other !== undefined) throw stillRunning(other);
-  if ((document.releases ?? []).filter(isRunning).length >= RUNNING_MAX)
+  if ((document.releases ?? []).filter(isReleaseRunning).length >= RUNNING_MAX)
     throw new ServerError("REGISTRY_FULL", `A cluster can have ${RUNNING_MAX} running releases`);
   if (!stableDeploymentsOf(document).some(({ id }) => id === deployment.id)) return;
   throw new ServerError(
@@ -136,7 +136,7 @@ function runningBeside(
 ): readonly Release[] {
   const names = new Set(services.map(({ name }) => name));
   return releases
-    .filter(isRunning)
+    .filter(isReleaseRunning)
     .filter((each) => each.deploymentId === id || each.services.some((name) => names.has(name)));
 }
 
@@ -199,7 +199,7 @@ export function adjustRelease(
   const release = { ...present, policy: policyOf(present.policy, requested), chosenIn };
   const changed = withRelease(document, release);
   // If the share is unchanged, the current step continues and keeps its figures.
-  if (to === undefined || to === lastChangeOf(release).percent) return changed;
+  if (to === undefined || to === lastReleaseChange(release).percent) return changed;
   return applyReleaseDecision(changed, release, { to, by: "operator" }, nowMs);
 }
 
@@ -207,7 +207,7 @@ export function adjustRelease(
  * Changes the share of a running release, or ends it. Ending it again in the same way has no
  * effect.
  *
- * @throws ServerError `RELEASE_ENDED`, `REGISTRY_FULL`, or any error of `carrySettings`
+ * @throws ServerError `RELEASE_ENDED`, `REGISTRY_FULL`, or any error of `carryOverExpirySettings`
  */
 export function applyReleaseDecision(
   document: SchemaDocument,
@@ -215,7 +215,7 @@ export function applyReleaseDecision(
   { to, ...grounds }: ReleaseDecision,
   nowMs: number,
 ): SchemaDocument {
-  const last = lastChangeOf(release);
+  const last = lastReleaseChange(release);
   if (last.state === to) return document;
   requireRunning(release);
   const isShare = typeof to === "number";
@@ -232,12 +232,15 @@ export function applyReleaseDecision(
   const changed = withRelease(document, { ...release, history: [...release.history, change] });
   const deployment = document.deployments.find(({ id }) => id === release.deploymentId);
   if (to !== "promoted" || deployment === undefined) return changed;
-  return carrySettings(document, withDeployment(changed, { ...deployment, isHeld: undefined }));
+  return carryOverExpirySettings(
+    document,
+    withDeployment(changed, { ...deployment, isHeld: undefined }),
+  );
 }
 
 function requireRunning(release: Release): void {
-  if (isRunning(release)) return;
-  const { state } = lastChangeOf(release);
+  if (isReleaseRunning(release)) return;
+  const { state } = lastReleaseChange(release);
   const way =
     state === "promoted"
       ? "To go back, register the old address again with force"
@@ -253,8 +256,8 @@ export function withRelease(document: SchemaDocument, release: Release): SchemaD
     releaseNameOf(each) === name ? release : each,
   );
   const forgotten = all
-    .filter((each) => !isRunning(each) && each.announcedCount === each.history.length)
-    .toSorted((left, right) => lastChangeOf(right).atMs - lastChangeOf(left).atMs)
+    .filter((each) => !isReleaseRunning(each) && each.announcedCount === each.history.length)
+    .toSorted((left, right) => lastReleaseChange(right).atMs - lastReleaseChange(left).atMs)
     .slice(ENDED_MAX);
   return { ...document, releases: all.filter((each) => !forgotten.includes(each)) };
 }

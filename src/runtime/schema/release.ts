@@ -1,5 +1,5 @@
 /** A gradual release as the registry stores it. */
-import type { ReleaseFigures, ReleaseState } from "#core/api-types/releases";
+import type { ReleaseState, ReleaseStats } from "#core/api-types/releases";
 import type { DeploymentId } from "#core/model/index";
 
 export interface ReleasePolicy {
@@ -16,7 +16,7 @@ export interface ReleasePolicy {
   readonly slowdownMax: number;
 }
 
-export const DEFAULT_POLICY: ReleasePolicy = {
+export const DEFAULT_RELEASE_POLICY: ReleasePolicy = {
   steps: [5, 25, 50],
   stepMs: 5 * 60_000,
   callsMin: 100,
@@ -31,7 +31,7 @@ export interface ReleaseChange {
   readonly percent: number;
   readonly by: "operator" | "stet";
   readonly reason?: string | undefined;
-  readonly figures?: ReleaseFigures | undefined;
+  readonly figures?: ReleaseStats | undefined;
 }
 
 export interface Release {
@@ -59,12 +59,12 @@ export interface Release {
   readonly chosenIn?: string | undefined;
 }
 
-export function lastChangeOf({ history }: Release): ReleaseChange {
+export function lastReleaseChange({ history }: Release): ReleaseChange {
   return history.at(-1) ?? history[0];
 }
 
-export function isRunning(release: Release): boolean {
-  return lastChangeOf(release).state === "running";
+export function isReleaseRunning(release: Release): boolean {
+  return lastReleaseChange(release).state === "running";
 }
 
 /**

@@ -1,9 +1,9 @@
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
-import type { SetChange } from "#core/api-types/schedules";
+import type { DeclaredSetChange } from "#core/api-types/schedules";
 import { ServerError } from "#core/errors/index";
 import { changeFlowSettings } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import {
   decodeRuleDocument,
@@ -97,8 +97,8 @@ export class RuleRegistry {
   async apply(
     set: RuleSet,
     { isDryRun }: { readonly isDryRun: boolean },
-  ): Promise<{ readonly document: RuleDocument; readonly changes: readonly SetChange[] }> {
-    if (!allows(this.#format(), "flow-control")) {
+  ): Promise<{ readonly document: RuleDocument; readonly changes: readonly DeclaredSetChange[] }> {
+    if (!formatAllows(this.#format(), "flow-control")) {
       const text = 'Rules can be applied from a file after "stet cluster finish-upgrade"';
       throw new ServerError("UPGRADE_UNFINISHED", text);
     }
@@ -127,7 +127,7 @@ export class RuleRegistry {
    * @throws ServerError `RULE_BOOK_FULL`, `UPGRADE_UNFINISHED`
    */
   async setPaused(queueId: string, isPaused: boolean): Promise<void> {
-    if (!allows(this.#format(), "paused-queues")) {
+    if (!formatAllows(this.#format(), "paused-queues")) {
       const text = 'Queues can be paused after "stet cluster finish-upgrade"';
       throw new ServerError("UPGRADE_UNFINISHED", text);
     }
@@ -141,12 +141,12 @@ export class RuleRegistry {
    * finished. A rule then keeps only its hashed pattern, which every version can apply.
    */
   #storable<T extends Pick<RuleWrite, "written">>(writes: readonly T[]): readonly T[] {
-    if (allows(this.#format(), "written-patterns")) return writes;
+    if (formatAllows(this.#format(), "written-patterns")) return writes;
     return writes.map((write) => ({ ...write, written: undefined }));
   }
 
   #checkFormat(writes: readonly RuleWrite[]): void {
-    if (allows(this.#format(), "flow-control")) return;
+    if (formatAllows(this.#format(), "flow-control")) return;
     for (const { flow = {} } of writes) {
       const [field] = Object.keys(changeFlowSettings(undefined, flow) ?? {});
       if (field === undefined) continue;

@@ -1,6 +1,6 @@
 /** Makes the rules of a set equal to those that a file declares. */
 import { isDeepStrictEqual } from "node:util";
-import type { SetChange } from "#core/api-types/schedules";
+import type { DeclaredSetChange } from "#core/api-types/schedules";
 import { ServerError } from "#core/errors/index";
 import { FLOW_FIELDS } from "#core/model/index";
 import {
@@ -32,7 +32,7 @@ export function applyRuleSet(
   document: RuleDocument,
   set: RuleSet,
   nowMs: number,
-): { readonly document: RuleDocument; readonly changes: readonly SetChange[] } {
+): { readonly document: RuleDocument; readonly changes: readonly DeclaredSetChange[] } {
   const before = new Map(document.rules.map((rule) => [rule.pattern, rule]));
   const declared = new Set<string>();
   for (const rule of set.rules) {
@@ -63,7 +63,7 @@ export function applyRuleSet(
   return { document: after.document, changes };
 }
 
-function compare(before: FlowRule | undefined, after: FlowRule): SetChange {
+function compare(before: FlowRule | undefined, after: FlowRule): DeclaredSetChange {
   const name = nameOfRule(after);
   if (before === undefined) return { name, change: "created" };
   const [old, now] = [

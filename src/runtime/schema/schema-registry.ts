@@ -10,7 +10,7 @@ import {
   ulidFromParts,
 } from "#core/model/index";
 import { OBJECT_METADATA, type ObjectSettingName } from "#core/model/services/object-settings";
-import { allows, type FormatFeature } from "#core/records/formats";
+import { type FormatFeature, formatAllows } from "#core/records/formats";
 import type { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { VersionedDocument } from "#platform/documents/versioned-document";
 import type { SchemaDefaults } from "./defaults.ts";
@@ -20,13 +20,13 @@ import {
   type DeploymentRegistration,
   type DeploymentUpdate,
   deleteDeployments,
-  forgetRemoved,
   type ImportedDeployment,
   importDeployment,
+  purgeRemovedDeployments,
   registerDeployment,
   updateDeployment,
 } from "./deployment-changes.ts";
-import { type PartStore, RegistryFormat } from "./registry-format.ts";
+import { type RegistryDocumentStore, RegistryFormat } from "./registry-format.ts";
 import { applyReleaseDecision, requireRelease } from "./release-changes.ts";
 import {
   EMPTY_SCHEMA_DOCUMENT,
@@ -34,14 +34,14 @@ import {
   type StoredDeployment,
 } from "./schema-document.ts";
 import { SchemaSnapshot, type ServiceContracts } from "./schema-snapshot.ts";
-import { refuseEarlyConfinement } from "./scope-rule.ts";
+import { refuseConfinedDuringUpgrade } from "./scope-rule.ts";
 import { modifyService, type ServiceModification } from "./service-changes.ts";
-import { refuseEarlyFlow, upgradeUnfinishedError } from "./service-flow.ts";
+import { refuseFlowDuringUpgrade, upgradeUnfinishedError } from "./service-flow.ts";
 import type { SchemaView } from "./types.ts";
 
 export interface SchemaRegistryOptions extends Pick<SchemaView, "onUnreadable"> {
   /** The cluster's metadata store (`Metadata` of `#cluster`). */
-  readonly documents: PartStore;
+  readonly documents: RegistryDocumentStore;
   /** Returns the format that the cluster has enabled. Defaults to the newest format. */
   readonly format?: () => number;
   /**
@@ -274,7 +274,7 @@ export class SchemaRegistry {
   /** Drops removed deployments that no call needs any more. */
   forgetRemoved(ids: ReadonlySet<DeploymentId>): Promise<void> {
     return this.#document.change((document) => ({
-      content: forgetRemoved(document, ids),
+      content: purgeRemovedDeployments(document, ids),
       result: undefined,
     }));
   }
@@ -335,8 +335,8 @@ export class SchemaRegistry {
   }
 
   #refuseEarly(services: StoredDeployment["services"]): void {
-    if (!this.#allowsFlow()) refuseEarlyFlow(services);
-    if (!this.#allowsConfined()) refuseEarlyConfinement(services);
+    if (!this.#allowsFlow()) refuseFlowDuringUpgrade(services);
+    if (!this.#allowsConfined()) refuseConfinedDuringUpgrade(services);
   }
 
   #require(feature: FormatFeature, what: string): void {
@@ -346,7 +346,7 @@ export class SchemaRegistry {
 
   #allows(feature: FormatFeature): boolean {
     const { format } = this.#options;
-    return format === undefined || allows(format(), feature);
+    return format === undefined || formatAllows(format(), feature);
   }
 
   #snapshotOf(document: SchemaDocument, version: number): SchemaSnapshot {

@@ -1,10 +1,10 @@
 import type { DeploymentId } from "#core/model/index";
-import type { HandlerMessages } from "#core/model/json/contract-path";
+import type { HandlerMessageLookups } from "#core/model/json/contract-path";
 import { AcceptedCalls } from "./accepted-calls.ts";
-import { type ServiceContract, withContract } from "./contract-templates.ts";
+import { bindFlowToContract, type ServiceContract } from "./contract-templates.ts";
 import type { SchemaDefaults } from "./defaults.ts";
 import { latestRevisionsOf, type ServiceRevision } from "./latest-services.ts";
-import { isRunning, type Release } from "./release.ts";
+import { isReleaseRunning, type Release } from "./release.ts";
 import { resolveHandler } from "./resolve.ts";
 import type { SchemaDocument, StoredDeployment, StoredService } from "./schema-document.ts";
 import type { ReleaseSplit } from "./split.ts";
@@ -139,7 +139,7 @@ export class SchemaSnapshot implements SchemaView {
       this.#latest.set(name, resolved);
       this.#callable.set(name, resolved);
     }
-    for (const release of document.releases?.filter(isRunning) ?? []) {
+    for (const release of document.releases?.filter(isReleaseRunning) ?? []) {
       for (const each of this.#deployments.get(release.deploymentId)?.services ?? [])
         this.#addCandidate(each, release);
     }
@@ -192,7 +192,7 @@ export class SchemaSnapshot implements SchemaView {
     const known = this.#bound.get(stored);
     if (known !== undefined) return known;
     const isAllowed = () => this.allowsWaits?.() ?? true;
-    const flow = withContract(stored.flow, () => this.messagesOf(stored), isAllowed);
+    const flow = bindFlowToContract(stored.flow, () => this.messagesOf(stored), isAllowed);
     const bound = { ...stored, flow };
     this.#bound.set(stored, bound);
     return bound;
@@ -202,7 +202,9 @@ export class SchemaSnapshot implements SchemaView {
    * Returns the protobuf input and result types of a handler, or undefined if no method of a
    * contract maps to it.
    */
-  messagesOf(target: Pick<ResolvedHandler, "service" | "handler">): HandlerMessages | undefined {
+  messagesOf(
+    target: Pick<ResolvedHandler, "service" | "handler">,
+  ): HandlerMessageLookups | undefined {
     const { service, handler } = target;
     // A call that was accepted earlier may have a handler that the latest revision lacks.
     const handlers = () => [...new Set([...this.handlerNames(service), handler])];

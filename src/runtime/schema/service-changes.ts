@@ -1,6 +1,6 @@
 import { ServerError } from "#core/errors/index";
 import type { PartialServiceOptions } from "#core/model/index";
-import { withoutSettings } from "./lasting-settings.ts";
+import { withoutOperatorSettings } from "./lasting-settings.ts";
 import {
   canaryDeploymentsOf,
   latestRevisionsOf,
@@ -58,7 +58,7 @@ function modify(
     );
   }
   const changes = Object.entries(modification).filter(([, value]) => value !== undefined);
-  const { options, operatorOptions = [] } = withoutSettings(service, withdrawn);
+  const { options, operatorOptions = [] } = withoutOperatorSettings(service, withdrawn);
   const names = new Set([...operatorOptions, ...changes.map(([option]) => option)]);
   const modified: StoredService = {
     ...service,

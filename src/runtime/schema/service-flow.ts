@@ -3,16 +3,16 @@
 import { ServerError } from "#core/errors/index";
 import {
   compileFlow,
-  componentOfName,
   FLOW_METADATA,
   type FlowDeclaration,
   type FlowMetadataName,
-  flowTextsOf,
+  flowMetadataTextsOf,
   type HandlerFlow,
+  nameToLimitComponent,
   POLICY_FIELDS,
   readConcurrencyAndRates,
 } from "#core/model/flow/flow-metadata";
-import { ANY_CONCURRENCY, readFlowSettings } from "#core/model/index";
+import { readFlowSettings, UNLIMITED_CONCURRENCY } from "#core/model/index";
 import { OBJECT_METADATA } from "#core/model/services/object-settings";
 import type { HandlerLimit } from "#core/state-machine/flow-control/wait-rule";
 import type { LimitRule } from "#core/state-machine/index";
@@ -56,7 +56,7 @@ function serviceDeclarationOf({ name, metadata, options }: StoredService): FlowD
  * such policies in the metadata.
  */
 function declaredTexts(metadata: StoredHandler["metadata"], options: StoredService["options"]) {
-  const texts = { ...flowTextsOf(metadata) };
+  const texts = { ...flowMetadataTextsOf(metadata) };
   if (POLICY_FIELDS.some((field) => options[field])) {
     for (const field of POLICY_FIELDS) texts[field] = undefined;
   }
@@ -93,8 +93,8 @@ export function impliedRules(services: readonly StoredService[]): LimitRule[] {
       const short = readConcurrencyAndRates(declaration);
       if (short === undefined) return [];
       const names = declaration === general ? [service.name] : [service.name, declaration.name];
-      const pattern = names.map(componentOfName).join("/");
-      const { concurrency = ANY_CONCURRENCY, rates = [] } = short;
+      const pattern = names.map(nameToLimitComponent).join("/");
+      const { concurrency = UNLIMITED_CONCURRENCY, rates = [] } = short;
       return { kind: "limit", pattern, concurrency, flow: readFlowSettings({ rates }) };
     });
   });
@@ -104,7 +104,7 @@ export function impliedRules(services: readonly StoredService[]): LimitRule[] {
  * Returns the handlers whose limit reads nothing from the call, such as a limit that
  * `stet.concurrency` implies.
  */
-export function fixedLimits(services: readonly StoredService[]): HandlerLimit[] {
+export function constantHandlerLimits(services: readonly StoredService[]): HandlerLimit[] {
   return services.flatMap((service) =>
     service.handlers.flatMap((handler) => {
       const limit = handlerFlowOf(service, handler)?.limit;
@@ -138,9 +138,11 @@ export function findFlowProblems(service: StoredService): readonly string[] {
  *
  * @throws ServerError `UPGRADE_UNFINISHED` if a service uses such metadata
  */
-export function refuseEarlyFlow(services: readonly StoredService[]): void {
+export function refuseFlowDuringUpgrade(services: readonly StoredService[]): void {
   for (const service of services) {
-    const declared = [service, ...service.handlers].map(({ metadata }) => flowTextsOf(metadata));
+    const declared = [service, ...service.handlers].map(({ metadata }) =>
+      flowMetadataTextsOf(metadata),
+    );
     const names = [...Object.values(OBJECT_METADATA), SCOPE_METADATA];
     const ofService = names.find((name) => service.metadata?.[name]);
     const [field = ofService?.replace("stet.", "")] = declared.flatMap(Object.keys);

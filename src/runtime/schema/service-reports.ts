@@ -2,12 +2,12 @@
  * Builds the reports on service metadata that registrations, `stet services describe`, the console
  * and notices show.
  */
-import type { ServiceReport } from "#core/api-types/registry";
+import type { ServiceMetadataReport } from "#core/api-types/registry";
 import { findContractMismatches, type ServiceContract } from "./contract-templates.ts";
-import { describeInForce } from "./in-force.ts";
+import { describeEffectiveSettings } from "./in-force.ts";
 import { canaryDeploymentsOf, newestRevisionsOf, type ServiceRevision } from "./latest-services.ts";
 import { LimitRules } from "./limit-rules.ts";
-import { findIneffectiveMetadata, findUnclearFields } from "./metadata-warnings.ts";
+import { findAmbiguousTemplateFields, findIneffectiveMetadata } from "./metadata-warnings.ts";
 import type { FlowRule, RuleDocument } from "./rule-document.ts";
 import type { SchemaSnapshot } from "./schema-snapshot.ts";
 import { findFlowProblems } from "./service-flow.ts";
@@ -49,16 +49,16 @@ export class ServiceReports {
    * Returns the report for a revision. Omits empty lists, so that a service without `stet.*`
    * metadata looks the same as in Restate.
    */
-  of(revision: ServiceRevision): ServiceReport {
+  of(revision: ServiceRevision): ServiceMetadataReport {
     const { service } = revision;
     const isInForce = this.#snapshot.allowsFlow?.() !== false;
-    const inForce = isInForce ? describeInForce(service, this.#rules) : [];
+    const inForce = isInForce ? describeEffectiveSettings(service, this.#rules) : [];
     const warnings = [
       ...findFlowProblems(service),
       ...findContractMismatches(service, this.#snapshot.contracts?.get(service.name)),
       ...findIneffectiveMetadata(revision),
       ...textsOf(this.unmatched.filter(({ services }) => services.includes(service.name))),
-      ...findUnclearFields(service),
+      ...findAmbiguousTemplateFields(service),
     ];
     return { in_force: inForce.length > 0 ? inForce : undefined, warnings: bounded(warnings) };
   }
@@ -87,7 +87,7 @@ const lastReports = new WeakMap<SchemaSnapshot, readonly [RuleDocument, ServiceR
  * Returns the reports, cached per snapshot and rule document. Pages poll for them, and comparing
  * thousands of rules is slow.
  */
-export function currentReports(
+export function cachedServiceReports(
   snapshot: SchemaSnapshot,
   ruleDocument: RuleDocument,
 ): ServiceReports {

@@ -13,7 +13,7 @@ import { type Release, releaseNameOf } from "./release.ts";
 /**
  * Each side counts its calls in this many groups. All calls of one key fall into the same group.
  */
-export const GROUP_COUNT = 64;
+export const TALLY_GROUP_COUNT = 64;
 
 /**
  * A running gradual release that splits a handler's calls between its new deployment and the old
@@ -44,7 +44,7 @@ export interface SideAssignment {
  * larger share only moves keys to the new side. The draw uses the share at the time when the
  * invocation first ran, so that its retries stay on the same side.
  */
-export function drawSide(
+export function chooseReleaseSide(
   { release, oldId }: ReleaseSplit,
   id: InvocationId,
   { scope = "", key }: Pick<InvocationTarget, "scope" | "key">,
@@ -54,7 +54,7 @@ export function drawSide(
   const drawn = key === undefined ? id : `${scope}/${key}`;
   const hash = xxh3(Buffer.from(`${releaseNameOf(release)}/${drawn}`));
   const isNew = Number(hash >> 32n) / 2 ** 32 < (release.history[step]?.percent ?? 0) / 100;
-  const group = Number(hash % BigInt(GROUP_COUNT));
+  const group = Number(hash % BigInt(TALLY_GROUP_COUNT));
   return { deploymentId: isNew ? release.deploymentId : oldId, step, group };
 }
 
@@ -62,7 +62,7 @@ export function drawSide(
  * Assigns a call to the same side of a release (old or new deployment) as its caller. The call is
  * counted under the caller's step and counter group.
  */
-export function inheritSide(
+export function inheritReleaseSide(
   { release, oldId }: ReleaseSplit,
   { isNew, draw }: ReleaseSide,
 ): SideAssignment {
@@ -74,7 +74,7 @@ export function inheritSide(
  * of that release. Returns undefined if the handler's own service is not part of the release. Every
  * deployment except the new one counts as the old side.
  */
-export function sideOfCaller(
+export function releaseSideOfCaller(
   { release }: ReleaseSplit,
   caller: CallingHandler,
 ): ReleaseSide | undefined {

@@ -94,7 +94,7 @@ export interface ResolvedDeployment {
 }
 
 /** Reports that a template in a handler's metadata found no value in a call or its result. */
-export interface UnreadableValue {
+export interface MissingTemplateValue {
   readonly service: string;
   readonly handler: string;
   /** The name of the metadata, such as `stet.group`. */
@@ -142,7 +142,7 @@ export interface SchemaView {
    * Reports a template that found no value. It is part of the view, so that every entry point that
    * evaluates templates can report.
    */
-  readonly onUnreadable?: ((value: UnreadableValue) => void) | undefined;
+  readonly onUnreadable?: ((value: MissingTemplateValue) => void) | undefined;
   /** Changes with every change of the registry; caches key on it. */
   readonly version: number;
   /**

@@ -11,13 +11,13 @@ import type { HandlerFlow } from "#core/model/flow/flow-metadata";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { suggestKey } from "#platform/config/suggestion";
 import {
-  globOf,
+  LISTED_NAMES_MAX,
   type LimitLevelRules,
   type LimitRules,
-  listSome,
-  NAMES_MAX,
-  printLimit,
+  listFirstNames,
+  printLimitTemplate,
   type StoredOrImpliedRule,
+  templateToGlob,
 } from "./limit-rules.ts";
 import type { StoredService } from "./schema-document.ts";
 import { handlerFlowOf } from "./service-flow.ts";
@@ -121,7 +121,7 @@ function usesOf(service: StoredService, rules: LimitRules): readonly Use[] {
   });
   const alike = Map.groupBy(all, ({ flow }) => JSON.stringify(flow));
   return [...alike.values()].flatMap((handlers) => {
-    const name = listSome(handlers.map((each) => each.name));
+    const name = listFirstNames(handlers.map((each) => each.name));
     return handlers.slice(0, 1).map(({ flow }) => {
       return {
         ...flow,
@@ -162,7 +162,7 @@ function checkUnits(
     .map(({ unit, text }) => {
       const { meant = "", advice } = adviseOn(unit, text, units);
       const concerned = isNamed ? uses : uses.filter((use) => unitsOf(use).includes(meant));
-      const who = isNamed ? ` under it (${listSome(uses.map(({ name }) => name))})` : "";
+      const who = isNamed ? ` under it (${listFirstNames(uses.map(({ name }) => name))})` : "";
       const owner = rule.stored ? `the rule ${rule.name}` : `stet.rate of ${rule.name}`;
       const problem = `The ${text} of ${owner} limits nothing: no handler${who} costs "${unit}"`;
       return {
@@ -189,7 +189,7 @@ function adviseOn(unit: string, text: string, costed: readonly string[]) {
     const advice = `The cost is in "${meant}": write ${respell(meant)}, or "${unit}" in stet.cost`;
     return { meant, advice };
   }
-  const others = costed.length > 0 ? `Costs are in ${listSome(costed)}. ` : "";
+  const others = costed.length > 0 ? `Costs are in ${listFirstNames(costed)}. ` : "";
   return { advice: `${others}Add stet.cost = "${unit}=1", or write ${respell("")} to count calls` };
 }
 
@@ -218,7 +218,9 @@ function checkLimit(
   unused: ReadonlyMap<string, readonly StoredOrImpliedRule[]>,
 ): readonly UnmatchedLimit[] {
   if (limit === undefined || levels.length > 0) return [];
-  const globs = limit.map((part) => (globOf(part).includes("*") ? "*" : globOf(part)));
+  const globs = limit.map((part) =>
+    templateToGlob(part).includes("*") ? "*" : templateToGlob(part),
+  );
   const [own = ""] = globs;
   const root = unused.has(own)
     ? own
@@ -226,14 +228,15 @@ function checkLimit(
   const rules = unused.get(root ?? own) ?? [];
   const hint = rules.length > 0 ? ` It does not match ${listRules(rules)}.` : "";
   const text =
-    `No rule names the limit ${printLimit(limit)} of ${name}, so it limits nothing.${hint} ` +
+    `No rule names the limit ${printLimitTemplate(limit)} ` +
+    `of ${name}, so it limits nothing.${hint} ` +
     `Correct the name, or set a rule: stet rules set '${globs.join("/")}' --concurrency 10`;
   return [{ text, services: [service], rules }];
 }
 
 function listRules(rules: readonly StoredOrImpliedRule[]): string {
-  const names = rules.slice(0, NAMES_MAX).map(({ name }) => name);
-  return listSome(names, rules.length);
+  const names = rules.slice(0, LISTED_NAMES_MAX).map(({ name }) => name);
+  return listFirstNames(names, rules.length);
 }
 
 function rulesCounting({ levels }: Use, unit: string | undefined): readonly StoredOrImpliedRule[] {

@@ -1,10 +1,10 @@
 /** Finds metadata that an earlier version stored, and that takes effect with `finish-upgrade`. */
 import type { MetadataEffect } from "#core/api-types/registry";
 import type { UpgradedService } from "#core/api-types/server";
-import { withoutInput } from "#core/model/flow/flow-metadata";
-import { allows } from "#core/records/formats";
-import { describeInForce, describeScope } from "./in-force.ts";
-import { printLimit } from "./limit-rules.ts";
+import { flowForCallWithoutInput } from "#core/model/flow/flow-metadata";
+import { formatAllows } from "#core/records/formats";
+import { describeEffectiveSettings, describeScopeRule } from "./in-force.ts";
+import { printLimitTemplate } from "./limit-rules.ts";
 import { objectSettingsOf } from "./object-settings.ts";
 import type { StoredService } from "./schema-document.ts";
 import type { SchemaSnapshot } from "./schema-snapshot.ts";
@@ -22,22 +22,22 @@ export function findUpgradeEffects(snapshot: SchemaSnapshot, format: number): Up
 
 /** Before format 5, no `stet.*` metadata has any effect. */
 function effectsOf(service: StoredService, format: number): readonly MetadataEffect[] {
-  if (!allows(format, "flow-control")) return describeInForce(service, undefined);
+  if (!formatAllows(format, "flow-control")) return describeEffectiveSettings(service, undefined);
   const rule = declaredScopeRule(service);
   // Storage format 5 ignores the whole `stet.scope` value if it contains "confined", so all of it
   // takes effect with the upgrade.
-  const isEarly = rule?.isConfined === true && !allows(format, "confined-scopes");
+  const isEarly = rule?.isConfined === true && !formatAllows(format, "confined-scopes");
   return [
-    ...(isEarly ? describeScope(rule).map((text) => ({ subject: service.name, text })) : []),
-    ...(allows(format, "limited-expiry") ? [] : describeLimitedExpiry(service)),
+    ...(isEarly ? describeScopeRule(rule).map((text) => ({ subject: service.name, text })) : []),
+    ...(formatAllows(format, "limited-expiry") ? [] : describeLimitedExpiry(service)),
   ];
 }
 
 function describeLimitedExpiry(service: StoredService): readonly MetadataEffect[] {
   const handler = service.handlers.find(({ name }) => name === objectSettingsOf(service).handler);
   const flow = handler && handlerFlowOf(service, handler);
-  const limit = flow && withoutInput(flow).limit;
+  const limit = flow && flowForCallWithoutInput(flow).limit;
   if (handler === undefined || limit === undefined) return [];
-  const text = `its calls before an expiry count against the limit ${printLimit(limit)}`;
+  const text = `its calls before an expiry count against the limit ${printLimitTemplate(limit)}`;
   return [{ subject: `${service.name}/${handler.name}`, text }];
 }

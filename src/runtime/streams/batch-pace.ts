@@ -7,7 +7,7 @@ const BUSY_BATCHES = 10;
 const WINDOW_MS = 10;
 const GATHER_MS = 4;
 
-export interface BatchPaceOptions {
+export interface BatchSchedulerOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   defer(run: () => void): void;
@@ -17,11 +17,11 @@ export interface BatchPaceOptions {
  * Returns a function that schedules the batches of a node's write queues. A log write costs more
  * than several appends, so on a busy node all queues wait briefly and then share one log write.
  */
-export function batchPace({
+export function createBatchScheduler({
   clock,
   scheduler,
   defer,
-}: BatchPaceOptions): (run: () => void) => void {
+}: BatchSchedulerOptions): (run: () => void) => void {
   const gathered: (() => void)[] = [];
   let [windowEndMs, count, lastCount] = [0, 0, 0];
   const runAll = (): void => {

@@ -2,14 +2,19 @@
 import type { Clock } from "#base/clock";
 import { encodeJson } from "#base/json-bytes";
 import { type BuiltInRequest, LINKS_SERVICE, type StreamBounds } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { CallRequest } from "#core/service-protocol/index";
 import type { BuiltInCalls } from "#runtime/invoker/index";
 import type { SignedGrant } from "#security/signing/grant";
 import type { SigningKeys } from "#security/signing/signing-keys";
-import { findEarlyNameProblem } from "./early-names.ts";
+import { findUpgradeNameProblem } from "./early-names.ts";
 import { readStreamCall } from "./handler-calls.ts";
-import { type LinkCallContext, printLink, readLinkCall, shortenLink } from "./link-grants.ts";
+import {
+  type LinkCallContext,
+  readLinkCall,
+  toLinkReply,
+  toShortLinkGrant,
+} from "./link-grants.ts";
 
 export interface BuiltInCallsOptions {
   readonly bounds: StreamBounds;
@@ -34,13 +39,13 @@ export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
     const context = { nowMs: clock.nowMs(), isWorkflow, scopeRuleOf, caller };
     const grant = readLinkCall(request, isSend, context);
     if (typeof grant === "string") return grant;
-    const value = encodeJson(printLink(grant, sign(shortenLink(grant, options.format()))));
+    const value = encodeJson(toLinkReply(grant, sign(toShortLinkGrant(grant, options.format()))));
     return { kind: "answered", result: { kind: "success", value } };
   };
   return (request, call) => {
     const { isSend, calleeId, caller } = call;
     const { service } = request;
-    if (!allows(options.format(), "streams")) {
+    if (!formatAllows(options.format(), "streams")) {
       return { notYet: `${service} can be used after "stet cluster finish-upgrade"` };
     }
     if (request.limitKey || request.idempotencyKey) {
@@ -60,7 +65,7 @@ export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
     if (lacksKeys) return { notYet: "the cluster has not made its keys for signed tokens yet" };
     if (typeof read === "string") return { problem: read };
     if (read.kind !== "stream") return read;
-    const problem = findEarlyNameProblem(read.address, options.format());
+    const problem = findUpgradeNameProblem(read.address, options.format());
     if (problem !== undefined) return { problem };
     if (caller?.target.scope !== undefined && caller.target.scope !== read.address.scope) {
       options.onOutsideScope(caller.target.service);

@@ -1,11 +1,14 @@
 import type { StreamAddress } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 
 /**
  * Refuses stream names that begin with `@` until the upgrade is finished. Nodes of earlier versions
  * could neither read nor delete a stream like `@acme/@beta/ada`.
  */
-export function findEarlyNameProblem({ name }: StreamAddress, format: number): string | undefined {
-  if (!name.startsWith("@") || allows(format, "confined-scopes")) return undefined;
+export function findUpgradeNameProblem(
+  { name }: StreamAddress,
+  format: number,
+): string | undefined {
+  if (!name.startsWith("@") || formatAllows(format, "confined-scopes")) return undefined;
   return 'The name of a stream can begin with "@" after "stet cluster finish-upgrade"';
 }

@@ -16,7 +16,12 @@ import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { CallRequest } from "#core/service-protocol/index";
 import { streamOfCall } from "#runtime/calls/inherited-scope";
 import type { SignedGrant } from "#security/signing/grant";
-import { type ParameterMembers, readDuration, readGrantMs, readMembers } from "./parameters.ts";
+import {
+  type ParameterMembers,
+  parseJsonParameter,
+  parseTokenLifetimeMs,
+  readDuration,
+} from "./parameters.ts";
 
 export interface HandlerCallContext {
   readonly bounds: StreamBounds;
@@ -92,7 +97,7 @@ export function readStreamCall(
   let read: Read | string;
   if (handler === undefined) read = readAppend(parameter, context);
   else {
-    const members = readMembers(parameter, handler.example);
+    const members = parseJsonParameter(parameter, handler.example);
     read = typeof members === "string" ? members : handler.read(members, { ...context, address });
   }
   if (typeof read === "string") return wrong(read);
@@ -173,7 +178,7 @@ function readShare(
   context: Context,
 ): Read | string {
   if (access !== "read" && access !== "append") return '"access" must be "read" or "append"';
-  const lastsMs = readGrantMs(expires_in);
+  const lastsMs = parseTokenLifetimeMs(expires_in);
   if (typeof lastsMs === "string") return lastsMs;
   const { address, nowMs } = context;
   const expiresAtMs = nowMs + lastsMs;

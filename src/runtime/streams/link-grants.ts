@@ -1,7 +1,7 @@
 /** Builds the grant of a signed link from the request of a handler or an operator. */
 
 import { assert } from "#base/assert";
-import { layOutJson, splitObject } from "#base/json-text";
+import { reformatJson, splitJsonObject } from "#base/json-text";
 import { utf8Length } from "#base/utf8";
 import {
   findScopeNameProblem,
@@ -13,18 +13,18 @@ import {
   scopePartitionKey,
 } from "#core/model/index";
 import type { CallingHandler, ScopeRule } from "#core/model/services/calling-handler";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { CallRequest } from "#core/service-protocol/index";
 import { invocationIdOf } from "#runtime/calls/call-subject";
-import { CONFINED_PROBLEM, leavesScope } from "#runtime/calls/inherited-scope";
-import type { LinkSubject } from "#runtime/partition/inspection/link-query";
+import { SCOPE_CONFINED_MESSAGE, violatesScopeConfinement } from "#runtime/calls/inherited-scope";
+import type { SignedLinkTarget } from "#runtime/partition/inspection/link-query";
 import {
-  DEFAULT_FIXED,
+  DEFAULT_LINK_VALUES,
   type LinkAction,
   type LinkGrant,
   type LinkTarget,
 } from "#security/signing/grant";
-import { type ParameterMembers, readGrantMs, readMembers } from "./parameters.ts";
+import { type ParameterMembers, parseJsonParameter, parseTokenLifetimeMs } from "./parameters.ts";
 
 export interface LinkContext {
   readonly nowMs: number;
@@ -72,11 +72,11 @@ export function readLinkCall(
   const wrong = (problem: string) => `${LINKS_SERVICE}/${action}: ${problem}`;
   if (isSend) return wrong("call it and wait; a send gets no answer");
   if (key !== "") return wrong("it is a service, so call it without a key");
-  const read = readMembers(parameter, EXAMPLES[action]);
+  const read = parseJsonParameter(parameter, EXAMPLES[action]);
   if (typeof read === "string") return wrong(read);
   const { caller } = context;
-  if (leavesScope(caller, request.scope || undefined, read["scope"])) {
-    return wrong(CONFINED_PROBLEM);
+  if (violatesScopeConfinement(caller, request.scope || undefined, read["scope"])) {
+    return wrong(SCOPE_CONFINED_MESSAGE);
   }
   const isConfined = caller?.scopeRule?.isConfined === true;
   const { workflow } = read;
@@ -90,12 +90,14 @@ export function readLinkCall(
     return wrong('"scope" names another scope than the call has');
   }
   // Take `value` from the raw text, since parsing would round long numbers.
-  const written = splitObject(Buffer.from(parameter).toString());
+  const written = splitJsonObject(Buffer.from(parameter).toString());
   const value = written.findLast(([name]) => name === "value")?.[1];
   const grant = readLinkGrant(action, { ...read, ...(isScoped && { scope }), value }, context);
   if (typeof grant === "string") return wrong(grant);
   if (!isConfined || "workflow" in grant.target) return grant;
-  return confineById(grant, scope) ?? wrong(`the id is of another scope, and ${CONFINED_PROBLEM}`);
+  return (
+    confineById(grant, scope) ?? wrong(`the id is of another scope, and ${SCOPE_CONFINED_MESSAGE}`)
+  );
 }
 
 /**
@@ -134,7 +136,7 @@ export function readLinkGrant(
   if ("workflow" in target && !isWorkflow(target.workflow)) {
     return '"workflow" must name a workflow that is registered';
   }
-  const lastsMs = readGrantMs(members["expires_in"]);
+  const lastsMs = parseTokenLifetimeMs(members["expires_in"]);
   if (typeof lastsMs === "string") return lastsMs;
   const content = action === "result" ? {} : readContent(action, members);
   if (typeof content === "string") return content;
@@ -183,24 +185,24 @@ function readContent(action: LinkAction, members: ParameterMembers): Content | s
     const given = members[name];
     if (given === undefined) continue;
     if (typeof given !== "string" || given === "") return `"${name}" must be a text`;
-    const text = name === "value" ? layOutJson(given) : given;
+    const text = name === "value" ? reformatJson(given) : given;
     if (utf8Length(text) > TEXT_BYTES_MAX[name]) {
       return `"${name}" can have at most ${TEXT_BYTES_MAX[name]} bytes, since the link contains it`;
     }
     texts[name] = text;
   }
-  const { value = DEFAULT_FIXED.resolve, reason, title, button } = texts;
+  const { value = DEFAULT_LINK_VALUES.resolve, reason, title, button } = texts;
   const { from_body: fromBody = false, max_bytes: bytesMax } = members;
   if (fromBody === false) {
     if (bytesMax !== undefined) return '"max_bytes" needs "from_body"';
     return {
-      fixed: action === "resolve" ? value : (reason ?? DEFAULT_FIXED.reject),
+      fixed: action === "resolve" ? value : (reason ?? DEFAULT_LINK_VALUES.reject),
       title,
       button,
     };
   }
   if (fromBody !== true && fromBody !== "bytes") return '"from_body" must be true or "bytes"';
-  if (value !== DEFAULT_FIXED.resolve || (reason ?? title ?? button) !== undefined) {
+  if (value !== DEFAULT_LINK_VALUES.resolve || (reason ?? title ?? button) !== undefined) {
     return 'a link with "from_body" has no "value", "reason", "title" or "button"';
   }
   const bound = bytesMax ?? BODY_BYTES.usual;
@@ -216,7 +218,7 @@ function readContent(action: LinkAction, members: ParameterMembers): Content | s
 }
 
 /** Converts the target of a link to the form that the partition uses. */
-export function subjectOfLink(target: LinkTarget): LinkSubject {
+export function subjectOfLink(target: LinkTarget): SignedLinkTarget {
   if ("invocationId" in target) {
     const { invocationId, signal, promise } = target;
     return { invocationId, signal, promise };
@@ -239,14 +241,14 @@ export function subjectOfLink(target: LinkTarget): LinkSubject {
  * Converts a link's grant to the form that gives a shorter URL. Returns it unchanged until all
  * nodes can read that form.
  */
-export function shortenLink(grant: LinkGrant, format: number): LinkGrant {
-  if (!allows(format, "short-links")) return grant;
+export function toShortLinkGrant(grant: LinkGrant, format: number): LinkGrant {
+  if (!formatAllows(format, "short-links")) return grant;
   const isWorkflow = "workflow" in grant.target || undefined;
   return { ...grant, target: { ...subjectOfLink(grant.target), isWorkflow } };
 }
 
 /** Returns the name of a link's target for the audit log. */
-export function nameOfLink(target: LinkTarget): string {
+export function linkTargetName(target: LinkTarget): string {
   if ("invocationId" in target) {
     const { invocationId: id, signal, promise } = target;
     if (signal !== undefined) return formatAwakeableId(id, signal);
@@ -262,7 +264,7 @@ export function nameOfLink(target: LinkTarget): string {
  * Returns the response for the creator of a link. The path ends in a word, so that email programs
  * do not cut off its end.
  */
-export function printLink({ action, expiresAtMs }: LinkGrant, token: string) {
+export function toLinkReply({ action, expiresAtMs }: LinkGrant, token: string) {
   const path = `/${LINKS_SERVICE}/${token}/${action}`;
   return { path, expires_at: new Date(expiresAtMs).toISOString() };
 }

@@ -4,7 +4,7 @@
  */
 import { formatDuration } from "#base/duration";
 import { parseWholeMs } from "#core/model/flow/rate-text";
-import { GRANT_MS } from "#security/signing/grant";
+import { GRANT_LIFETIME_MS } from "#security/signing/grant";
 
 export type ParameterMembers = Readonly<Record<string, unknown>>;
 
@@ -17,7 +17,7 @@ const decoder = new TextDecoder();
  * Parses a JSON object that may have only the members of `example`. A null member counts as
  * missing, and a null parameter as an empty object.
  */
-export function readMembers(
+export function parseJsonParameter(
   parameter: Uint8Array,
   example: ParameterMembers,
 ): ParameterMembers | string {
@@ -47,6 +47,8 @@ export function readDuration(member: string, text: unknown, msMax = TTL_MS_MAX):
 }
 
 /** Parses `expires_in`, the lifetime of a signed token. */
-export function readGrantMs(text: unknown): number | string {
-  return text === undefined ? GRANT_MS.usual : readDuration("expires_in", text, GRANT_MS.max);
+export function parseTokenLifetimeMs(text: unknown): number | string {
+  return text === undefined
+    ? GRANT_LIFETIME_MS.usual
+    : readDuration("expires_in", text, GRANT_LIFETIME_MS.max);
 }

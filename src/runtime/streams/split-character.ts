@@ -4,7 +4,7 @@
  */
 
 /** A UTF-8 character has at most this many bytes before its last byte. */
-export const UNFINISHED_BYTES_MAX = 3;
+export const PARTIAL_UTF8_BYTES_MAX = 3;
 
 export function continuesCharacter(byte: number | undefined): boolean {
   return byte !== undefined && byte >> 6 === 0b10;
@@ -16,8 +16,8 @@ export function continuesCharacter(byte: number | undefined): boolean {
  */
 export function unfinishedCharacter(parts: readonly Uint8Array[]): Uint8Array {
   const ends = parts
-    .slice(-UNFINISHED_BYTES_MAX)
-    .map((part) => part.subarray(-UNFINISHED_BYTES_MAX));
+    .slice(-PARTIAL_UTF8_BYTES_MAX)
+    .map((part) => part.subarray(-PARTIAL_UTF8_BYTES_MAX));
   const end = Buffer.concat(ends);
   const start = end.findLastIndex((byte) => !continuesCharacter(byte));
   // The number of leading 1 bits in the first byte is the length of a multi-byte character.

@@ -2,7 +2,7 @@ import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
 import { hasCode, ServerError } from "#core/errors/index";
 import {
-  type AddressedWrite,
+  type AddressedStreamWrite,
   type InvocationId,
   isTextStream,
   resetMessage,
@@ -16,9 +16,9 @@ import {
   streamBytesOf,
   streamIdOf,
 } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { ChunkPage, StreamView } from "#core/state-machine/streams/read-page";
-import { needsTouch } from "#core/state-machine/streams/stream-rows";
+import { needsTtlRefresh } from "#core/state-machine/streams/stream-rows";
 import type { PartitionHost } from "#runtime/partition/index";
 import {
   readStream,
@@ -29,15 +29,15 @@ import {
 } from "#runtime/partition/inspection/stream-query";
 import { pausedRefusal } from "#runtime/partition/leadership/refusals";
 import type { Encryption } from "#security/encryption/index";
-import { findEarlyNameProblem } from "./early-names.ts";
+import { findUpgradeNameProblem } from "./early-names.ts";
 import {
   continuesCharacter,
-  UNFINISHED_BYTES_MAX,
+  PARTIAL_UTF8_BYTES_MAX,
   unfinishedCharacter,
 } from "./split-character.ts";
 import { StreamWriteQueue } from "./write-queue.ts";
 
-export interface StreamRead {
+export interface StreamReadOptions {
   readonly address: StreamAddress;
   readonly from: StreamOffset | "start" | "now";
   readonly view: StreamView;
@@ -55,7 +55,7 @@ export interface StreamRead {
 }
 
 /** An append or a reset, in the form that readers receive. */
-export interface ReadAppend extends StreamMessages {
+export interface StreamPageChunk extends StreamMessages {
   /**
    * The `hash` part of the stream offset after this append. In the view `all`, the offset's
    * `position` counts up from the page's `from`.
@@ -66,7 +66,7 @@ export interface ReadAppend extends StreamMessages {
 }
 
 export interface StreamPage extends Omit<ChunkPage, "chunks">, StreamMetadata {
-  readonly chunks: readonly ReadAppend[];
+  readonly chunks: readonly StreamPageChunk[];
   /**
    * If a text page starts in the middle of a character, the bytes of that character from earlier
    * appends.
@@ -117,7 +117,7 @@ export class StreamService {
   /** Resolves when the write is durable. Writes through the same node keep their order. */
   async write(address: StreamAddress, write: StreamWrite): Promise<StreamOutcome> {
     this.#requireFormat();
-    const problem = findEarlyNameProblem(address, this.#options.format());
+    const problem = findUpgradeNameProblem(address, this.#options.format());
     if (problem !== undefined) throw new ServerError("UPGRADE_UNFINISHED", problem);
     if (write.kind !== "delete" && this.#options.isHeld?.() === true) {
       throw pausedRefusal(this.#options.host.partitionOf(this.#idOf(address)), undefined);
@@ -140,7 +140,10 @@ export class StreamService {
   }
 
   /** Reads a page of a stream. Rejects with `REQUEST_ABORTED` if `signal` aborts a wait. */
-  async read(request: StreamRead, signal?: AbortSignal): Promise<StreamPage | StreamRefusal> {
+  async read(
+    request: StreamReadOptions,
+    signal?: AbortSignal,
+  ): Promise<StreamPage | StreamRefusal> {
     this.#requireFormat();
     const { address, from, view, bytesMax, waitMs, born } = request;
     const isEdge = typeof from === "string";
@@ -151,7 +154,7 @@ export class StreamService {
     const encryption = this.#options.encryption();
     encryption?.requireKey(address.scope);
     if (page.kind !== "page") return page;
-    if (request.isQuiet !== true && needsTouch(page, this.#options.clock.nowMs())) {
+    if (request.isQuiet !== true && needsTtlRefresh(page, this.#options.clock.nowMs())) {
       await this.#touch(id, address);
     }
     const clear = readable(page, encryption);
@@ -165,13 +168,13 @@ export class StreamService {
    */
   async #findLead(read: StreamReadRequest, { from, born }: StoredStreamPage): Promise<Uint8Array> {
     const parts: Uint8Array[] = [];
-    const first = Math.max(0, from.position - UNFINISHED_BYTES_MAX);
+    const first = Math.max(0, from.position - PARTIAL_UTF8_BYTES_MAX);
     for (let position = from.position - 1; position >= first; position--) {
       const page = await this.#find({ ...read, position, born, bytesMax: 1, waitMs: 0 }, undefined);
       const [chunk] = page.kind === "page" ? readable(page, this.#options.encryption()).chunks : [];
       if (chunk === undefined) break;
       parts.unshift(chunk.data);
-      if (!chunk.data.subarray(-UNFINISHED_BYTES_MAX).every(continuesCharacter)) break;
+      if (!chunk.data.subarray(-PARTIAL_UTF8_BYTES_MAX).every(continuesCharacter)) break;
     }
     return unfinishedCharacter(parts);
   }
@@ -216,7 +219,7 @@ export class StreamService {
     const partitionId = this.#options.host.partitionOf(id);
     let queue = this.#writeQueues.get(partitionId);
     if (queue === undefined) {
-      const send = (number: number, writes: readonly AddressedWrite[]) =>
+      const send = (number: number, writes: readonly AddressedStreamWrite[]) =>
         this.#send(id, number, writes);
       queue = new StreamWriteQueue({ defer: this.#options.defer, send });
       this.#writeQueues.set(partitionId, queue);
@@ -224,7 +227,7 @@ export class StreamService {
     return queue;
   }
 
-  async #send(id: InvocationId, number: number, writes: readonly AddressedWrite[]) {
+  async #send(id: InvocationId, number: number, writes: readonly AddressedStreamWrite[]) {
     const { host, bounds, random } = this.#options;
     this.#sender ??= Buffer.from(random.nextBytes(9)).toString("base64url");
     const batch = { kind: "write-streams", sender: this.#sender, number, bounds, writes } as const;
@@ -248,7 +251,7 @@ export class StreamService {
   }
 
   #requireFormat(): void {
-    if (allows(this.#options.format(), "streams")) return;
+    if (formatAllows(this.#options.format(), "streams")) return;
     const text = 'Streams can be used after "stet cluster finish-upgrade"';
     throw new ServerError("UPGRADE_UNFINISHED", text);
   }

@@ -1,12 +1,12 @@
 import { hasCode, ServerError } from "#core/errors/index";
-import { type AddressedWrite, type StreamOutcome, streamBytesOf } from "#core/model/index";
+import { type AddressedStreamWrite, type StreamOutcome, streamBytesOf } from "#core/model/index";
 
 /** The most writes and bytes in one log record. A single append may exceed the byte limit. */
 const BATCH_WRITES_MAX = 512;
 const BATCH_BYTES_MAX = 256 * 1024;
 
 interface Waiting {
-  readonly write: AddressedWrite;
+  readonly write: AddressedStreamWrite;
   readonly resolve: (outcome: StreamOutcome) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -15,7 +15,7 @@ export interface StreamWriteQueueOptions {
   /** Runs the callback after the event loop has processed pending input. */
   defer(run: () => void): void;
   /** Sends a batch to the leader to be applied. Batches are numbered from 1. */
-  send(number: number, writes: readonly AddressedWrite[]): Promise<readonly StreamOutcome[]>;
+  send(number: number, writes: readonly AddressedStreamWrite[]): Promise<readonly StreamOutcome[]>;
 }
 
 /**
@@ -33,7 +33,7 @@ export class StreamWriteQueue {
     this.#options = options;
   }
 
-  write(write: AddressedWrite): Promise<StreamOutcome> {
+  write(write: AddressedStreamWrite): Promise<StreamOutcome> {
     const { promise, resolve, reject } = Promise.withResolvers<StreamOutcome>();
     this.#waiting.push({ write, resolve, reject });
     if (!this.#isBusy) this.#sendSoon();

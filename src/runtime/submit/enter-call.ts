@@ -11,7 +11,7 @@ import { resolveTarget } from "#runtime/calls/build-call";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { checkLimitKey, type FlowFeatures } from "#runtime/calls/scope-checks";
-import type { WayIn } from "#runtime/calls/ways-in";
+import type { CallEntryPoint } from "#runtime/calls/ways-in";
 import type {
   Caller,
   PartitionClient,
@@ -24,10 +24,10 @@ import {
   isWithinRestrictions,
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
-import { acceptCall, refusalOfLimit, requireChecked } from "./flow-refusal.ts";
+import { buildCallOrThrow, refusalOfLimit, unwrapFlowCheck } from "./flow-refusal.ts";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 import { validateInput } from "./input-rules.ts";
-import { refuseRoutingFailure } from "./routing-failure.ts";
+import { rethrowAsIngressError } from "./routing-failure.ts";
 
 export interface CallEntryContext {
   readonly partitions: PartitionClient;
@@ -60,7 +60,7 @@ export interface AdmittedCall extends CallAddress {
 
 /** The parts of a call other than its address. */
 export interface CallContent {
-  readonly wayIn: WayIn;
+  readonly wayIn: CallEntryPoint;
   readonly mode: "call" | "send";
   readonly limitKey: string | undefined;
   readonly payload: Uint8Array;
@@ -113,7 +113,7 @@ export function admitCall(
         "The handler invocation will already be idempotent by the workflow key itself.",
     );
   }
-  const target = requireChecked(resolveTarget(entry, { key, scope }, features));
+  const target = unwrapFlowCheck(resolveTarget(entry, { key, scope }, features));
   if (limits !== undefined && !isWithinRestrictions(limits, target)) {
     onOutside?.();
     throw new IngressError("ROLE_INSUFFICIENT", describeRefusal(limits));
@@ -166,10 +166,10 @@ export function buildCommand(
   // Clients see only the first error, so the checks run in the same order as in Restate.
   validateInput(entry.resolved.inputRules, { contentType, bodyIsEmpty: payload.length === 0 });
   const startMs = content.startMs();
-  const limitKey = requireChecked(checkLimitKey(content.limitKey, target.scope));
+  const limitKey = unwrapFlowCheck(checkLimitKey(content.limitKey, target.scope));
   const headers = content.headers();
   if (startMs !== undefined && mode === "call") throw delayOnCall();
-  const { id, isFresh, idempotencyKey, retention, flow } = acceptCall(
+  const { id, isFresh, idempotencyKey, retention, flow } = buildCallOrThrow(
     entry,
     {
       wayIn,
@@ -230,7 +230,7 @@ function expectReply(reply: PartitionReply): CallReply {
 }
 
 function refuse(error: unknown): never {
-  return refuseRoutingFailure(error, "invoke");
+  return rethrowAsIngressError(error, "invoke");
 }
 
 function requireCallable(

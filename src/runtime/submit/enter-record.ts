@@ -40,7 +40,7 @@ export function finalRefusalOf(offset: number, error: unknown): RefusedRecord | 
  * Yields the outcomes of the records in an ingest stream. Stops accepting records when the node
  * begins to shut down.
  */
-export async function* progressOf(
+export async function* recordOutcomesOf(
   stream: RecordStream<RefusedRecord>,
   stopping: AbortSignal,
 ): AsyncGenerator<RecordProgress<RefusedRecord>> {

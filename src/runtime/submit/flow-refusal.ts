@@ -2,7 +2,7 @@ import { assertNever } from "#base/assert";
 import type { ErrorCode } from "#core/errors/index";
 import { type Failure, RETRY_AFTER } from "#core/model/index";
 import { type BuiltCall, buildCall, type NewCall } from "#runtime/calls/build-call";
-import type { IdSources } from "#runtime/calls/call-identity";
+import type { CallIdDependencies } from "#runtime/calls/call-identity";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import type { FlowCheckResult, FlowProblem } from "#runtime/calls/scope-checks";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
@@ -14,7 +14,7 @@ const TOO_MANY_CALLS = 429;
  *
  * @throws IngressError that describes the problem otherwise
  */
-export function requireChecked<T>(checked: FlowCheckResult<T>): T {
+export function unwrapFlowCheck<T>(checked: FlowCheckResult<T>): T {
   if (checked.ok) return checked.value;
   const { problem } = checked;
   const isOff = problem.kind === "scopes-off" || problem.kind === "scoped-objects-off";
@@ -43,7 +43,11 @@ function describe(problem: FlowProblem): string {
  *
  * @throws IngressError if the call does not state its cost, or if its priority or list is invalid
  */
-export function acceptCall(entry: HandlerEntry, call: NewCall, sources: IdSources): BuiltCall {
+export function buildCallOrThrow(
+  entry: HandlerEntry,
+  call: NewCall,
+  sources: CallIdDependencies,
+): BuiltCall {
   const built = buildCall(entry, call, sources);
   if (built.problem !== undefined) throw invalidArgument(built.problem);
   return built;

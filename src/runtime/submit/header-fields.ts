@@ -43,7 +43,7 @@ const SINGLE = new Set(["content-length", "content-type", "traceparent"]);
  *
  * @throws IngressError naming the first header outside visible ASCII
  */
-export function recordHeaders(
+export function buildHandlerHeaders(
   sent: readonly string[],
   ingressPath: string,
   credentials: KnownCredentials,

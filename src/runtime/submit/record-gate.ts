@@ -8,7 +8,7 @@ import {
   type CallGroup,
   type InvocationId,
   type InvocationRequest,
-  RECORD_ORDER,
+  SOURCE_ORDER_LIMITS,
   type SourceRecordPosition,
 } from "#core/model/index";
 import {
@@ -23,7 +23,7 @@ import { askLeader } from "#runtime/partition/inspection/inspectors";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 
 /** The access to partitions that the gate needs. `PartitionHost` implements it. */
-export interface GatePartitions extends Pick<PartitionInspection, "inspect" | "partitionOf"> {
+export interface RecordGatePartitions extends Pick<PartitionInspection, "inspect" | "partitionOf"> {
   readonly rules: { readonly known: readonly PartitionRule[] | undefined };
 }
 
@@ -54,9 +54,9 @@ const INSPECTOR = "records.id-status";
  * time that a group's coordinator partition waits for a preceding record.
  */
 const RECENT_MAX = 20_000;
-const RECENT_MS = RECORD_ORDER.waitMs / 2;
+const RECENT_MS = SOURCE_ORDER_LIMITS.waitMs / 2;
 
-export const GATE_INSPECTORS: Readonly<Record<string, Inspector>> = {
+export const RECORD_GATE_INSPECTORS: Readonly<Record<string, Inspector>> = {
   [INSPECTOR]: async ({ readStored }, request) =>
     readStored((state): IdStatus => {
       const id = request as InvocationId;
@@ -78,20 +78,20 @@ export const GATE_INSPECTORS: Readonly<Record<string, Inspector>> = {
  * Each sender has its own gate. The gate does nothing until the cluster has storage format 6.
  */
 export class RecordGate {
-  readonly #partitions: GatePartitions;
+  readonly #partitions: RecordGatePartitions;
   readonly #clock: Clock;
   /** The last admitted record for each call group and record source, oldest first. */
   readonly #recent = new Map<string, Admitted>();
   #source: { readonly name: string; readonly hash: string } | undefined;
 
-  constructor(partitions: GatePartitions, clock: Clock) {
+  constructor(partitions: RecordGatePartitions, clock: Clock) {
     this.#partitions = partitions;
     this.#clock = clock;
   }
 
   /** Returns false for nearly all records, which then need no `findRefusal`. */
   mayRefuse(request: InvocationRequest): boolean {
-    return refusingGroupOf(request) !== undefined || this.#findExcess(request) !== undefined;
+    return refusingSingletonIdOf(request) !== undefined || this.#findExcess(request) !== undefined;
   }
 
   /**
@@ -99,7 +99,7 @@ export class RecordGate {
    * `findRefusal` then depends.
    */
   followsRecent(request: InvocationRequest): boolean {
-    return this.#recentOf(refusingGroupOf(request)) !== undefined;
+    return this.#recentOf(refusingSingletonIdOf(request)) !== undefined;
   }
 
   /**
@@ -151,7 +151,7 @@ export class RecordGate {
   }
 
   async #findBusySingleton(request: InvocationRequest): Promise<IngressError | undefined> {
-    const groupId = refusingGroupOf(request);
+    const groupId = refusingSingletonIdOf(request);
     if (groupId === undefined) return undefined;
     // Also check the last admitted record: it may be durable, but not have reached its singleton
     // group yet.
@@ -191,7 +191,7 @@ export class RecordGate {
   }
 }
 
-export function withPosition(
+export function withRecordPosition(
   request: InvocationRequest,
   position: SourceRecordPosition | undefined,
 ): InvocationRequest {
@@ -202,7 +202,7 @@ export function withPosition(
  * Returns the id of an ingested record's call group, if that group is a singleton that refuses
  * calls while it is busy.
  */
-export function refusingGroupOf(request: InvocationRequest): InvocationId | undefined {
+export function refusingSingletonIdOf(request: InvocationRequest): InvocationId | undefined {
   const group = dueGroupOf(request);
   return group?.mode === "refuse" ? group.id : undefined;
 }

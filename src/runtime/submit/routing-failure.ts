@@ -19,7 +19,7 @@ export type PartitionOperation = keyof typeof ADVICE;
  *
  * @throws always
  */
-export function refuseRoutingFailure(error: unknown, operation: PartitionOperation): never {
+export function rethrowAsIngressError(error: unknown, operation: PartitionOperation): never {
   if (!(error instanceof ServerError)) throw error;
   const { code, message } = error;
   switch (code) {

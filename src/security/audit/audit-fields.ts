@@ -85,7 +85,7 @@ export function urlOriginOf(address: string | undefined): string | undefined {
  * Returns the audit fields for a read of the change feed. The cursor's value is left out, so that
  * successive pages share an entry.
  */
-export function feedAuditFields(cursor: string, services: readonly string[]): AuditFields {
+export function changeFeedAuditFields(cursor: string, services: readonly string[]): AuditFields {
   const from = cursor === "now" || cursor === "oldest" ? cursor : "cursor";
   return { from, services: services.length === 0 ? "*" : services };
 }

@@ -3,7 +3,7 @@ import { findErrorDefinition } from "#core/errors/index";
 import type { AccessRefusal } from "#security/auth/authorizer";
 import { type PrintedAuditFields, TEXT_LENGTH_MAX } from "./audit-fields.ts";
 import { AuditQueue, type AuditQueueOptions } from "./audit-queue.ts";
-import { type AuditEvent, type AuditOutcome, eventText, outcomeText } from "./entry.ts";
+import { type AuditEvent, type AuditOutcome, auditEventJson, auditOutcomeJson } from "./entry.ts";
 import { RefusalBudget } from "./refusal-budget.ts";
 import { RepeatCoalescer } from "./repeats.ts";
 
@@ -18,7 +18,7 @@ export interface AuditLogOptions extends AuditQueueOptions {
 }
 
 /** The information about a request that is available when it has ended. */
-export interface AuditEnd extends PrintedAuditFields {
+export interface AuditResponseInfo extends PrintedAuditFields {
   /**
    * The identity that signed in or out. If it is set, the request gets an audit entry although it
    * requires no authentication.
@@ -93,7 +93,7 @@ export class AuditLog {
   async record<T>(
     event: AuditEvent,
     work: () => T | Promise<T>,
-    describe: (outcome: { readonly value: T } | { readonly error: unknown }) => AuditEnd,
+    describe: (outcome: { readonly value: T } | { readonly error: unknown }) => AuditResponseInfo,
   ): Promise<T> {
     const isChange = event.operation.access === "change";
     if (!this.isOn && !isChange) return work();
@@ -142,13 +142,15 @@ export class AuditLog {
 
   async #begin(event: AuditEvent, timeMs: number): Promise<number> {
     const id = ++this.#begunCount;
-    await this.#queue.add({ begun: { id, text: eventText(event, timeMs, this.#options.nodeId) } });
+    await this.#queue.add({
+      begun: { id, text: auditEventJson(event, timeMs, this.#options.nodeId) },
+    });
     return id;
   }
 
   async #end(
     event: AuditEvent & { readonly timeMs: number },
-    { target = event.target, details, identity, error }: AuditEnd,
+    { target = event.target, details, identity, error }: AuditResponseInfo,
     begunId: number | undefined,
   ): Promise<void> {
     const isRefused = error !== undefined && REFUSED.has(findErrorDefinition(error)?.status);
@@ -181,7 +183,9 @@ export class AuditLog {
   }
 
   #add(ended: Ended, begunId?: number): Promise<void> {
-    const text = `${eventText(ended, ended.timeMs, this.#options.nodeId)},${outcomeText(ended)}`;
+    const text =
+      `${auditEventJson(ended, ended.timeMs, this.#options.nodeId)},` +
+      `${auditOutcomeJson(ended)}`;
     return this.#queue.add({ entry: { begunId, text } });
   }
 

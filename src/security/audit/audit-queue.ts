@@ -2,7 +2,7 @@ import { sleep, withTimeout } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Conditions } from "#core/conditions/condition-table";
-import type { AuditBatch, AuditEntry, BegunChange } from "#core/state-machine/index";
+import type { AuditBatch, AuditEntry, BegunAuditedChange } from "#core/state-machine/index";
 
 export interface AuditQueueOptions {
   readonly clock: Clock;
@@ -18,7 +18,7 @@ export interface AuditQueueOptions {
   submit(batch: AuditBatch): Promise<void>;
 }
 
-type Item = { readonly begun: BegunChange } | { readonly entry: AuditEntry };
+type Item = { readonly begun: BegunAuditedChange } | { readonly entry: AuditEntry };
 
 interface Queued {
   readonly item: Item;

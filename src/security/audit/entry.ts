@@ -26,7 +26,7 @@ export interface AuditOutcome {
 }
 
 /** Returns the first JSON members of an entry, which do not depend on its result. */
-export function eventText(event: AuditEvent, timeMs: number, node: number): string {
+export function auditEventJson(event: AuditEvent, timeMs: number, node: number): string {
   const { identity, operation, address, target, details, isDryRun, requestId } = event;
   return membersOf({
     time: new Date(timeMs).toISOString(),
@@ -60,7 +60,7 @@ export interface AuditedRestore {
  * Returns the JSON members of the entry for a restore. `target` sums up the restore, since lists
  * and SQL show that member.
  */
-export function restoreText(restore: AuditedRestore, timeMs: number, node: number): string {
+export function auditRestoreJson(restore: AuditedRestore, timeMs: number, node: number): string {
   const { source, location, moment, cluster } = restore;
   const parts = [cluster && `of cluster ${cluster}`, moment && `as of ${moment}`];
   return membersOf({
@@ -79,7 +79,7 @@ export function restoreText(restore: AuditedRestore, timeMs: number, node: numbe
 }
 
 /** Returns the JSON members of the entry for a change that the cluster made by itself. */
-export function decisionText(
+export function auditDecisionJson(
   operation: string,
   fields: PrintedAuditFields,
   timeMs: number,
@@ -90,7 +90,7 @@ export function decisionText(
   return membersOf({ time, node, ...change, ...fields, result: "done" });
 }
 
-export function outcomeText({ result, error, count }: AuditOutcome): string {
+export function auditOutcomeJson({ result, error, count }: AuditOutcome): string {
   return membersOf({ result, error, count: count === 1 ? undefined : count });
 }
 

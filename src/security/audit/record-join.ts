@@ -5,7 +5,7 @@ import { JOIN_OPERATION } from "#security/permissions/node-pages";
 import type { AuditLog } from "./audit-log.ts";
 
 /** Records which nodes get a certificate, and who was refused one. */
-export async function recordJoin(
+export async function auditNodeJoin(
   log: AuditLog,
   { node, connection }: { readonly node: NodeJoinRequest; readonly connection: ConnectionInfo },
   admit: () => Promise<string | undefined>,

@@ -1,4 +1,4 @@
-import { TOOL_REQUESTS } from "#base/tool-requests";
+import { TOOL_REQUEST_SPECS } from "#base/tool-requests";
 import type { AuditFields, AuditValue } from "./audit-fields.ts";
 
 /**
@@ -9,7 +9,7 @@ export function toolAuditFields(
   service: string,
   request: Readonly<Record<string, unknown>>,
 ): AuditFields {
-  const { target = [], details = [] } = TOOL_REQUESTS.get(service)?.records ?? {};
+  const { target = [], details = [] } = TOOL_REQUEST_SPECS.get(service)?.records ?? {};
   // The request is not validated yet. `printAuditFields` omits values of the wrong type.
   const fieldOf = (name: string) => request[name] as AuditValue;
   const named = details.map((name) => [name.replace(/[A-Z]/g, "_$&").toLowerCase(), fieldOf(name)]);

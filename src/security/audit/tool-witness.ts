@@ -14,7 +14,10 @@ const ANYONE: Identity = { name: "anyone", proof: "open", roles: ["admin"] };
  * Writes audit entries for the requests that `stet` commands send directly to the node port,
  * bypassing the admin API.
  */
-export function toolWitness(log: AuditLog, findHolder: FindCertificateHolder): ToolCallAuditor {
+export function createToolCallAuditor(
+  log: AuditLog,
+  findHolder: FindCertificateHolder,
+): ToolCallAuditor {
   const identityOf = (connection: ToolCall["connection"]): Identity | undefined => {
     const holder = findHolder(connection);
     return holder && { name: holder.name, proof: "certificate", roles: holder.roles };

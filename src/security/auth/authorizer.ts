@@ -12,7 +12,7 @@ import { describeRestrictions } from "#security/permissions/token-restrictions";
 import {
   type Authenticator,
   type Identity,
-  NEVER_MS,
+  NEVER_EXPIRES_MS,
   type RequestCredentials,
   type VerifiedIdentity,
 } from "./identity.ts";
@@ -52,7 +52,7 @@ const ANYONE: VerifiedIdentity = {
   name: "anyone",
   proof: "open",
   roles: ["admin"],
-  expiresAtMs: NEVER_MS,
+  expiresAtMs: NEVER_EXPIRES_MS,
 };
 
 /**

@@ -41,7 +41,7 @@ export interface Identity {
 }
 
 /** The expiry time for a proof that never expires, such as the Unix socket. */
-export const NEVER_MS = Number.POSITIVE_INFINITY;
+export const NEVER_EXPIRES_MS = Number.POSITIVE_INFINITY;
 
 /**
  * An identity that an authenticator has verified. It includes the accepted secret, unless the
@@ -49,8 +49,8 @@ export const NEVER_MS = Number.POSITIVE_INFINITY;
  */
 export type VerifiedIdentity = Identity & {
   /**
-   * The time when the proof expires, or `NEVER_MS`. Nothing that the identity signs is valid for
-   * longer.
+   * The time when the proof expires, or `NEVER_EXPIRES_MS`. Nothing that the identity signs is
+   * valid for longer.
    */
   readonly expiresAtMs: number;
 } & ({ readonly secret: Secret } | { readonly proof: "certificate" | "socket" | "open" });

@@ -4,7 +4,7 @@ import { matchRights } from "#security/permissions/grants";
 import type { Authenticator } from "./identity.ts";
 
 /** Authenticates users and programs by the names in their client certificates. */
-export function knownCertificates(rolesByName: RolesByName, clock: Clock): Authenticator {
+export function certificateAuthenticator(rolesByName: RolesByName, clock: Clock): Authenticator {
   return {
     identify({ connection: { certificate } }) {
       // TLS checks the dates only when a connection begins.

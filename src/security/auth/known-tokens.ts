@@ -1,7 +1,7 @@
 import { Secret } from "#base/secret";
 import {
   type Authenticator,
-  NEVER_MS,
+  NEVER_EXPIRES_MS,
   type RequestCredentials,
   type VerifiedIdentity,
 } from "./identity.ts";
@@ -14,7 +14,7 @@ import type { TokenRegistry } from "./token-registry.ts";
 export const TOKEN_COOKIE = "stet-token";
 
 /** Authenticates callers by the cluster's tokens. */
-export function knownTokens(tokens: Pick<TokenRegistry, "find">): Authenticator {
+export function tokenAuthenticator(tokens: Pick<TokenRegistry, "find">): Authenticator {
   return {
     // Try both, since a proxy in front of the console may add its own token to the browser's
     // cookie.
@@ -25,7 +25,7 @@ export function knownTokens(tokens: Pick<TokenRegistry, "find">): Authenticator 
     if (secret === undefined) return undefined;
     const token = tokens.find(secret);
     if (token === undefined) return undefined;
-    const { name, roles, limits, rate, expiresAtMs = NEVER_MS } = token;
+    const { name, roles, limits, rate, expiresAtMs = NEVER_EXPIRES_MS } = token;
     return { name, proof: "token", roles, limits, rate, expiresAtMs, secret: new Secret(secret) };
   }
 }

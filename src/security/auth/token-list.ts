@@ -27,7 +27,7 @@ const SECRET_BYTES = 32;
 /** Lets people and secret scanners recognize a token. */
 export const TOKEN_PREFIX = "stet_";
 /** Matches the secret of a sign-in session anywhere in a header. */
-export const SESSION_SECRET = /\bstet_session_[\w-]+/;
+export const SESSION_SECRET_PATTERN = /\bstet_session_[\w-]+/;
 
 const role = z.enum(ROLE_NAMES);
 const patterns = z.array(z.string()).optional();
@@ -51,7 +51,7 @@ const documentSchema = z.object({
 });
 
 /** The format of the token document in the metadata store. */
-export const TOKEN_FORMAT = {
+export const TOKEN_DOCUMENT_FORMAT = {
   name: "access/tokens" as const,
   empty: [] as TokenList,
   bytesMax: 1024 * 1024,
@@ -69,7 +69,7 @@ export function createSecret(kind = ""): string {
   return TOKEN_PREFIX + kind + randomBytes(SECRET_BYTES).toString("base64url");
 }
 
-export function hashOf(secret: string): string {
+export function hashSecret(secret: string): string {
   return createHash("sha256").update(secret).digest("hex");
 }
 

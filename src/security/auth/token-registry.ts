@@ -3,10 +3,10 @@ import type { Logger } from "#base/logger";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import {
   addToken,
-  hashOf,
+  hashSecret,
   removeToken,
   type StoredToken,
-  TOKEN_FORMAT,
+  TOKEN_DOCUMENT_FORMAT,
   TOKEN_PREFIX,
   type TokenList,
 } from "./token-list.ts";
@@ -36,7 +36,7 @@ export class TokenRegistry {
     this.#document = new VersionedDocument({
       store,
       logger,
-      format: TOKEN_FORMAT,
+      format: TOKEN_DOCUMENT_FORMAT,
       onChange: (tokens) => {
         this.#byHash = new Map(tokens.map((token) => [token.hash, token]));
         this.#bySecret = new Map();
@@ -71,7 +71,7 @@ export class TokenRegistry {
   #findByHash(secret: string): StoredToken | undefined {
     // Avoid hashing the tokens of identity providers, which also arrive with every request.
     if (!secret.startsWith(TOKEN_PREFIX)) return undefined;
-    const token = this.#byHash.get(hashOf(secret));
+    const token = this.#byHash.get(hashSecret(secret));
     if (token !== undefined) this.#bySecret.set(secret, token);
     return token;
   }

@@ -1,6 +1,6 @@
 /** Keeps the credentials of the cluster away from journals and handlers. */
 import type { Secret } from "#base/secret";
-import { SESSION_SECRET } from "./token-list.ts";
+import { SESSION_SECRET_PATTERN } from "./token-list.ts";
 
 /** Finds a token in an `authorization` header that an identity provider issued for this cluster. */
 export type FindProviderToken = (authorization: string) => string | undefined;
@@ -41,7 +41,9 @@ export function withoutCredentials(
     const value = headers[i + 1] as string;
     if (name !== "authorization" || hasAny(value, secrets)) continue;
     const own =
-      SESSION_SECRET.exec(value)?.[0] ?? OWN_TOKEN.exec(value)?.[1] ?? findProviderToken?.(value);
+      SESSION_SECRET_PATTERN.exec(value)?.[0] ??
+      OWN_TOKEN.exec(value)?.[1] ??
+      findProviderToken?.(value);
     if (own !== undefined) secrets.push(own.length < SECRET_LENGTH_MIN ? value : own);
   }
   if (!mayHaveSome) return headers;
@@ -61,7 +63,7 @@ function restOf(name: string, value: string, secrets: readonly string[]): string
   if (name !== "cookie") return hasAny(value, secrets) ? undefined : value;
   const others = value
     .split(";")
-    .filter((each) => !OWN_COOKIE.test(each) && !SESSION_SECRET.test(each))
+    .filter((each) => !OWN_COOKIE.test(each) && !SESSION_SECRET_PATTERN.test(each))
     .filter((each) => !hasAny(each, secrets));
   return others.length === 0 ? undefined : others.join(";").trimStart();
 }

@@ -84,6 +84,6 @@ export function readAuthority(
 }
 
 /** Returns the cluster's authorities that this node trusts, with the issuing authority first. */
-export function readTrusted(folder: AccessFolder): readonly X509Certificate[] {
+export function readTrustedAuthorities(folder: AccessFolder): readonly X509Certificate[] {
   return readAuthorities(folder.read("authority"))?.all ?? [];
 }

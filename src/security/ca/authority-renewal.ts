@@ -13,8 +13,8 @@ import {
   readAuthorities,
 } from "./authorities.ts";
 import {
+  describePendingNodes,
   describeRenewal,
-  listPending,
   type NodeTrustResponse,
   type RenewalStatus,
 } from "./renewal-status.ts";
@@ -142,7 +142,7 @@ export class AuthorityRenewal {
   async #spread(held: Held): Promise<RenewalStatus> {
     const announcement = announceAuthorities(held, held.key);
     const status = this.#describe(held, await this.#options.askNodes(announcement));
-    this.#followed = listPending(status) === "" ? announcement.authorities : "";
+    this.#followed = describePendingNodes(status) === "" ? announcement.authorities : "";
     return status;
   }
 
@@ -214,7 +214,7 @@ function outOfOrder(reason: string, command: string): ServerError {
 }
 
 function requireFollowed(status: RenewalStatus, reason: string): void {
-  const pending = listPending(status);
+  const pending = describePendingNodes(status);
   if (pending !== "") throw new ServerError("RENEWAL_PENDING", `${reason}: ${pending}`);
 }
 

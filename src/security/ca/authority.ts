@@ -3,7 +3,7 @@ import { isIP } from "node:net";
 import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
 import type { Role } from "#core/model/security/role-names";
-import { type AccessFolder, readAuthority, readTrusted } from "./access-folder.ts";
+import { type AccessFolder, readAuthority, readTrustedAuthorities } from "./access-folder.ts";
 import { authorityName, hasIssued } from "./authorities.ts";
 import {
   type CertificateRequest,
@@ -150,7 +150,7 @@ export class CertificateAuthority {
     // Mark the token as used before issuing, since another node may present it meanwhile.
     const used = { ...invitation, usedFor: key };
     this.#writeInvitations(invitations.map((each) => (each === invitation ? used : each)));
-    const others = readTrusted(this.#options.folder).slice(1).join("");
+    const others = readTrustedAuthorities(this.#options.folder).slice(1).join("");
     return (await this.#issue(request, { name, hosts, kind: "node" })) + others;
   }
 
@@ -171,7 +171,10 @@ export class CertificateAuthority {
   async renew(pem: string): Promise<string> {
     const { clock, folder, revokedAtMs } = this.#options;
     const present = readCertificate(pem);
-    if (present === undefined || !readTrusted(folder).some((root) => hasIssued(root, present))) {
+    if (
+      present === undefined ||
+      !readTrustedAuthorities(folder).some((root) => hasIssued(root, present))
+    ) {
       throw new ServerError("CERTIFICATE_REFUSED", "Another authority has issued the certificate");
     }
     const name = commonNameOf(present);

@@ -3,7 +3,7 @@ import { resolve } from "node:path";
 import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
 import type { Role } from "#core/model/security/role-names";
-import { type AccessFolder, readAuthority, readTrusted } from "./access-folder.ts";
+import { type AccessFolder, readAuthority, readTrustedAuthorities } from "./access-folder.ts";
 import { hasIssued } from "./authorities.ts";
 import type { AuthorityOptions, CertificateAuthority, NodeJoinRequest } from "./authority.ts";
 import type { AuthorityRenewal } from "./authority-renewal.ts";
@@ -107,7 +107,7 @@ export class CertificateService {
     const { folder } = this.#options;
     if (readAuthority(folder) === undefined) return false;
     const present = new X509Certificate(certificate);
-    return readTrusted(folder).some((root) => hasIssued(root, present));
+    return readTrustedAuthorities(folder).some((root) => hasIssued(root, present));
   }
 
   /** Makes a token with which a new node gets its certificate. @throws ServerError */

@@ -3,10 +3,10 @@
 import type { Clock } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster, NodeInfo } from "#cluster";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { AuthorityAnnouncement } from "./authorities.ts";
 import { AuthorityRenewal } from "./authority-renewal.ts";
-import { answerTrust, type NodeTrust, type NodeTrustOptions } from "./node-trust.ts";
+import { handleTrustRequest, type NodeTrust, type NodeTrustOptions } from "./node-trust.ts";
 import type { NodeTrustResponse } from "./renewal-status.ts";
 
 const SERVICE = "access.trust";
@@ -25,11 +25,11 @@ export function openAuthorityRenewal(
   options: NodeTrustOptions & { readonly clock: Clock },
 ): AuthorityRenewal {
   cluster.transport.register(SERVICE, async (request) =>
-    encodeJson(await answerTrust(options, decodeJson<TrustRequest>(request).announcement)),
+    encodeJson(await handleTrustRequest(options, decodeJson<TrustRequest>(request).announcement)),
   );
   return new AuthorityRenewal({
     ...options,
-    isAllowed: () => allows(cluster.format, "authority-renewal"),
+    isAllowed: () => formatAllows(cluster.format, "authority-renewal"),
     askNodes: async (announcement) => {
       const nodes = cluster.membership.nodes().filter((node) => node.storageState !== "gone");
       const askAll = (some: readonly NodeInfo[]) =>

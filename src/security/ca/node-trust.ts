@@ -51,7 +51,7 @@ export interface NodeTrustOptions {
 /**
  * Applies an announcement, if there is one, and returns the authorities that the node then trusts.
  */
-export async function answerTrust(
+export async function handleTrustRequest(
   options: NodeTrustOptions,
   announcement: AuthorityAnnouncement | undefined,
 ): Promise<NodeTrust> {

@@ -55,7 +55,7 @@ export function describeRenewal(
  * Lists the nodes that have not completed the step, each with the reason. Returns an empty string
  * if all have.
  */
-export function listPending({ nodes }: Pick<RenewalStatus, "nodes">): string {
+export function describePendingNodes({ nodes }: Pick<RenewalStatus, "nodes">): string {
   return nodes.flatMap(({ name, pending }) => (pending ? `"${name}" ${pending}` : [])).join("; ");
 }
 

@@ -26,7 +26,7 @@ import {
   X509CertificateGenerator,
 } from "@peculiar/x509";
 import type { Role } from "#core/model/security/role-names";
-import { unitOf } from "#security/permissions/certificate-roles";
+import { organizationalUnitOf } from "#security/permissions/certificate-roles";
 
 /** A certificate with its private key, as PEM. */
 export interface KeyedCertificate {
@@ -122,7 +122,7 @@ export async function issueCertificate(
   }));
   const { clientAuth, serverAuth } = ExtendedKeyUsage;
   return await sign(root, validity, {
-    subject: [...roles.map((role) => ({ OU: [unitOf(role)] })), { CN: [name] }],
+    subject: [...roles.map((role) => ({ OU: [organizationalUnitOf(role)] })), { CN: [name] }],
     publicKey: request.publicKey,
     extensions: [
       new BasicConstraintsExtension(false, undefined, true),

@@ -4,12 +4,12 @@ import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import type { Membership, NodeCalls } from "#cluster";
-import type { DestructionReport, KeyReport } from "#core/api-types/operators";
+import type { KeyDestructionReport, KeyReport } from "#core/api-types/operators";
 import type { Conditions } from "#core/conditions/condition-table";
 import { ServerError } from "#core/errors/index";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
-import { allows } from "#core/records/formats";
-import { type DocumentCopies, requireCopiesCurrent } from "#platform/documents/document-copies";
+import { formatAllows } from "#core/records/formats";
+import { type DocumentCopyWaiter, requireCopiesCurrent } from "#platform/documents/document-copies";
 import { SCHEMA_DOCUMENT_NAME } from "#platform/documents/document-table";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import { Encryption } from "./encryption.ts";
@@ -23,7 +23,7 @@ import {
   findDestruction,
   KEY_DOCUMENT_BYTES_MAX,
   KEY_DOCUMENT_NAME,
-  type KeyDestruction,
+  type KeyDestructionReceipt,
   type KeyDocument,
   keyRingOf,
   rotateKey,
@@ -88,7 +88,7 @@ export class ClusterKeys {
    */
   #encryption = new Encryption(undefined, false);
   #peers: Peers | undefined;
-  #copies: DocumentCopies | undefined;
+  #copies: DocumentCopyWaiter | undefined;
   #reason: string | undefined;
   #timer: ScheduledCall | undefined;
   #isClosed = false;
@@ -223,7 +223,7 @@ export class ClusterKeys {
    * Creates and activates the keys as soon as all nodes are ready. Resolves when that is done, or
    * when it has to wait and will retry in the background.
    */
-  async join(peers: Peers, copies: DocumentCopies): Promise<void> {
+  async join(peers: Peers, copies: DocumentCopyWaiter): Promise<void> {
     this.#peers = peers;
     this.#copies = copies;
     peers.calls.register(STATE_SERVICE, async () => encodeJson(this.#state()));
@@ -278,7 +278,7 @@ export class ClusterKeys {
   async destroy(
     scope: string,
     dropCaches = async (behind: readonly number[]) => behind,
-  ): Promise<DestructionReport> {
+  ): Promise<KeyDestructionReport> {
     const name = checked(scope);
     const { membership } = this.#peers as Peers;
     const nowMs = this.#options.clock.nowMs();
@@ -301,7 +301,7 @@ export class ClusterKeys {
   #changeReceipt(scope: string, change: (keyDocument: KeyDocument) => KeyDocument) {
     return this.#document.change((stored) => {
       const keyDocument = change(active(stored));
-      const found = findDestruction(keyDocument, scope) as KeyDestruction;
+      const found = findDestruction(keyDocument, scope) as KeyDestructionReceipt;
       const result = { ...found, publicKey: keyDocument.publicKey };
       return { content: keyDocument === stored.keyDocument ? stored : { keyDocument }, result };
     });
@@ -323,7 +323,7 @@ export class ClusterKeys {
   }
 
   #follow({ looksOnce = false } = {}) {
-    return (this.#copies as DocumentCopies).follow(KEY_DOCUMENT_NAME, looksOnce);
+    return (this.#copies as DocumentCopyWaiter).follow(KEY_DOCUMENT_NAME, looksOnce);
   }
 
   #state(): KeyState {
@@ -365,7 +365,7 @@ export class ClusterKeys {
     if (keyDocument?.isActive && keyDocument.masterKey === id) {
       return keyDocument.formerMasterKey === undefined ? "done" : this.#finishMasterKey(id);
     }
-    if (!allows(format(), "sealed-contents")) {
+    if (!formatAllows(format(), "sealed-contents")) {
       return { waitsFor: 'all nodes have this version; then run "stet cluster finish-upgrade"' };
     }
     const version = this.#version;

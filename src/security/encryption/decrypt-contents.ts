@@ -3,7 +3,7 @@ import { hasCode, type ServerError } from "#core/errors/index";
 import {
   type AttemptFailure,
   COMMAND_TYPES,
-  DUE_HEADER,
+  DUE_TIME_HEADER,
   decodeInput,
   decodeNotification,
   ENCRYPTED_KINDS,
@@ -25,7 +25,7 @@ import {
 } from "#core/model/index";
 import type { PartitionReply, PromiseStatus, StoredEvent } from "#core/state-machine/index";
 import type { Encryptor } from "./encryptor.ts";
-import { type ContentChange, changeContents } from "./message-contents.ts";
+import { type ContentTransform, transformContents } from "./message-contents.ts";
 
 /** The texts that are shown in place of contents that cannot be read. */
 const LOST = "(encrypted, and its key was destroyed)";
@@ -173,7 +173,9 @@ export class ContentDecryptor {
 
   #body({ type, body }: JournalEntry): Uint8Array {
     if (isNotificationType(type)) return this.#notification(type, body);
-    return type === COMMAND_TYPES.input ? this.#input(body) : changeContents(type, body, this).body;
+    return type === COMMAND_TYPES.input
+      ? this.#input(body)
+      : transformContents(type, body, this).body;
   }
 
   #input(body: Uint8Array): Uint8Array {
@@ -186,12 +188,12 @@ export class ContentDecryptor {
       if (whole !== payload) return whole;
     }
     const name = scheduleNameIn(headers);
-    const change: ContentChange = {
+    const change: ContentTransform = {
       value: (content) => this.value(content),
       failure: (failure) => failure,
       header: (header) => (header[1] === name ? header : this.header(header)),
     };
-    return changeContents(COMMAND_TYPES.input, body, change).body;
+    return transformContents(COMMAND_TYPES.input, body, change).body;
   }
 
   /**
@@ -204,7 +206,7 @@ export class ContentDecryptor {
       header: (header: Header) => header,
     };
     try {
-      return changeContents(type, body, strict).body;
+      return transformContents(type, body, strict).body;
     } catch (error) {
       if (!hasCode(error, "KEY_DESTROYED")) throw error;
       const { id } = decodeNotification(body);
@@ -242,7 +244,7 @@ function kindOfInput(payload: Uint8Array): number {
  */
 function scheduleNameIn(headers: readonly Header[]): string | undefined {
   const [name, due = ""] = headers.at(-1) ?? [];
-  const isScheduled = name === DUE_HEADER && due !== "" && !isEncryptedText(due);
+  const isScheduled = name === DUE_TIME_HEADER && due !== "" && !isEncryptedText(due);
   return isScheduled ? headers.at(-2)?.[1] : undefined;
 }
 

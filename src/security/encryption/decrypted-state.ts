@@ -1,10 +1,10 @@
-import type { IfContents } from "#core/model/index";
+import type { IfHasUserContents } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
 import type { ContentDecryptor } from "./decrypt-contents.ts";
 
 /** The names of a table's members that return user contents. */
 type WithContents<Table> = {
-  [Name in keyof Table]: IfContents<Table[Name], Name, never>;
+  [Name in keyof Table]: IfHasUserContents<Table[Name], Name, never>;
 }[keyof Table];
 
 /**
@@ -24,7 +24,7 @@ type Method = (...parameters: never[]) => unknown;
  */
 type Decryptors = {
   readonly [Name in keyof PartitionState as PartitionState[Name] extends Method
-    ? IfContents<PartitionState[Name], Name, never>
+    ? IfHasUserContents<PartitionState[Name], Name, never>
     : Name]: PartitionState[Name] extends Method ? never : TableDecryptors<PartitionState[Name]>;
 };
 

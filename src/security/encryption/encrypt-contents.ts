@@ -4,9 +4,9 @@ import {
   type AttemptEvent,
   type AttemptFailure,
   type BuiltInRequest,
-  type ContentOwner,
   divideList,
   ENCRYPTED_KINDS,
+  type EncryptionContext,
   encodeInput,
   type Failure,
   failureOf,
@@ -21,9 +21,9 @@ import {
   type StreamMessages,
   type StreamRequest,
 } from "#core/model/index";
-import { withValue } from "#core/records/journal-command";
+import { withCommandValue } from "#core/records/journal-command";
 import type { Encryptor } from "./encryptor.ts";
-import { type ContentChange, changeContents } from "./message-contents.ts";
+import { type ContentTransform, transformContents } from "./message-contents.ts";
 import { keyDestroyedError } from "./problems.ts";
 
 /** Encrypts with the key of one scope. */
@@ -88,7 +88,7 @@ export class ContentEncryptor {
   }
 
   entry(entry: JournalEntry): JournalEntry {
-    return { ...entry, body: changeContents(entry.type, entry.body, this).body };
+    return { ...entry, body: transformContents(entry.type, entry.body, this).body };
   }
 
   schedule(definition: ScheduleDefinition): ScheduleDefinition {
@@ -124,13 +124,13 @@ export class ContentEncryptor {
   }
 
   /** Encrypts an event that a handler of this scope reports. */
-  event(event: AttemptEvent, owner: ContentOwner): AttemptEvent {
+  event(event: AttemptEvent, owner: EncryptionContext): AttemptEvent {
     if (owner.lineage === undefined || !goesIntoEvent(event, owner))
       return this.#event(event, owner);
     return new ContentEncryptor(this.#encryptor, this.#scope, owner.lineage).#event(event, owner);
   }
 
-  #event(event: AttemptEvent, { parts }: ContentOwner): AttemptEvent {
+  #event(event: AttemptEvent, { parts }: EncryptionContext): AttemptEvent {
     switch (event.kind) {
       case "command":
         return this.#command(
@@ -164,7 +164,7 @@ export class ContentEncryptor {
    * Encrypts the result of a batch of calls both whole and as one part per call, since the state
    * machine cannot split an encrypted result.
    */
-  #dividing(lengths: readonly number[]): ContentChange {
+  #dividing(lengths: readonly number[]): ContentTransform {
     return {
       value: (whole) => {
         const parts = whole.length === 0 ? undefined : divideList(whole, lengths);
@@ -181,12 +181,12 @@ export class ContentEncryptor {
 
   #command(
     event: AttemptEvent & { readonly kind: "command" },
-    change: ContentChange,
+    change: ContentTransform,
   ): AttemptEvent {
     const { type, command: unencrypted } = event;
-    const { body, value, failure } = changeContents(type, event.body, change);
+    const { body, value, failure } = transformContents(type, event.body, change);
     let command = unencrypted;
-    if (value !== undefined) command = withValue(command, value);
+    if (value !== undefined) command = withCommandValue(command, value);
     else if (failure !== undefined && "result" in command) {
       command = { ...command, result: { kind: "failure", failure } } as JournalCommand;
     }
@@ -208,7 +208,7 @@ export class ContentEncryptor {
   }
 }
 
-function goesIntoEvent(event: AttemptEvent, { sendsResult = false }: ContentOwner): boolean {
+function goesIntoEvent(event: AttemptEvent, { sendsResult = false }: EncryptionContext): boolean {
   if (event.kind !== "command") return event.kind === "fail" && sendsResult;
   const { command } = event;
   if ("call" in command) return isEventService(command.call.target.service);

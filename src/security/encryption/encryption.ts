@@ -1,5 +1,5 @@
 import type { ServerError } from "#core/errors/index";
-import type { AttemptEvent, ContentOwner } from "#core/model/index";
+import type { AttemptEvent, EncryptionContext } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
 import type { SecretCipher } from "#platform/documents/secret-encryptor";
 import { ContentDecryptor } from "./decrypt-contents.ts";
@@ -40,7 +40,7 @@ export class Encryption {
   }
 
   /** Encrypts the events that a handler reports, before they are written to a log record. */
-  events(events: readonly AttemptEvent[], owner: ContentOwner): readonly AttemptEvent[] {
+  events(events: readonly AttemptEvent[], owner: EncryptionContext): readonly AttemptEvent[] {
     if (!this.isActive) return events;
     const encryptor = this.for(owner.scope);
     return events.map((event) => encryptor.event(event, owner));

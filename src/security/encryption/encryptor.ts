@@ -7,6 +7,7 @@ import {
 } from "node:crypto";
 import { chacha20poly1305 } from "@noble/ciphers/chacha.js";
 import {
+  addDueTimeToJson,
   concatBytes,
   decodeInputPayload,
   ENCRYPTED_BYTES_MIN,
@@ -18,7 +19,6 @@ import {
   markEncrypted,
   splitDueTime,
   unpackParts,
-  withDueMember,
 } from "#core/model/index";
 import { KEY_NUMBER_BYTES, type KeyRing } from "./key-ring.ts";
 import { damagedDataError, keyDestroyedError, keysUnknownError } from "./problems.ts";
@@ -137,7 +137,7 @@ export class Encryptor {
     const noted = isNoted ? splitDueTime(bytes) : undefined;
     const encrypted = noted?.encrypted ?? bytes;
     const plain = this.#tryToDecrypt(encrypted, wanted);
-    if (plain !== undefined) return noted === undefined ? plain : withDueMember(plain, noted);
+    if (plain !== undefined) return noted === undefined ? plain : addDueTimeToJson(plain, noted);
     if (this.#isAllEncrypted || this.#scopeOf(encrypted) !== undefined) throw damagedDataError();
     return bytes;
   }

@@ -8,7 +8,7 @@ import { KeyTree } from "./key-tree.ts";
 import { decrypt, encrypt, type MasterKey } from "./master-key.ts";
 
 /** A signed receipt that proves that a key was destroyed. */
-export interface KeyDestruction extends SignedReceipt {
+export interface KeyDestructionReceipt extends SignedReceipt {
   /**
    * Set while backups may still have the destroyed key, so that the receipt is not handed out yet.
    * The receipt is signed anyway, since nodes of earlier versions ignore this flag and hand out
@@ -28,7 +28,7 @@ export interface KeyDocument {
   readonly formerMasterKey?: string | undefined;
   /** The number of key rotations for each scope. `""` stands for calls without a scope. */
   readonly rotations: Readonly<Record<string, number>>;
-  readonly destroyed: readonly KeyDestruction[];
+  readonly destroyed: readonly KeyDestructionReceipt[];
   /** The public key for verifying receipts, as PEM. */
   readonly publicKey: string;
   readonly secrets: KeySecrets;
@@ -233,7 +233,7 @@ export function completeReceipt(
   };
 }
 
-function signed({ secrets }: KeyDocument, scope: string, receipt: string): KeyDestruction {
+function signed({ secrets }: KeyDocument, scope: string, receipt: string): KeyDestructionReceipt {
   const key = Buffer.from(secrets.signing, "base64");
   const signingKey = createPrivateKey({ key, type: "pkcs8", format: "der" });
   return {
@@ -246,6 +246,6 @@ function signed({ secrets }: KeyDocument, scope: string, receipt: string): KeyDe
 export function findDestruction(
   { destroyed }: KeyDocument,
   scope: string,
-): KeyDestruction | undefined {
+): KeyDestructionReceipt | undefined {
   return destroyed.find((each) => each.scope === scope);
 }

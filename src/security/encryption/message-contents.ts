@@ -18,14 +18,14 @@ import {
 } from "#core/model/index";
 
 /** The functions that transform each kind of user content. */
-export interface ContentChange {
+export interface ContentTransform {
   value(content: Uint8Array): Uint8Array;
   failure(failure: Failure): Failure;
   header(header: Header): Header;
 }
 
 /** A message whose contents were replaced. */
-export interface ChangedMessage {
+export interface TransformedMessage {
   readonly body: Uint8Array;
   /** The new value as a view of `body`, or undefined if the message has no value. */
   readonly value: Uint8Array | undefined;
@@ -35,11 +35,11 @@ export interface ChangedMessage {
 const writer = new ByteWriter();
 
 /** Returns the message with its contents replaced. All other bytes are kept, in order. */
-export function changeContents(
+export function transformContents(
   type: number,
   body: Uint8Array,
-  change: ContentChange,
-): ChangedMessage {
+  change: ContentTransform,
+): TransformedMessage {
   const fields = contentTagsOf(type);
   if (fields === undefined) return { body, value: undefined, failure: undefined };
   const reader = new ByteReader(body);

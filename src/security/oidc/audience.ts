@@ -1,6 +1,6 @@
 /** Checks that a token comes from a given provider and is meant for this cluster. */
 import { ServerError } from "#core/errors/index";
-import { type Claims, describeClaim, valuesOf } from "./claims.ts";
+import { type Claims, claimValuesOf, describeClaim } from "./claims.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 
 /** The audience settings that a token must match. */
@@ -10,7 +10,7 @@ export type AudienceSettings = Pick<ProviderSettings, "audiences" | "audienceCla
  * Removes a trailing slash. Providers differ in whether their issuer has one, and users overlook
  * it.
  */
-export function withoutSlash(issuer: string): string {
+export function withoutTrailingSlash(issuer: string): string {
   return issuer.replace(/\/$/, "");
 }
 
@@ -21,14 +21,15 @@ export function issuerSpellingsOf(issuer: string): string[] {
 
 export function isFromIssuer({ iss }: Claims, issuer: string): boolean {
   return (
-    typeof iss === "string" && issuerSpellingsOf(withoutSlash(issuer)).includes(withoutSlash(iss))
+    typeof iss === "string" &&
+    issuerSpellingsOf(withoutTrailingSlash(issuer)).includes(withoutTrailingSlash(iss))
   );
 }
 
 export function isForAudience(claims: Claims, audience: AudienceSettings): boolean {
   const path = audienceClaimOf(claims, audience);
   // Only strings count in `aud`, as the standard says.
-  const given = path === "aud" ? [claims["aud"]].flat() : valuesOf(claims, path);
+  const given = path === "aud" ? [claims["aud"]].flat() : claimValuesOf(claims, path);
   return audience.audiences.some((each) => given.includes(each));
 }
 

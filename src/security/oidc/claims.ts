@@ -13,7 +13,7 @@ const SPACED = new Set(["scope", "scp"]);
  * Returns the values of a claim as strings. A `path` like `realm_access.roles` may be a claim's
  * name, or a path into an object.
  */
-export function valuesOf(claims: Claims, path: string): readonly string[] {
+export function claimValuesOf(claims: Claims, path: string): readonly string[] {
   const values = find(claims, path).flatMap(textsOf);
   const isSpaced = SPACED.has(path.split(".").at(-1) ?? "");
   return isSpaced ? values.flatMap((value) => value.match(/\S+/g) ?? []) : values;
@@ -21,15 +21,15 @@ export function valuesOf(claims: Claims, path: string): readonly string[] {
 
 /** Describes the values of a claim, to complete a refusal that begins "The provider says". */
 export function describeClaim(claims: Claims, path: string): string {
-  const values = valuesOf(claims, path);
+  const values = claimValuesOf(claims, path);
   const held = values.length > 0 ? values : find(claims, path);
   if (held.length === 0) return `nothing about ${path}`;
-  const shown = held.slice(0, SHOWN_MAX).map(quote);
+  const shown = held.slice(0, SHOWN_MAX).map(quoteClaimValue);
   if (held.length > SHOWN_MAX) shown.push(`${held.length - SHOWN_MAX} others`);
   return `${path}: ${shown.join()}`;
 }
 
-export function quote(value: unknown): string {
+export function quoteClaimValue(value: unknown): string {
   return shorten(JSON.stringify(value) ?? "nothing", SHOWN_LENGTH_MAX);
 }
 

@@ -3,7 +3,7 @@ import { type AuthorizationServer, type ClientAuth, ClientSecretPost } from "oau
 import type { ProviderSettings } from "./provider-settings.ts";
 
 /** Returns the method by which the cluster sends its client secret to a provider. */
-export function clientAuthWith(
+export function chooseClientAuth(
   secret: string,
   server: AuthorizationServer,
   method: ProviderSettings["clientAuthMethod"],
@@ -24,7 +24,7 @@ export function clientAuthWith(
  * Normalizes a device authorization response to RFC 8628. Google uses `verification_url`, and some
  * providers send numbers as strings.
  */
-export async function standardDeviceAnswer(response: Response): Promise<Response> {
+export async function normalizeDeviceResponse(response: Response): Promise<Response> {
   if (response.status !== 200) return response;
   const given = (await response.json()) as Readonly<Record<string, unknown>>;
   return Response.json({

@@ -7,10 +7,10 @@ import {
   type AudienceSettings,
   isForAudience,
   issuerSpellingsOf,
-  withoutSlash,
+  withoutTrailingSlash,
   wrongAudienceError,
 } from "./audience.ts";
-import { describeClaim, quote } from "./claims.ts";
+import { describeClaim, quoteClaimValue } from "./claims.ts";
 import type { ProviderFetch } from "./provider-fetch.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 
@@ -127,7 +127,9 @@ export class IdentityProvider {
     }
     const typ = protectedHeader.typ ?? "JWT";
     if (!TYPES.test(typ)) {
-      throw new errors.JWTInvalid(`its header has typ: ${quote(typ)}, and not JWT or at+jwt`);
+      throw new errors.JWTInvalid(
+        `its header has typ: ${quoteClaimValue(typ)}, and not JWT or at+jwt`,
+      );
     }
     return payload;
   }
@@ -205,10 +207,10 @@ export class IdentityProvider {
 
   async #read(): Promise<ProviderMetadata> {
     const { clock } = this.#options;
-    const issuer = withoutSlash(this.settings.issuer);
+    const issuer = withoutTrailingSlash(this.settings.issuer);
     const about = await this.#readText(`${issuer}/.well-known/openid-configuration`);
     const server = JSON.parse(about) as AuthorizationServer;
-    if (withoutSlash(String(server.issuer)) !== issuer) {
+    if (withoutTrailingSlash(String(server.issuer)) !== issuer) {
       // Entra ID returns an issuer with this placeholder for its multi-tenant endpoints `common`
       // and `organizations`, at which users of any company can sign in.
       const isShared = String(server.issuer).includes("{tenantid}");

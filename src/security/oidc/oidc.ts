@@ -11,7 +11,7 @@ import type { FindProviderToken } from "#security/auth/without-credentials";
 import { IdentityProvider } from "./identity-provider.ts";
 import { createFetch, type OutboundRules } from "./provider-fetch.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
-import { findProviderToken, providerTokens } from "./provider-tokens.ts";
+import { findProviderToken, providerTokenAuthenticator } from "./provider-tokens.ts";
 import { SessionRegistry } from "./session-registry.ts";
 import { SignInService } from "./sign-in-service.ts";
 
@@ -60,7 +60,7 @@ export async function openOidc(options: OidcOptions): Promise<Oidc> {
     providers: names,
   });
   return {
-    authenticators: [sessions, providerTokens(providers, clock)],
+    authenticators: [sessions, providerTokenAuthenticator(providers, clock)],
     findToken: (authorization) => findProviderToken(options.providers, authorization),
     signIns: new SignInService({ providers, sessions, fetch, clock, logger }),
     sessions,

@@ -1,6 +1,6 @@
 import { ServerError } from "#core/errors/index";
 import { type AccessRights, allRoles, matchRights } from "#security/permissions/grants";
-import { type Claims, describeClaim, quote, valuesOf } from "./claims.ts";
+import { type Claims, claimValuesOf, describeClaim, quoteClaimValue } from "./claims.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 
 export interface Person extends AccessRights {
@@ -66,7 +66,7 @@ export function hasRole(claims: Claims, settings: PersonSettings): boolean {
  */
 export function findMissingClaim(claims: Claims, settings: PersonSettings): string | undefined {
   const paths = [settings.roleClaim, ...Object.keys(settings.requiredClaims ?? {})];
-  return paths.find((path) => valuesOf(claims, path).length === 0);
+  return paths.find((path) => claimValuesOf(claims, path).length === 0);
 }
 
 /**
@@ -89,20 +89,20 @@ function findUnmet(claims: Claims, settings: PersonSettings): string | undefined
   for (const [path, allowed] of Object.entries(settings.requiredClaims ?? {})) {
     if (trustedValues(claims, path, settings).some((value) => allowed.includes(value))) continue;
     const doubt = findDoubt(claims, path, settings);
-    const reason = doubt ?? `required-claims asks for ${allowed.map(quote).join(" or ")}`;
+    const reason = doubt ?? `required-claims asks for ${allowed.map(quoteClaimValue).join(" or ")}`;
     return `${describeClaim(claims, path)}, but ${reason}`;
   }
   return undefined;
 }
 
 function trustedValues(claims: Claims, path: string, settings: PersonSettings): readonly string[] {
-  return findDoubt(claims, path, settings) === undefined ? valuesOf(claims, path) : [];
+  return findDoubt(claims, path, settings) === undefined ? claimValuesOf(claims, path) : [];
 }
 
 /** Returns the reason not to trust the values of a claim, or undefined if they are trusted. */
 function findDoubt(claims: Claims, path: string, settings: PersonSettings): string | undefined {
   // With some providers, users can enter any email address. Some providers send false as a string.
-  if (path === "email" && valuesOf(claims, "email_verified").includes("false")) {
+  if (path === "email" && claimValuesOf(claims, "email_verified").includes("false")) {
     return "email_verified is false";
   }
   if (path !== ZITADEL_ROLES || isOfOwnClient(claims, settings)) return undefined;
@@ -123,8 +123,8 @@ function isOfOwnClient(claims: Claims, settings: PersonSettings): boolean {
   const isOwn = (name: string) => name === clientId || audiences.includes(name);
   const areOwn = (names: readonly string[]) => names.length > 0 && names.every(isOwn);
   return (
-    areOwn(CLIENT_CLAIMS.flatMap((name) => valuesOf(claims, name))) ||
-    areOwn(valuesOf(claims, "aud"))
+    areOwn(CLIENT_CLAIMS.flatMap((name) => claimValuesOf(claims, name))) ||
+    areOwn(claimValuesOf(claims, "aud"))
   );
 }
 
@@ -133,7 +133,7 @@ function isOfOwnClient(claims: Claims, settings: PersonSettings): boolean {
  * beyond 200 groups (OpenID Connect Core, section 5.6.2).
  */
 export function isClaimOmitted(claims: Claims, path: string): boolean {
-  if (valuesOf(claims, path).length > 0) return false;
-  const isElsewhere = valuesOf(claims, `_claim_names.${path}`).length > 0;
-  return isElsewhere || (path === "groups" && valuesOf(claims, "hasgroups").includes("true"));
+  if (claimValuesOf(claims, path).length > 0) return false;
+  const isElsewhere = claimValuesOf(claims, `_claim_names.${path}`).length > 0;
+  return isElsewhere || (path === "groups" && claimValuesOf(claims, "hasgroups").includes("true"));
 }

@@ -1,4 +1,4 @@
-import { type OutboundRules, sendBounded } from "#platform/outbound/bounded-request";
+import { type OutboundRules, sendBoundedRequest } from "#platform/outbound/bounded-request";
 
 export type { OutboundRules };
 
@@ -31,7 +31,7 @@ export function createFetch(way: OutboundRules, timeoutMs = ANSWER_MS_MAX): Prov
       timeoutMs,
       answerBytesMax: ANSWER_BYTES_MAX,
     };
-    const answer = await sendBounded(request, way);
+    const answer = await sendBoundedRequest(request, way);
     // For a status that allows no body, `Response` requires null rather than an empty body.
     return new Response(answer.body.length === 0 ? null : answer.body, {
       status: answer.status,

@@ -29,7 +29,7 @@ const JWT = /^Bearer +([\w-]+\.[\w-]+\.[\w-]+) *$/i;
  * This authenticator must come last, since it refuses unknown tokens with a reason instead of
  * passing them on.
  */
-export function providerTokens(
+export function providerTokenAuthenticator(
   providers: readonly IdentityProvider[],
   clock: Clock,
 ): Authenticator {

@@ -6,7 +6,7 @@ import { ServerError } from "#core/errors/index";
 import { ROLE_NAMES } from "#core/model/security/role-names";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import type { Authenticator, RequestCredentials, VerifiedIdentity } from "#security/auth/identity";
-import { createSecret, hashOf, SESSION_SECRET } from "#security/auth/token-list";
+import { createSecret, hashSecret, SESSION_SECRET_PATTERN } from "#security/auth/token-list";
 import type { Person } from "./person.ts";
 
 /** A sign-in session as the cluster stores it, without its secret. */
@@ -103,7 +103,7 @@ export class SessionRegistry implements Authenticator {
   identify({ headers }: RequestCredentials): ReturnType<Authenticator["identify"]> {
     const secret = secretIn(headers);
     if (secret === undefined) return undefined;
-    const session = this.#byHash.get(hashOf(secret));
+    const session = this.#byHash.get(hashSecret(secret));
     return session === undefined ? this.#findLatest(secret) : this.#identityOf(session, secret);
   }
 
@@ -127,7 +127,7 @@ export class SessionRegistry implements Authenticator {
     const secret = createSecret(KIND);
     const createdAtMs = this.#options.clock.nowMs();
     const expiresAtMs = createdAtMs + lifetimeMs;
-    const hash = hashOf(secret);
+    const hash = hashSecret(secret);
     const session = { name, roles, grants, provider, hash, createdAtMs, expiresAtMs };
     const isOwn = (other: SignInSession) => other.name === name && other.provider === provider;
     await this.#document.change((sessions) => {
@@ -152,7 +152,7 @@ export class SessionRegistry implements Authenticator {
   async endOf(headers: RequestCredentials["headers"]): Promise<void> {
     const secret = secretIn(headers);
     if (secret === undefined) return;
-    const hash = hashOf(secret);
+    const hash = hashSecret(secret);
     await this.end((session) => session.hash === hash);
   }
 
@@ -165,7 +165,7 @@ export class SessionRegistry implements Authenticator {
    * one read runs at a time.
    */
   async #findLatest(secret: string): Promise<VerifiedIdentity | undefined> {
-    const hash = hashOf(secret);
+    const hash = hashSecret(secret);
     const session = await this.#document
       .change((sessions) => {
         return { content: sessions, result: sessions.find((each) => each.hash === hash) };
@@ -201,5 +201,5 @@ function newestThatFit(sessions: Sessions): Sessions {
 }
 
 function secretIn({ authorization, cookie }: RequestCredentials["headers"]): string | undefined {
-  return SESSION_SECRET.exec(`${authorization} ${cookie}`)?.[0];
+  return SESSION_SECRET_PATTERN.exec(`${authorization} ${cookie}`)?.[0];
 }

@@ -30,7 +30,7 @@ import type { Logger } from "#base/logger";
 import { ThrottledLog } from "#base/throttled-log";
 import { ServerError } from "#core/errors/index";
 import { shorten } from "./claims.ts";
-import { clientAuthWith, standardDeviceAnswer } from "./dialects.ts";
+import { chooseClientAuth, normalizeDeviceResponse } from "./dialects.ts";
 import { type IdentityProvider, SKEW_SECONDS } from "./identity-provider.ts";
 import { findMissingClaim, isClaimOmitted, personOf } from "./person.ts";
 import type { ProviderFetch } from "./provider-fetch.ts";
@@ -59,7 +59,7 @@ export interface FinishedSignIn {
 }
 
 /** A sign-in that finished when the browser returned from the provider. */
-export interface ReturnedSignIn extends FinishedSignIn {
+export interface BrowserSignInResult extends FinishedSignIn {
   readonly page: string;
   /** Whether the browser uses TLS, even if a proxy terminates it. */
   readonly isEncrypted: boolean;
@@ -159,7 +159,7 @@ export class SignInService {
    * @param kept the attempt that the browser brought back
    * @param answer the query parameters from the provider
    */
-  async finish(kept: string | undefined, answer: URLSearchParams): Promise<ReturnedSignIn> {
+  async finish(kept: string | undefined, answer: URLSearchParams): Promise<BrowserSignInResult> {
     const attempt = readAttempt(kept);
     const finished = await this.#run(attempt.provider, async (provider) => {
       const { server } = await provider.metadata();
@@ -192,7 +192,7 @@ export class SignInService {
       const parameters = { scope: provider.settings.scopes.join(" ") };
       const way = this.#wayTo(provider);
       const response = await deviceAuthorizationRequest(server, client, proof, parameters, way);
-      const standard = await standardDeviceAnswer(response);
+      const standard = await normalizeDeviceResponse(response);
       const answer = await processDeviceAuthorizationResponse(server, client, standard).catch(
         (error: unknown) => {
           // Providers use many error codes for a client that may not use device sign-in, even
@@ -322,7 +322,7 @@ export class SignInService {
     const secret = clientSecret?.reveal() ?? kept;
     if (secret === undefined) return None();
     const { server } = await provider.metadata();
-    return clientAuthWith(secret, server, clientAuthMethod);
+    return chooseClientAuth(secret, server, clientAuthMethod);
   }
 }
 

@@ -3,7 +3,7 @@
  * scopes or keys.
  */
 
-import { fitsPattern } from "#base/fits-pattern";
+import { matchesWildcard } from "#base/fits-pattern";
 import type { Operation } from "#base/operation";
 import {
   type AccessRights,
@@ -33,7 +33,7 @@ export function matchRights(rules: RoleRules, names: readonly string[]): AccessR
   const roles = new Set<Role>();
   const grants = new Map<string, RestrictedRole>();
   for (const [pattern, rule] of Object.entries(rules)) {
-    const fitting = names.filter((name) => fitsPattern(pattern, name));
+    const fitting = names.filter((name) => matchesWildcard(pattern, name));
     for (const name of pattern === "*" ? ["", ...fitting] : fitting) {
       if (typeof rule === "string") {
         roles.add(rule);

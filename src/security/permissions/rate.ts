@@ -8,7 +8,8 @@ const PERIODS_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3
 
 /** Matches a rate as users write it, such as `100/s`. */
 const RATE = /^([1-9]\d{0,6})\/([smh])$/;
-export const RATE_FORM = "1 to 9999999 requests per second, minute or hour: 100/s, 30/m or 500/h";
+export const RATE_SYNTAX_HELP =
+  "1 to 9999999 requests per second, minute or hour: 100/s, 30/m or 500/h";
 
 export function perSecond(count: number): Rate {
   return { count, periodMs: 1_000 };

@@ -6,9 +6,9 @@
  */
 import type { AccessPatterns } from "#core/model/security/role-names";
 import {
-  alternativesOf,
-  fitsAll,
   isWithinRestrictions,
+  matchesEverything,
+  restrictionAlternatives,
   type TokenRestrictions,
 } from "./token-restrictions.ts";
 
@@ -28,8 +28,11 @@ export function seesLimit(
   isShared: IsSharedLimit,
 ): boolean {
   const [root = ""] = path.split("/");
-  return alternativesOf(limits).some(
-    (each) => fitsAll(each.services) && fitsAll(each.keys) && ownsRoot(each, root, isShared),
+  return restrictionAlternatives(limits).some(
+    (each) =>
+      matchesEverything(each.services) &&
+      matchesEverything(each.keys) &&
+      ownsRoot(each, root, isShared),
   );
 }
 
@@ -43,17 +46,17 @@ export function seesRule(
   isShared: IsSharedLimit,
 ): boolean {
   const [root = "", ...below] = pattern.split("/");
-  return alternativesOf(limits).some((each) => {
-    if (fitsAll(each.keys) && fitsAll(each.services))
+  return restrictionAlternatives(limits).some((each) => {
+    if (matchesEverything(each.keys) && matchesEverything(each.services))
       return root === "*" || ownsRoot(each, root, isShared);
     if (below.some((part) => part !== "*")) return false;
-    const namesUsers = fitsAll(each.scopes) && !fitsAll(each.keys);
+    const namesUsers = matchesEverything(each.scopes) && !matchesEverything(each.keys);
     return root === "*" || (!namesUsers && ownsRoot(each, root, isShared));
   });
 }
 
 function ownsRoot({ scopes }: AccessPatterns, root: string, isShared: IsSharedLimit): boolean {
-  if (fitsAll(scopes)) return true;
+  if (matchesEverything(scopes)) return true;
   return (
     root !== "*" &&
     isWithinRestrictions({ scopes }, { service: "", scope: root }) &&

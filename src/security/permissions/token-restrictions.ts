@@ -1,4 +1,4 @@
-import { fitsPattern } from "#base/fits-pattern";
+import { matchesWildcard } from "#base/fits-pattern";
 import {
   type AccessPatterns,
   RESTRICTION_KINDS,
@@ -28,12 +28,12 @@ export function isWithinRestrictions(
 }
 
 /** Whether a token's restrictions allow all keys that begin with `target.key`. */
-export function isPrefixWithin(limits: TokenRestrictions, target: RestrictedTarget): boolean {
+export function isKeyPrefixAllowed(limits: TokenRestrictions, target: RestrictedTarget): boolean {
   const { anyOf, keys, ...others } = limits;
   // A pattern that ends in `*` and matches the prefix also matches every longer key.
   const open = keys?.filter((pattern) => pattern.endsWith("*"));
   if (!isWithinRestrictions({ ...others, keys: open }, target)) return false;
-  return anyOf === undefined || anyOf.some((each) => isPrefixWithin(each, target));
+  return anyOf === undefined || anyOf.some((each) => isKeyPrefixAllowed(each, target));
 }
 
 /**
@@ -41,18 +41,18 @@ export function isPrefixWithin(limits: TokenRestrictions, target: RestrictedTarg
  * range. Filtering each page would not hide the other objects, since the paging cursor reveals an
  * object's key and value.
  */
-export function mayList(
+export function mayListObjects(
   limits: TokenRestrictions,
   service: string,
   range: { readonly scope: string | undefined } | "all-scopes",
 ): boolean {
   const { services, scopes, keys, anyOf } = limits;
-  const seesRange = range === "all-scopes" ? fitsAll(scopes) : fits(scopes, range.scope);
-  if (!(fits(services, service) && fitsAll(keys) && seesRange)) return false;
-  return anyOf === undefined || anyOf.some((each) => mayList(each, service, range));
+  const seesRange = range === "all-scopes" ? matchesEverything(scopes) : fits(scopes, range.scope);
+  if (!(fits(services, service) && matchesEverything(keys) && seesRange)) return false;
+  return anyOf === undefined || anyOf.some((each) => mayListObjects(each, service, range));
 }
 
-/** Returns the message for a client that `mayList` refuses. */
+/** Returns the message for a client that `mayListObjects` refuses. */
 export function describeListRefusal(limits: TokenRestrictions): string {
   return `${describeRefusal(limits)}. To list objects, name a scope whose keys it may all use`;
 }
@@ -78,7 +78,9 @@ export function mayAllowService(limits: TokenRestrictions | undefined, service: 
  * Returns the only scopes that a token's restrictions can allow, or undefined unless they list
  * their scopes without wildcards.
  */
-export function scopesWithin(limits: TokenRestrictions | undefined): readonly string[] | undefined {
+export function allowedScopes(
+  limits: TokenRestrictions | undefined,
+): readonly string[] | undefined {
   const scopes = limits?.scopes;
   const isListed = scopes?.every((pattern) => pattern !== "" && !pattern.includes("*"));
   return isListed ? [...new Set(scopes)] : undefined;
@@ -88,25 +90,27 @@ export function scopesWithin(limits: TokenRestrictions | undefined): readonly st
  * Returns the sorted patterns of the keys that a client may use in a service and scope, or
  * undefined if it may use all keys.
  */
-export function keysWithin(
+export function allowedKeyPatterns(
   limits: TokenRestrictions | undefined,
   { service, scope }: RestrictedTarget,
 ): readonly string[] | undefined {
-  const patterns = alternativesOf(limits)
+  const patterns = restrictionAlternatives(limits)
     .filter(({ services, scopes }) => fits(services, service) && fits(scopes, scope))
     .flatMap(({ keys }) => keys ?? ["*"]);
-  return fitsAll(patterns) ? undefined : [...new Set(patterns)].sort();
+  return matchesEverything(patterns) ? undefined : [...new Set(patterns)].sort();
 }
 
 /**
  * Splits a token's restrictions into alternative sets of patterns. A target is allowed if it
  * matches any set.
  */
-export function alternativesOf(limits: TokenRestrictions | undefined): readonly AccessPatterns[] {
+export function restrictionAlternatives(
+  limits: TokenRestrictions | undefined,
+): readonly AccessPatterns[] {
   return limits?.anyOf ?? [limits ?? {}];
 }
 
-export function fitsAll(patterns: readonly string[] | undefined): boolean {
+export function matchesEverything(patterns: readonly string[] | undefined): boolean {
   return patterns?.includes("*") ?? true;
 }
 
@@ -127,5 +131,5 @@ export function describeRestrictions(limits: TokenRestrictions | undefined): str
 }
 
 function fits(patterns: readonly string[] | undefined, name = ""): boolean {
-  return patterns === undefined || patterns.some((pattern) => fitsPattern(pattern, name));
+  return patterns === undefined || patterns.some((pattern) => matchesWildcard(pattern, name));
 }

@@ -12,9 +12,13 @@ export interface ClientView {
   readonly limits: TokenRestrictions | undefined;
 }
 
-export const WHOLE_VIEW: ClientView = { seesPayloads: true, seesAudit: true, limits: undefined };
+export const UNRESTRICTED_VIEW: ClientView = {
+  seesPayloads: true,
+  seesAudit: true,
+  limits: undefined,
+};
 
-export function viewOf(client: {
+export function clientViewOf(client: {
   readonly roles: readonly Role[];
   readonly limits?: TokenRestrictions | undefined;
 }): ClientView {

@@ -4,7 +4,7 @@ import type { InvocationId, StreamAddress } from "#core/model/index";
 export { SIGNED_TOKEN_PREFIX } from "#core/model/index";
 
 /** The default and the maximum lifetime of a signed token. */
-export const GRANT_MS = { usual: 60 * 60_000, max: 366 * 24 * 60 * 60_000 } as const;
+export const GRANT_LIFETIME_MS = { usual: 60 * 60_000, max: 366 * 24 * 60 * 60_000 } as const;
 
 /**
  * The permission that a signed token carries. It is encoded in the token as JSON, so member names
@@ -36,7 +36,7 @@ export type LinkAction = "resolve" | "reject" | "result";
  * The default value for a signed link that resolves a promise or awakeable, and the default message
  * for a link that rejects it. Short links omit these defaults.
  */
-export const DEFAULT_FIXED = {
+export const DEFAULT_LINK_VALUES = {
   resolve: "null",
   reject: "rejected by a link",
   result: undefined,

@@ -13,7 +13,7 @@ import {
   word,
 } from "#base/wire-codec";
 import { type InvocationId, invocationIdFromBytes, invocationIdToBytes } from "#core/model/index";
-import { DEFAULT_FIXED, type LinkGrant, type ShortLinkTarget } from "./grant.ts";
+import { DEFAULT_LINK_VALUES, type LinkGrant, type ShortLinkTarget } from "./grant.ts";
 
 type ShortGrant = LinkGrant & { readonly target: ShortLinkTarget };
 type Fields = Omit<LinkGrant, "kind" | "target"> & ShortLinkTarget;
@@ -46,12 +46,13 @@ const fieldsCodec = message<Fields>({
  * `{` of a JSON grant.
  */
 export function encodeShortGrant({ target, fixed, ...grant }: ShortGrant): Uint8Array {
-  const own = fixed === DEFAULT_FIXED[grant.action] ? undefined : fixed;
+  const own = fixed === DEFAULT_LINK_VALUES[grant.action] ? undefined : fixed;
   return encode(fieldsCodec, { ...grant, ...target, fixed: own });
 }
 
 export function decodeShortGrant(encoded: Uint8Array): ShortGrant {
   const { invocationId, signal, promise, isWorkflow, ...rest } = decode(fieldsCodec, encoded);
-  const fixed = rest.fixed ?? (rest.body === undefined ? DEFAULT_FIXED[rest.action] : undefined);
+  const fixed =
+    rest.fixed ?? (rest.body === undefined ? DEFAULT_LINK_VALUES[rest.action] : undefined);
   return { kind: "link", ...rest, fixed, target: { invocationId, signal, promise, isWorkflow } };
 }

@@ -7,11 +7,11 @@ import { findExpiringCertificate } from "./chain.ts";
 import {
   type CertificateFiles,
   readCredentials,
+  refreshTrustAnchors,
   type TlsCredentials,
-  withPresentAnchors,
 } from "./credentials.ts";
 import { Revocations } from "./revocations.ts";
-import { SeenTools } from "./seen-tools.ts";
+import { SeenToolCertificates } from "./seen-tools.ts";
 import { isForClientsOnly } from "./trust.ts";
 
 export interface CertificatesOptions {
@@ -28,7 +28,7 @@ export class Certificates {
   readonly #timer: NodeJS.Timeout;
   /** The revoked certificates of peers. */
   readonly revocations = new Revocations();
-  readonly tools: SeenTools;
+  readonly tools: SeenToolCertificates;
   #credentials: TlsCredentials;
   /** The warnings already logged about the current files. */
   #warnings: readonly string[] = [];
@@ -36,7 +36,7 @@ export class Certificates {
   /** @throws Error that names the file and what is wrong with it */
   constructor(options: CertificatesOptions) {
     this.#options = options;
-    this.tools = new SeenTools(this.revocations, options.conditions);
+    this.tools = new SeenToolCertificates(this.revocations, options.conditions);
     this.#credentials = this.#read();
     this.#noteExpiry();
     this.#timer = setInterval(() => this.refresh(), options.refreshIntervalMs).unref();
@@ -66,7 +66,7 @@ export class Certificates {
     } catch (error) {
       // A file may be half written, so keep using the previous certificate.
       conditions.report("CERTIFICATE_UNREADABLE", { detail: (error as Error).message });
-      this.#use(withPresentAnchors(this.#credentials));
+      this.#use(refreshTrustAnchors(this.#credentials));
     }
     this.#noteExpiry();
     this.tools.review();

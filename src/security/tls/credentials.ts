@@ -72,7 +72,7 @@ export function readCredentials(
  * Recomputes the trust anchors, so that an issuing authority that has since expired is no longer
  * trusted.
  */
-export function withPresentAnchors(credentials: TlsCredentials): TlsCredentials {
+export function refreshTrustAnchors(credentials: TlsCredentials): TlsCredentials {
   const { ca } = credentials;
   if (ca === undefined) return credentials;
   return { ...credentials, anchors: anchorsOf(splitCertificates(ca.join("")), new Date()) };

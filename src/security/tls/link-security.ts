@@ -4,8 +4,12 @@ import { isLoopback } from "#base/loopback";
 import type { LinkSecurity } from "#cluster";
 import type { Certificates } from "./certificates.ts";
 import { tlsOptionsOf } from "./credentials.ts";
-import { createFindHolder, findRoleRefusal, type ToolRolesOptions } from "./tool-roles.ts";
-import { createTrust } from "./trust.ts";
+import {
+  createCertificateHolderFinder,
+  findRoleRefusal,
+  type ToolRolesOptions,
+} from "./tool-roles.ts";
+import { createPeerClassifier } from "./trust.ts";
 
 /** The options for authentication between nodes. */
 export interface LinkSecurityOptions extends ToolRolesOptions {
@@ -19,8 +23,8 @@ export interface LinkSecurityOptions extends ToolRolesOptions {
 /** Encrypts connections between nodes, and decides which peers to trust. */
 export function createLinkSecurity(options: LinkSecurityOptions): LinkSecurity {
   const { certificates, isRequired, requiresCertificate } = options;
-  const trustIn = createTrust(options.allowedNames);
-  const findHolder = createFindHolder(options);
+  const trustIn = createPeerClassifier(options.allowedNames);
+  const findHolder = createCertificateHolderFinder(options);
   return {
     protect(address) {
       if (!isRequired && !address.startsWith("https://")) return undefined;

@@ -1,9 +1,9 @@
 import type { PeerCertificate, TLSSocket } from "node:tls";
 import type { ConnectionTrust } from "#cluster";
 import type { RolesByName } from "#core/model/security/role-names";
-import { rolesIn } from "#security/permissions/certificate-roles";
+import { rolesInCertificate } from "#security/permissions/certificate-roles";
 import { matchRights } from "#security/permissions/grants";
-import { namesOf, SERVER_PURPOSE } from "./trust.ts";
+import { certificateNamesOf, SERVER_PURPOSE } from "./trust.ts";
 
 /**
  * Returns a function that reads the names in the client certificate of a user or program. That
@@ -11,7 +11,7 @@ import { namesOf, SERVER_PURPOSE } from "./trust.ts";
  * certificates of nodes and other servers, and a certificate with embedded roles whose names would
  * map to an additional role.
  */
-export function createPersonNames(
+export function createClientNameReader(
   trustIn: (certificate: PeerCertificate) => ConnectionTrust,
   rolesByName: RolesByName,
 ) {
@@ -24,8 +24,8 @@ export function createPersonNames(
     const trust = trustIn(certificate);
     const isForServers = certificate.ext_key_usage?.includes(SERVER_PURPOSE) === true;
     const isPersons = trust === "tool" || (trust !== "node" && !isForServers);
-    const names = namesOf(certificate);
-    const carried = rolesIn(certificate.subject?.OU) ?? ["admin"];
+    const names = certificateNamesOf(certificate);
+    const carried = rolesInCertificate(certificate.subject?.OU) ?? ["admin"];
     const isWithin =
       carried.includes("admin") ||
       matchRights(rolesByName, names).roles.every((role) => carried.includes(role));

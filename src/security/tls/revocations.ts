@@ -1,5 +1,5 @@
 import type { PeerCertificate, TLSSocket } from "node:tls";
-import { namesOf } from "./trust.ts";
+import { certificateNamesOf } from "./trust.ts";
 
 /** Revokes the certificates with this name. */
 export interface Revocation {
@@ -44,7 +44,7 @@ export class Revocations {
 
   isRevoked(certificate: PeerCertificate): boolean {
     if (this.#revoked.length === 0) return false;
-    const names = new Set(namesOf(certificate).map((name) => name.toLowerCase()));
+    const names = new Set(certificateNamesOf(certificate).map((name) => name.toLowerCase()));
     const fromMs = Date.parse(certificate.valid_from);
     return this.#revoked.some(({ name, atMs }) => names.has(name.toLowerCase()) && fromMs <= atMs);
   }

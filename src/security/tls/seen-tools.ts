@@ -2,7 +2,7 @@ import type { X509Certificate } from "node:crypto";
 import type { PeerCertificate } from "node:tls";
 import type { Conditions } from "#core/conditions/condition-table";
 import type { Revocations } from "./revocations.ts";
-import { isForClientsOnly, namesOf } from "./trust.ts";
+import { certificateNamesOf, isForClientsOnly } from "./trust.ts";
 
 interface Seen {
   readonly certificate: PeerCertificate;
@@ -17,7 +17,7 @@ const NAMED_MAX = 20;
  * keeps a list of what it issued, so this is how the cluster finds the certificates that need
  * replacing.
  */
-export class SeenTools {
+export class SeenToolCertificates {
   readonly #revocations: Pick<Revocations, "isRevoked">;
   readonly #conditions: Conditions;
   /** The client certificates seen so far, by fingerprint, oldest first. */
@@ -60,6 +60,8 @@ export class SeenTools {
 
   #names(fits: (seen: Seen) => boolean): readonly string[] {
     const fitting = [...this.#seen.values()].filter(fits);
-    return [...new Set(fitting.map(({ certificate }) => namesOf(certificate)[0] ?? ""))].sort();
+    return [
+      ...new Set(fitting.map(({ certificate }) => certificateNamesOf(certificate)[0] ?? "")),
+    ].sort();
   }
 }

@@ -51,7 +51,7 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
  * Checks this node's certificate immediately, after each change of its files, and periodically
  * while the check fails.
  */
-export async function checkOutsideCertificate(
+export async function checkExternalCertificate(
   certificates: Pick<Certificates, "current" | "follow">,
   options: SelfCheckOptions,
 ): Promise<void> {
@@ -62,7 +62,7 @@ export async function checkOutsideCertificate(
   const check = (): void => {
     checked = checked.then(async () => {
       clearTimeout(again);
-      const refusal = await findRefusal(certificates.current, options);
+      const refusal = await findCertificateRefusal(certificates.current, options);
       // Only warn: other nodes do not use TLS with this node yet, and the certificate may be meant
       // only for clients.
       if (mode === "allow" && !requiresCertificate) {
@@ -86,7 +86,7 @@ export async function checkOutsideCertificate(
  * Returns the reason why other nodes would refuse this certificate, if any. The node connects to
  * itself in memory, so that the same code decides as for real connections.
  */
-export async function findRefusal(
+export async function findCertificateRefusal(
   current: TlsCredentials,
   { host = "localhost", ...demands }: CertificateRequirements,
 ): Promise<string | undefined> {

@@ -2,7 +2,7 @@ import type { Socket } from "node:net";
 import { createServer, type Server, type TLSSocket } from "node:tls";
 import { systemScheduler } from "#async/timers";
 import type { ClientCertificate } from "#platform/listener/connection-info";
-import { unread } from "#platform/listener/http2-connection";
+import { pushBackReadBytes } from "#platform/listener/http2-connection";
 import type { PortTls } from "#platform/listener/listener";
 import type { Certificates } from "./certificates.ts";
 import { tlsOptionsOf } from "./credentials.ts";
@@ -15,7 +15,7 @@ export interface TlsTerminatorOptions extends Pick<PortTls, "refuses"> {
   readonly asksForCertificate: boolean;
   /** Reads the names in a client certificate. It is undefined if the port does not use them. */
   readonly readNames: ((connection: TLSSocket) => readonly string[] | undefined) | undefined;
-  /** Called for each client whose certificate a trusted authority has issued. */
+  /** Called for each client whose certificate a trusted authority has issued and not revoked. */
   readonly onCertified: (connection: TLSSocket) => void;
   /** The ALPN protocol names, in order of preference. */
   readonly protocols: readonly string[];
@@ -77,7 +77,7 @@ export class TlsTerminator implements PortTls {
 
   /** Accepts a connection whose first bytes are a TLS handshake. */
   accept(socket: Socket, first: Buffer): void {
-    this.#server.emit("connection", unread(socket, first));
+    this.#server.emit("connection", pushBackReadBytes(socket, first));
   }
 }
 

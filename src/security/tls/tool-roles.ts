@@ -4,13 +4,13 @@
  */
 import type { Duplex } from "node:stream";
 import { type PeerCertificate, TLSSocket } from "node:tls";
-import { fitsPattern } from "#base/fits-pattern";
+import { matchesWildcard } from "#base/fits-pattern";
 import type { Operation } from "#base/operation";
 import type { Role, RolesByName } from "#core/model/security/role-names";
-import { rolesIn } from "#security/permissions/certificate-roles";
+import { rolesInCertificate } from "#security/permissions/certificate-roles";
 import { matchRights } from "#security/permissions/grants";
 import { mayUse, rolesFor } from "#security/permissions/roles";
-import { type AllowedNames, createTrust, namesOf } from "./trust.ts";
+import { type AllowedNames, certificateNamesOf, createPeerClassifier } from "./trust.ts";
 
 /** The owner of a certificate. */
 export interface CertificateHolder {
@@ -37,28 +37,31 @@ export type FindCertificateHolder = (
   connection: Duplex | undefined,
 ) => CertificateHolder | undefined;
 
-export function createFindHolder({
+export function createCertificateHolderFinder({
   allowedNames,
   toolRoles = {},
 }: ToolRolesOptions): FindCertificateHolder {
-  const trustIn = createTrust(allowedNames);
+  const trustIn = createPeerClassifier(allowedNames);
   // Collect the name patterns that identify tools. Skip patterns that also match node names, such
   // as `*`, since they must not make a node count as a tool.
   const ofTools = [...Object.keys(toolRoles), ...allowedNames.tools].filter(
-    (pattern) => !allowedNames.nodes.some((ofNodes) => fitsPattern(pattern, ofNodes)),
+    (pattern) => !allowedNames.nodes.some((ofNodes) => matchesWildcard(pattern, ofNodes)),
   );
   const holderOf = (certificate: PeerCertificate): CertificateHolder => {
-    const names = namesOf(certificate);
+    const names = certificateNamesOf(certificate);
     const name = names[0] ?? "";
     const trust = trustIn(certificate);
     if (trust === "node") {
-      const lacksRole = ofTools.some((pattern) => names.some((each) => fitsPattern(pattern, each)));
+      const lacksRole = ofTools.some((pattern) =>
+        names.some((each) => matchesWildcard(pattern, each)),
+      );
       // A node counts as an admin: it can write every metadata document, so no role could restrict
       // it.
       return { name, roles: ["admin"], lacksRole };
     }
     const matched = matchRights(toolRoles, names).roles;
-    const roles = rolesIn(certificate.subject?.OU) ?? (matched.length > 0 ? matched : undefined);
+    const roles =
+      rolesInCertificate(certificate.subject?.OU) ?? (matched.length > 0 ? matched : undefined);
     return { name, roles: roles ?? ["admin"], lacksRole: roles === undefined && trust === "tool" };
   };
   // Reading a certificate is slow, and a connection may carry many calls.

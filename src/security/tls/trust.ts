@@ -1,7 +1,7 @@
 import type { PeerCertificate } from "node:tls";
-import { fitsPattern } from "#base/fits-pattern";
+import { matchesWildcard } from "#base/fits-pattern";
 import type { ConnectionTrust } from "#cluster";
-import { rolesIn } from "#security/permissions/certificate-roles";
+import { rolesInCertificate } from "#security/permissions/certificate-roles";
 
 /** Names that certificates may have; `*` stands for any text. */
 export interface AllowedNames {
@@ -19,17 +19,17 @@ export const SERVER_PURPOSE = "1.3.6.1.5.5.7.3.1";
  * Returns a function that classifies a certificate from a trusted authority as a node's or a
  * tool's, or refuses it.
  */
-export function createTrust(
+export function createPeerClassifier(
   allowed: AllowedNames,
 ): (certificate: PeerCertificate) => ConnectionTrust {
   const { nodes, tools } = allowed;
   // A tool's exact name takes precedence over a node pattern that matches it.
   const namedTools = tools.filter((name) => !name.includes("*") && !nodes.includes(name));
   return (certificate) => {
-    const names = namesOf(certificate);
+    const names = certificateNamesOf(certificate);
     const isAmong = (patterns: readonly string[]) =>
       names.some((name) =>
-        patterns.some((each) => fitsPattern(each.toLowerCase(), name.toLowerCase())),
+        patterns.some((each) => matchesWildcard(each.toLowerCase(), name.toLowerCase())),
       );
     if (isAmong(namedTools)) return "tool";
     if (isAmong(nodes)) return isForClientsOnly(certificate) ? "tool" : "node";
@@ -43,11 +43,16 @@ export function createTrust(
  * Whether a certificate cannot belong to a node, because it is not for servers or carries a role.
  */
 export function isForClientsOnly({ ext_key_usage: purposes, subject }: PeerCertificate): boolean {
-  return purposes?.includes(SERVER_PURPOSE) === false || rolesIn(subject?.OU) !== undefined;
+  return (
+    purposes?.includes(SERVER_PURPOSE) === false || rolesInCertificate(subject?.OU) !== undefined
+  );
 }
 
 /** Returns a certificate's common name and its subject alternative names. */
-export function namesOf({ subject, subjectaltname = "" }: PeerCertificate): readonly string[] {
+export function certificateNamesOf({
+  subject,
+  subjectaltname = "",
+}: PeerCertificate): readonly string[] {
   const common = [subject?.CN ?? []].flat();
   const others = subjectaltname.split(", ").map((name) => name.replace(/^[A-Za-z ]+:/, ""));
   return [...common, ...others.filter((name) => name !== "")];

@@ -1,6 +1,6 @@
 /** Open pages as the server sees them: what they ask, without browsers that need the machine. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { LIVE_MS } from "#console/frame/live-pace";
+import { LIVE_POLL_PAUSE_MS } from "#console/frame/live-pace";
 import type { Asked, View } from "./views.ts";
 
 /** Whether the node is there; a page asks only if it has no other request that often. */
@@ -40,7 +40,7 @@ export function openConsoles(admin: string, views: readonly View[]): () => reado
       if (every === undefined) return;
       if (every === "live" && answer.text !== "") onNews();
       etag = answer.etag;
-      await sleep(every === "live" ? LIVE_MS : every, undefined, { signal });
+      await sleep(every === "live" ? LIVE_POLL_PAUSE_MS : every, undefined, { signal });
     }
   };
   const counts = views.map(() => 0);

@@ -11,7 +11,7 @@ import {
 } from "#core/model/index";
 import { journalChunkCodec, statusCodec } from "#core/records/row-codec";
 import { openRocksDbEngine, WriteBatch } from "#engine";
-import { equalPartitionOf, equalPartitionOfHalves } from "#partitioning";
+import { uniformPartitionOfKey, uniformPartitionOfKeyHalves } from "#partitioning";
 import { encodeEndedRow, instancePartitionKey } from "#runtime/partition-store/index";
 import { concat, instancePrefix, TABLES, tablePrefix } from "#runtime/partition-store/keys";
 
@@ -57,7 +57,7 @@ export async function storeInvocations(options: StoredOptions): Promise<void> {
     const batch = new WriteBatch();
     for (; batch.count < BATCH_ROWS && stored < count; stored++) {
       for (let at = 0; at < id.length; at += 4) view.setUint32(at, mixed(stored * 8 + at));
-      const partitionId = equalPartitionOfHalves(
+      const partitionId = uniformPartitionOfKeyHalves(
         view.getUint32(0),
         view.getUint32(4),
         partitionCount,
@@ -97,7 +97,7 @@ function journalOf(index: number, status: InvocationStatus): readonly JournalEnt
 function putState(batch: WriteBatch, { metadata }: InvocationStatus, partitionCount: number): void {
   if (metadata.target.key === undefined) return;
   const instance = instanceOf(metadata.target);
-  const partitionId = equalPartitionOf(instancePartitionKey(instance), partitionCount);
+  const partitionId = uniformPartitionOfKey(instancePartitionKey(instance), partitionCount);
   const keyIn = (table: number) => instancePrefix(tablePrefix(partitionId, table), instance);
   batch.put(keyIn(TABLES.instance), encode(instanceCodec, { hasRows: true }));
   batch.put(concat(keyIn(TABLES.state), Buffer.from("orders")), Buffer.from("1"));

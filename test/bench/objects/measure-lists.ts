@@ -3,7 +3,7 @@ import process from "node:process";
 import { encodeJson } from "#base/json-bytes";
 import { parseIndex } from "#core/model/services/object-settings";
 import type { KeyValueEngine } from "#engine";
-import { equalPartitionOf } from "#partitioning";
+import { uniformPartitionOfKey } from "#partitioning";
 import { type ListInspectorOptions, listInspector } from "#runtime/objects/list-inspector";
 import { ObjectLists } from "#runtime/objects/object-lists";
 import type { InspectedPartition, PartitionInspection } from "#runtime/partition/index";
@@ -39,7 +39,7 @@ async function openLists(engine: KeyValueEngine): Promise<ObjectLists> {
   const inspector = listInspector(options as unknown as ListInspectorOptions);
   const partitions: Partial<PartitionInspection> = {
     allPartitionIds: PARTITION_IDS,
-    partitionOfKey: (key) => equalPartitionOf(key, PARTITION_IDS.length),
+    partitionOfKey: (key) => uniformPartitionOfKey(key, PARTITION_IDS.length),
     inspect: async ({ partitionId, request }) =>
       encodeJson(await inspector({ partitionId } as InspectedPartition, request)),
   };

@@ -1,11 +1,11 @@
 /** Fills the store of a node that does not run with objects, as its partitions would have. */
 import { encodeJson } from "#base/json-bytes";
 import { instanceOf } from "#core/model/index";
-import { fieldReader } from "#core/model/services/object-settings";
+import { indexFieldReader } from "#core/model/services/object-settings";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import type { CataloguedService } from "#core/state-machine/objects/catalogue";
 import { type KeyValueEngine, WriteBatch } from "#engine";
-import { equalPartitionOf } from "#partitioning";
+import { uniformPartitionOfKey } from "#partitioning";
 import { createCacheBudgets } from "#runtime/partition-store/cache/cache-budgets";
 import { instancePartitionKey, PartitionStore } from "#runtime/partition-store/index";
 import {
@@ -16,12 +16,12 @@ import {
   textKey,
   uint64Key,
 } from "#runtime/partition-store/keys";
-import { CATALOGUED_SERVICES } from "#runtime/partition-store/rows/catalogue-rows";
+import { CATALOGUED_SERVICE_LAYOUT } from "#runtime/partition-store/rows/catalogue-rows";
 import {
   ALL_SCOPES,
   entryKey,
   fieldPrefix,
-  positionOf,
+  indexPositionOf,
 } from "#runtime/partition-store/rows/index-keys";
 import { KnownScopes } from "#runtime/partition-store/rows/known-scopes";
 import { instanceFormat } from "#runtime/partition-store/rows/row-formats";
@@ -54,15 +54,18 @@ export async function storeObjects(engine: KeyValueEngine, count: number, writte
     const row = catalogue.services().get(service);
     if (row === undefined || row.pass !== undefined)
       throw new Error("The node was stopped too early");
-    const key = CATALOGUED_SERVICES.key(prefixOf(CATALOGUED_SERVICES, partitionId), service);
-    batch.put(key, CATALOGUED_SERVICES.encode({ ...row, sinceMs: writtenAtMs }));
+    const key = CATALOGUED_SERVICE_LAYOUT.key(
+      prefixOf(CATALOGUED_SERVICE_LAYOUT, partitionId),
+      service,
+    );
+    batch.put(key, CATALOGUED_SERVICE_LAYOUT.encode({ ...row, sinceMs: writtenAtMs }));
     return writerOf(partitionId, row, writtenAtMs);
   });
   let written = Promise.resolve();
   for (let index = 0; index < count; index++) {
     const scope = `t${Math.floor(index / TENANT_OBJECTS)}`;
     const instance = instanceOf({ scope, service, key: `chat-${index}` });
-    const partitionId = equalPartitionOf(instancePartitionKey(instance), PARTITION_IDS.length);
+    const partitionId = uniformPartitionOfKey(instancePartitionKey(instance), PARTITION_IDS.length);
     writers[partitionId]?.(batch, { instance, scope, index });
     if (batch.count < BATCH_ROWS && index < count - 1) continue;
     await written;
@@ -87,14 +90,14 @@ function writerOf(partitionId: number, { epoch, fields }: CataloguedService, sin
     batch.put(instances.key(instance), instances.encode(facts, instance));
     batch.put(concat(instancePrefix(prefix(TABLES.state), instance), textKey(COUNT_KEY)), value);
     batch.put(concat(queue, uint64Key(atMs), textKey(instance)), EMPTY);
-    const read = fieldReader(() => value);
+    const read = indexFieldReader(() => value);
     const values = fields.map(({ number, source }) => [number, read(source)] as const);
     batch.put(
       concat(prefix(TABLES.objectValues), textKey(`${epoch}/${instance}`)),
       encodeJson(values),
     );
     for (const [field, each] of values) {
-      const [start, position] = [fieldPrefix(partitionId, field), positionOf(each, instance)];
+      const [start, position] = [fieldPrefix(partitionId, field), indexPositionOf(each, instance)];
       for (const space of [scope, ALL_SCOPES]) batch.put(entryKey(start, space, position), EMPTY);
     }
   };

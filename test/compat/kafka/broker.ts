@@ -16,9 +16,13 @@ import { systemClock } from "#cluster";
 import type { KafkaRecord } from "#connectors/kafka/client/batch-reader";
 import { Brokers } from "#connectors/kafka/client/brokers";
 import { fetchRecords } from "#connectors/kafka/client/fetch-records";
-import { EARLIEST, LATEST, listOffsets } from "#connectors/kafka/client/offsets";
+import {
+  EARLIEST_TIMESTAMP,
+  LATEST_TIMESTAMP,
+  listOffsets,
+} from "#connectors/kafka/client/offsets";
 import { Producer } from "#connectors/kafka/client/producer";
-import { bootstrapOf } from "#connectors/kafka/properties";
+import { parseBootstrapBrokers } from "#connectors/kafka/properties";
 import type { KafkaMessage } from "#connectors/kafka/sender-types";
 import { findFreePorts } from "#fixtures/free-ports";
 import { type BrokerAddresses, brokerSettings, LISTENERS, USER } from "./broker-settings.ts";
@@ -182,7 +186,10 @@ export class TestBroker {
     const brokers = this.connect();
     const look = async () => {
       const found = await brokers.describe(topic);
-      await listOffsets(brokers, found, { partitions: [...found.leaders.keys()], at: LATEST });
+      await listOffsets(brokers, found, {
+        partitions: [...found.leaders.keys()],
+        at: LATEST_TIMESTAMP,
+      });
     };
     for (let tries = 0; tries < 600 && (await look().catch(() => "not yet")); tries++)
       await sleep(50);
@@ -191,7 +198,7 @@ export class TestBroker {
 
   /** The caller closes it. */
   connect(): Brokers {
-    const bootstrap = bootstrapOf({ "bootstrap.servers": this.address });
+    const bootstrap = parseBootstrapBrokers({ "bootstrap.servers": this.address });
     return new Brokers({ clientId: "tests", bootstrap, world: REAL_TIME });
   }
 
@@ -206,8 +213,8 @@ export class TestBroker {
     try {
       const topic = await brokers.describe(name);
       const partitions = topic.leaders.map((_leader, partition) => partition);
-      const starts = await listOffsets(brokers, topic, { partitions, at: EARLIEST });
-      const ends = await listOffsets(brokers, topic, { partitions, at: LATEST });
+      const starts = await listOffsets(brokers, topic, { partitions, at: EARLIEST_TIMESTAMP });
+      const ends = await listOffsets(brokers, topic, { partitions, at: LATEST_TIMESTAMP });
       const found: ReadRecord[] = [];
       for (const partition of partitions) {
         for (let offset = starts.get(partition) ?? 0; offset < (ends.get(partition) ?? 0); ) {

@@ -7,7 +7,7 @@ import { Producer, stringSerializers } from "@platformatic/kafka";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { ProducerPool } from "#connectors/kafka/client/producer-pool";
 import type { KafkaMessage, KafkaProperties } from "#connectors/kafka/index";
-import type { AwsHost } from "#platform/aws/index";
+import type { CredentialDependencies } from "#platform/aws/index";
 import { AddressRules, ProxyRules, proxySettingsOf } from "#platform/outbound/index";
 import { REAL_TIME, startBroker, type TestBroker } from "./broker.ts";
 import { type BrokerAddresses, certificatePath, USER } from "./broker-settings.ts";
@@ -33,7 +33,7 @@ async function send(sending: Sending): Promise<void> {
     addresses: new AddressRules({ forbidden }),
     proxies: new ProxyRules(proxySettingsOf({})),
     trustSystem: () => undefined,
-    aws: {} as AwsHost,
+    aws: {} as CredentialDependencies,
     world: REAL_TIME,
   });
   const properties = { "bootstrap.servers": broker.addresses[port], ...sending.properties };

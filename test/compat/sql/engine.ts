@@ -6,7 +6,7 @@ import { type QueryDatabase, QueryDatabases } from "#api/introspection/queries/q
 import { type PreparedStatement, prepareStatement } from "#api/introspection/queries/statement";
 import { encodeArrow } from "#api/introspection/results/result-arrow";
 import { encodeJson } from "#api/introspection/results/result-json";
-import { chunksIn, type RowChunk } from "#api/introspection/results/row-chunk";
+import { type RowChunk, splitEngineChunk } from "#api/introspection/results/row-chunk";
 import type { AnyTable } from "#api/introspection/table";
 import { type Answer, readColumns, rowsOf, withoutPrefix } from "./answer.ts";
 
@@ -54,7 +54,7 @@ export class EmptyEngine {
     for (;;) {
       const chunk = await this.#database.fetch(result);
       if (chunk === undefined) return;
-      yield* chunksIn(chunk);
+      yield* splitEngineChunk(chunk);
     }
   }
 

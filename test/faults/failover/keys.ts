@@ -1,13 +1,13 @@
 /** Keys that belong to a given partition. */
 import { keyedPartitionKey } from "#core/model/index";
-import { equalPartitionOf } from "#partitioning";
+import { uniformPartitionOfKey } from "#partitioning";
 
 /** Keys tried for one partition; with more partitions than this none might be found. */
 const TRIES_MAX = 100_000;
 
 /** Partition of a keyed object. */
 export function partitionOfKey(key: string, partitionCount: number): number {
-  return equalPartitionOf(keyedPartitionKey(key), partitionCount);
+  return uniformPartitionOfKey(keyedPartitionKey(key), partitionCount);
 }
 
 /** A key of the partition that starts with `prefix`. */

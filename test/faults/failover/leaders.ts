@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ClusterClient } from "#cli/operator/cluster-client";
 import { verifyPartitions } from "#cli/operator/commands/partitions";
-import { openOperatorCalls } from "#cli/operator/operator-calls";
+import { openOperatorTransport } from "#cli/operator/operator-calls";
 import type { StatusReply } from "#cluster";
 import type { VerifiedPartition } from "#core/api-types/operators";
 import type { ClusterNode, TestCluster } from "./cluster.ts";
@@ -158,7 +158,7 @@ async function ask<T>(
       throw new Error("The node port is asked");
     },
     runNode: async () => 1,
-    openCalls: async (options) => openOperatorCalls(options),
+    openCalls: async (options) => openOperatorTransport(options),
   }));
   try {
     return await question(client);

@@ -1,6 +1,6 @@
 /** What costs a node the most, for each route that needs no token or only that of a reader. */
 import { gzipSync } from "node:zlib";
-import { BODY_SIZES } from "#api/admin/body-size";
+import { BODY_SIZE_LIMITS } from "#api/admin/body-size";
 import { ALL_ROUTES } from "#api/admin/index";
 import { GRPC_WEB } from "#fixtures/grpc-web-status";
 import { mayUse } from "#security/permissions/roles";
@@ -143,7 +143,10 @@ function requestsOfRoutes({ waiting }: MuchData): readonly ExpensiveRequest[] {
     name: "s1",
     invocation_id: waiting,
   };
-  const sizes = new Set([LARGE_BYTES, ...Object.values(BODY_SIZES).map((size) => size.bytesMax)]);
+  const sizes = new Set([
+    LARGE_BYTES,
+    ...Object.values(BODY_SIZE_LIMITS).map((size) => size.bytesMax),
+  ]);
   const bodies = [...sizes].flatMap((size) =>
     Object.entries(bodiesOf(size)).map(([shape, body]) => ({ size, shape, body })),
   );
@@ -155,7 +158,7 @@ function requestsOfRoutes({ waiting }: MuchData): readonly ExpensiveRequest[] {
     const request = { name, method, path, ...(isOpen && { as: "nobody" as const }) };
     if (method === "GET") return [request];
     const fitting = bodies
-      .filter(({ size }) => size === LARGE_BYTES || size === BODY_SIZES[bodySize].bytesMax)
+      .filter(({ size }) => size === LARGE_BYTES || size === BODY_SIZE_LIMITS[bodySize].bytesMax)
       .map(({ size, shape, body }) => ({ ...request, name: `${name}: ${shape}, ${size} B`, body }));
     return [{ ...request, body: body && "{}" }, ...fitting];
   });

@@ -2,17 +2,17 @@
 import { assertPresent } from "#base/assert";
 import {
   type AttemptEvent,
+  type BlockingCaller,
   failureOf,
   type InvocationId,
-  type ReleaseBlocker,
 } from "#core/model/index";
 import { cart, register } from "#fixtures/release-registry";
-import type { TrialInfo } from "#runtime/invoker/index";
-import { TrialCounts } from "#runtime/releases/trial-counts";
+import type { ReleaseTrialInfo } from "#runtime/invoker/index";
+import { ReleaseCallCounter } from "#runtime/releases/trial-counts";
 import { judgeRelease, type ReleaseVerdict } from "#runtime/releases/verdict";
 import {
-  isRunning,
-  lastChangeOf,
+  isReleaseRunning,
+  lastReleaseChange,
   type ReleaseChange,
   releaseNameOf,
 } from "#runtime/schema/release";
@@ -22,7 +22,7 @@ import {
   requireRelease,
 } from "#runtime/schema/release-changes";
 import { EMPTY_SCHEMA_DOCUMENT } from "#runtime/schema/schema-document";
-import { drawSide } from "#runtime/schema/split";
+import { chooseReleaseSide } from "#runtime/schema/split";
 import { SimRandom } from "../../simulation/sim-random.ts";
 
 const LOOK_MS = 2_000;
@@ -46,7 +46,7 @@ export interface Workload {
   /** Calls that fail are retried, and a key takes no other call until its present one has ended. */
   readonly retries?: boolean | undefined;
   /** With `singleton`, the key stands for the group. */
-  readonly blocks?: ReleaseBlocker["blocks"] | undefined;
+  readonly blocks?: BlockingCaller["blocks"] | undefined;
   nextCall(atMs: number): Call;
   behave(call: Call, isNew: boolean): Behaviour;
 }
@@ -66,7 +66,10 @@ const TERMINAL = {
 /** The attempts that are under way, and the calls that wait for a retry. */
 class Attempts {
   nowMs = 1;
-  readonly counts = new TrialCounts({ nowMs: () => this.nowMs, monotonicMs: () => this.nowMs });
+  readonly counts = new ReleaseCallCounter({
+    nowMs: () => this.nowMs,
+    monotonicMs: () => this.nowMs,
+  });
   readonly heldKeys = new Set<string | undefined>();
   readonly #workload: Workload;
   /** The next one comes last. */
@@ -76,7 +79,7 @@ class Attempts {
     this.#workload = workload;
   }
 
-  begin(call: Call, facts: TrialInfo, backoffMs = 500, sinceMs = this.nowMs): void {
+  begin(call: Call, facts: ReleaseTrialInfo, backoffMs = 500, sinceMs = this.nowMs): void {
     const isNew = facts.deploymentId === facts.release.deploymentId;
     const behaviour = this.#workload.behave({ ...call, atMs: this.nowMs }, isNew);
     const { outcome, durationMs, sleepMs } = behaviour;
@@ -135,7 +138,7 @@ export function playRelease(
   let verdict: ReleaseVerdict | undefined;
   for (let lookMs = LOOK_MS; lookMs <= endMs; lookMs += LOOK_MS) {
     const release = requireRelease(document, id);
-    if (!isRunning(release)) break;
+    if (!isReleaseRunning(release)) break;
     for (
       ;
       attempts.nowMs < lookMs;
@@ -143,7 +146,7 @@ export function playRelease(
     ) {
       const call = workload.nextCall(attempts.nowMs);
       if (attempts.heldKeys.has(call.key)) continue;
-      const placed = drawSide(
+      const placed = chooseReleaseSide(
         { release, oldId: old.id },
         `inv_${totals.calls++}` as InvocationId,
         { key: workload.blocks === "singleton" ? undefined : call.key, scope: undefined },
@@ -166,7 +169,7 @@ export function playRelease(
       document = applyReleaseDecision(document, release, decision, lookMs);
   }
   const { waitsFor, problem } = verdict ?? {};
-  return { ...lastChangeOf(requireRelease(document, id)), ...totals, waitsFor, problem };
+  return { ...lastReleaseChange(requireRelease(document, id)), ...totals, waitsFor, problem };
 }
 
 /**

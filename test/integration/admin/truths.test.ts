@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { InvocationList, Summary } from "#core/api-types/lists";
-import type { Outlook, Traffic } from "#core/api-types/overview";
+import type { StartPageOutlook, Traffic } from "#core/api-types/overview";
 import type { InvocationView } from "#core/api-types/views";
 import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
@@ -161,7 +161,7 @@ test("the summary, the outlook and the traffic tell of past, present and future"
       { by: "service", from: "Shop", to: "Shop", blocked: 1, counts: { failing: 1 } },
       { by: "ingress", from: null, to: "Shop", blocked: 0 },
     ]);
-    const { timers, next_schedules, changes } = await ask<Outlook>("GET", "/stet/outlook");
+    const { timers, next_schedules, changes } = await ask<StartPageOutlook>("GET", "/stet/outlook");
     expect([total(timers.counts), next_schedules[0]?.name]).toEqual([1, "naps"]);
     expect(changes.map(({ text }) => text)).toEqual(
       expect.arrayContaining([

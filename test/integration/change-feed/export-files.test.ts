@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { backgroundScheduler } from "#async/timers";
 import { ChangeFeed, type ChangeFeedOptions } from "#connectors/change-feed/change-feed";
-import { type ExportTask, exportFile, lastDueMs } from "#connectors/change-feed/export-files";
+import { type ExportTask, exportFile, lastExportDueMs } from "#connectors/change-feed/export-files";
 import {
   FeedPartitions,
   type FeedPartitionsOptions,
@@ -141,7 +141,7 @@ test("the daily export takes the changes before its time, in a file for each day
     await change();
   }
 
-  await exportAll({ ...task.until, timeMs: lastDueMs("23:59", 2 * DAY_MS + 5_000) });
+  await exportAll({ ...task.until, timeMs: lastExportDueMs("23:59", 2 * DAY_MS + 5_000) });
 
   expect(readdirSync(folder).sort()).toEqual(["date=1970-01-01", "date=1970-01-02"]);
   expect(await numbers()).toEqual([1, 2, 3]);

@@ -8,7 +8,7 @@ import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
-import type { HandlerSteps, PathStep, StateHistory } from "#core/api-types/views";
+import type { CriticalPathStep, HandlerStepStats, StateHistory } from "#core/api-types/views";
 import { chat } from "#fixtures/chat-service";
 import { NodeProcess } from "#fixtures/node-process";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
@@ -263,9 +263,11 @@ test("the holder of a key says how many wait", async () => {
 test("the critical path goes through calls, and handlers have their steps", async () => {
   const { id } = await json("call Shop/order");
 
-  const { path } = await json<{ readonly path: readonly PathStep[] }>(`invocations timing ${id}`);
+  const { path } = await json<{ readonly path: readonly CriticalPathStep[] }>(
+    `invocations timing ${id}`,
+  );
   const { steps } = await eventually(async () => {
-    const found = await json<HandlerSteps>("services timing Bank/pay");
+    const found = await json<HandlerStepStats>("services timing Bank/pay");
     expect(found.sampled).toBe(1);
     return found;
   });

@@ -5,7 +5,7 @@ import type { AddressInfo } from "node:net";
 import { brotliCompressSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { afterEach, expect, test } from "vitest";
 import { systemScheduler } from "#async/timers";
-import { discoverThrough } from "#node/deployments/discover";
+import { createDiscoverySender } from "#node/deployments/discover";
 import { createTransport } from "#runtime/invoker/index";
 
 const options = { identity: undefined, clusterName: "test", scheduler: systemScheduler };
@@ -21,7 +21,7 @@ async function discoverFrom(answer: (stream: ServerHttp2Stream) => void) {
   await once(server, "listening");
   closers.push(() => server.close());
   const uri = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
-  const discover = discoverThrough(() => createTransport({ uri, protocol: "h2" }), options);
+  const discover = createDiscoverySender(() => createTransport({ uri, protocol: "h2" }), options);
   return await discover({ uri, secretUri: undefined, httpVersion: "h2", headers: [] });
 }
 

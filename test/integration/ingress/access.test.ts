@@ -11,8 +11,8 @@ import { EMPTY_MESSAGE, GRPC_WEB, grpcStatusOf } from "#fixtures/grpc-web-status
 import { ingest, type Refusal } from "#libraries/client/index";
 import type { InvocationProgress } from "#runtime/partition/index";
 import { Authorizer } from "#security/auth/authorizer";
-import { knownTokens } from "#security/auth/known-tokens";
-import { createSecret, hashOf, type StoredToken } from "#security/auth/token-list";
+import { tokenAuthenticator } from "#security/auth/known-tokens";
+import { createSecret, hashSecret, type StoredToken } from "#security/auth/token-list";
 import { TokenRegistry } from "#security/auth/token-registry";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { mayUse } from "#security/permissions/roles";
@@ -44,7 +44,7 @@ beforeAll(async () => {
     clock: FAKE_CLOCK,
     logger,
   });
-  const authenticators = [knownTokens(tokens)];
+  const authenticators = [tokenAuthenticator(tokens)];
   const authorizer = new Authorizer({
     isProtected: () => true,
     authenticators,
@@ -78,7 +78,7 @@ async function create(
 ): Promise<void> {
   const secret = createSecret();
   secrets.set(name, secret);
-  await tokens.add({ name, roles: [role], hash: hashOf(secret), ...more });
+  await tokens.add({ name, roles: [role], hash: hashSecret(secret), ...more });
 }
 
 interface Asked {

@@ -4,7 +4,7 @@ import { connect } from "node:http2";
 import { gzipSync } from "node:zlib";
 import { Client, credentials, Metadata, type ServiceError } from "@grpc/grpc-js";
 import { afterEach, describe, expect, test } from "vitest";
-import { decodeToJson, encodeJson } from "#api/ingress/grpc/json-value";
+import { jsonToProtobufValue, protobufValueToJson } from "#api/ingress/grpc/json-value";
 import type { InvocationRequest } from "#core/model/index";
 import { TestIngress } from "./support.ts";
 
@@ -22,9 +22,11 @@ async function start(http2: "own" | "node" = "own") {
 }
 
 const toMessage = (value: unknown): Buffer =>
-  Buffer.from(encodeJson(Buffer.from(JSON.stringify(value))));
+  Buffer.from(jsonToProtobufValue(Buffer.from(JSON.stringify(value))));
 /** Wrapped, since `grpc-js` takes null for no message. */
-const fromMessage = (message: Buffer) => ({ value: JSON.parse(decodeToJson(message)) as unknown });
+const fromMessage = (message: Buffer) => ({
+  value: JSON.parse(protobufValueToJson(message)) as unknown,
+});
 
 /** The invocations that reached a partition. */
 function appendedTo({ partitions }: TestIngress): InvocationRequest[] {

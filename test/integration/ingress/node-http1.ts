@@ -5,7 +5,7 @@ import { originForm } from "#platform/listener/origin-form";
 import {
   type ExchangeHandler,
   type IngressResponse,
-  inOnePart,
+  readBodyAsOnePart,
   type ServerExchange,
 } from "#platform/listener/server-exchange";
 import { LOCAL_CLIENT } from "../../unit/api/ingress/support.ts";
@@ -43,7 +43,7 @@ class NodeExchange implements ServerExchange {
   }
 
   readParts(): AsyncIterable<Uint8Array> {
-    return inOnePart(this);
+    return readBodyAsOnePart(this);
   }
 
   onAbandoned(): void {}

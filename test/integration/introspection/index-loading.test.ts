@@ -6,9 +6,9 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import type { EngineConnection } from "#api/introspection/engine/engine-connection";
 import { QueryEngine } from "#api/introspection/engine/query-engine";
 import { RowCache } from "#api/introspection/lists/row-cache";
-import { type RowSource, timeAt } from "#api/introspection/lists/row-source";
-import { bucketsUntil, readMinutes, sumByBucket } from "#api/introspection/lists/timeline";
-import { sqlIndexPaths, withCompanions } from "#api/introspection/sql-index/index-paths";
+import { type RowSource, timestampSql } from "#api/introspection/lists/row-source";
+import { bucketsUntil, readEndedPerMinute, sumByBucket } from "#api/introspection/lists/timeline";
+import { databaseAndWalPaths, sqlIndexPaths } from "#api/introspection/sql-index/index-paths";
 import { SQL_INDEX_TABLE } from "#api/introspection/sql-index/index-store";
 import { RowAppender } from "#api/introspection/sql-index/row-appender";
 import { insertSorted } from "#api/introspection/sql-index/sorted-insert";
@@ -27,7 +27,7 @@ let connection: EngineConnection;
 
 beforeAll(async () => {
   folder = mkdtempSync(join(tmpdir(), "loading-"));
-  const databasePaths = sqlIndexPaths(folder).flatMap(withCompanions);
+  const databasePaths = sqlIndexPaths(folder).flatMap(databaseAndWalPaths);
   engine = await QueryEngine.open({
     memoryBytesMax: 256 * MIB,
     spillFolder: undefined,
@@ -153,7 +153,7 @@ async function change(index: SqlIndex, kind: "new" | "removed", atMs: number): P
 test("a busy node counts only those parts of the last minutes again that have changed", async () => {
   const index = await openIndex();
   await connection.run(`INSERT INTO ${SQL_INDEX_TABLE} (completed_at)
-    SELECT ${timeAt(MINUTE_START_MS)} + to_milliseconds(range) FROM range(-60000, 50000, 5)`);
+    SELECT ${timestampSql(MINUTE_START_MS)} + to_milliseconds(range) FROM range(-60000, 50000, 5)`);
   const kept = new RowCache();
   const read = vi.fn((sql: string) => connection.readRows(sql));
   const source: RowSource = {
@@ -164,7 +164,7 @@ test("a busy node counts only those parts of the last minutes again that have ch
     recall: (_name, sql) => connection.readRows(sql),
   };
   const hour = bucketsUntil(Date.now());
-  const count = async () => sumByBucket(await readMinutes(source, hour), hour).slice(-2);
+  const count = async () => sumByBucket(await readEndedPerMinute(source, hour), hour).slice(-2);
   expect(await count()).toEqual([12_000, 10_000]);
 
   await change(index, "new", MINUTE_START_MS - 1);

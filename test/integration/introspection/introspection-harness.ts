@@ -21,7 +21,7 @@ import type {
   ScheduleFilter,
   StateRow,
 } from "#runtime/partition/index";
-import { runOf, type StoredJournalRun } from "#runtime/partition/stored-runs";
+import { encodeJournalRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
 import { silentLogger } from "../cluster/log-store/log-harness.ts";
 import { EMPTY_RULES, snapshotOf } from "./schema-fixture.ts";
 
@@ -126,7 +126,9 @@ export class FakeScanner implements PartitionScanner {
     const rows = this.journalRows.filter(
       (row) => (filter.invocationId ?? row.invocationId) === row.invocationId,
     );
-    const runs = rows.map((row) => runOf(invocationIdToBytes(row.invocationId), row.index, [row]));
+    const runs = rows.map((row) =>
+      encodeJournalRun(invocationIdToBytes(row.invocationId), row.index, [row]),
+    );
     return this.#pages("journal", filter, runs);
   }
 

@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Introspection } from "#api/introspection/index";
 import type { InvocationList, ListedInvocation, Summary } from "#core/api-types/lists";
-import { parseFilter, type Sort } from "#core/filter-words/index";
+import { type InvocationSortOrder, parseFilter } from "#core/filter-words/index";
 import { idIn } from "#fixtures/partition-cluster";
 import { IndexedCluster } from "./indexed-cluster.ts";
 
@@ -33,7 +33,11 @@ afterAll(() => life.close());
 
 async function list(
   words: string,
-  { sort = "newest", after, limit = LIMIT }: { sort?: Sort; after?: string; limit?: number } = {},
+  {
+    sort = "newest",
+    after,
+    limit = LIMIT,
+  }: { sort?: InvocationSortOrder; after?: string; limit?: number } = {},
 ): Promise<InvocationList> {
   const filter = parseFilter(words);
   if (!filter.ok) throw new Error(filter.problem);
@@ -105,7 +109,7 @@ describe("lists of invocations", () => {
     expect(found.count).toBe(wanted.length);
   });
 
-  test.each<Sort>(["newest", "oldest", "changed", "longest", "tries"])(
+  test.each<InvocationSortOrder>(["newest", "oldest", "changed", "longest", "tries"])(
     "pages in the order of %s have each invocation once",
     async (sort) => {
       const found: ListedInvocation[] = [];

@@ -4,7 +4,7 @@ import type { EngineConnection } from "#api/introspection/engine/engine-connecti
 import { QueryEngine } from "#api/introspection/engine/query-engine";
 import { PayloadSearch } from "#api/introspection/lists/payload-search";
 import { PayloadTable } from "#api/introspection/sql-index/payload-table";
-import { selectBlocksWithout } from "#api/introspection/sql-index/signatures";
+import { nonMatchingBlocksSql } from "#api/introspection/sql-index/signatures";
 import { parseFilter } from "#core/filter-words/index";
 
 const ROWS = 6_000;
@@ -49,7 +49,7 @@ async function find(words: string): Promise<number[][]> {
 const having = (...parts: string[]) =>
   [...texts].filter(([, text]) => parts.some((part) => text.includes(part))).map(([key]) => key);
 const blocksWithout = async (text: string) =>
-  (await connection.read(selectBlocksWithout([[text]]) ?? "")).flat();
+  (await connection.read(nonMatchingBlocksSql([[text]]) ?? "")).flat();
 
 beforeAll(async () => {
   const settings = { memoryBytesMax: 2 ** 28, spillFolder: undefined, databasePaths: [] };

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
 import { QueryEngine, quote } from "#api/introspection/engine/query-engine";
-import { sqlIndexPaths, withCompanions } from "#api/introspection/sql-index/index-paths";
+import { databaseAndWalPaths, sqlIndexPaths } from "#api/introspection/sql-index/index-paths";
 import { openRocksDbEngine } from "#engine";
 import { idIn } from "#fixtures/partition-cluster";
 import { IndexedCluster, idsFound } from "./indexed-cluster.ts";
@@ -22,7 +22,7 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 test("the engine gives back what files have, and statements keep all their memory", async () => {
   const path = join(folder, "numbers.db");
   const settings = { memoryBytesMax: 256 * MIB, spillFolder: undefined };
-  const engine = await QueryEngine.open({ ...settings, databasePaths: withCompanions(path) });
+  const engine = await QueryEngine.open({ ...settings, databasePaths: databaseAndWalPaths(path) });
   const connection = await engine.connect();
   onTestFinished(() => {
     connection.close();

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { systemScheduler } from "#async/timers";
 import { NOOP_CONDITIONS } from "#base/conditions";
 import type { Logger } from "#base/logger";
-import { type AllowedCallers, SERVICES, type ServiceName } from "#base/service-table";
+import { type AllowedCallers, NODE_RPC_SERVICES, type ServiceName } from "#base/service-table";
 import { systemClock, systemRandom } from "#cluster";
 import { type RunningNode, startNode } from "#node/node";
 import { systemWorld } from "#node/system-world";
@@ -27,7 +27,7 @@ const ON_DEMAND: ReadonlySet<string> = new Set([
 
 /** Names of the services that are for somebody; `test/tidy/surface.txt` has them for review. */
 function servicesFor(callers: AllowedCallers): readonly string[] {
-  const rows = [...SERVICES.values()].filter((service) => service.callers === callers);
+  const rows = [...NODE_RPC_SERVICES.values()].filter((service) => service.callers === callers);
   return rows.map(({ name }) => name).filter((name) => !isPassedOn(name) && !ON_DEMAND.has(name));
 }
 
@@ -128,7 +128,9 @@ async function refusedTo(clusterName: string): Promise<readonly string[]> {
 }
 
 test("a node answers every service of the table", () => {
-  const rows = [...SERVICES.keys()].filter((name) => !isPassedOn(name) && !ON_DEMAND.has(name));
+  const rows = [...NODE_RPC_SERVICES.keys()].filter(
+    (name) => !isPassedOn(name) && !ON_DEMAND.has(name),
+  );
 
   expect([...registered].sort()).toEqual(rows.sort());
 });

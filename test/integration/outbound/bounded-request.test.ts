@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import { sendBounded } from "#platform/outbound/bounded-request";
+import { sendBoundedRequest } from "#platform/outbound/bounded-request";
 import { ProxyRules } from "#platform/outbound/index";
 
 const DIRECT = { proxies: new ProxyRules({}), trustSystem: () => undefined };
@@ -22,7 +22,7 @@ test("a path is sent as it is, and an answer of the largest size is whole", asyn
     socket.end(`HTTP/1.1 404 No\r\npath: ${asked.split(" ")[1]}\r\n\r\nfour`);
   });
 
-  const answer = await sendBounded({ ...GET, url, path: "/a/../b" }, DIRECT);
+  const answer = await sendBoundedRequest({ ...GET, url, path: "/a/../b" }, DIRECT);
 
   expect(answer).toEqual({ status: 404, headers: { path: "/a/../b" }, body: Buffer.from("four") });
 });
@@ -33,7 +33,7 @@ test.for([
 ] as const)("the answer %j is incomplete, and has its status", async ([rest, isTooLarge]) => {
   const url = await serve((socket) => socket.end(`HTTP/1.1 200 OK\r\n${rest}`));
 
-  const sending = sendBounded({ ...GET, url }, DIRECT);
+  const sending = sendBoundedRequest({ ...GET, url }, DIRECT);
 
   await expect(sending).rejects.toMatchObject({ isTooLarge, answer: { status: 200 } });
 });
@@ -42,7 +42,7 @@ test("an answer that switches protocols is none", async () => {
   const head = "HTTP/1.1 101 Go\r\nconnection: upgrade\r\nupgrade: other\r\n\r\n";
   const url = await serve((socket) => socket.write(head));
 
-  const sending = sendBounded({ ...GET, url, timesSilenceOnly: true }, DIRECT);
+  const sending = sendBoundedRequest({ ...GET, url, timesSilenceOnly: true }, DIRECT);
 
   await expect(sending).rejects.toThrow("without an answer");
 });
@@ -55,7 +55,7 @@ test.for([false, true])(
     const way = { ...DIRECT, proxies: new ProxyRules({ https: proxy.href }) };
     const request = { ...GET, url: new URL("https://far.test"), timeoutMs: 100, timesSilenceOnly };
 
-    await expect(sendBounded(request, way)).rejects.toThrow(/within 0.1 s|timed out/);
+    await expect(sendBoundedRequest(request, way)).rejects.toThrow(/within 0.1 s|timed out/);
 
     await expect.poll(() => tunnels.every(({ closed }) => closed)).toBe(true);
   },

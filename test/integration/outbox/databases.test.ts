@@ -7,9 +7,9 @@ import { systemScheduler } from "#async/timers";
 import type { Scheduler } from "#base/clock";
 import { systemClock } from "#cluster";
 import { Database } from "#connectors/postgres-outbox/database";
-import { outboxKind } from "#connectors/postgres-outbox/outbox-kind";
-import { readSettings, type Server } from "#connectors/postgres-outbox/outbox-settings";
-import { defineTable } from "#connectors/postgres-outbox/table-definition";
+import { createOutboxSourceKind } from "#connectors/postgres-outbox/outbox-kind";
+import { parseOutboxSettings, type Server } from "#connectors/postgres-outbox/outbox-settings";
+import { createOutboxTableSql } from "#connectors/postgres-outbox/table-definition";
 import type { StreamRecord } from "#connectors/subscriptions/source";
 import { PASSWORD, Postgres } from "#fixtures/postgres";
 
@@ -38,7 +38,7 @@ afterAll(() => postgres?.dispose());
 
 async function ask(user: string, query: string, sql = "SELECT 'connected' AS answer") {
   const source = `postgres://${user}@127.0.0.1:${postgres.port}/postgres?${query}`;
-  const settings = readSettings({ source, options: { password: PASSWORD } });
+  const settings = parseOutboxSettings({ source, options: { password: PASSWORD } });
   const database = new Database(settings, settings.servers[0] as Server, network);
   onTestFinished(() => database.close());
   return database.query<{ answer: string }>(sql).then(([row]) => row?.answer, String);
@@ -60,7 +60,12 @@ function startReader(source: string) {
     reportProblem: (_stream: string, problem?: string) => problem && problems.push(problem),
     skipped: () => undefined,
   };
-  const kind = outboxKind({ network, scheduler, clock: systemClock, rowBytesMax: 1_000 });
+  const kind = createOutboxSourceKind({
+    network,
+    scheduler,
+    clock: systemClock,
+    rowBytesMax: 1_000,
+  });
   const reader = kind.start({ source, options: {} } as never, intake as never);
   onTestFinished(() => {
     stopping.abort();
@@ -95,9 +100,9 @@ test("the server gets options and application_name", async () => {
 });
 
 test("options that an earlier release cannot read wait for the end of the upgrade", async () => {
-  await postgres.query(`CREATE SCHEMA sales; ${defineTable("sales.pasted")}`);
+  await postgres.query(`CREATE SCHEMA sales; ${createOutboxTableSql("sales.pasted")}`);
   const check = (query: string, format: number) =>
-    outboxKind({ network } as never).check(
+    createOutboxSourceKind({ network } as never).check(
       { id: "sub_1", sink: "", source: `${postgres.url("pasted")}&${query}`, options: {} },
       format,
     );
@@ -123,7 +128,7 @@ test("a delay is added as PostgreSQL adds it, and one out of range fails only it
     ["infinity", "1 second", undefined],
     ["infinity", null, "at once"],
   ];
-  await postgres.query(defineTable("delays") ?? "");
+  await postgres.query(createOutboxTableSql("delays") ?? "");
   for (const [createdAt, delay] of cases) {
     const sql = "INSERT INTO delays (target, created_at, delay) VALUES ('A/b', $1, $2)";
     await postgres.query(sql, [createdAt, delay]);
@@ -146,7 +151,7 @@ test.each([
   const client = new pg.Client({ host: "127.0.0.1", port: postgres.port, user: "app", database });
   await client.connect();
   onTestFinished(() => client.end());
-  await client.query(`${defineTable("bytes")}
+  await client.query(`${createOutboxTableSql("bytes")}
     INSERT INTO bytes (target, key, payload) VALUES ('A/b', NULL, '1'),
       ('A/b', NULL, E'"${byte}"'), ('A/b', NULL, '"Tür"'), ('A/b', E'${byte}', '4'),
       (E'A/${byte}', NULL, '5'), ('A/b', NULL, '6')`);
@@ -165,7 +170,7 @@ test("a bad row that a trigger keeps from being marked is a problem, and no endl
   const client = new pg.Client(place);
   await client.connect();
   onTestFinished(() => client.end());
-  await client.query(`${defineTable("bytes")}
+  await client.query(`${createOutboxTableSql("bytes")}
     CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN NULL; END';
     CREATE TRIGGER keep BEFORE UPDATE OF error ON bytes FOR EACH ROW EXECUTE FUNCTION keep();
     INSERT INTO bytes (target, key) VALUES ('A/b', E'\\xfc')`);
@@ -176,7 +181,7 @@ test("a bad row that a trigger keeps from being marked is a problem, and no endl
 });
 
 test("while an old transaction keeps deleted rows, the reader looks less often and says why", async () => {
-  await postgres.query(defineTable("kept") ?? "");
+  await postgres.query(createOutboxTableSql("kept") ?? "");
   const report = await postgres.connect();
   onTestFinished(() => report.release());
   await report.query("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1");

@@ -5,7 +5,7 @@ import { readFileSync } from "node:fs";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { pipeline } from "node:stream";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
-import { defineTable } from "#connectors/postgres-outbox/table-definition";
+import { createOutboxTableSql } from "#connectors/postgres-outbox/table-definition";
 import { NodeProcess } from "#fixtures/node-process";
 import { OtlpCollector } from "#fixtures/otlp-collector";
 import { printTree } from "#fixtures/otlp-spans";
@@ -59,7 +59,7 @@ afterAll(async () => {
 
 beforeEach(async () => {
   table = `outbox_${++tableCount}`;
-  await postgres.query(defineTable(table) ?? "");
+  await postgres.query(createOutboxTableSql(table) ?? "");
   shop.seen.clear();
 });
 
@@ -418,7 +418,7 @@ test("a plus sign in a parameter of the URL stays one, as in psql", async () => 
 
 test("a subscription that cannot work is refused with the reason, and without its password", async () => {
   await postgres.query(`CREATE USER reader PASSWORD 'w#rd'; GRANT SELECT ON ${table} TO reader;
-    ${defineTable("old")} ALTER TABLE old DROP headers`);
+    ${createOutboxTableSql("old")} ALTER TABLE old DROP headers`);
   const source = postgres.url(table);
   const bare = source.replace(/:[^:]*@/, "@");
   const refusals = [

@@ -1,6 +1,6 @@
 // A restored cluster and the outbox of its original, in a real PostgreSQL.
 import { expect, onTestFinished, test } from "vitest";
-import { defineTable } from "#connectors/postgres-outbox/table-definition";
+import { createOutboxTableSql } from "#connectors/postgres-outbox/table-definition";
 import { Postgres } from "#fixtures/postgres";
 import { startShop } from "../../fixtures/outbox-shop.ts";
 import { ask, post, SnapshotLab } from "../snapshots/snapshot-nodes.ts";
@@ -12,7 +12,7 @@ test("a released copy leaves the rows alone and says why, until it is resumed", 
   const [shop, postgres] = [await startShop(), await Postgres.start()];
   onTestFinished(() => shop.close());
   onTestFinished(() => postgres.dispose());
-  await postgres.query(defineTable("outbox") ?? "");
+  await postgres.query(createOutboxTableSql("outbox") ?? "");
   const insert = (text: string) =>
     postgres.query("INSERT INTO outbox (target, payload) VALUES ('Mailer/send', $1)", [text]);
   const called = () => [...shop.seen.values()].map(({ payload }) => String(payload)).sort();

@@ -6,8 +6,8 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { Database } from "#connectors/postgres-outbox/database";
-import { outboxKind } from "#connectors/postgres-outbox/outbox-kind";
-import { readSettings, type Server } from "#connectors/postgres-outbox/outbox-settings";
+import { createOutboxSourceKind } from "#connectors/postgres-outbox/outbox-kind";
+import { parseOutboxSettings, type Server } from "#connectors/postgres-outbox/outbox-settings";
 import { Postgres } from "#fixtures/postgres";
 
 const MODES = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"];
@@ -67,7 +67,7 @@ function wanted(sslmode: string, { user = "both", host = NAMED, root }: Case) {
 
 /** Whether the connection has TLS, or `refused`. */
 async function askStet(sslmode: string, given: Case): Promise<string | undefined> {
-  const settings = readSettings(wanted(sslmode, given));
+  const settings = parseOutboxSettings(wanted(sslmode, given));
   const database = new Database(settings, settings.servers[0] as Server, network);
   const rows = await database.query<{ ssl: string }>(SQL).catch(() => [{ ssl: "refused" }]);
   await database.close();
@@ -117,7 +117,7 @@ test.each([
   [{ sslmode: "prefer" }, 4, "finish-upgrade"],
   [{ sslmode: "prefer" }, 5, "outbox-sql"],
 ])("a new subscription with %j in format %i is told: %s", async (options, format, text) => {
-  const kind = outboxKind({ network } as never);
+  const kind = createOutboxSourceKind({ network } as never);
 
   const checked = kind.check({ ...wanted("", { host: "127.0.0.1" }), options }, format);
 

@@ -5,8 +5,8 @@ import { eventually } from "#fixtures/eventually";
 import { TestServer } from "#libraries/testing/index";
 import {
   type ReplayRequest,
+  ReplayResponseError,
   ReplayTarget,
-  ReplayUnanswered,
   replayCalls,
 } from "#runtime/replay-check/index";
 import { problemsOf, replayWith, rowsOf, serve, step } from "./recording.ts";
@@ -261,7 +261,7 @@ test.each([
 ])("an answer that is %s does not pass", async (_, answer) => {
   await record((c) => c.sleep(MONTH), 2);
 
-  await expect(replayAgainst(answer)).rejects.toThrow(ReplayUnanswered);
+  await expect(replayAgainst(answer)).rejects.toThrow(ReplayResponseError);
 });
 
 test.each([

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, vi } from "vitest";
 import { systemScheduler } from "#async/timers";
-import { openOperatorCalls } from "#cli/operator/operator-calls";
+import { openOperatorTransport } from "#cli/operator/operator-calls";
 import { systemClock } from "#cluster";
 import type { Conditions } from "#core/conditions/condition-table";
 import { type ServedDeployment, serveMeasured } from "#fixtures/metrics-services";
@@ -168,7 +168,7 @@ export class SnapshotLab {
 
 /** Makes an operator's call to a node. */
 export async function ask<T>(node: RunningNode, service: string, request: object = {}): Promise<T> {
-  const calls = openOperatorCalls({ connectTimeoutMs: 5_000 });
+  const calls = openOperatorTransport({ connectTimeoutMs: 5_000 });
   const address = new URL(node.addresses.node).host;
   const payload = new TextEncoder().encode(JSON.stringify(request));
   try {

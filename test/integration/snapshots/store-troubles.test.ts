@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { Condition } from "#base/conditions";
-import { openOperatorCalls } from "#cli/operator/operator-calls";
+import { openOperatorTransport } from "#cli/operator/operator-calls";
 import { findFreePorts } from "#fixtures/free-ports";
 import { ask, call, post, SnapshotLab, type TestNode, totals } from "./snapshot-nodes.ts";
 
@@ -142,7 +142,7 @@ test("a restored cluster gets the copies that were asked for, paused or not", as
 
 /** Asks a node that waits for a cluster, once it listens, to create one. */
 async function provision(address: string, request: object): Promise<{ readonly settings: object }> {
-  const calls = openOperatorCalls({ connectTimeoutMs: 5_000 });
+  const calls = openOperatorTransport({ connectTimeoutMs: 5_000 });
   const payload = new TextEncoder().encode(JSON.stringify(request));
   try {
     for (;;) {

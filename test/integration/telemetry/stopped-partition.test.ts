@@ -15,7 +15,7 @@ import {
   systemRandom,
 } from "#cluster";
 import { MemoryEngine } from "#engine";
-import { reportCluster } from "#node/health/conditions";
+import { reportClusterConditions } from "#node/health/conditions";
 import { readHealth } from "#node/health/health";
 import { raftMetrics } from "#node/metrics/metrics";
 import { observeNode } from "#node/metrics/readings";
@@ -132,7 +132,7 @@ beforeAll(async () => {
       return metrics.render();
     },
     health: async () => {
-      reportCluster(conditions, cluster);
+      reportClusterConditions(conditions, cluster);
       const problems = conditions.list();
       return readHealth({ cluster, problems, ...FACTS });
     },

@@ -2,7 +2,7 @@
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { LimitUsage } from "#core/api-types/limit-usage";
-import type { Outlook } from "#core/api-types/overview";
+import type { StartPageOutlook } from "#core/api-types/overview";
 import type { InvocationView } from "#core/api-types/views";
 import { RestateContainer, TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
@@ -215,7 +215,7 @@ test("a call tells of the back-off, which becomes a condition after ten minutes"
 
 test("the permit that has been held through all this is a cause", async () => {
   const stalls = async () =>
-    (await get<Outlook>("stet/outlook")).stalls?.map(({ message }) => message);
+    (await get<StartPageOutlook>("stet/outlook")).stalls?.map(({ message }) => message);
 
   await expect
     .poll(stalls, PATIENCE)

@@ -14,7 +14,7 @@ import { portTls } from "#node/ports/port-tls";
 import type { StetConfiguration } from "#platform/config/index";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
-import { knownCertificates } from "#security/auth/known-certificates";
+import { certificateAuthenticator } from "#security/auth/known-certificates";
 import { Certificates } from "#security/tls/certificates";
 import { FakeLogger } from "../../unit/api/ingress/support.ts";
 
@@ -45,7 +45,10 @@ beforeEach(async () => {
     conditions: NOOP_CONDITIONS,
   });
   nowMs = Date.now();
-  const people = knownCertificates(certificateRoles, { nowMs: () => nowMs, monotonicMs: () => 0 });
+  const people = certificateAuthenticator(certificateRoles, {
+    nowMs: () => nowMs,
+    monotonicMs: () => 0,
+  });
   const servers = new HttpServer((_request, response, connection) => {
     response.end(JSON.stringify(people.identify({ headers: {}, connection }) ?? "nobody"));
   });

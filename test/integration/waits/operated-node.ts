@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import * as restate from "@restatedev/restate-sdk";
 import { expect } from "vitest";
-import type { LimitUsage, RuleUse } from "#core/api-types/limit-usage";
+import type { LimitRuleUsage, LimitUsage } from "#core/api-types/limit-usage";
 import { eventually, PATIENCE_MS } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
 import { outputOf } from "#fixtures/run-built";
@@ -113,7 +113,7 @@ export class OperatedNode {
   }
 
   /** What `stet rules usage` shows of a rule; undefined while nothing uses it. */
-  async usageOf(rule: string): Promise<RuleUse | undefined> {
+  async usageOf(rule: string): Promise<LimitRuleUsage | undefined> {
     const query = new URLSearchParams({ rule });
     const response = await fetch(`${this.#process.admin}/stet/limits/usage?${query}`);
     return ((await response.json()) as LimitUsage).rules[0];

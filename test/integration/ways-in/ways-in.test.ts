@@ -4,10 +4,10 @@ import { readFileSync } from "node:fs";
 import { Client, credentials, status } from "@grpc/grpc-js";
 import protobuf from "protobufjs";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { defineTable } from "#connectors/postgres-outbox/table-definition";
+import { createOutboxTableSql } from "#connectors/postgres-outbox/table-definition";
 import { NodeProcess } from "#fixtures/node-process";
 import { Postgres } from "#fixtures/postgres";
-import { WAYS_IN, type WayIn } from "#runtime/calls/ways-in";
+import { CALL_ENTRY_POINTS, type CallEntryPoint } from "#runtime/calls/ways-in";
 import { askAdmin } from "../../compat/kafka/admin-calls.ts";
 import { decoder, encoder, INGRESS } from "../ingress/typed-client.ts";
 import { serveWays, type Ways } from "./handlers.ts";
@@ -20,7 +20,7 @@ let ways: Ways;
 let client: Client;
 
 /** A text names the test of a way that cannot send these calls from here. */
-const ROWS: Readonly<Record<WayIn, (() => Way) | string>> = {
+const ROWS: Readonly<Record<CallEntryPoint, (() => Way) | string>> = {
   http: () => senders.overHttp(node),
   grpc: () => senders.overGrpc(node, client),
   contract: () => senders.overContract(node, client),
@@ -43,7 +43,7 @@ beforeAll(async () => {
   [node, postgres] = await Promise.all([NodeProcess.start({ settings }), Postgres.start()]);
   ways = await serveWays(node);
   client = new Client(new URL(node.ingress).host, credentials.createInsecure());
-  await postgres.query(defineTable("stet_outbox") ?? "");
+  await postgres.query(createOutboxTableSql("stet_outbox") ?? "");
   await askAdmin(node.admin, "POST /subscriptions", { source: postgres.url("stet_outbox") });
 }, 300_000);
 
@@ -62,10 +62,10 @@ test("each way in has a row in the manual", () => {
   const manual = readFileSync(new URL("../../../docs/flow-control.md", import.meta.url), "utf8");
   const table = manual.split("## Ways in")[1]?.split("\n## ")[0] ?? "";
 
-  const missing = Object.values(WAYS_IN).filter(({ title }) => !table.includes(title));
+  const missing = Object.values(CALL_ENTRY_POINTS).filter(({ title }) => !table.includes(title));
 
   expect(missing).toEqual([]);
-  expect(Object.keys(ROWS).sort()).toEqual(Object.keys(WAYS_IN).sort());
+  expect(Object.keys(ROWS).sort()).toEqual(Object.keys(CALL_ENTRY_POINTS).sort());
 });
 
 function callByName(handler: string, input: object, metadata: object, more: object = {}) {

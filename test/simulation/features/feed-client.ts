@@ -1,7 +1,7 @@
 /** Reads the change feed of one cluster after the other, and holds it to `docs/change-feed.md`. */
 
 import { parseCursor } from "#connectors/change-feed/cursor";
-import type { PageEnd } from "#core/api-types/change-feed";
+import type { FeedPageTrailer } from "#core/api-types/change-feed";
 import type { BackedUpBank } from "../nodes/backed-up-bank.ts";
 import type { Moves } from "../nodes/sim-bank.ts";
 import type { SimLog } from "../nodes/sim-kafka.ts";
@@ -173,7 +173,7 @@ export class FeedClient {
     const { status, text } = await pageAfter(bank, cursor);
     if (status !== 200) throw new Error(`A valid cursor is refused: ${text}`);
     const lines = text.trimEnd().split("\n");
-    const end = JSON.parse(lines.pop() as string) as PageEnd;
+    const end = JSON.parse(lines.pop() as string) as FeedPageTrailer;
     const changes = lines.map((line) => {
       const change = JSON.parse(line) as Change;
       const before = this.#lines.get(change.id) ?? line;

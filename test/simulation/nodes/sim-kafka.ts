@@ -6,8 +6,8 @@ import {
   ResponseError,
 } from "@platformatic/kafka";
 import { NO_TOPIC_ID } from "#connectors/kafka/client/brokers";
-import { FETCH_SINCE } from "#connectors/kafka/client/fetch-response";
-import { EARLIEST, LATEST } from "#connectors/kafka/client/offsets";
+import { FETCH_FEATURE_VERSIONS } from "#connectors/kafka/client/fetch-response";
+import { EARLIEST_TIMESTAMP, LATEST_TIMESTAMP } from "#connectors/kafka/client/offsets";
 import type {
   BrokerAddress,
   BrokerTransport,
@@ -61,8 +61,8 @@ export class SimLog {
   }
 
   offsetAt(time: number): number {
-    if (time === EARLIEST || time === LATEST)
-      return time === LATEST ? this.messages.length : this.first;
+    if (time === EARLIEST_TIMESTAMP || time === LATEST_TIMESTAMP)
+      return time === LATEST_TIMESTAMP ? this.messages.length : this.first;
     return this.messages.findIndex(
       ({ timestampMs }, at) => at >= this.first && timestampMs >= time,
     );
@@ -257,7 +257,8 @@ export class SimKafka {
     };
     return {
       ask,
-      versionOf: async ({ host }) => FETCH_SINCE.ids - Number(!this.brokers.get(host)?.hasIds),
+      versionOf: async ({ host }) =>
+        FETCH_FEATURE_VERSIONS.ids - Number(!this.brokers.get(host)?.hasIds),
       async close() {
         isClosed = true;
         for (const reject of waiting) reject(new Error("Connection closed"));

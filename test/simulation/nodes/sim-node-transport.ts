@@ -1,5 +1,5 @@
 import { ClusterError } from "#base/cluster-error";
-import { SERVICES, type ServiceName } from "#base/service-table";
+import { NODE_RPC_SERVICES, type ServiceName } from "#base/service-table";
 import type { Message } from "#raft";
 import {
   type NodeCallHandler,
@@ -14,7 +14,7 @@ import {
   type SnapshotHandler,
   type SnapshotTarget,
 } from "#transport";
-import { callerOf, refusalOfCaller } from "../../../cluster/transport/callers.ts";
+import { callerAuthorizationError, callerOf } from "../../../cluster/transport/callers.ts";
 import type { SimNetwork } from "../sim-network.ts";
 import { SimTransport } from "../sim-transport.ts";
 import type { SimProcess, SimWorld } from "../sim-world.ts";
@@ -125,12 +125,12 @@ export class SimNodeTransport implements NodeTransport {
   }
 
   register(service: ServiceName, handler: NodeCallHandler): void {
-    const row = SERVICES.get(service);
+    const row = NODE_RPC_SERVICES.get(service);
     this.#inner.register(service, async (payload, from, incoming) => {
       if (this.#isClosed) throw new ClusterError("CLUSTER_CLOSED", "The node stops");
       const identity = this.#place.switchboard.get(from)?.identity;
       const nodeId = identity?.nodeId ?? 0;
-      const refusal = identity && row && refusalOfCaller(row, callerOf(identity));
+      const refusal = identity && row && callerAuthorizationError(row, callerOf(identity));
       if (refusal !== undefined) throw refusal;
       try {
         return (await handler(payload, nodeId, incoming)).slice();

@@ -1,6 +1,6 @@
 /** A simulated cluster with backups and two services of objects, `Note` and `Draft`. */
 import type { ListedObject } from "#core/api-types/object-lists";
-import type { ListRange } from "#runtime/objects/object-lists";
+import type { ListedScopes } from "#runtime/objects/object-lists";
 import { BackedUpBank, type BankOptions } from "../nodes/backed-up-bank.ts";
 import { leaderOf } from "../nodes/node-checks.ts";
 import { decodeValue } from "../nodes/sim-attempt.ts";
@@ -43,7 +43,7 @@ export async function callWrite(bank: BackedUpBank, name: ObjectName, id: string
 }
 
 /** One page from one node; undefined if the node is down, or ends meanwhile. */
-export function askList({ run }: SimServer, service: string, range: ListRange, query: object) {
+export function askList({ run }: SimServer, service: string, range: ListedScopes, query: object) {
   const lists = run?.node?.objectLists;
   type Page = Awaited<ReturnType<NonNullable<typeof lists>["list"]>>;
   return new Promise<Page | undefined>((resolve, reject) => {

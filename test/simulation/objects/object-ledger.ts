@@ -1,6 +1,6 @@
 /** What handlers and the operator know of objects, and so what a list must show. Times are true. */
 import type { ListedObject } from "#core/api-types/object-lists";
-import type { ListRange } from "#runtime/objects/object-lists";
+import type { ListedScopes } from "#runtime/objects/object-lists";
 import { type Handler, type SimAttempt, TerminalError } from "../nodes/sim-attempt.ts";
 import { type ObjectName, SERVICES } from "./note-cluster.ts";
 
@@ -42,7 +42,7 @@ interface Setting {
 /** All pages of a list. */
 export interface Listing {
   readonly service: string;
-  readonly range: ListRange;
+  readonly range: ListedScopes;
   readonly status: string | undefined;
   readonly startMs: number;
   readonly endMs: number;

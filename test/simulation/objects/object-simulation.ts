@@ -2,7 +2,7 @@ import { deepStrictEqual } from "node:assert";
 import type { ListedObject } from "#core/api-types/object-lists";
 import { ServerError } from "#core/errors/index";
 import { assertCatalogue } from "#fixtures/catalogue-invariants";
-import type { ListRange } from "#runtime/objects/object-lists";
+import type { ListedScopes } from "#runtime/objects/object-lists";
 import type { BackedUpBank, BankOptions } from "../nodes/backed-up-bank.ts";
 import type { FaultKind } from "../nodes/node-faults.ts";
 import type { NodeSimulationOptions } from "../nodes/node-simulation.ts";
@@ -22,7 +22,7 @@ const NEVER = Number.POSITIVE_INFINITY;
 const REST_MS = 180_000;
 const HOUR_MS = 3_600_000;
 const SCOPES = [undefined, "acme", "bolt"];
-const RANGES: readonly ListRange[] = ["all-scopes", ...SCOPES.map((scope) => ({ scope }))];
+const RANGES: readonly ListedScopes[] = ["all-scopes", ...SCOPES.map((scope) => ({ scope }))];
 const STATUSES = ["open", "closed"];
 /** Lists ask only for the fields that they have in common. The last is no index. */
 const INDEXES = ["status, token=doc.token", "token=doc.token, kept, status", ""] as const;
@@ -145,7 +145,7 @@ export class ObjectSimulation {
   }
 
   /** Reads and checks all pages, each from any node. Undefined if one of them is not answered. */
-  async #list(service: string, range: ListRange, status: string | undefined) {
+  async #list(service: string, range: ListedScopes, status: string | undefined) {
     const [random, { world, cluster }] = [this.#random, this.#bank];
     const [startMs, objects] = [world.wallMs, [] as ListedObject[]];
     const sort = random.pick(["key", "token", "-token", "status"]);

@@ -1,14 +1,14 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SLOTS } from "#runtime/partition-store/rows/flow-rows";
+import { SLOT_COUNT_LAYOUT } from "#runtime/partition-store/rows/flow-rows";
 import {
-  BLOCKS,
-  CLAIMS,
-  METERS,
-  NODES,
-  QUEUED,
-  TICKETS,
+  BLOCKED_LIMIT_LAYOUT,
+  FAIR_QUEUE_NODE_LAYOUT,
+  LIMIT_CLAIMS_LAYOUT,
+  LIMIT_METER_LAYOUT,
+  LIMIT_TICKET_LAYOUT,
+  QUEUED_TICKET_LAYOUT,
 } from "#runtime/partition-store/rows/limit-rows";
 import type { RowLayout } from "#runtime/partition-store/tables/row-layout";
 import { withSeededKeys } from "../features/seeded-crypto.ts";
@@ -36,7 +36,14 @@ export interface ProductReport {
   readonly trace: number;
 }
 
-const LEFT_OVER = [CLAIMS, TICKETS, QUEUED, NODES, BLOCKS, SLOTS] as RowLayout<string, unknown>[];
+const LEFT_OVER = [
+  LIMIT_CLAIMS_LAYOUT,
+  LIMIT_TICKET_LAYOUT,
+  QUEUED_TICKET_LAYOUT,
+  FAIR_QUEUE_NODE_LAYOUT,
+  BLOCKED_LIMIT_LAYOUT,
+  SLOT_COUNT_LAYOUT,
+] as RowLayout<string, unknown>[];
 /** In the end, an operator ends all that waits by design, in so many rounds at most. */
 const ROUNDS_MAX = 40;
 
@@ -149,7 +156,7 @@ async function awaitEmptyTables(run: Run): Promise<void> {
           found.push(`${layout.table} ${JSON.stringify(row)}`);
         }
       }
-      for await (const [path, { pending }] of tables?.scan(METERS) ?? []) {
+      for await (const [path, { pending }] of tables?.scan(LIMIT_METER_LAYOUT) ?? []) {
         if (pending.length > 0) found.push(`${path} waits for the start of ${pending}`);
       }
     }

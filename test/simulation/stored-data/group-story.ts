@@ -1,5 +1,5 @@
 /** The chapter of the story in which calls are debounced, batched and kept from overlapping. */
-import type { FlowTexts } from "#core/model/flow/flow-metadata";
+import type { FlowMetadataTexts } from "#core/model/flow/flow-metadata";
 import {
   type CallFlow,
   type CallGroup,
@@ -22,7 +22,7 @@ import {
 } from "#fixtures/partition-commands";
 
 export async function groups(partition: TestPartition): Promise<void> {
-  const call = (name: string, homeId: InvocationId, texts: FlowTexts, input = "1") => {
+  const call = (name: string, homeId: InvocationId, texts: FlowMetadataTexts, input = "1") => {
     const { flow, payload } = groupedCall(local(name), texts, input);
     const group = { ...(flow?.group as CallGroup), id: homeId };
     return partition.apply(
@@ -70,7 +70,7 @@ export async function groups(partition: TestPartition): Promise<void> {
 /** With the rule `waits`, groups keep the order of a key, and their calls leave more. */
 export async function groupsOfKeys(partition: TestPartition): Promise<void> {
   const sender = { kind: "service", invocationId: remote("sender"), target: target() } as const;
-  const call = (name: string, handler: string, texts: FlowTexts, priority?: number) => {
+  const call = (name: string, handler: string, texts: FlowMetadataTexts, priority?: number) => {
     const to = { ...objectTarget(handler === "render" ? "page" : "cart"), handler };
     const change = { target: to, invokedBy: sender, flow: { cost: [], priority } };
     const { flow, payload } = groupedCall(local(name), texts, "[1]", change);

@@ -18,11 +18,14 @@ import type {
   TicketMessageOf,
 } from "#core/state-machine/flow-control/tickets";
 import type { WaitRule } from "#core/state-machine/flow-control/wait-rule";
-import type { GroupJoinRequest, SourceOrder } from "#core/state-machine/groups/group-row";
+import type { GroupJoinRequest, SourceOrderState } from "#core/state-machine/groups/group-row";
 import type { Command, CommandOf, GroupMember } from "#core/state-machine/index";
 import type { TestPartition } from "#fixtures/partition";
-import { GROUPS } from "#runtime/partition-store/rows/group-rows";
-import { BLOCKS, CLAIMS } from "#runtime/partition-store/rows/limit-rows";
+import { CALL_GROUP_LAYOUT } from "#runtime/partition-store/rows/group-rows";
+import {
+  BLOCKED_LIMIT_LAYOUT,
+  LIMIT_CLAIMS_LAYOUT,
+} from "#runtime/partition-store/rows/limit-rows";
 
 /** The fields that may be missing or empty. */
 type Sparse<T> = {
@@ -93,7 +96,7 @@ const NAMES = {
     runId: true,
     isRefused: true,
   } satisfies Every<Exclude<Sparse<CallGroup>, keyof GroupPolicy | "items" | "parts" | "position">>,
-  source: { last: true, held: true } satisfies Every<Sparse<SourceOrder>>,
+  source: { last: true, held: true } satisfies Every<Sparse<SourceOrderState>>,
   position: { previous: true } satisfies Every<Sparse<SourceRecordPosition>>,
   joining: { handler: true, isRepeat: true, heldAtMs: true } satisfies Every<
     Sparse<GroupJoinRequest>
@@ -120,8 +123,9 @@ export const LIMIT_FIELDS: readonly string[] = Object.entries(NAMES).flatMap(([g
 export async function findLimitFields(partition: TestPartition): Promise<readonly string[]> {
   const found = partition.records.flatMap(({ record }) => fieldsOfCommand(record.command));
   const tables = await partition.tables();
-  for await (const [, block] of tables.scan(BLOCKS)) found.push(...fieldsOf("block", block));
-  for await (const [, { waiting, sources = [] }] of tables.scan(GROUPS)) {
+  for await (const [, block] of tables.scan(BLOCKED_LIMIT_LAYOUT))
+    found.push(...fieldsOf("block", block));
+  for await (const [, { waiting, sources = [] }] of tables.scan(CALL_GROUP_LAYOUT)) {
     found.push(...sources.flatMap((source) => fieldsOf("source", source)));
     for (const held of sources.flatMap((source) => source.held)) {
       found.push(...fieldsOf("joining", held), ...fieldsOf("position", held.group.position ?? {}));
@@ -133,7 +137,7 @@ export async function findLimitFields(partition: TestPartition): Promise<readonl
     found.push(...fieldsOf("flow", metadata.flow ?? {}));
     found.push(...fieldsOf("seat", metadata.seat ?? {}));
   }
-  for await (const [, claims] of tables.scan(CLAIMS)) {
+  for await (const [, claims] of tables.scan(LIMIT_CLAIMS_LAYOUT)) {
     found.push(...fieldsOf("claims", claims));
     for (const permit of claims.permits) found.push(...fieldsOf("permit", permit));
     for (const held of claims.tickets) {

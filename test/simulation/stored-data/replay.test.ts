@@ -9,7 +9,7 @@ import { assertPartitionInvariants } from "#fixtures/partition-invariants";
 import { partitionDigest } from "#runtime/partition-store/index";
 import { TABLES, tablePrefix } from "#runtime/partition-store/keys";
 import { withSeparateRules } from "#runtime/partition-store/metadata/partition-metadata";
-import { statusIn } from "#runtime/partition-store/rows/ended-rows";
+import { statusInRow } from "#runtime/partition-store/rows/ended-rows";
 import { mayBeLeft, withoutAdditions } from "./additions.ts";
 import { findMissing } from "./coverage.ts";
 import type { EncodedRecord, Fixture, StoredRows } from "./fixture.ts";
@@ -128,7 +128,7 @@ async function print(name: string, partition: TestPartition): Promise<PrintedRow
       continue;
     }
     const isInvocation = row.key[2] === TABLES.invocation;
-    const shown = isInvocation ? { key: row.key, value: statusIn(row.value) } : row;
+    const shown = isInvocation ? { key: row.key, value: statusInRow(row.value) } : row;
     const { key, value } = withoutAdditions(name, shown);
     rows.set(`${hex(key)} ${hex(value)}`, mayBeLeft(name, key));
   }

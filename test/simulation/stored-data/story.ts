@@ -6,7 +6,7 @@
 
 import fc from "fast-check";
 import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#core/model/index";
-import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT } from "#core/model/index";
+import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT_TYPE } from "#core/model/index";
 import { LINEAGE_RULE, type OutboxMessage, receiverOf } from "#core/state-machine/index";
 import { EVERY_ROW, importRows } from "#fixtures/imported-rows";
 import { effectsOf, PARTITION_ID, type TestPartition } from "#fixtures/partition";
@@ -461,7 +461,7 @@ async function schedules(partition: TestPartition): Promise<void> {
     kind: "complete",
     targetId: scheduleId,
     completionId: 1,
-    notificationType: SCHEDULE_RESULT,
+    notificationType: SCHEDULE_RESULT_TYPE,
     result: failed,
     incarnation,
   } as const;

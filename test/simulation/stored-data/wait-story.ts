@@ -4,7 +4,7 @@
  */
 import { assertPresent } from "#base/assert";
 import type { InvocationId, InvocationRequest, Units } from "#core/model/index";
-import { needsReview } from "#core/state-machine/flow-control/claim-review";
+import { claimsNeedReview } from "#core/state-machine/flow-control/claim-review";
 import type { WaitRule } from "#core/state-machine/flow-control/wait-rule";
 import { ASK, acquire, DAY_MS, daily, failed, STARTED, tokens } from "#fixtures/limit-events";
 import { limitRule, permitCall } from "#fixtures/limit-partitions";
@@ -20,7 +20,7 @@ import {
   suspend,
   target,
 } from "#fixtures/partition-commands";
-import { CLAIMS } from "#runtime/partition-store/rows/limit-rows";
+import { LIMIT_CLAIMS_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import { groupsOfKeys, recordsInOrder } from "./group-story.ts";
 import { LoopedPartition } from "./looped-partition.ts";
 import { stuckCalls } from "./stuck-story.ts";
@@ -65,8 +65,8 @@ async function setRule(calls: LoopedPartition, change: Partial<WaitRule>): Promi
   const rules = [...(others.length === before.length ? RULES : []), rule, ...others];
   await calls.apply({ kind: "update-rules", rules });
   const reviewed: InvocationId[] = [];
-  for await (const [id, claims] of (await partition.tables()).scan(CLAIMS)) {
-    if (needsReview(rules, claims)) reviewed.push(id);
+  for await (const [id, claims] of (await partition.tables()).scan(LIMIT_CLAIMS_LAYOUT)) {
+    if (claimsNeedReview(rules, claims)) reviewed.push(id);
   }
   await calls.apply({ kind: "review-claims", reviewed, held: [], neverStarted: [] });
 }

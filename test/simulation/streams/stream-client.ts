@@ -1,6 +1,6 @@
 import { ServerError } from "#core/errors/index";
 import type { StreamAddress, StreamOutcome, StreamWrite } from "#core/model/index";
-import type { StreamRead, StreamService } from "#runtime/streams/stream-service";
+import type { StreamReadOptions, StreamService } from "#runtime/streams/stream-service";
 import type { SimServer } from "../nodes/sim-server.ts";
 import type { SimRandom } from "../sim-random.ts";
 import type { SimWorld } from "../sim-world.ts";
@@ -30,7 +30,7 @@ export class StreamClient {
     return outcome;
   }
 
-  read(server: SimServer, read: StreamRead) {
+  read(server: SimServer, read: StreamReadOptions) {
     return this.#ask(server, (streams) => streams.read(read));
   }
 

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import { KNOWN_NAMES } from "#runtime/schema/metadata-warnings";
+import { KNOWN_METADATA_NAMES } from "#runtime/schema/metadata-warnings";
 import { ROOT } from "../source-files.ts";
 
 const read = (path: string): string => readFileSync(join(ROOT, "docs", path), "utf8");
@@ -12,7 +12,7 @@ const pages = readdirSync(join(ROOT, "docs")).filter((name) => name.endsWith(".m
 test("the page on metadata lists exactly the names that registration knows", () => {
   const listed = [...read("metadata.md").matchAll(/^\| `(stet\.[^`]+)` \|/gm)];
 
-  expect(listed.map(([, name]) => name).toSorted()).toEqual(KNOWN_NAMES.toSorted());
+  expect(listed.map(([, name]) => name).toSorted()).toEqual(KNOWN_METADATA_NAMES.toSorted());
 });
 
 test("the page on workflows prints the example that the integration tests run", () => {

@@ -2,7 +2,7 @@ import { SERVER_FLAGS } from "#cli/server-flags";
 import { INHERITED_LISTENER_KEYS, inheritSettings } from "#platform/config/inherit";
 import { invocationShape } from "#platform/config/invocation-section";
 import { WELL_KNOWN_VARIABLES } from "#platform/config/layers";
-import { PORTS, resolveListener } from "#platform/config/listener";
+import { DEFAULT_PORT_NUMBERS, resolveListener } from "#platform/config/listener";
 import { nodeShape } from "#platform/config/node-section";
 import { fileSchema, KNOWN_KEYS, type KnownKey } from "#platform/config/schema";
 import { telemetryShape } from "#platform/config/telemetry-section";
@@ -118,7 +118,7 @@ function defaultOf(key: string): string {
   }
   let value: unknown = DEFAULTS;
   for (const part of key.split(".")) value = (value as Record<string, unknown> | undefined)?.[part];
-  value ??= listenerDefault(port as keyof typeof PORTS, name);
+  value ??= listenerDefault(port as keyof typeof DEFAULT_PORT_NUMBERS, name);
   return value === undefined
     ? "none"
     : `\`${typeof value === "string" ? value : JSON.stringify(value)}\``;
@@ -127,8 +127,8 @@ function defaultOf(key: string): string {
 const LISTENER_KEY = /^(?:(?<port>ingress|admin)\.)?(?<name>[a-z-]+)$/;
 
 /** What holds for a port without a value; the keys have none of their own. */
-function listenerDefault(port: keyof typeof PORTS, name: string): unknown {
-  const listener = resolveListener({}, PORTS[port]);
+function listenerDefault(port: keyof typeof DEFAULT_PORT_NUMBERS, name: string): unknown {
+  const listener = resolveListener({}, DEFAULT_PORT_NUMBERS[port]);
   const defaults: Readonly<Record<string, unknown>> = {
     "bind-ip": listener.host,
     "bind-port": listener.port,

@@ -1,7 +1,7 @@
 import type { ConditionKind } from "#base/condition-table";
 import { CONDITION_KINDS } from "#core/conditions/condition-table";
 import { ACCESS_ERRORS } from "#core/errors/access-errors";
-import { BOARD_ERRORS } from "#core/errors/board-errors";
+import { SAVED_VIEW_ERRORS } from "#core/errors/board-errors";
 import { CALL_ERRORS } from "#core/errors/call-errors";
 import { CHANGE_FEED_ERRORS } from "#core/errors/change-feed-errors";
 import { CLUSTER_ERRORS, COMMAND_ERRORS } from "#core/errors/cluster-errors";
@@ -13,7 +13,7 @@ import { ATTEMPT_CODES, type ErrorDefinition, RESTATE_CODES } from "#core/errors
 import { KAFKA_ERRORS } from "#core/errors/kafka-errors";
 import { NODE_ERRORS, SNAPSHOT_ERRORS } from "#core/errors/node-errors";
 import { OBJECT_ERRORS } from "#core/errors/object-errors";
-import { OPERATION_ERRORS } from "#core/errors/operation-errors";
+import { BULK_OPERATION_ERRORS } from "#core/errors/operation-errors";
 import { REQUEST_ERRORS } from "#core/errors/request-errors";
 import { SCHEDULE_ERRORS } from "#core/errors/schedule-errors";
 import { STREAM_ERRORS } from "#core/errors/stream-errors";
@@ -30,8 +30,8 @@ const ANSWERS: readonly Group[] = [
   ["Schedules", SCHEDULE_ERRORS],
   ["Subscriptions", SUBSCRIPTION_ERRORS],
   ["Change feed", CHANGE_FEED_ERRORS],
-  ["Operations on many", OPERATION_ERRORS],
-  ["Saved views and known causes", BOARD_ERRORS],
+  ["Operations on many", BULK_OPERATION_ERRORS],
+  ["Saved views and known causes", SAVED_VIEW_ERRORS],
   ["Contracts", CONTRACT_ERRORS],
   ["Kafka", KAFKA_ERRORS],
   ["Outgoing events", EVENT_ERRORS],

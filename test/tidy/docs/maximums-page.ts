@@ -242,12 +242,12 @@ const ADMIN: readonly Limit[] = [
   ],
   [
     "large bodies of reads at a time, on one node",
-    ["src/api/admin/body-size.ts", "READS_HELD_BYTES_MAX"],
+    ["src/api/admin/body-size.ts", "READ_BODY_BUDGET_BYTES"],
     "TOO_MANY_REQUESTS",
   ],
   [
     "large bodies of changes at a time, on one node",
-    ["src/api/admin/body-size.ts", "CHANGES_HELD_BYTES_MAX"],
+    ["src/api/admin/body-size.ts", "WRITE_BODY_BUDGET_BYTES"],
     "TOO_MANY_REQUESTS",
   ],
   [
@@ -338,7 +338,7 @@ const ADMIN: readonly Limit[] = [
     ["src/api/admin/routes/operations.ts", "PER_SECOND_MAX"],
     "INVALID_ARGUMENT",
   ],
-  ["saved views", ["src/api/admin/board/board.ts", "VIEWS_MAX"], "BOARD_FULL"],
+  ["saved views", ["src/api/admin/board/board.ts", "SAVED_VIEWS_MAX"], "BOARD_FULL"],
   [
     "causes that are marked as known",
     ["src/api/admin/board/board.ts", "KNOWN_CAUSES_MAX"],
@@ -476,7 +476,7 @@ const OBJECT_LISTS: readonly Limit[] = [
   ],
   [
     "characters of a text in an index",
-    ["src/core/model/services/object-settings.ts", "TEXT_LENGTH_MAX"],
+    ["src/core/model/services/object-settings.ts", "INDEX_TEXT_LENGTH_MAX"],
     "a hash replaces the rest",
   ],
   ["a query", [QUERY, "QUERY_BYTES_MAX"], "it is refused"],

@@ -4,7 +4,7 @@
 // that file.
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { findIgnored } from "#platform/config/foreign-keys";
+import { findIgnoredKey } from "#platform/config/foreign-keys";
 import { ROOT } from "../source-files.ts";
 import { type Offers, REQUIRED, readOffers } from "./offers.ts";
 import { parseOffers, printOffers, RELEASED_FILE } from "./offers-file.ts";
@@ -19,7 +19,7 @@ function findBreaks(before: Offers, after: Offers): string[] {
     const works = (item: string): boolean => {
       if (item.startsWith(REQUIRED) || present.has(item)) return true;
       if (subject !== "ignored settings") return present.has(item.replace(/=[^.].*/, "=*"));
-      return after.get("settings")?.has(item) === true || findIgnored(item) !== undefined;
+      return after.get("settings")?.has(item) === true || findIgnoredKey(item) !== undefined;
     };
     const lost = [...items].filter((item) => !works(item));
     const added = [...present].filter((item) => item.startsWith(REQUIRED) && !items.has(item));

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { layOutAxis, roundStep, type TimeInterval } from "#console/model/axis";
+import { layOutAxis, roundTickSpacing, type TimeInterval } from "#console/model/axis";
 
 const options = { width: 600, originMs: 0, folds: true };
 const work = (startMs: number, endMs: number): TimeInterval => ({ startMs, endMs, works: true });
@@ -36,7 +36,7 @@ test("ticks are round numbers with room for their text", () => {
   const axis = layOutAxis([work(0, 130)], options);
 
   expect(axis.ticks.map(({ offsetMs }) => offsetMs)).toEqual([0, 20, 40, 60, 80, 100]);
-  expect([0.3, 3, 70, 1_200, 40_000, 100_000_000].map(roundStep)).toEqual([
+  expect([0.3, 3, 70, 1_200, 40_000, 100_000_000].map(roundTickSpacing)).toEqual([
     0.5, 5, 100, 2_000, 60_000, 172_800_000,
   ]);
 });

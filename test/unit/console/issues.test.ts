@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { changeBefore, headlineOf, listIssues } from "#console/model/issues";
+import { headlineOf, lastChangeBeforeIssue, listIssues } from "#console/model/issues";
 import type { ProblemCause, StateCounts, Summary } from "#core/api-types/lists";
 import type { FailingSchedule, RecentChange } from "#core/api-types/overview";
 
@@ -90,9 +90,9 @@ test("the change before a cause is one of its service, else a general one, and n
   ] as const;
   const issue = { since: ago(100), service: "Shop" };
 
-  expect(changeBefore(issue, [later, other, general, own, old])).toBe(own);
-  expect(changeBefore(issue, [later, other, general, old])).toBe(general);
-  expect(changeBefore(issue, [later, other, old])).toBeUndefined();
+  expect(lastChangeBeforeIssue(issue, [later, other, general, own, old])).toBe(own);
+  expect(lastChangeBeforeIssue(issue, [later, other, general, old])).toBe(general);
+  expect(lastChangeBeforeIssue(issue, [later, other, old])).toBeUndefined();
 });
 
 test("all is not called well while the cluster has a problem", () => {

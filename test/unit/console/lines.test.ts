@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { groupAttempts } from "#console/model/attempts";
 import { readSteps } from "#console/model/read-steps";
-import { foldRepeats, linesOf, unfoldCalls } from "#console/pages/run/lines";
+import { buildStepLines, foldRepeats, unfoldCalls } from "#console/pages/run/lines";
 import type { StepColumns } from "#core/api-types/views";
 
 const EPOCH = "2026-12-22T08:00:00.000Z";
@@ -57,7 +57,7 @@ test("a step says whether it stands, fails, or waits, and others follow as last 
   const next = steps.slice(0, 1);
   const wait = { kind: "lock", holder: null, position: 1, since: null, step_index: null } as const;
 
-  const lines = linesOf({ ...known, next, waits: [wait] });
+  const lines = buildStepLines({ ...known, next, waits: [wait] });
 
   expect(lines.map(({ state }) => state)).toEqual([
     "succeeded",
@@ -77,26 +77,26 @@ test("each awaited awakeable has a row and a link of its own", () => {
     return { kind: "awakeable", awakeable, since: null, step_index: null } as const;
   });
 
-  const lines = linesOf({ ...known, waits }).slice(-2);
+  const lines = buildStepLines({ ...known, waits }).slice(-2);
 
   expect(lines.map(({ name }) => name)).toEqual(["awakeable …AAEQ", "awakeable …AAEg"]);
   expect(new Set(lines.map(({ id }) => id)).size).toBe(2);
 });
 
 test("words and failures choose steps", () => {
-  const named = linesOf({ ...known, words: "ROW 2" });
-  const bad = linesOf({ ...known, onlyFailed: true });
+  const named = buildStepLines({ ...known, words: "ROW 2" });
+  const bad = buildStepLines({ ...known, onlyFailed: true });
 
   expect(named.map(({ id }) => id)).toEqual(["3"]);
   expect(bad.map(({ id }) => id)).toEqual(["3", "5"]);
 });
 
 test("steps that differ in numbers only become one line", () => {
-  const lines = linesOf({ ...known, attempts: [], steps: steps.slice(1, 3) }).map((line) => {
+  const lines = buildStepLines({ ...known, attempts: [], steps: steps.slice(1, 3) }).map((line) => {
     return { ...line, state: "succeeded" };
   });
 
-  const folded = foldRepeats([...lines, ...linesOf({ ...known, steps: steps.slice(3) })]);
+  const folded = foldRepeats([...lines, ...buildStepLines({ ...known, steps: steps.slice(3) })]);
 
   expect(folded.map(({ name, repeats }) => [name, repeats])).toEqual([
     ["store row …", 2],
@@ -106,17 +106,17 @@ test("steps that differ in numbers only become one line", () => {
 });
 
 test("the steps of a call unfold below it, with ids of their own", () => {
-  const inner = linesOf({ ...known, runId: "inv_2", depth: 1, steps: steps.slice(0, 2) });
+  const inner = buildStepLines({ ...known, runId: "inv_2", depth: 1, steps: steps.slice(0, 2) });
 
-  const lines = unfoldCalls(linesOf(known), new Map([["inv_2", inner]]));
+  const lines = unfoldCalls(buildStepLines(known), new Map([["inv_2", inner]]));
 
   expect(lines.map(({ id }) => id)).toEqual(["0", "1", "3", "5", "inv_2.0", "inv_2.1", "7"]);
 });
 
 test("runs that wait for each other unfold once", () => {
-  const inner = linesOf({ ...known, runId: "inv_2", depth: 1, steps: steps.slice(3, 4) });
+  const inner = buildStepLines({ ...known, runId: "inv_2", depth: 1, steps: steps.slice(3, 4) });
 
-  const lines = unfoldCalls(linesOf(known), new Map([["inv_2", inner]]));
+  const lines = unfoldCalls(buildStepLines(known), new Map([["inv_2", inner]]));
 
   expect(lines.map(({ id }) => id)).toEqual(["0", "1", "3", "5", "inv_2.5", "7"]);
 });

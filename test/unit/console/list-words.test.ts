@@ -1,6 +1,11 @@
 import { expect, test } from "vitest";
-import { asTyped, normalizeFilter, withState, wordsOf } from "#console/model/list-words";
-import { pairsOf } from "#console/model/payload-pairs";
+import {
+  normalizeFilter,
+  parseFilterWords,
+  restoreRelativeTimes,
+  withStateFilter,
+} from "#console/model/list-words";
+import { parsePayloadPairs } from "#console/model/payload-pairs";
 
 const NOW_MS = Date.parse("2026-12-26T03:00:00Z");
 
@@ -16,11 +21,13 @@ test.each([
 });
 
 test("a view is saved with its times as they were typed", () => {
-  expect(asTyped(normalizeFilter("failed since:2h", NOW_MS))).toBe("failed since:2h");
+  expect(restoreRelativeTimes(normalizeFilter("failed since:2h", NOW_MS))).toBe("failed since:2h");
 });
 
 test("a part of the bar replaces all words for states", () => {
-  expect(withState(wordsOf("-failed key:a unfinished"), "paused")).toBe("paused key:a");
+  expect(withStateFilter(parseFilterWords("-failed key:a unfinished"), "paused")).toBe(
+    "paused key:a",
+  );
 });
 
 test.each([
@@ -30,7 +37,7 @@ test.each([
   ["plain, text", "=plain, text"],
 ])("a row shows %s as %s", (text, shown) => {
   expect(
-    pairsOf(text)
+    parsePayloadPairs(text)
       .map(({ name, value }) => `${name}=${value}`)
       .join(" "),
   ).toBe(shown);

@@ -1,7 +1,7 @@
 // A run as it was at some moment.
 import { expect, test } from "vitest";
 import { layOutAxis } from "#console/model/axis";
-import { momentsOf, nextMoment, stateAsOf } from "#console/model/moments";
+import { adjacentEventTime, runEventTimes, stateAsOf } from "#console/model/moments";
 import type { Step } from "#console/model/step";
 import type { StateHistory } from "#core/api-types/views";
 
@@ -10,10 +10,10 @@ test("keys go from the present through all moments to before the first, and back
     { startMs: 10, endMs: 10 },
     { startMs: 12, endMs: 30 },
   ] as Step[];
-  const moments = momentsOf(steps, [20]);
+  const moments = runEventTimes(steps, [20]);
 
-  const back = [undefined, 20, 12, 10, 9].map((from) => nextMoment(moments, from, -1));
-  const on = [9, 15, 30, undefined].map((from) => nextMoment(moments, from, 1));
+  const back = [undefined, 20, 12, 10, 9].map((from) => adjacentEventTime(moments, from, -1));
+  const on = [9, 15, 30, undefined].map((from) => adjacentEventTime(moments, from, 1));
 
   expect([back, on]).toEqual([
     [20, 12, 10, 9, 9],

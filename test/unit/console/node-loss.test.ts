@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { describeLoss, lossOf } from "#console/model/node-loss";
+import { describeLoss, predictNodeLoss } from "#console/model/node-loss";
 
 const group = (leaderNode: number, up: readonly number[], replicas = [1, 2, 3]) => ({
   partitionId: 0,
@@ -11,12 +11,12 @@ const group = (leaderNode: number, up: readonly number[], replicas = [1, 2, 3]) 
 test("what a node leads moves, and what needs it stands still", () => {
   const partitions = [group(1, [1, 2, 3]), group(2, [1, 2, 3]), group(2, [1, 2])];
 
-  expect(lossOf([1], partitions)).toEqual({ moving: 1, stopped: 1 });
-  expect(lossOf([3], partitions)).toEqual({ moving: 0, stopped: 0 });
-  expect(lossOf([9], partitions)).toEqual({ moving: 0, stopped: 0 });
-  expect(lossOf([1], [group(1, [1], [1])])).toEqual({ moving: 0, stopped: 1 });
+  expect(predictNodeLoss([1], partitions)).toEqual({ moving: 1, stopped: 1 });
+  expect(predictNodeLoss([3], partitions)).toEqual({ moving: 0, stopped: 0 });
+  expect(predictNodeLoss([9], partitions)).toEqual({ moving: 0, stopped: 0 });
+  expect(predictNodeLoss([1], [group(1, [1], [1])])).toEqual({ moving: 0, stopped: 1 });
   // Two nodes of one machine.
-  expect(lossOf([1, 2], partitions)).toEqual({ moving: 0, stopped: 3 });
+  expect(predictNodeLoss([1, 2], partitions)).toEqual({ moving: 0, stopped: 3 });
 });
 
 test("the worst is said", () => {

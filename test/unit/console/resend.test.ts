@@ -1,5 +1,5 @@
 import { expect, test, vi } from "vitest";
-import { resendAll } from "#console/model/resend-all";
+import { resendAllDeadLetters } from "#console/model/resend-all";
 import type { ResendReply } from "#core/api-types/events";
 
 test("all dead letters are sent again, also if a node of an earlier release answers", async () => {
@@ -9,7 +9,7 @@ test("all dead letters are sent again, also if a node of an earlier release answ
   request.mockResolvedValueOnce({ ...page, resent: 1_000, has_more: true });
   request.mockResolvedValueOnce({ ...page, resent: 3, has_more: false });
 
-  await resendAll(request);
+  await resendAllDeadLetters(request);
 
   expect(request).toHaveBeenCalledTimes(2);
 });

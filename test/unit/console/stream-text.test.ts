@@ -1,14 +1,15 @@
 import { expect, test } from "vitest";
-import type { ShownMessage } from "#core/api-types/streams";
-import { type StreamText, withPage } from "../../../src/console/model/stream-text.ts";
+import type { StreamMessageView } from "#core/api-types/streams";
+import { appendMessagePage, type StreamText } from "../../../src/console/model/stream-text.ts";
 
 const FACTS = { is_json: true, is_first: true, is_up_to_date: true, is_at_end: false };
-const say = (value: unknown): ShownMessage => ({ text: JSON.stringify(value) });
-const reset = (drop: number): ShownMessage => ({ ...say({ stet: "reset", text: "x" }), drop });
+const say = (value: unknown): StreamMessageView => ({ text: JSON.stringify(value) });
+const reset = (drop: number): StreamMessageView => ({ ...say({ stet: "reset", text: "x" }), drop });
 
-function textOf(...pages: readonly ShownMessage[][]): StreamText {
+function textOf(...pages: readonly StreamMessageView[][]): StreamText {
   let text: StreamText | undefined;
-  for (const messages of pages) text = withPage(text, { ...FACTS, next_offset: "", messages });
+  for (const messages of pages)
+    text = appendMessagePage(text, { ...FACTS, next_offset: "", messages });
   return text as StreamText;
 }
 

@@ -3,7 +3,11 @@ import type { ConditionFinding } from "#base/conditions";
 import type { Cluster, ReplicaStatus } from "#cluster";
 import type { ConditionCode, Conditions } from "#core/conditions/condition-table";
 import { findClockDifference } from "#node/health/clock-conditions";
-import { reportCluster, reportInvoker, reportSchedules } from "#node/health/conditions";
+import {
+  reportClusterConditions,
+  reportInvokerConditions,
+  reportScheduleConditions,
+} from "#node/health/conditions";
 import { watchAttempts } from "#node/health/deployment-conditions";
 import { type ProcessReadings, reportProcess } from "#node/health/process-conditions";
 import type { FinishedAttempt } from "#runtime/invoker/index";
@@ -26,7 +30,7 @@ describe("a replica", () => {
   const conditionsOf = (changes: Partial<ReplicaStatus>) => {
     const { conditions, reported } = listen();
     const groups = [{ ...status, group: 4, ...changes } as ReplicaStatus];
-    reportCluster(conditions, { groups: () => groups, storageState: "ready" });
+    reportClusterConditions(conditions, { groups: () => groups, storageState: "ready" });
     return reported();
   };
 
@@ -50,7 +54,7 @@ describe("a replica", () => {
 
 test("schedules that make no calls are named, by what is wrong with them", () => {
   const { conditions, reported } = listen();
-  reportSchedules(conditions, [
+  reportScheduleConditions(conditions, [
     ["a", "stopped"],
     ["b", "no-handler"],
     ["c", "no-handler"],
@@ -59,7 +63,7 @@ test("schedules that make no calls are named, by what is wrong with them", () =>
     SCHEDULE_STOPPED: [{ detail: "a" }],
     SCHEDULE_WITHOUT_HANDLER: [{ detail: "b, c" }],
   });
-  reportSchedules(conditions, []);
+  reportScheduleConditions(conditions, []);
   expect(reported()).toEqual({});
 });
 
@@ -78,7 +82,7 @@ test.each([
 ])("an invoker that %s", (_, changes, expected) => {
   const { conditions, reported } = listen();
 
-  reportInvoker(conditions, {
+  reportInvokerConditions(conditions, {
     invocations: 9,
     concurrentAttemptsMax: 3,
     memoryBytesMax: 10 * 2 ** 20,

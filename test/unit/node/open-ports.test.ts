@@ -3,8 +3,8 @@ import { NOOP_CONDITIONS } from "#base/conditions";
 import type { NodeOptions } from "#node/options";
 import {
   findOpenPorts,
+  findOpenPortsError,
   protectionOptionsOf,
-  refuseOpenPorts,
   reportOpenIngress,
   reportOpenPorts,
 } from "#node/ports/open-ports";
@@ -70,7 +70,7 @@ test.each([
 
 test("require-protection needs TLS with certificates, or ports for this machine only", () => {
   const refuse = (flags: Record<string, unknown>, hasCertificate = false) =>
-    refuseOpenPorts(configure({ "require-protection": true, ...flags }, hasCertificate, false));
+    findOpenPortsError(configure({ "require-protection": true, ...flags }, hasCertificate, false));
   expect(refuse({})).toContain("port 5122 and 9070");
   expect(refuse({ "bind-ip": "127.0.0.1" })).toBeUndefined();
   expect(refuse({ "admin.bind-ip": "127.0.0.1" })).toContain("port 5122 of");
@@ -93,7 +93,7 @@ test("require-protection takes the defaults of --production", () => {
 test("--production refuses no node, and closes a node with a certificate as it always has", () => {
   const [open, closed] = [configure({}), configure({}, true)];
 
-  expect([refuseOpenPorts(open), protectionOptionsOf(open, true).isProduction]).toEqual([
+  expect([findOpenPortsError(open), protectionOptionsOf(open, true).isProduction]).toEqual([
     undefined,
     false,
   ]);

@@ -11,7 +11,8 @@ const FOLDER = join(import.meta.dirname, "..", "..", "..", "src");
 function tagsOf(code: string, flags: readonly string[] = []): string[] {
   const program = `
     import { cachedDataVersionTag } from "node:v8";
-    import { tuneV8, withDefaultV8Flags } from ${JSON.stringify(join(FOLDER, "platform/v8-flags.ts"))};
+    import { tuneV8, withDefaultV8Flags }
+      from ${JSON.stringify(join(FOLDER, "platform/v8-flags.ts"))};
     const tell = () => console.log(String(cachedDataVersionTag()));
     ${code}`;
   const words = [...flags, "--input-type=module", "--eval", program];

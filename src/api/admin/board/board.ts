@@ -1,16 +1,16 @@
 import type { Clock } from "#base/clock";
-import type { KnownCause, SavedView } from "#core/api-types/saved-views";
+import type { KnownFailureCause, SavedView } from "#core/api-types/saved-views";
 import { ServerError } from "#core/errors/index";
 import { SharedList, type SharedListOptions } from "./shared-list.ts";
 
-export const VIEWS_MAX = 500;
+export const SAVED_VIEWS_MAX = 500;
 export const KNOWN_CAUSES_MAX = 500;
 
 /** Stores the saved views and the known failure causes that all operators of a cluster share. */
 export class OperatorBoard {
   readonly #clock: Clock;
   readonly #views: SharedList<SavedView>;
-  readonly #known: SharedList<KnownCause>;
+  readonly #known: SharedList<KnownFailureCause>;
 
   constructor(options: SharedListOptions & { readonly clock: Clock }) {
     this.#clock = options.clock;
@@ -36,7 +36,7 @@ export class OperatorBoard {
         throw new ServerError("VIEW_EXISTS", `There is already a view named '${view.name}'`);
       }
       const others = views.filter((each) => each !== old);
-      requireCapacity(others, VIEWS_MAX, "saved views");
+      requireCapacity(others, SAVED_VIEWS_MAX, "saved views");
       return [...others, view].sort((left, right) => left.name.localeCompare(right.name, "en"));
     });
   }
@@ -53,7 +53,7 @@ export class OperatorBoard {
   /**
    * Returns the failure causes that operators have marked as known, unless the mark has expired.
    */
-  async knownCauses(): Promise<readonly KnownCause[]> {
+  async knownCauses(): Promise<readonly KnownFailureCause[]> {
     return this.#unexpired(await this.#known.read());
   }
 
@@ -61,7 +61,7 @@ export class OperatorBoard {
    * Marks a failure cause as known to operators, replacing any earlier mark. Also drops all expired
    * marks.
    */
-  markKnown(cause: KnownCause): Promise<void> {
+  markKnown(cause: KnownFailureCause): Promise<void> {
     return this.#known.change((causes) => {
       const others = this.#unexpired(causes).filter((it) => it.fingerprint !== cause.fingerprint);
       requireCapacity(others, KNOWN_CAUSES_MAX, "known causes");
@@ -85,7 +85,7 @@ export class OperatorBoard {
     this.#known.close();
   }
 
-  #unexpired(causes: readonly KnownCause[]): readonly KnownCause[] {
+  #unexpired(causes: readonly KnownFailureCause[]): readonly KnownFailureCause[] {
     const nowMs = this.#clock.nowMs();
     return causes.filter(({ until }) => Date.parse(until) > nowMs);
   }

@@ -2,7 +2,7 @@ import { assert } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import { ServerError } from "#core/errors/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { DocumentName } from "#platform/documents/document-table";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 
@@ -71,7 +71,7 @@ export class SharedList<Entry> {
    * @throws ServerError `UPGRADE_UNFINISHED` or `REGISTRY_FULL`, or any error that `edit` throws
    */
   async change(edit: (entries: readonly Entry[]) => readonly Entry[]): Promise<void> {
-    if (!allows(this.#options.format(), "shared-lists")) {
+    if (!formatAllows(this.#options.format(), "shared-lists")) {
       const text = 'Views and notes can be saved after "stet cluster finish-upgrade"';
       throw new ServerError("UPGRADE_UNFINISHED", text);
     }

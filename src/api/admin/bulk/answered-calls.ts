@@ -16,7 +16,7 @@ const CONCURRENCY_MAX = 32;
  * Returns the id of the invocation that ran on behalf of a debounced, batched or singleton call, if
  * that id is among `ids`.
  */
-export async function findRunAmong(
+export async function findAnsweringInvocation(
   inspection: PartitionInspection,
   id: InvocationId,
   ids: ReadonlySet<string>,
@@ -28,13 +28,13 @@ export async function findRunAmong(
   return runId && ids.has(runId) ? runId : undefined;
 }
 
-export async function withoutAnswered(
+export async function withoutCoalescedCalls(
   inspection: PartitionInspection,
   ids: readonly InvocationId[],
 ): Promise<readonly InvocationId[]> {
   const [all, answered] = [new Set(ids), new Set<InvocationId>()];
   await forEachLimited(ids, CONCURRENCY_MAX, async (id) => {
-    if ((await findRunAmong(inspection, id, all)) !== undefined) answered.add(id);
+    if ((await findAnsweringInvocation(inspection, id, all)) !== undefined) answered.add(id);
   });
   return ids.filter((id) => !answered.has(id));
 }

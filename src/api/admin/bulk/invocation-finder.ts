@@ -1,10 +1,10 @@
 import { decodeJson } from "#base/json-bytes";
 import type {
-  IdPage,
   IndexProgress,
   InvocationGroup,
   InvocationGroups,
   InvocationList,
+  SelectedInvocationIdPage,
 } from "#core/api-types/lists";
 import type { FilterTerm } from "#core/filter-words/index";
 import { formatTime, type InvocationId } from "#core/model/index";
@@ -62,7 +62,7 @@ export class InvocationFinder {
     const query = { kind: "ids", terms: [...terms, old], after, limit } as const;
     const answer = await this.#index.ask({ ...query, onlyRuns: this.#onlyRuns });
     const { indexing, behind_since, ids, next_page } = decodeJson<
-      IdPage & Pick<InvocationList, "indexing" | "behind_since">
+      SelectedInvocationIdPage & Pick<InvocationList, "indexing" | "behind_since">
     >(answer);
     requireWhole(indexing);
     if (behind_since !== undefined && behind_since < moment.time) {

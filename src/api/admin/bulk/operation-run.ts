@@ -17,7 +17,7 @@ const BEHIND_MS_MAX = 100;
 /** The rate limiter skips waits shorter than this, and adds them to its next wait. */
 const WAIT_MS_MIN = 5;
 /** The maximum number of failed invocation ids that an operation keeps. */
-export const FAILED_MAX = 10_000;
+export const FAILED_IDS_MAX = 10_000;
 /** The maximum number of ids in the filter term that selects an operation's failed invocations. */
 const SHOWN_MAX = 100;
 /**
@@ -74,7 +74,7 @@ export class OperationRun {
     return this.#state !== "waiting" && this.#state !== "running";
   }
 
-  /** The invocations for which the operation failed, up to the first `FAILED_MAX`. */
+  /** The invocations for which the operation failed, up to the first `FAILED_IDS_MAX`. */
   get failed(): readonly InvocationId[] {
     return this.#failed;
   }
@@ -154,7 +154,7 @@ export class OperationRun {
       return;
     }
     this.#refusals.add(outcome, 1, [id]);
-    if (this.#failed.length < FAILED_MAX) this.#failed.push(id);
+    if (this.#failed.length < FAILED_IDS_MAX) this.#failed.push(id);
   }
 
   /**

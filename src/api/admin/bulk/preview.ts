@@ -3,8 +3,8 @@ import type { InvocationId } from "#core/model/index";
 import { type OperationRequest, operationOutcome } from "../invocation-operation.ts";
 import type { InvocationFinder } from "./invocation-finder.ts";
 import { predictReply } from "./predict-reply.ts";
-import { EXAMPLES_MAX, RefusalCounts } from "./refusal-counts.ts";
-import { filtersOf, type InvocationSelection } from "./selection.ts";
+import { REFUSAL_EXAMPLES_MAX, RefusalCounts } from "./refusal-counts.ts";
+import { type InvocationSelection, selectionToFilters } from "./selection.ts";
 
 export interface PreviewOptions {
   readonly verb: OperationVerb;
@@ -35,7 +35,7 @@ export async function previewOperation(options: PreviewOptions): Promise<Operati
   const refusals = new RefusalCounts();
   const changed: OperationExample[] = [];
   let matching = 0;
-  for (const terms of filtersOf(selection)) {
+  for (const terms of selectionToFilters(selection)) {
     for (const group of await finder.groups(terms)) {
       const { count, examples } = group;
       matching += count;
@@ -56,6 +56,6 @@ export async function previewOperation(options: PreviewOptions): Promise<Operati
     refusals: refusals.list(),
     examples: changed
       .sort((left, right) => left.created_at.localeCompare(right.created_at))
-      .slice(0, EXAMPLES_MAX),
+      .slice(0, REFUSAL_EXAMPLES_MAX),
   };
 }

@@ -3,7 +3,7 @@ import type { InvocationId } from "#core/model/index";
 import type { OperationOutcome } from "../invocation-operation.ts";
 
 /** The number of example ids that are kept per reason. */
-export const EXAMPLES_MAX = 10;
+export const REFUSAL_EXAMPLES_MAX = 10;
 /** The maximum number of distinct reasons. Partitions produce far fewer. */
 const REASONS_MAX = 100;
 
@@ -32,7 +32,7 @@ export class RefusalCounts {
     const counted = this.#byReason.get(key) ?? { code, reason: key, count: 0, ids: [] };
     this.#byReason.set(key, counted);
     counted.count += count;
-    counted.ids.push(...ids.slice(0, EXAMPLES_MAX - counted.ids.length));
+    counted.ids.push(...ids.slice(0, REFUSAL_EXAMPLES_MAX - counted.ids.length));
   }
 
   /** Returns the refusals by reason, most frequent first. */

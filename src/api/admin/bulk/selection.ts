@@ -8,7 +8,9 @@ export type InvocationSelection =
 const IDS_AT_ONCE = 500;
 
 /** Returns disjoint filters that together match exactly the selected invocations. */
-export function filtersOf(selection: InvocationSelection): readonly (readonly FilterTerm[])[] {
+export function selectionToFilters(
+  selection: InvocationSelection,
+): readonly (readonly FilterTerm[])[] {
   if (selection.kind === "show") return [selection.terms];
   const { ids } = selection;
   const filters: (readonly FilterTerm[])[] = [];

@@ -8,7 +8,7 @@ import {
   operationOutcome,
 } from "../invocation-operation.ts";
 import { deploymentChoiceOf } from "../path-parameters.ts";
-import { findRunAmong } from "./answered-calls.ts";
+import { findAnsweringInvocation } from "./answered-calls.ts";
 
 /**
  * Builds the partition request for one invocation.
@@ -21,7 +21,7 @@ export type MakeOperationRequest = (
 ) => OperationRequest;
 
 /** The bulk operations, by their verb in the API. */
-export const VERBS = {
+export const REQUEST_BUILDERS_BY_VERB = {
   cancel: (invocationId) => ({ kind: "cancel-invocation", invocationId }),
   kill: (invocationId) => ({ kind: "kill-invocation", invocationId }),
   purge: (invocationId) => ({ kind: "purge-invocation", invocationId }),
@@ -54,18 +54,19 @@ export async function runInvocationOperation(
 ): Promise<OperationOutcome> {
   try {
     const isRestart = batch !== undefined && request.kind === "restart-invocation";
-    const runId = isRestart && (await findRunAmong(inspection, request.invocationId, batch));
-    if (runId) return failedWith("INVOCATION_CONFLICT", `The restart of '${runId}' runs for it`);
+    const runId =
+      isRestart && (await findAnsweringInvocation(inspection, request.invocationId, batch));
+    if (runId) return failedOutcome("INVOCATION_CONFLICT", `The restart of '${runId}' runs for it`);
     return operationOutcome(request, await partitions.request(request.invocationId, request));
   } catch (error) {
     const known = toAdminError(error);
-    if (known !== undefined) return failedWith(known.code, known.message);
+    if (known !== undefined) return failedOutcome(known.code, known.message);
     logger.error("Operation of a batch failed", { ...request, error });
-    return failedWith("INTERNAL", "Internal server error");
+    return failedOutcome("INTERNAL", "Internal server error");
   }
 }
 
 /** Creates a failed outcome for an error that did not come from a partition's reply. */
-export function failedWith(code: ErrorCode, message: string): OperationOutcome {
+export function failedOutcome(code: ErrorCode, message: string): OperationOutcome {
   return { kind: "failed", code, reason: { single: message, batch: message } };
 }

@@ -1,24 +1,24 @@
 import { z } from "zod";
 import { formatDuration } from "#base/duration";
-import { isSegment } from "#base/url-path";
+import { isSafePathSegment } from "#base/url-path";
 import type { CreatedToken, TokenList, TokenReply } from "#core/api-types/access";
 import { hasCode } from "#core/errors/index";
 import { ROLE_NAMES } from "#core/model/security/role-names";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { requireCopiesCurrent } from "#platform/documents/document-copies";
 import { type ConnectionInfo, isLocalClient } from "#platform/listener/connection-info";
 import type { Authenticator } from "#security/auth/identity";
-import { createSecret, hashOf, type StoredToken } from "#security/auth/token-list";
+import { createSecret, hashSecret, type StoredToken } from "#security/auth/token-list";
 import type { TokenRegistry } from "#security/auth/token-registry";
 import type { Oidc } from "#security/oidc/oidc";
 import type { AccessRights } from "#security/permissions/grants";
-import { formatRate, parseRate, RATE_FORM } from "#security/permissions/rate";
+import { formatRate, parseRate, RATE_SYNTAX_HELP } from "#security/permissions/rate";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { signedInCookies } from "../cookies.ts";
 import { durationSchema } from "../duration-schema.ts";
-import { routeWith } from "../route.ts";
+import { createRouteBuilder } from "../route.ts";
 
 export interface AccessServices extends Pick<AdminServices, "clock" | "copies" | "format"> {
   readonly tokens: TokenRegistry;
@@ -30,13 +30,13 @@ export interface AccessServices extends Pick<AdminServices, "clock" | "copies" |
   readonly authenticators: readonly Authenticator[];
 }
 
-const route = routeWith<AccessServices>();
+const route = createRouteBuilder<AccessServices>();
 
 const NAME = /^[\w.@+-]{1,100}$/;
 const patterns = z.array(z.string().max(200)).min(1).max(100).optional();
 const rateText = z
   .string()
-  .refine((text) => parseRate(text) !== undefined, `has to be ${RATE_FORM}`)
+  .refine((text) => parseRate(text) !== undefined, `has to be ${RATE_SYNTAX_HELP}`)
   .optional()
   .describe("Such as 100/s: how many requests each port of each node takes");
 const about = { subject: "everything", tag: "access" } as const;
@@ -72,7 +72,7 @@ const createToken = route({
     name: z
       .string()
       .regex(NAME, "has 1 to 100 letters, digits, or . _ @ + -")
-      .refine(isSegment, "no URL could name it to revoke it"),
+      .refine(isSafePathSegment, "no URL could name it to revoke it"),
     roles: z.array(z.enum(ROLE_NAMES)).min(1).max(ROLE_NAMES.length),
     // The token's rate limit goes inside `limits`, because nodes of earlier versions refuse an
     // unknown field there, but would silently ignore it elsewhere.
@@ -106,12 +106,12 @@ const createToken = route({
     }
     const { rate: written, ...reach } = body.limits ?? {};
     const rate = written === undefined ? undefined : parseRate(written);
-    if (rate !== undefined && !allows(services.format(), "token-rates")) {
+    if (rate !== undefined && !formatAllows(services.format(), "token-rates")) {
       const text = 'Tokens can have a rate after "stet cluster finish-upgrade"';
       throw new AdminError("UPGRADE_UNFINISHED", text);
     }
     const secret = createSecret();
-    const hash = hashOf(secret);
+    const hash = hashSecret(secret);
     const expiresAtMs = expiresInMs === undefined ? undefined : clock.nowMs() + expiresInMs;
     await tokens.add({ name, roles, limits: withoutEmpty(reach), rate, hash, expiresAtMs });
     const limits = withoutEmpty(body.limits);

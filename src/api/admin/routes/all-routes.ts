@@ -16,7 +16,7 @@ import {
   bulkDeleteDeployments,
   deleteDeployment,
   getDeployment,
-  listDeploymentNeeds,
+  listDeploymentDependents,
   listDeployments,
 } from "./deployments.ts";
 import { eventRoutes } from "./events.ts";
@@ -29,13 +29,13 @@ import { viewLimitUsage } from "./limit-usage.ts";
 import { modifyState } from "./modify-state.ts";
 import { moveBackRoute } from "./move-back.ts";
 import { operationRoutes } from "./operations.ts";
-import { query } from "./query.ts";
+import { sqlQueryRoute } from "./query.ts";
 import { registerDeployment } from "./register-deployment.ts";
 import { releaseRoutes } from "./releases.ts";
-import { replay } from "./replay.ts";
+import { replayCheckRoute } from "./replay.ts";
 import { ruleRoutes } from "./rules.ts";
 import { scheduleRoutes } from "./schedules.ts";
-import { serdes } from "./serdes.ts";
+import { serdeRoutes } from "./serdes.ts";
 import { health, openApi, version } from "./server.ts";
 import {
   getHandler,
@@ -58,7 +58,7 @@ export const ALL_ROUTES: readonly Route[] = [
   openApi,
   listDeployments,
   getDeploymentRights,
-  listDeploymentNeeds,
+  listDeploymentDependents,
   registerDeployment,
   // Must precede the routes that would take "bulk-delete" for a deployment id.
   bulkDeleteDeployments,
@@ -69,14 +69,14 @@ export const ALL_ROUTES: readonly Route[] = [
   ...releaseRoutes,
   ...importRoutes,
   moveBackRoute,
-  replay,
+  replayCheckRoute,
   listServices,
   getService,
   modifyService,
   viewExpiry,
   modifyState,
   getServiceOpenApi,
-  ...serdes,
+  ...serdeRoutes,
   listHandlers,
   getHandler,
   ...changeInvocation,
@@ -102,5 +102,5 @@ export const ALL_ROUTES: readonly Route[] = [
   ...authorityRenewalRoutes,
   ...auditRoutes,
   ...signInRoutes,
-  query,
+  sqlQueryRoute,
 ];

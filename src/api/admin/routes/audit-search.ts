@@ -1,4 +1,4 @@
-import { type AuditPage, type AuditRow, printDetails } from "#core/api-types/audit";
+import { type AuditPage, type AuditRow, formatAuditDetails } from "#core/api-types/audit";
 import type { AuditStore } from "#runtime/partition/index";
 
 export interface AuditSearchOptions {
@@ -61,7 +61,7 @@ function isWanted(row: AuditRow, { access, result, text, sinceMs }: AuditSearchO
   if (Date.parse(row.time) < sinceMs) return false;
   if (text === undefined) return true;
   const { identity, address, operation, target, error, request_id: requestId } = row;
-  const said = [identity, address, operation, target, printDetails(row), error, requestId]
+  const said = [identity, address, operation, target, formatAuditDetails(row), error, requestId]
     .join("\n")
     .toLowerCase();
   return said.includes(text.trim().toLowerCase());

@@ -4,10 +4,10 @@ import { parseDateMs } from "#platform/parse-date";
 import { invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { queryNumber } from "../request-body.ts";
-import { routeWith } from "../route.ts";
+import { createRouteBuilder } from "../route.ts";
 import { findAuditEntries } from "./audit-search.ts";
 
-const route = routeWith<Pick<AdminServices, "auditStore">>();
+const route = createRouteBuilder<Pick<AdminServices, "auditStore">>();
 
 const about = { method: "GET", access: "read", subject: "audit", tag: "audit" } as const;
 const PAGE_MAX = 1_000;

@@ -1,12 +1,12 @@
 /** Routes that renew the certificate authority of a running cluster, step by step. */
 
 import { z } from "zod";
-import { listPending, type RenewalStatus } from "#security/ca/renewal-status";
-import { type RouteReply, routeWith } from "../route.ts";
+import { describePendingNodes, type RenewalStatus } from "#security/ca/renewal-status";
+import { createRouteBuilder, type RouteReply } from "../route.ts";
 import { refuseUnauthenticatedRemote } from "./access.ts";
 import type { CertificateServices } from "./certificates.ts";
 
-const route = routeWith<CertificateServices>();
+const route = createRouteBuilder<CertificateServices>();
 
 const PATH = "/stet/access/authority";
 const about = { subject: "everything", tag: "access" } as const;
@@ -85,7 +85,11 @@ function reply(status: RenewalStatus): RouteReply {
     also_trusted: status.authorities[1]?.fingerprint,
     pending: status.nodes.flatMap(({ name, pending }) => (pending ? name : [])),
   };
-  return { status: listPending(status) === "" ? 200 : 202, json: status, recorded: { details } };
+  return {
+    status: describePendingNodes(status) === "" ? 200 : 202,
+    json: status,
+    recorded: { details },
+  };
 }
 
 export const authorityRenewalRoutes = [

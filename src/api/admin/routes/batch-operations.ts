@@ -4,10 +4,10 @@ import { type InvocationId, parseInvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
 import { batchSchema, checkBatchSize } from "../batch.ts";
 import {
-  failedWith,
+  failedOutcome,
   type MakeOperationRequest,
+  REQUEST_BUILDERS_BY_VERB,
   runInvocationOperation,
-  VERBS,
 } from "../bulk/verbs.ts";
 import type { OperationOutcome, OperationRequest } from "../invocation-operation.ts";
 import { deploymentChoiceOf } from "../path-parameters.ts";
@@ -22,35 +22,36 @@ const bodySchema = z.object({
   deployment: z.string().nullish().describe("Keep, Latest or an id; for resume and restart"),
 });
 
-export const batchOperations: readonly Route[] = Object.entries<MakeOperationRequest>(VERBS).map(
-  ([verb, makeRequest]) =>
-    route({
-      method: "POST",
-      path: `/internal/invocations_batch_operations/${verb}`,
-      operationId: `batch_${verb.replaceAll("-", "_")}_invocations`,
-      access: "change",
-      subject: "invocations",
-      keepsLimits: true,
-      summary: `Apply ${verb} to many invocations`,
-      tag: "invocation",
-      body: bodySchema,
-      replies: { 200: "What succeeded, and what failed with the reason" },
-      errors: [400, 422],
-      bodySize: "lists",
-      records: ({ body }) => ({ target: [body.invocation_ids, body.deployment] }),
+export const batchOperations: readonly Route[] = Object.entries<MakeOperationRequest>(
+  REQUEST_BUILDERS_BY_VERB,
+).map(([verb, makeRequest]) =>
+  route({
+    method: "POST",
+    path: `/internal/invocations_batch_operations/${verb}`,
+    operationId: `batch_${verb.replaceAll("-", "_")}_invocations`,
+    access: "change",
+    subject: "invocations",
+    keepsLimits: true,
+    summary: `Apply ${verb} to many invocations`,
+    tag: "invocation",
+    body: bodySchema,
+    replies: { 200: "What succeeded, and what failed with the reason" },
+    errors: [400, 422],
+    bodySize: "lists",
+    records: ({ body }) => ({ target: [body.invocation_ids, body.deployment] }),
 
-      async handle({ body }, services) {
-        const { invocation_ids: ids } = body;
-        const deployment = body.deployment ?? undefined;
-        deploymentChoiceOf(deployment, "keep", "request field");
-        checkBatchSize(ids);
-        const outcomes = await runAll(
-          ids.map((id) => makeRequest(id, deployment)),
-          services,
-        );
-        return { status: 200, json: summarise(ids, outcomes) };
-      },
-    }),
+    async handle({ body }, services) {
+      const { invocation_ids: ids } = body;
+      const deployment = body.deployment ?? undefined;
+      deploymentChoiceOf(deployment, "keep", "request field");
+      checkBatchSize(ids);
+      const outcomes = await runAll(
+        ids.map((id) => makeRequest(id, deployment)),
+        services,
+      );
+      return { status: 200, json: summarise(ids, outcomes) };
+    },
+  }),
 );
 
 /**
@@ -72,7 +73,7 @@ async function runAll(
   return outcomes;
 }
 
-const NOT_TRIED = failedWith(
+const NOT_TRIED = failedOutcome(
   "TOO_MANY_REQUESTS",
   "Not tried, since the operations before took too long; send it again",
 );

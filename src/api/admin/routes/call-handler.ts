@@ -7,7 +7,7 @@ import { route } from "../route.ts";
 
 const optionalText = z.string().min(1).optional();
 
-export const callHandler = route({
+export const callHandlerRoute = route({
   method: "POST",
   path: "/stet/invocations",
   operationId: "call_handler",
@@ -43,7 +43,7 @@ export const callHandler = route({
       limitKey: body.limit_key,
       idempotencyKey: body.idempotency_key,
       headers: headersOf(body.headers),
-      payload: payloadOf(body),
+      payload: parseCallInput(body),
       startMs: body.delay === undefined ? undefined : Math.floor(clock.nowMs() + body.delay),
     });
     const json: CallAcceptedReply = { id, is_new };
@@ -68,7 +68,7 @@ interface GivenInput {
 }
 
 /** @throws AdminError if both `input` and `input_base64` are given */
-export function payloadOf({ input, input_base64: encoded }: GivenInput): Uint8Array {
+export function parseCallInput({ input, input_base64: encoded }: GivenInput): Uint8Array {
   if (input !== undefined && encoded !== undefined) {
     throw new AdminError("INVALID_ARGUMENT", "Give 'input' or 'input_base64', and not both");
   }

@@ -1,17 +1,17 @@
 import { z } from "zod";
 import type {
-  CreatedAuthority,
+  CreatedCertAuthority,
   CreatedCertificate,
   CreatedJoinToken,
-  ReplacedAuthority,
+  ReplacedCertAuthority,
 } from "#core/api-types/access";
 import { ServerError } from "#core/errors/index";
 import { ROLE_NAMES } from "#core/model/security/role-names";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { requireCopiesCurrent } from "#platform/documents/document-copies";
 import type { CertificateService } from "#security/ca/certificate-service";
 import { durationSchema } from "../duration-schema.ts";
-import { routeWith } from "../route.ts";
+import { createRouteBuilder } from "../route.ts";
 import type { AccessServices } from "./access.ts";
 import { refuseUnauthenticatedRemote } from "./access.ts";
 
@@ -19,7 +19,7 @@ export interface CertificateServices extends AccessServices {
   readonly certificates: CertificateService;
 }
 
-const route = routeWith<CertificateServices>();
+const route = createRouteBuilder<CertificateServices>();
 
 const DEFAULT_LIFETIME_MS = 3_600_000;
 const about = { subject: "everything", tag: "access", access: "change" } as const;
@@ -51,7 +51,7 @@ const createAuthority = route({
     const { caFile: ca, isNew: is_new } = await certificates.found();
     return {
       status: 200,
-      json: { ca, is_new, has_tokens: services.tokens.isProtected } satisfies CreatedAuthority,
+      json: { ca, is_new, has_tokens: services.tokens.isProtected } satisfies CreatedCertAuthority,
     };
   },
 });
@@ -70,7 +70,7 @@ const replaceAuthority = route({
     refuseUnauthenticatedRemote(connection, services);
     return {
       status: 200,
-      json: { ca: await services.certificates.replace() } satisfies ReplacedAuthority,
+      json: { ca: await services.certificates.replace() } satisfies ReplacedCertAuthority,
     };
   },
 });
@@ -113,7 +113,7 @@ const createCertificate = route({
   async handle({ body, connection }, services) {
     refuseUnauthenticatedRemote(connection, services);
     const { name, request, roles } = body;
-    if (roles !== undefined && !allows(services.format(), "certificate-roles")) {
+    if (roles !== undefined && !formatAllows(services.format(), "certificate-roles")) {
       const text =
         'Certificates can have roles after "stet cluster finish-upgrade": until then, a node of ' +
         "the version before would take them for an admin's";

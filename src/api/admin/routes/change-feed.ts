@@ -1,16 +1,16 @@
 import { z } from "zod";
 import type { ChangeFeed } from "#connectors/change-feed/change-feed";
-import { printEvent } from "#connectors/change-feed/feed-event";
+import { encodeFeedEvent } from "#connectors/change-feed/feed-event";
 import type { FeedReader } from "#connectors/change-feed/feed-reader";
 import type { FeedUserSettings } from "#connectors/change-feed/settings";
-import type { PageEnd } from "#core/api-types/change-feed";
+import type { FeedPageTrailer } from "#core/api-types/change-feed";
 import { ServerError } from "#core/errors/index";
 import { STORE_URLS } from "#platform/config/index";
-import { feedAuditFields } from "#security/audit/audit-fields";
+import { changeFeedAuditFields } from "#security/audit/audit-fields";
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { toAdminError } from "../error-mapping.ts";
-import { type RouteRequest, routeWith } from "../route.ts";
+import { createRouteBuilder, type RouteRequest } from "../route.ts";
 import { eventStream } from "../views/event-stream.ts";
 
 export interface ChangeFeedServices extends Pick<AdminServices, "clock"> {
@@ -18,7 +18,7 @@ export interface ChangeFeedServices extends Pick<AdminServices, "clock"> {
   readonly changeFeed: () => Promise<ChangeFeed>;
 }
 
-const route = routeWith<ChangeFeedServices>();
+const route = createRouteBuilder<ChangeFeedServices>();
 
 const PATH = "/stet/change-feed";
 const about = { subject: "changes", tag: "change-feed" } as const;
@@ -154,7 +154,7 @@ function readAuditDetails({
   query,
   lastEventId,
 }: RouteRequest<z.output<typeof whereToRead>, unknown>) {
-  return feedAuditFields(
+  return changeFeedAuditFields(
     lastEventId || query.cursor,
     query.services ? query.services.split(",") : [],
   );
@@ -204,9 +204,13 @@ const readChanges = route({
       const timeoutMs = reader.isCurrent ? (text === "" ? waitMs : 0) : PAGE_MS;
       const leftMs = startMs + timeoutMs - clock.monotonicMs();
       if (leftMs <= 0) break;
-      for (const event of await reader.next(leftMs)) text += `${printEvent(event)}\n`;
+      for (const event of await reader.next(leftMs)) text += `${encodeFeedEvent(event)}\n`;
     }
-    const end: PageEnd = { type: "cursor", cursor: reader.cursor, is_current: reader.isCurrent };
+    const end: FeedPageTrailer = {
+      type: "cursor",
+      cursor: reader.cursor,
+      is_current: reader.isCurrent,
+    };
     const headers = { "content-type": "application/x-ndjson", "cache-control": "no-store" };
     return { status: 200, headers, bytes: Buffer.from(`${text}${JSON.stringify(end)}\n`) };
   },
@@ -282,7 +286,7 @@ async function* events(reader: FeedReader | undefined): AsyncGenerator<Uint8Arra
           yield Buffer.from(text);
           text = "";
         }
-        text += `id: ${reader.cursor}\ndata: ${printEvent(event)}\n\n`;
+        text += `id: ${reader.cursor}\ndata: ${encodeFeedEvent(event)}\n\n`;
       }
     }
   } catch (error) {

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import { SERVICES } from "#base/service-table";
-import { TOOL_REQUESTS } from "#base/tool-requests";
+import { NODE_RPC_SERVICES } from "#base/service-table";
+import { TOOL_REQUEST_SPECS } from "#base/tool-requests";
 import type { StatusReply } from "#cluster";
 import type { ClusterHealth, ClusterOverview } from "#core/api-types/server";
 import { findPause, viewCluster } from "#core/cluster-status/index";
@@ -64,7 +64,7 @@ const answeringNode = z.object({
 /**
  * Exposes the node port's services for operator commands as admin routes, with the same responses.
  */
-const operatorServices: readonly Route[] = [...SERVICES.values()]
+const operatorServices: readonly Route[] = [...NODE_RPC_SERVICES.values()]
   // Provisioning is left out, since a node that belongs to no cluster yet has no admin API.
   .filter(({ callers, name }) => callers === "tools" && name !== "cluster.provision")
   .map((service) =>
@@ -96,7 +96,7 @@ const operatorServices: readonly Route[] = [...SERVICES.values()]
  * dry run.
  */
 function bodyOptionsOf(service: string) {
-  const { hasDryRun, isLarge } = TOOL_REQUESTS.get(service) ?? {};
+  const { hasDryRun, isLarge } = TOOL_REQUEST_SPECS.get(service) ?? {};
   const shape = hasDryRun ? { isDryRun: z.boolean().nullish() } : {};
   return {
     body: z.looseObject(shape).describe("As the command sends it"),

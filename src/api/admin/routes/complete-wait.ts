@@ -1,14 +1,20 @@
 import { z } from "zod";
-import type { CompleteReply, InvocationView } from "#core/api-types/views";
+import type { CompleteStepReply, InvocationView } from "#core/api-types/views";
 import { type InvocationId, type InvocationResult, parseAwakeableId } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { operationOutcome, outcomeOrThrow } from "../invocation-operation.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
-import { digestOf } from "../views/journal-view.ts";
-import { findStep, findSteps, resultFields, resultOf, stepField } from "./given-results.ts";
+import { stepResultDigestOf } from "../views/journal-view.ts";
+import {
+  findStep,
+  findSteps,
+  parseOperatorResult,
+  resultFieldSchemas,
+  stepSelectorSchema,
+} from "./given-results.ts";
 import { readInvocation } from "./view-invocation.ts";
 
 const POLLS_MAX = 20;
@@ -32,8 +38,10 @@ export const completeWaitRoute = route({
   body: z.strictObject({
     awakeable: z.string().optional().describe("Left out with promise: the one that it waits for"),
     promise: z.string().optional(),
-    step: stepField.describe("Place in the journal, or name, of a run step that has no result"),
-    ...resultFields,
+    step: stepSelectorSchema.describe(
+      "Place in the journal, or name, of a run step that has no result",
+    ),
+    ...resultFieldSchemas,
   }),
   keeps: ["value"],
   replies: { 200: "What was completed" },
@@ -43,7 +51,7 @@ export const completeWaitRoute = route({
 
   async handle({ params, body }, services) {
     const id = invocationIdOf(params["invocation_id"]);
-    const result = resultOf(body, services);
+    const result = parseOperatorResult(body, services);
     const view = await findView(id, services);
     if (view.ended_at !== null) {
       throw new AdminError("INVOCATION_ALREADY_COMPLETED", `The invocation '${id}' has ended`);
@@ -52,7 +60,7 @@ export const completeWaitRoute = route({
       if ((body.awakeable ?? body.promise) !== undefined) {
         throw invalidField("step", "name a step, an awakeable or a promise, and only one");
       }
-      const json: CompleteReply = {
+      const json: CompleteStepReply = {
         completed: await completeStep(id, body.step, result, services),
       };
       return { status: 200, json };
@@ -61,7 +69,7 @@ export const completeWaitRoute = route({
     if ("awakeable" in completed)
       await completeAwakeable(id, completed.awakeable, result, services);
     else await completePromise(view, completed.promise, result, services);
-    const json: CompleteReply = { completed };
+    const json: CompleteStepReply = { completed };
     return { status: 200, json };
   },
 });
@@ -80,7 +88,7 @@ async function findView(
   }
 }
 
-type AwakeableOrPromise = Exclude<CompleteReply["completed"], { readonly step: number }>;
+type AwakeableOrPromise = Exclude<CompleteStepReply["completed"], { readonly step: number }>;
 
 /**
  * Returns the awakeable or promise to complete: the one named in the request, or the only one that
@@ -133,14 +141,14 @@ async function completeAwakeable(
   if (invocationId !== id) throw invalidField("awakeable", "it belongs to another invocation");
   // During an upgrade, skip the check for an existing result: a leader that runs the previous
   // version cannot answer queries for journal steps.
-  const mayAsk = allows(services.format(), "given-results");
+  const mayAsk = formatAllows(services.format(), "given-results");
   const steps = mayAsk ? await findSteps(services, { id, step: awakeable }) : [];
   const first = steps.find(({ kind }) => kind === "signal");
   if (first !== undefined) {
     // Succeed if the awakeable already has the same result, since a client that missed the response
     // may be retrying.
     const given = result.kind === "success" ? { result: result.value } : result;
-    if (first.digest === digestOf(given)) return;
+    if (first.digest === stepResultDigestOf(given)) return;
     // Refuse a second, different result: it would be recorded, but would never reach the handler.
     const message = `The awakeable '${awakeable}' has a result, which stays`;
     throw new AdminError("INVOCATION_CONFLICT", message);

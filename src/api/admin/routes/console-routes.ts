@@ -1,5 +1,5 @@
 import type { Route } from "../route.ts";
-import { callHandler } from "./call-handler.ts";
+import { callHandlerRoute } from "./call-handler.ts";
 import { completeWaitRoute } from "./complete-wait.ts";
 import { rerunInvocation } from "./rerun-invocation.ts";
 import { viewSettings } from "./services.ts";
@@ -22,7 +22,7 @@ export const consoleRoutes: readonly Route[] = [
   ...objectRoutes,
   viewSettings,
   watchChanges,
-  callHandler,
+  callHandlerRoute,
   completeWaitRoute,
   rerunInvocation,
 ];

@@ -1,14 +1,14 @@
 import { z } from "zod";
 import type { ContractService } from "#api/contracts/index";
-import type { ContractReport, MethodReport } from "#core/api-types/operators";
+import type { ContractMethodReport, ContractReport } from "#core/api-types/operators";
 import { queryBoolean } from "../request-body.ts";
-import { routeWith } from "../route.ts";
+import { createRouteBuilder } from "../route.ts";
 
 export interface ContractServices {
   readonly contracts: ContractService;
 }
 
-const route = routeWith<ContractServices>();
+const route = createRouteBuilder<ContractServices>();
 
 const PATH = "/stet/contracts/{service}";
 const about = { subject: "services", tag: "contract" } as const;
@@ -122,7 +122,7 @@ function contractBody(report: ContractReport): Readonly<Record<string, unknown>>
   };
 }
 
-function methodBody(method: MethodReport): Readonly<Record<string, unknown>> {
+function methodBody(method: ContractMethodReport): Readonly<Record<string, unknown>> {
   return {
     name: method.name,
     handler: method.handler ?? null,

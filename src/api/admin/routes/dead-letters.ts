@@ -14,26 +14,26 @@ import type {
   SentTestEvent,
 } from "#core/api-types/events";
 import {
+  DEAD_LETTER_RESPONSE_KEY,
   eventServiceOf,
   eventTargetOf,
   type InvocationId,
   mintInvocationId,
   parseInvocationId,
-  RESPONSE_METADATA,
   ULID_RANDOM_BYTES,
   ulidFromParts,
 } from "#core/model/index";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { runInvocationOperation, VERBS } from "../bulk/verbs.ts";
-import { routeWith } from "../route.ts";
+import { REQUEST_BUILDERS_BY_VERB, runInvocationOperation } from "../bulk/verbs.ts";
+import { createRouteBuilder } from "../route.ts";
 import type { EventServices } from "./events.ts";
 import { DESTINATIONS_PATH } from "./events.ts";
 
 type Services = EventServices &
   Pick<AdminServices, "introspection" | "inspection" | "logger" | "partitions" | "random">;
 
-const route = routeWith<Services>();
+const route = createRouteBuilder<Services>();
 
 const PAGE_MAX = 1_000;
 /** Number of keys whose dead letters are resent concurrently. */
@@ -99,7 +99,7 @@ async function withAnswers(
   return letters.map((letter) => {
     const output: OutputJson = JSON.parse(outputs.get(letter.id) ?? "{}");
     const metadata = output.Command?.Output.result.Failure?.metadata;
-    const answer = metadata?.find(({ key }) => key === RESPONSE_METADATA)?.value;
+    const answer = metadata?.find(({ key }) => key === DEAD_LETTER_RESPONSE_KEY)?.value;
     return answer === undefined ? letter : { ...letter, error: `${letter.error}: ${answer}` };
   });
 }
@@ -166,7 +166,7 @@ const resendDeadLetters = route({
     await forEachLimited(lines, KEYS_AT_ONCE, async (line) => {
       for (const { id } of line) {
         const outcome = await runInvocationOperation(
-          VERBS["restart-as-new"](id, undefined),
+          REQUEST_BUILDERS_BY_VERB["restart-as-new"](id, undefined),
           services,
         );
         const isLost = outcome.kind === "failed" && outcome.code === "KEY_DESTROYED";
@@ -177,7 +177,7 @@ const resendDeadLetters = route({
           break;
         }
         result[isLost ? "dropped" : "resent"]++;
-        await runInvocationOperation(VERBS.purge(id), services);
+        await runInvocationOperation(REQUEST_BUILDERS_BY_VERB.purge(id), services);
       }
     });
     return {

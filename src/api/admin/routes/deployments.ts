@@ -3,9 +3,9 @@ import type { DeploymentList } from "#core/api-types/registry";
 import { parseDeploymentId } from "#core/model/index";
 import type { Identity } from "#security/auth/identity";
 import { mayUse } from "#security/permissions/roles";
-import { deploymentNotFound, unforcedDeletion } from "../admin-error.ts";
+import { deploymentNotFound, forceRequiredError } from "../admin-error.ts";
 import { batchSchema, checkBatchSize } from "../batch.ts";
-import { findCodeNeeds, requireDrained } from "../code-needs.ts";
+import { findDeploymentDependents, requireDrained } from "../code-needs.ts";
 import { awaitExpiryChange } from "../declared-limits.ts";
 import { deploymentDetails, deploymentSummary } from "../deployment-body.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
@@ -60,7 +60,7 @@ export const getDeployment = route({
   },
 });
 
-export const listDeploymentNeeds = route({
+export const listDeploymentDependents = route({
   ...about,
   method: "GET",
   path: "/stet/deployments/needs",
@@ -75,7 +75,7 @@ export const listDeploymentNeeds = route({
 
   async handle(request, services) {
     const ids = request.query.ids?.split(",").map((id) => invocationIdOf(id));
-    return { status: 200, json: await findCodeNeeds(services, request, ids) };
+    return { status: 200, json: await findDeploymentDependents(services, request, ids) };
   },
 });
 
@@ -99,7 +99,7 @@ export const deleteDeployment = route({
     const { registry, noteDeploymentChange } = services;
     const id = deploymentIdOf(params["deployment"]);
     if (query.require_drained === true) await requireDrained(services, request, [id]);
-    else if (query.force !== true) throw unforcedDeletion();
+    else if (query.force !== true) throw forceRequiredError();
     const before = registry.view();
     await registry.deleteDeployment(id);
     noteDeploymentChange();
@@ -131,7 +131,7 @@ export const bulkDeleteDeployments = route({
     const { registry, noteDeploymentChange } = services;
     const ids = [...new Set(body.deployment_ids)];
     if (ids.length === 0) return { status: 200, json: { succeeded: [], failed: [] } };
-    if (!body.force && !body.require_drained) throw unforcedDeletion();
+    if (!body.force && !body.require_drained) throw forceRequiredError();
     checkBatchSize(body.deployment_ids);
     if (body.require_drained) await requireDrained(services, request, ids);
     const before = registry.view();

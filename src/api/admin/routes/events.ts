@@ -22,14 +22,14 @@ import { urlOriginOf } from "#security/audit/audit-fields";
 import { invalidField, serviceNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
-import { routeWith } from "../route.ts";
+import { createRouteBuilder } from "../route.ts";
 
 export interface EventServices extends Pick<AdminServices, "clock" | "copies" | "registry"> {
   /** Loads the destinations and rules of outgoing events on the first call. */
   readonly events: () => Promise<EventService>;
 }
 
-const route = routeWith<EventServices>();
+const route = createRouteBuilder<EventServices>();
 
 export const DESTINATIONS_PATH = "/stet/events/destinations";
 const RULES = "/stet/events/rules";

@@ -4,18 +4,18 @@
  */
 import { z } from "zod";
 import type { ObjectListWithFields } from "#core/api-types/object-lists";
-import type { ListRange, ObjectLists } from "#runtime/objects/object-lists";
+import type { ListedScopes, ObjectLists } from "#runtime/objects/object-lists";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
-import { describeListRefusal, mayList } from "#security/permissions/token-restrictions";
+import { describeListRefusal, mayListObjects } from "#security/permissions/token-restrictions";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { routeWith } from "../route.ts";
+import { createRouteBuilder } from "../route.ts";
 
 export interface ObjectListServices {
   readonly objectLists: Pick<ObjectLists, "list">;
 }
 
-export const findObjects = routeWith<AdminServices & ObjectListServices>()({
+export const findObjects = createRouteBuilder<AdminServices & ObjectListServices>()({
   method: "POST",
   path: "/stet/object-lists/{service}",
   operationId: "find_objects",
@@ -40,8 +40,8 @@ export const findObjects = routeWith<AdminServices & ObjectListServices>()({
 
   async handle({ params: { service = "" }, body, identity: { limits } }, services) {
     const { scope, ...query } = body;
-    const range: ListRange = scope === undefined ? "all-scopes" : { scope: scope || undefined };
-    if (limits !== undefined && !mayList(limits, service, range)) {
+    const range: ListedScopes = scope === undefined ? "all-scopes" : { scope: scope || undefined };
+    if (limits !== undefined && !mayListObjects(limits, service, range)) {
       throw new AdminError("ROLE_INSUFFICIENT", describeListRefusal(limits));
     }
     const stored = services.registry.view().latestRevision(service)?.service;

@@ -14,12 +14,12 @@ import type { FoundStep, StepsQuery } from "../views/journal-view.ts";
 /** Failure code that the handler sees. The ingress uses the same code for a rejection. */
 const REJECTED_CODE = 500;
 
-export const resultFields = {
+export const resultFieldSchemas = {
   value: z.unknown().optional().describe("Any JSON"),
   failure: z.string().optional().describe("Message of the failure that the handler sees"),
 };
 
-export const stepField = z.union([z.int().min(0), z.string()]).optional();
+export const stepSelectorSchema = z.union([z.int().min(0), z.string()]).optional();
 
 interface WrittenResult {
   readonly value?: unknown;
@@ -30,7 +30,7 @@ interface WrittenResult {
  * @throws AdminError unless exactly one of `value` and `failure` is given
  * @throws ServerError if the value or failure is too large
  */
-export function resultOf(
+export function parseOperatorResult(
   { value, failure }: WrittenResult,
   { payloadRules }: Pick<AdminServices, "payloadRules">,
 ): InvocationResult {

@@ -1,15 +1,15 @@
 /** The routes that `stet import` uses. Each is safe to retry. */
 import { z } from "zod";
-import { isInstance } from "#backup/import/check-rows";
+import { isValidInstanceKey } from "#backup/import/check-rows";
 import type { ImportService } from "#backup/import/import-service";
 import { IMPORT_PATH, IMPORT_ROWS_MAX, IMPORT_STAGES } from "#core/api-types/import";
 import { TIME_MS_MAX } from "#core/model/index";
 import { invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { additionalHeadersSchema, connectionOf } from "../deployment-request.ts";
+import { additionalHeadersSchema, parseDeploymentConnection } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
-import { routeWith } from "../route.ts";
+import { createRouteBuilder } from "../route.ts";
 import { connectionAuditDetails } from "../route-audit-details.ts";
 import { requireRulesApplied } from "./rules.ts";
 
@@ -17,7 +17,7 @@ export interface ImportServices {
   readonly imports: Pick<ImportService, keyof ImportService>;
 }
 
-const route = routeWith<AdminServices & ImportServices>();
+const route = createRouteBuilder<AdminServices & ImportServices>();
 
 const ONE = `${IMPORT_PATH}/{import}`;
 const changing = {
@@ -93,7 +93,7 @@ const deployment = route({
     const { params, body } = request;
     const id = deploymentIdOf(params["deployment"]);
     await services.imports.requireCopying(importIdOf(params));
-    const connection = connectionOf(body);
+    const connection = parseDeploymentConnection(body);
     await services.registry.importDeployment({
       ...connection,
       id,
@@ -126,7 +126,7 @@ const rows = route({
 const rowNameSchema = z.discriminatedUnion("kind", [
   z.strictObject({
     kind: z.enum(["state", "promise"]),
-    instance: z.string().refine(isInstance, { error: "expected scope/service/key" }),
+    instance: z.string().refine(isValidInstanceKey, { error: "expected scope/service/key" }),
     name: z.string(),
   }),
   z.strictObject({

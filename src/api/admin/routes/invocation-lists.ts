@@ -3,19 +3,23 @@ import { decodeJson } from "#base/json-bytes";
 import type { InvocationList, Summary } from "#core/api-types/lists";
 import type { Traffic } from "#core/api-types/overview";
 import { ServerError } from "#core/errors/index";
-import { type IndexQuery, parseFilter, SORTS } from "#core/filter-words/index";
+import { INVOCATION_SORT_ORDERS, type IndexQuery, parseFilter } from "#core/filter-words/index";
 import type { Identity } from "#security/auth/identity";
-import { viewOf } from "#security/permissions/view";
+import { clientViewOf } from "#security/permissions/view";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { queryNumber } from "../request-body.ts";
-import { route, routeWith } from "../route.ts";
+import { createRouteBuilder, route } from "../route.ts";
 import { printFilter } from "../route-audit-details.ts";
 import { addPayloadSummaries } from "../views/add-payload-summaries.ts";
-import { describeList, explainCauses, removedDeploymentIds } from "../views/describe-listed.ts";
+import {
+  describeInvocationList,
+  explainFailureCauses,
+  removedDeploymentIds,
+} from "../views/describe-listed.ts";
 import { causesOfStalls } from "../views/stall-causes.ts";
 import type { LimitUsageServices } from "./limit-usage.ts";
-import { NOT_MODIFIED, replyWithLongPoll, waitParameterSchema } from "./reply-live.ts";
+import { NOT_MODIFIED_DESCRIPTION, replyWithLongPoll, waitParameterSchema } from "./reply-live.ts";
 
 const LIMIT_DEFAULT = 100;
 const LIMIT_MAX = 500;
@@ -45,7 +49,7 @@ const getSummary = route({
   query: z.object({ wait: waitParameterSchema }),
   replies: {
     200: "Counts, pace of handlers, deployments in use, and causes of trouble",
-    304: NOT_MODIFIED,
+    304: NOT_MODIFIED_DESCRIPTION,
   },
   records: "nothing",
 
@@ -57,13 +61,13 @@ const getSummary = route({
         ...freshnessOptions(request.query.wait, isRenewal),
       });
       const causes = await withNotes(services.trends.add(summary), request.identity, services);
-      return explainCauses({ ...summary, causes }, services);
+      return explainFailureCauses({ ...summary, causes }, services);
     };
     return replyWithLongPoll({ name: "summary", answer }, request, services);
   },
 });
 
-const getOutlook = routeWith<AdminServices & LimitUsageServices>()({
+const getOutlook = createRouteBuilder<AdminServices & LimitUsageServices>()({
   ...about,
   path: "/stet/outlook",
   operationId: "get_outlook",
@@ -74,9 +78,9 @@ const getOutlook = routeWith<AdminServices & LimitUsageServices>()({
   records: "nothing",
 
   async handle({ identity }, services) {
-    const outlook = await services.outlook.answer(services, viewOf(identity));
+    const outlook = await services.outlook.answer(services, clientViewOf(identity));
     const failing_schedules = await withNotes(outlook.failing_schedules, identity, services);
-    const { limits } = viewOf(identity);
+    const { limits } = clientViewOf(identity);
     const found = causesOfStalls(
       await services.limitUsage.stalls(),
       limits,
@@ -93,7 +97,7 @@ const getTraffic = route({
   operationId: "get_traffic",
   summary: "See who calls which service, and where calls are blocked",
   query: z.object({ wait: waitParameterSchema }),
-  replies: { 200: "Calls from each source to each service", 304: NOT_MODIFIED },
+  replies: { 200: "Calls from each source to each service", 304: NOT_MODIFIED_DESCRIPTION },
   records: "nothing",
 
   handle(request, services) {
@@ -131,14 +135,17 @@ const listInvocations = route({
       .enum(["true", "false"])
       .default("false")
       .describe("Add the business fields of each invocation, and how its input and result begin"),
-    sort: z.enum(SORTS).default(SORTS[0]).describe("What comes first"),
+    sort: z
+      .enum(INVOCATION_SORT_ORDERS)
+      .default(INVOCATION_SORT_ORDERS[0])
+      .describe("What comes first"),
     after: z.string().max(60).optional().describe("The next_page of the page before"),
     limit: queryNumber(1).max(LIMIT_MAX).default(LIMIT_DEFAULT),
     wait: waitParameterSchema,
   }),
   replies: {
     200: "Invocations, how many match, and next_page unless these are the last",
-    304: NOT_MODIFIED,
+    304: NOT_MODIFIED_DESCRIPTION,
   },
   records: ({ query }) => ({ show: printFilter(query.show) }),
 
@@ -147,7 +154,7 @@ const listInvocations = route({
     const filter = parseFilter(show);
     if (!filter.ok) throw invalidField("show", filter.problem);
     const indexQuery = { kind: "list", terms: filter.terms, sort, after, limit } as const;
-    const mayRead = viewOf(request.identity).seesPayloads;
+    const mayRead = clientViewOf(request.identity).seesPayloads;
     const notice = filter.terms.some(({ field }) => field === "contains") && ROLE_NOTICE;
     const hasAbout = mayRead && request.query.about === "true";
     const answer = async (isRenewal: boolean, signal: AbortSignal) => {
@@ -155,7 +162,7 @@ const listInvocations = route({
         ...indexQuery,
         ...freshnessOptions(request.query.wait, isRenewal),
       });
-      const described = await describeList(list, services);
+      const described = await describeInvocationList(list, services);
       if (!mayRead) return { ...described, searches_payloads: false, ...notice };
       return hasAbout ? addPayloadSummaries(described, filter.terms, services) : described;
     };

@@ -1,11 +1,11 @@
 import { z } from "zod";
 import { maskSecrets } from "#base/secret-options";
-import { isSegment } from "#base/url-path";
+import { isSafePathSegment } from "#base/url-path";
 import type { KafkaClusters } from "#connectors/kafka/index";
-import { findIneffectiveProperties, type GuardedKafkaCluster } from "#connectors/kafka/index";
+import { findIneffectiveProperties, type StoredKafkaCluster } from "#connectors/kafka/index";
 import { subscriptionBody } from "#connectors/subscriptions/describe";
 import { AdminError } from "../admin-error.ts";
-import { routeWith } from "../route.ts";
+import { createRouteBuilder } from "../route.ts";
 import { kafkaAuditDetails } from "../route-audit-details.ts";
 import type { ChangeFeedServices } from "./change-feed.ts";
 import type { EventServices } from "./events.ts";
@@ -15,7 +15,7 @@ export interface KafkaServices extends ChangeFeedServices, EventServices, Subscr
   readonly kafkaClusters: KafkaClusters;
 }
 
-const route = routeWith<KafkaServices>();
+const route = createRouteBuilder<KafkaServices>();
 
 const about = { subject: "kafka", tag: "kafka_cluster" } as const;
 const one = { ...about, path: "/kafka-clusters/{name}" } as const;
@@ -27,9 +27,9 @@ const properties = z.record(z.string(), z.string());
 const name = z
   .string()
   .regex(/^[\w.~-]{1,253}$/, "the name must be a valid host name, such as my-cluster")
-  .refine(isSegment, "no URL could name it to change or remove it");
+  .refine(isSafePathSegment, "no URL could name it to change or remove it");
 
-function clusterBody({ name, properties, createdAtMs, isConfigured }: GuardedKafkaCluster) {
+function clusterBody({ name, properties, createdAtMs, isConfigured }: StoredKafkaCluster) {
   const shown = maskSecrets(properties);
   const notes = [...(isConfigured ? [CONFIGURED] : []), ...findIneffectiveProperties(shown)];
   return {

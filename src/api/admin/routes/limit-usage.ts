@@ -1,25 +1,30 @@
 import { z } from "zod";
-import type { LevelUse, LimitUsage, RuleHistory, RuleUse } from "#core/api-types/limit-usage";
+import type {
+  LimitPathUsage,
+  LimitRuleUsage,
+  LimitUsage,
+  RuleHistory,
+} from "#core/api-types/limit-usage";
 import { hashPattern } from "#core/model/flow/rule-pattern";
 import { formatTime } from "#core/model/index";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
 import {
   HISTORY_STEP_MS,
   type PartitionInspection,
-  queryHolders,
-  RuleUses,
+  querySlotHolders,
+  RuleUsageAggregator,
   type Stall,
 } from "#runtime/partition/index";
 import { seesLimit } from "#security/permissions/rule-visibility";
 import { isWithinRestrictions } from "#security/permissions/token-restrictions";
-import { viewOf } from "#security/permissions/view";
+import { clientViewOf } from "#security/permissions/view";
 import type { AdminServices } from "../admin-services.ts";
-import { routeWith } from "../route.ts";
+import { createRouteBuilder } from "../route.ts";
 import { unlessUnavailable } from "../views/limit-waits.ts";
 
 export interface LimitUsageServices {
   readonly limitUsage: {
-    levels(): AsyncIterable<readonly LevelUse[]>;
+    levels(): AsyncIterable<readonly LimitPathUsage[]>;
     history(): Promise<readonly RuleHistory[]>;
     stalls(): Promise<readonly Stall[]>;
     /**
@@ -35,7 +40,7 @@ const HOLDERS_MAX = 20;
 /** A response lists the calls that hold concurrency slots for at most this many limit paths. */
 const HELD_LEVELS_MAX = 20;
 
-export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
+export const viewLimitUsage = createRouteBuilder<AdminServices & LimitUsageServices>()({
   method: "GET",
   path: "/stet/limits/usage",
   operationId: "view_limit_usage",
@@ -68,12 +73,12 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
   records: "nothing",
 
   async handle({ query, identity, signal }, { limitUsage, registry, rules, clock }) {
-    const { limits } = viewOf(identity);
+    const { limits } = clientViewOf(identity);
     const isShared = limits && findSharedLimits(registry.view());
     const isSeen = (path: string) => isShared === undefined || seesLimit(limits, path, isShared);
     const requestedPattern = query.rule && hashPattern(query.rule);
     const isRequested = (pattern: string | null) => (requestedPattern ?? pattern) === pattern;
-    const uses = new RuleUses(query.levels);
+    const uses = new RuleUsageAggregator(query.levels);
     for await (const page of limitUsage.levels()) {
       if (signal.aborted) break;
       uses.add(page.filter(({ rule, path }) => isRequested(rule) && isSeen(path)));
@@ -82,7 +87,7 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
     const holders =
       query.holders > 0
         ? await unlessUnavailable(
-            queryHolders(limitUsage.coordinators, holderQuery, (call) =>
+            querySlotHolders(limitUsage.coordinators, holderQuery, (call) =>
               isWithinRestrictions(limits, call),
             ),
           )
@@ -106,8 +111,8 @@ export const viewLimitUsage = routeWith<AdminServices & LimitUsageServices>()({
   },
 });
 
-function fullestLevels(uses: readonly RuleUse[]): readonly string[] {
-  const lacking = ({ cause, waiting }: LevelUse) => (cause === "concurrency" ? waiting : 0);
+function fullestLevels(uses: readonly LimitRuleUsage[]): readonly string[] {
+  const lacking = ({ cause, waiting }: LimitPathUsage) => (cause === "concurrency" ? waiting : 0);
   return uses
     .flatMap(({ levels }) => levels.filter(({ concurrency, running }) => concurrency && running))
     .sort((a, b) => lacking(b) - lacking(a) || b.running - a.running)

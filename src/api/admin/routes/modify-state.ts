@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { StateWritten } from "#core/api-types/views";
+import type { WriteStateReply } from "#core/api-types/views";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { keyedPartitionKey, scopePartitionKey, stateVersion } from "#core/model/index";
 import { invocationIdOf } from "#runtime/calls/call-subject";
@@ -149,7 +149,7 @@ export const modifyState = route({
       throw new AdminError("STATE_CHANGE_WAITS", text);
     }
     if (kind !== "done" || wait === undefined) return { status: 202 };
-    const json: StateWritten = { version: stateVersion(new Map(state)) };
+    const json: WriteStateReply = { version: stateVersion(new Map(state)) };
     return { status: 200, json };
   },
 });

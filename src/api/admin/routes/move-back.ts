@@ -2,12 +2,12 @@ import { z } from "zod";
 import type { MoveBackReply } from "#core/api-types/releases";
 import type { DeploymentId } from "#core/model/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
-import { isRunning, lastChangeOf, type Release } from "#runtime/schema/release";
+import { isReleaseRunning, lastReleaseChange, type Release } from "#runtime/schema/release";
 import { requireRelease } from "#runtime/schema/release-changes";
 import { AdminError } from "../admin-error.ts";
-import { rowQueryOf } from "../ask-rows.ts";
-import { findLeftInvocations } from "../left-invocations.ts";
-import { MoveBack } from "../move-back.ts";
+import { createRowQuery } from "../ask-rows.ts";
+import { findRollbackLeftovers } from "../left-invocations.ts";
+import { RollbackInvocationMover } from "../move-back.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
 import { requireReplayCheckAllowed } from "../replay-check.ts";
 import { route } from "../route.ts";
@@ -35,16 +35,19 @@ export const moveBackRoute = route({
 
   async handle(request, services) {
     const { params, body, identity, signal } = request;
-    const ask = rowQueryOf(requireReplayCheckAllowed(services, identity), signal);
+    const ask = createRowQuery(requireReplayCheckAllowed(services, identity), signal);
     const id = deploymentIdOf(params["deployment"]);
     const after = body.after === undefined ? undefined : invocationIdOf(body.after);
     const release = requireWithdrawn(await services.registry.latest(), id);
-    const { page, remaining } = await findLeftInvocations(ask, release, {
+    const { page, remaining } = await findRollbackLeftovers(ask, release, {
       after,
       limit: body.limit,
     });
     const options = { isDryRun: body.dry_run, resumesPaused: body.resume_paused };
-    const invocations = await new MoveBack(services, request, ask).run(page, options);
+    const invocations = await new RollbackInvocationMover(services, request, ask).run(
+      page,
+      options,
+    );
     const next = remaining === 0 ? null : (page.at(-1)?.id ?? null);
     const moved = invocations.filter(({ outcome }) => outcome === "moved").map((each) => each.id);
     return {
@@ -58,13 +61,13 @@ export const moveBackRoute = route({
 /** @throws AdminError unless the release has ended, and its deployment takes no new calls */
 function requireWithdrawn(schema: SchemaSnapshot, id: DeploymentId): Release {
   const release = requireRelease(schema.document, id);
-  if (isRunning(release))
+  if (isReleaseRunning(release))
     throw new AdminError(
       "RELEASE_RUNNING",
       `The release of '${id}' is running. Roll it back first`,
     );
   const stored = schema.storedDeployment(id);
-  if (lastChangeOf(release).state !== "promoted" && (stored?.isHeld ?? stored === undefined))
+  if (lastReleaseChange(release).state !== "promoted" && (stored?.isHeld ?? stored === undefined))
     return release;
   const text =
     `The deployment '${id}' was promoted, or registered again without a share. To move its ` +

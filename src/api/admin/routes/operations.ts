@@ -4,12 +4,16 @@ import { parseFilter } from "#core/filter-words/index";
 import { type InvocationId, parseInvocationId } from "#core/model/index";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { withoutAnswered } from "../bulk/answered-calls.ts";
+import { withoutCoalescedCalls } from "../bulk/answered-calls.ts";
 import { InvocationFinder } from "../bulk/invocation-finder.ts";
 import { OperationRun } from "../bulk/operation-run.ts";
 import { countSelected, previewOperation } from "../bulk/preview.ts";
 import type { InvocationSelection } from "../bulk/selection.ts";
-import { type MakeOperationRequest, runInvocationOperation, VERBS } from "../bulk/verbs.ts";
+import {
+  type MakeOperationRequest,
+  REQUEST_BUILDERS_BY_VERB,
+  runInvocationOperation,
+} from "../bulk/verbs.ts";
 import { deploymentChoiceOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
 import { printFilter } from "../route-audit-details.ts";
@@ -61,14 +65,17 @@ const startOperation = route({
   async handle({ body, signal }, services) {
     const { verb, deployment, at_most: most = Number.POSITIVE_INFINITY } = body;
     const { introspection, clock, pause, logger, random, operations } = services;
-    const makeRequest: MakeOperationRequest = VERBS[verb];
+    const makeRequest: MakeOperationRequest = REQUEST_BUILDERS_BY_VERB[verb];
     // Refuse a malformed `deployment` once here, not for each invocation.
     deploymentChoiceOf(deployment, "keep", "request field");
     const requestFor = (id: InvocationId) => makeRequest(id, deployment);
     const onlyRuns = verb === "restart-as-new";
     let selection = await selectionOf(body, services);
     if (onlyRuns && selection.kind === "ids") {
-      selection = { kind: "ids", ids: await withoutAnswered(services.inspection, selection.ids) };
+      selection = {
+        kind: "ids",
+        ids: await withoutCoalescedCalls(services.inspection, selection.ids),
+      };
     }
     const finder = new InvocationFinder(introspection, signal, { onlyRuns });
     if (body.dry_run) {

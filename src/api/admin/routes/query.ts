@@ -3,7 +3,7 @@ import { ServerError } from "#core/errors/index";
 import { AdminError } from "../admin-error.ts";
 import { route } from "../route.ts";
 
-export const query = route({
+export const sqlQueryRoute = route({
   method: "POST",
   path: "/query",
   operationId: "query",

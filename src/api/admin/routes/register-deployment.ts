@@ -1,22 +1,22 @@
 import { z } from "zod";
 import type { RegisteredDeployment } from "#core/api-types/registry";
 import { describeRelease } from "#runtime/releases/describe-release";
-import { findDeployment, requireRepeatable, type SchemaSnapshot } from "#runtime/schema/index";
+import { checkReregistration, findDeployment, type SchemaSnapshot } from "#runtime/schema/index";
 import { currentReleaseOf } from "#runtime/schema/release-changes";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { awaitDeclaredLimits, awaitExpiryChange } from "../declared-limits.ts";
-import { servicesOf } from "../deployment-body.ts";
+import { deploymentServiceBodies } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,
-  connectionOf,
+  parseDeploymentConnection,
   requireReplaySchema,
 } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
-import { changeWithForecast } from "../expiry-forecast.ts";
-import { withMissedCalls } from "../missed-calls.ts";
+import { changeWithExpiryForecast } from "../expiry-forecast.ts";
+import { withCallsOnOldLimits } from "../missed-calls.ts";
 import { releaseOptionsOf, releaseSchema } from "../release-request.ts";
-import { requireReplay } from "../replay-check.ts";
+import { requireReplaySuccess } from "../replay-check.ts";
 import { type RouteReply, route } from "../route.ts";
 import { connectionAuditDetails } from "../route-audit-details.ts";
 
@@ -75,14 +75,14 @@ export const registerDeployment = route({
       );
     }
     const { registry } = services;
-    const connection = connectionOf(body);
+    const connection = parseDeploymentConnection(body);
     // Up to version 2 of the API, a registration replaces an existing deployment by default.
     const isForced = body.force ?? apiVersion === 2;
     const snapshot = registry.view();
     const known = findDeployment(snapshot.document, connection, registry.routingHeaders);
     const release = body.release ? releaseOptionsOf(body.release) : undefined;
     if (known !== undefined && !isForced) {
-      requireRepeatable(snapshot.document, known, release);
+      checkReregistration(snapshot.document, known, release);
       if (!body.dry_run) await awaitDeclaredLimits(services, known.services, snapshot);
       return reply(
         { outcome: "unchanged", deployment: known, snapshot, before: snapshot },
@@ -91,7 +91,8 @@ export const registerDeployment = route({
       );
     }
     const discovered = await discoverDeployment(services, connection, request);
-    if (body.require_replay) await requireReplay(services, { ...connection, discovered }, request);
+    if (body.require_replay)
+      await requireReplaySuccess(services, { ...connection, discovered }, request);
     const registration = {
       ...connection,
       metadata: body.metadata,
@@ -101,14 +102,18 @@ export const registerDeployment = route({
       release,
     };
     const plan = { isDryRun: body.dry_run, names: discovered.services.map(({ name }) => name) };
-    const { stored, ...outcome } = await changeWithForecast(services, plan, async (isDryRun) => {
-      const done = await registry.registerDeployment(registration, isDryRun);
-      // Stet may promote a deployment that is held for a gradual release without confirmation, so
-      // forecast object expiry as if it were promoted.
-      const { id, isHeld } = done.deployment;
-      const snapshot = isHeld ? registry.ifPromoted(done.snapshot, id) : done.snapshot;
-      return { ...done, snapshot, stored: done.snapshot };
-    });
+    const { stored, ...outcome } = await changeWithExpiryForecast(
+      services,
+      plan,
+      async (isDryRun) => {
+        const done = await registry.registerDeployment(registration, isDryRun);
+        // Stet may promote a deployment that is held for a gradual release without confirmation, so
+        // forecast object expiry as if it were promoted.
+        const { id, isHeld } = done.deployment;
+        const snapshot = isHeld ? registry.ifPromoted(done.snapshot, id) : done.snapshot;
+        return { ...done, snapshot, stored: done.snapshot };
+      },
+    );
     services.noteDeploymentChange();
     if (!body.dry_run) await awaitDeclaredLimits(services, outcome.deployment.services, snapshot);
     if (!body.dry_run) await awaitExpiryChange(services, snapshot);
@@ -133,13 +138,13 @@ async function reply(
     );
   }
   const release = currentReleaseOf(snapshot.document, deployment);
-  const described = servicesOf(deployment, snapshot, services.rules.view().rules);
+  const described = deploymentServiceBodies(deployment, snapshot, services.rules.view().rules);
   return {
     status: outcome === "created" || (outcome === "overwritten" && apiVersion === 2) ? 201 : 200,
     headers: { location: `deployments/${deployment.id}` },
     json: {
       id: deployment.id,
-      services: await withMissedCalls(services, described, { before, after: snapshot }),
+      services: await withCallsOnOldLimits(services, described, { before, after: snapshot }),
       min_protocol_version: deployment.minProtocolVersion,
       max_protocol_version: deployment.maxProtocolVersion,
       sdk_version: deployment.sdkVersion,

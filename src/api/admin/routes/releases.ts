@@ -6,7 +6,7 @@ import { z } from "zod";
 import type { ReleaseList, ReleaseReply } from "#core/api-types/releases";
 import { describeRelease } from "#runtime/releases/describe-release";
 import type { ReleaseController } from "#runtime/releases/release-controller";
-import { isRunning, type Release } from "#runtime/schema/release";
+import { isReleaseRunning, type Release } from "#runtime/schema/release";
 import {
   adjustRelease,
   applyReleaseDecision,
@@ -14,17 +14,17 @@ import {
 } from "#runtime/schema/release-changes";
 import type { AdminServices } from "../admin-services.ts";
 import { awaitDeclaredLimits, awaitExpiryChange } from "../declared-limits.ts";
-import { changeWithForecast } from "../expiry-forecast.ts";
+import { changeWithExpiryForecast } from "../expiry-forecast.ts";
 import { deploymentIdOf } from "../path-parameters.ts";
 import { releaseOptionsOf, releaseSchema } from "../release-request.ts";
 import { queryBoolean } from "../request-body.ts";
-import { routeWith } from "../route.ts";
+import { createRouteBuilder } from "../route.ts";
 
 export interface ReleaseServices extends AdminServices {
   readonly releases: Pick<ReleaseController, "inspect">;
 }
 
-const route = routeWith<ReleaseServices>();
+const route = createRouteBuilder<ReleaseServices>();
 
 export const RELEASES_PATH = "/stet/releases";
 const about = { subject: "deployments", tag: "deployment", refusesBodyIn: "json" } as const;
@@ -59,7 +59,9 @@ const listReleases = route({
     const releases = await Promise.all(
       all
         .toReversed()
-        .map((each) => (isRunning(each) ? inspected(services, each) : describeRelease(each))),
+        .map((each) =>
+          isReleaseRunning(each) ? inspected(services, each) : describeRelease(each),
+        ),
     );
     return { status: 200, json: { releases } satisfies ReleaseList };
   },
@@ -79,7 +81,9 @@ const getRelease = route({
   async handle({ params }, services) {
     const id = deploymentIdOf(params["deployment"]);
     const release = requireRelease((await services.registry.latest()).document, id);
-    const json = isRunning(release) ? await inspected(services, release) : describeRelease(release);
+    const json = isReleaseRunning(release)
+      ? await inspected(services, release)
+      : describeRelease(release);
     return { status: 200, json };
   },
 });
@@ -127,18 +131,22 @@ function ending(to: "promoted" | "rolled-back", names: { verb: string; id: strin
       const isPromoted = to === "promoted";
       const { services: names } = requireRelease(before.document, id);
       const plan = { isDryRun: query.dry_run === true, names: isPromoted ? names : [] };
-      const { snapshot, expiry } = await changeWithForecast(services, plan, async (isDryRun) => ({
-        snapshot: await registry.changeReleases(
-          (document, nowMs) =>
-            applyReleaseDecision(
-              document,
-              requireRelease(document, id),
-              { to, by: "operator" },
-              nowMs,
-            ),
-          isDryRun,
-        ),
-      }));
+      const { snapshot, expiry } = await changeWithExpiryForecast(
+        services,
+        plan,
+        async (isDryRun) => ({
+          snapshot: await registry.changeReleases(
+            (document, nowMs) =>
+              applyReleaseDecision(
+                document,
+                requireRelease(document, id),
+                { to, by: "operator" },
+                nowMs,
+              ),
+            isDryRun,
+          ),
+        }),
+      );
       const release = requireRelease(snapshot.document, id);
       if (plan.isDryRun) return { status: 200, json: { ...describeRelease(release), expiry } };
       const json = { ...(await inspected(services, release)), expiry };

@@ -1,10 +1,10 @@
 import { z } from "zod";
 import { deploymentNotFound, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { additionalHeadersSchema, connectionOf } from "../deployment-request.ts";
+import { additionalHeadersSchema, parseDeploymentConnection } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
-import { checkReplay, REPLAYED_CALLS, type ReplayCheck } from "../replay-check.ts";
+import { checkReplay, REPLAY_SAMPLE_SIZE_DEFAULT, type ReplayCheck } from "../replay-check.ts";
 import { route } from "../route.ts";
 import { addressWithoutQuery, connectionAuditDetails } from "../route-audit-details.ts";
 
@@ -24,10 +24,15 @@ const bodySchema = z.strictObject({
   services: z.array(z.string()).optional().describe("All of the deployment if left out"),
   invocations: z.array(z.string()).min(1).max(IDS_MAX).optional().describe("Only these, by id"),
   unfinished: z.boolean().default(false).describe("Leave out completed calls"),
-  sample: z.int().min(1).max(SAMPLE_MAX).default(REPLAYED_CALLS).describe("Calls to replay"),
+  sample: z
+    .int()
+    .min(1)
+    .max(SAMPLE_MAX)
+    .default(REPLAY_SAMPLE_SIZE_DEFAULT)
+    .describe("Calls to replay"),
 });
 
-export const replay = route({
+export const replayCheckRoute = route({
   method: "POST",
   path: "/stet/replay",
   operationId: "replay_calls",
@@ -76,7 +81,7 @@ function targetOf(
   if ([body.uri, body.arn, body.deployment].filter((each) => each !== undefined).length !== 1) {
     throw invalidField("uri", "give either the address of new code, or `deployment` with an id");
   }
-  if (body.deployment === undefined) return connectionOf(body);
+  if (body.deployment === undefined) return parseDeploymentConnection(body);
   const id = deploymentIdOf(body.deployment);
   const stored = registry.view().storedDeployment(id);
   if (stored === undefined) throw deploymentNotFound(id);

@@ -5,7 +5,7 @@
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
 import type { RouteReply, RouteRequest } from "../route.ts";
-import { type LiveQuery, matchesIfNoneMatch } from "../views/live-responses.ts";
+import { type LongPollQuery, matchesIfNoneMatch } from "../views/live-responses.ts";
 
 const WAIT_MS_MAX = 60_000;
 
@@ -18,7 +18,8 @@ export const waitParameterSchema = durationSchema().describe(
     "Without: how long to wait for the index, a second at most",
 );
 /** OpenAPI description of status 304 on a long-polling route. */
-export const NOT_MODIFIED = "The client has this answer: it has sent its etag as if-none-match";
+export const NOT_MODIFIED_DESCRIPTION =
+  "The client has this answer: it has sent its etag as if-none-match";
 
 type LiveRequest = RouteRequest<{ readonly wait?: number | undefined }, unknown>;
 
@@ -27,7 +28,7 @@ type LiveRequest = RouteRequest<{ readonly wait?: number | undefined }, unknown>
  * the response differs from the client's. Responds with 304 if it does not change in time.
  */
 export async function replyWithLongPoll(
-  liveQuery: LiveQuery,
+  liveQuery: LongPollQuery,
   { query, ifNoneMatch: known, signal }: LiveRequest,
   { live }: AdminServices,
 ): Promise<RouteReply> {

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { decodeJson } from "#base/json-bytes";
 import type { RerunReply } from "#core/api-types/views";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { toAdminError } from "../error-mapping.ts";
@@ -9,9 +9,14 @@ import { operationOutcome, outcomeOrThrow } from "../invocation-operation.ts";
 import { deploymentChoiceOf, invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
 import { queryPartition } from "../views/inspectors.ts";
-import type { KeptStateComparison, KeptStateQuery } from "../views/kept-state.ts";
-import { payloadOf } from "./call-handler.ts";
-import { findStep, resultFields, resultOf, stepField } from "./given-results.ts";
+import type { RerunStateComparison, RerunStateQuery } from "../views/kept-state.ts";
+import { parseCallInput } from "./call-handler.ts";
+import {
+  findStep,
+  parseOperatorResult,
+  resultFieldSchemas,
+  stepSelectorSchema,
+} from "./given-results.ts";
 import { readInvocation } from "./view-invocation.ts";
 
 const TAKES_RESULTS: ReadonlySet<string> = new Set(["run", "call", "signal"]);
@@ -27,11 +32,11 @@ export const rerunInvocation = route({
   summary: "Run an ended invocation again, from any step, with another input or result",
   tag: "invocation",
   body: z.strictObject({
-    step: stepField.describe(
+    step: stepSelectorSchema.describe(
       "Place in the journal, or name. Earlier steps keep their results. This one runs again, " +
         "or gets value or failure instead. Left out: all steps run again",
     ),
-    ...resultFields,
+    ...resultFieldSchemas,
     input: z.unknown().optional().describe("Any JSON; left out: the same input"),
     input_base64: z.base64().optional().describe("Instead of input, for other content types"),
     content_type: z.string().max(1_000).optional().describe("Left out: what the handler takes"),
@@ -66,7 +71,7 @@ export const rerunInvocation = route({
     if (!hasInput && body.content_type !== undefined) {
       throw invalidField("content_type", "it describes a new input, so give one");
     }
-    const input = hasInput ? payloadOf(body) : undefined;
+    const input = hasInput ? parseCallInput(body) : undefined;
     const inputType =
       input &&
       services.payloadRules.checkInput({ service, handler, payload: input }, body.content_type);
@@ -80,9 +85,9 @@ export const rerunInvocation = route({
       throw invalidField("step", `runs, calls and signals take a result, but this is ${kind}`);
     }
     const from = isGiven ? index : Math.max(0, index - 1);
-    const given = isGiven ? { index, result: resultOf(body, services) } : undefined;
+    const given = isGiven ? { index, result: parseOperatorResult(body, services) } : undefined;
     const isChecked = from > 0 && ended.service_type === "virtual-object" && !body.force;
-    const checksAtStart = isChecked && allows(services.format(), "checked-reruns");
+    const checksAtStart = isChecked && formatAllows(services.format(), "checked-reruns");
     if (isChecked) await requireSameState(services, { id, from }, checksAtStart);
     const request = {
       ...({ kind: "restart-invocation", invocationId: id, deployment } as const),
@@ -105,7 +110,7 @@ export const rerunInvocation = route({
  */
 async function requireSameState(
   { inspection }: AdminServices,
-  query: KeptStateQuery,
+  query: RerunStateQuery,
   checksAtStart: boolean,
 ): Promise<void> {
   const partitionId = inspection.partitionOf(query.id);
@@ -116,7 +121,7 @@ async function requireSameState(
     // A leader that runs the previous version does not support this query.
     if (checksAtStart || toAdminError(error)?.code !== "PARTITION_UNAVAILABLE") throw error;
   });
-  const kept = answer === undefined ? undefined : decodeJson<KeptStateComparison>(answer);
+  const kept = answer === undefined ? undefined : decodeJson<RerunStateComparison>(answer);
   if (kept !== undefined && kept.differences.length > 0) {
     const lines = [
       "Nothing was started: the state has changed since the kept steps used it.",

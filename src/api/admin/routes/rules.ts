@@ -2,7 +2,7 @@ import { z } from "zod";
 import type { PausedQueues } from "#core/api-types/server";
 import { ServerError } from "#core/errors/index";
 import { findWrittenPatternProblem, hashPattern } from "#core/model/flow/rule-pattern";
-import { type PartialRuleLimits, queueNumberIn } from "#core/model/index";
+import { type PartialRuleLimits, parseQueueNumber } from "#core/model/index";
 import {
   type FlowRule,
   findPatternProblem,
@@ -12,8 +12,8 @@ import {
 } from "#runtime/schema/index";
 import { invalidField } from "../admin-error.ts";
 import { queryBoolean } from "../request-body.ts";
-import { type RouteReply, routeWith } from "../route.ts";
-import { describeValue, wrongType } from "../shape-problem.ts";
+import { createRouteBuilder, type RouteReply } from "../route.ts";
+import { describeValue, wrongTypeMessage } from "../shape-problem.ts";
 
 export interface RuleServices {
   readonly rules: RuleRegistry;
@@ -26,7 +26,7 @@ export interface RuleServices {
 
 type Services = RuleServices & { readonly registry: SchemaRegistry };
 
-const route = routeWith<Services>();
+const route = createRouteBuilder<Services>();
 
 /**
  * Time that a write waits for the partitions to apply it. It is shorter than the CLI's request
@@ -57,12 +57,12 @@ const patternSchema = checkedBy(findPatternProblem);
 const writtenPatternSchema = checkedBy(findWrittenPatternProblem);
 
 const concurrencySchema = z
-  .number({ error: (issue) => wrongType(issue.input, "a nonzero u32") })
+  .number({ error: (issue) => wrongTypeMessage(issue.input, "a nonzero u32") })
   .refine((count) => Number.isInteger(count) && count >= 1 && count <= CONCURRENCY_MAX, {
     error: ({ input }) =>
       Number.isInteger(input)
         ? `invalid value: ${describeValue(input)}, expected a nonzero u32`
-        : wrongType(input, "a nonzero u32"),
+        : wrongTypeMessage(input, "a nonzero u32"),
   });
 
 const preconditionSchema = z
@@ -330,7 +330,7 @@ const changeQueue = (["pause", "resume"] as const).map((verb) =>
       const id = params["vqueue_id"] ?? "";
       const isShort = id.startsWith("vq_1") && id.length !== QUEUE_ID_LENGTH;
       if (isShort) throw invalidField("vqueue_id", "bad length");
-      if (queueNumberIn(id) === undefined) throw invalidField("vqueue_id", "bad format");
+      if (parseQueueNumber(id) === undefined) throw invalidField("vqueue_id", "bad format");
       await rules.setPaused(id, verb === "pause");
       return { status: 202 };
     },

@@ -1,5 +1,9 @@
 import { z } from "zod";
-import type { AppliedSet, ScheduleList, TriggerScheduleReply } from "#core/api-types/schedules";
+import type {
+  ApplyDeclaredSetReply,
+  ScheduleList,
+  TriggerScheduleReply,
+} from "#core/api-types/schedules";
 import { parseInvocationId, type ScheduleStatus, scheduleIdOf } from "#core/model/index";
 import type { Identity } from "#security/auth/identity";
 import { mayUse, seesPayloads } from "#security/permissions/roles";
@@ -8,7 +12,7 @@ import { queryBoolean, queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
 import { applyScheduleSetPlan, planScheduleSet } from "../schedules/apply-set.ts";
 import { pauseOrResumeSchedules } from "../schedules/pause-many.ts";
-import { printSchedule, printScheduleWithUpcoming } from "../schedules/print-schedule.ts";
+import { toScheduleReply, toScheduleReplyWithUpcoming } from "../schedules/print-schedule.ts";
 import { readDuration, readEndTime, readSchedule, readTime } from "../schedules/read-schedule.ts";
 import { scheduleSchema } from "../schedules/schedule-body.ts";
 import {
@@ -57,7 +61,7 @@ const listSchedules = route({
     const shown = found.slice(0, limit);
     const last = found.length > limit ? shown.at(-1) : undefined;
     const next_page = last === undefined ? null : scheduleIdOf(last.definition.name);
-    const printed = shown.map((status) => printSchedule(shownTo(identity, status)));
+    const printed = shown.map((status) => toScheduleReply(shownTo(identity, status)));
     return { status: 200, json: { schedules: printed, next_page } satisfies ScheduleList };
   },
 });
@@ -77,7 +81,7 @@ const getSchedule = route({
 
   async handle({ params, identity }, services) {
     const status = await findSchedule(services, params["name"] ?? "");
-    return { status: 200, json: printScheduleWithUpcoming(shownTo(identity, status)) };
+    return { status: 200, json: toScheduleReplyWithUpcoming(shownTo(identity, status)) };
   },
 });
 
@@ -112,7 +116,7 @@ const createSchedule = route({
     await putSchedule(services, readSchedule(body, scheduleContextOf(services, query.force)), 0);
     return {
       status: 201,
-      json: printScheduleWithUpcoming(await findSchedule(services, body.name)),
+      json: toScheduleReplyWithUpcoming(await findSchedule(services, body.name)),
     };
   },
 });
@@ -145,7 +149,7 @@ const replaceSchedule = route({
     }
     const definition = readSchedule({ ...body, name }, scheduleContextOf(services, query.force));
     await putSchedule(services, definition, query.revision);
-    return { status: 200, json: printScheduleWithUpcoming(await findSchedule(services, name)) };
+    return { status: 200, json: toScheduleReplyWithUpcoming(await findSchedule(services, name)) };
   },
 });
 
@@ -186,7 +190,7 @@ const pauses = (["pause", "resume"] as const).map((kind) =>
     async handle({ params }, services) {
       const { name = "" } = params;
       await changeSchedule(services, name, { kind });
-      return { status: 200, json: printScheduleWithUpcoming(await findSchedule(services, name)) };
+      return { status: 200, json: toScheduleReplyWithUpcoming(await findSchedule(services, name)) };
     },
   }),
 );
@@ -272,7 +276,7 @@ const backfillSchedule = route({
     if (endMs > nowMs) throw invalidField("end", "it has not come yet");
     const everyMs = readDuration("every", body.every);
     await changeSchedule(services, name, { kind: "backfill", startMs, endMs, everyMs });
-    return { status: 202, json: printScheduleWithUpcoming(await findSchedule(services, name)) };
+    return { status: 202, json: toScheduleReplyWithUpcoming(await findSchedule(services, name)) };
   },
 });
 
@@ -318,12 +322,13 @@ const putScheduleSet = route({
       scheduleContextOf(services, query.force),
     );
     const { changes } = plan;
-    if (query.dry_run === true) return { status: 200, json: { changes } satisfies AppliedSet };
+    if (query.dry_run === true)
+      return { status: 200, json: { changes } satisfies ApplyDeclaredSetReply };
     if (accept?.includes(NDJSON_CONTENT_TYPE)) {
       return { status: 200, stream: applyWithProgress(plan, services, { signal }) };
     }
     await applyScheduleSetPlan(plan, services, { signal });
-    return { status: 200, json: { changes } satisfies AppliedSet };
+    return { status: 200, json: { changes } satisfies ApplyDeclaredSetReply };
   },
 });
 

@@ -1,12 +1,12 @@
 import { z } from "zod";
 import { errorMessage } from "#base/error-message";
 import { revealHeaders } from "#base/secret";
-import { joinSegments } from "#base/url-path";
+import { joinPathSegments } from "#base/url-path";
 import { parseDeploymentId } from "#core/model/index";
 import type { SchemaSnapshot, StoredDeployment } from "#runtime/schema/index";
 import { AdminError, deploymentNotFound } from "../admin-error.ts";
 import type { DiscoverResponse } from "../discovery.ts";
-import { describeAnswer, withDeploymentUri } from "../discovery-failure.ts";
+import { describeErrorResponse, withDeploymentUri } from "../discovery-failure.ts";
 import { findService } from "../find-service.ts";
 import { type Route, route } from "../route.ts";
 
@@ -46,7 +46,7 @@ const querySchema = z.object({
  * Routes that convert between stored values and JSON, by forwarding the request to the service's
  * deployment.
  */
-export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
+export const serdeRoutes: readonly Route[] = Object.entries(DIRECTIONS).map(
   ([direction, { summary, headers }]) =>
     route({
       method: "POST",
@@ -71,7 +71,8 @@ export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
         const { uri, secretUri, httpVersion, lambda, additionalHeaders } = deployment;
         // Split at backslashes too: some servers treat a backslash as a slash, even when it is
         // encoded.
-        const path = `/${joinSegments(["serdes", service, direction, ...serde.split(/[/\\]/)])}`;
+        const segments = ["serdes", service, direction, ...serde.split(/[/\\]/)];
+        const path = `/${joinPathSegments(segments)}`;
         let answer: DiscoverResponse;
         try {
           answer = await post({
@@ -91,7 +92,7 @@ export const serdes: readonly Route[] = Object.entries(DIRECTIONS).map(
         const hint =
           "This might indicate the SDK doesn't support the serdes endpoint, or the serde name " +
           "doesn't exist. ";
-        throw failed(describeAnswer(answer, hint));
+        throw failed(describeErrorResponse(answer, hint));
       },
     }),
 );

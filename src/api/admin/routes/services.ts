@@ -8,19 +8,19 @@ import {
   type SettingValue,
 } from "#core/model/index";
 import { PERSISTENT_SETTINGS } from "#core/model/services/object-settings";
-import { currentReports, type SchemaSnapshot, ServiceReports } from "#runtime/schema/index";
+import { cachedServiceReports, type SchemaSnapshot, ServiceReports } from "#runtime/schema/index";
 import type { Identity } from "#security/auth/identity";
-import { viewOf } from "#security/permissions/view";
+import { clientViewOf } from "#security/permissions/view";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { awaitDeclaredLimits } from "../declared-limits.ts";
 import { durationSchema } from "../duration-schema.ts";
-import { forecastChange } from "../expiry-forecast.ts";
+import { forecastExpiryChange } from "../expiry-forecast.ts";
 import { findService } from "../find-service.ts";
-import { withMissedCalls } from "../missed-calls.ts";
+import { withCallsOnOldLimits } from "../missed-calls.ts";
 import { route } from "../route.ts";
 import { handlerBody, serviceBody } from "../service-body.ts";
-import { settingsOf } from "../views/service-settings.ts";
+import { listServiceSettings } from "../views/service-settings.ts";
 import { requireRulesApplied } from "./rules.ts";
 
 const FIELDS_CHARACTERS_MAX = 2_000;
@@ -38,8 +38,10 @@ const about = {
  * client with access restrictions, which sees only some rules and services.
  */
 function reportsFor(identity: Identity, { rules }: AdminServices, snapshot: SchemaSnapshot) {
-  const seesAll = viewOf(identity).limits === undefined;
-  return seesAll ? currentReports(snapshot, rules.view()) : new ServiceReports(snapshot, undefined);
+  const seesAll = clientViewOf(identity).limits === undefined;
+  return seesAll
+    ? cachedServiceReports(snapshot, rules.view())
+    : new ServiceReports(snapshot, undefined);
 }
 
 export const listServices = route({
@@ -141,8 +143,8 @@ export const modifyService = route({
     if (isDryRun) {
       const reports = reportsFor(identity, services, changed);
       const planned = serviceBody(findService(changed, name), changed, reports);
-      const expiry = await forecastChange(services, before, changed);
-      const [json] = await withMissedCalls(services, [planned], { before, after: changed });
+      const expiry = await forecastExpiryChange(services, before, changed);
+      const [json] = await withCallsOnOldLimits(services, [planned], { before, after: changed });
       return { status: 200, json: { ...json, expiry } };
     }
     const snapshot = registry.view();
@@ -154,7 +156,7 @@ export const modifyService = route({
     if (namesExpiry) await requireRulesApplied(services.awaitLimits);
     else await awaitDeclaredLimits(services, [latest.service], before);
     const described = serviceBody(latest, snapshot, reportsFor(identity, services, snapshot));
-    const [json] = await withMissedCalls(services, [described], { before, after: changed });
+    const [json] = await withCallsOnOldLimits(services, [described], { before, after: changed });
     return { status: 200, json };
   },
 });
@@ -231,7 +233,7 @@ export const viewSettings = route({
   handle({ params }, { registry }) {
     const snapshot = registry.view();
     const latest = findService(snapshot, params["service"]);
-    const json: ServiceSettings = { settings: settingsOf(latest, snapshot.defaults) };
+    const json: ServiceSettings = { settings: listServiceSettings(latest, snapshot.defaults) };
     return { status: 200, json };
   },
 });

@@ -5,7 +5,7 @@ import type {
   DeviceSession,
   DeviceSignInStart,
   ProviderList,
-  SignedIn,
+  SignInSession,
   SignInStart,
 } from "#core/api-types/access";
 import { ServerError } from "#core/errors/index";
@@ -19,10 +19,10 @@ import {
   signInAttemptCookie,
   signInProblemCookie,
 } from "../cookies.ts";
-import { routeWith } from "../route.ts";
+import { createRouteBuilder } from "../route.ts";
 import type { AccessServices } from "./access.ts";
 
-const route = routeWith<AccessServices>();
+const route = createRouteBuilder<AccessServices>();
 
 /** These routes are open to anyone, since a client that is signing in is not authenticated yet. */
 const about = { subject: "server", access: "read", tag: "access" } as const;
@@ -206,7 +206,7 @@ function signInsOf({ oidc }: AccessServices) {
   throw new AdminError("NOT_FOUND", "This node knows no identity provider");
 }
 
-function print({ session, secret }: FinishedSignIn): SignedIn {
+function print({ session, secret }: FinishedSignIn): SignInSession {
   const { name, roles, grants, expiresAtMs } = session;
   return { name, roles, grants, token: secret, expires_at: new Date(expiresAtMs).toISOString() };
 }

@@ -2,7 +2,11 @@
 import { z } from "zod";
 import { assertPresent } from "#base/assert";
 import { printJson } from "#base/json-text";
-import type { CreatedLink, RotatedSigningKey, SharedStream } from "#core/api-types/access";
+import type {
+  CreatedSignedLink,
+  CreatedStreamToken,
+  RotatedSigningKey,
+} from "#core/api-types/access";
 import {
   findAddressProblem,
   formatStreamAddress,
@@ -10,28 +14,28 @@ import {
   type StreamAddress,
   streamPathOf,
 } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { requireCopiesCurrent } from "#platform/documents/document-copies";
 import { HandlerCache } from "#runtime/calls/handler-cache";
-import { outsideLimits } from "#runtime/partition/index";
+import { outsideRestrictionsError } from "#runtime/partition/index";
 import {
-  nameOfLink,
-  printLink,
+  linkTargetName,
   readLinkGrant,
-  shortenLink,
   subjectOfLink,
+  toLinkReply,
+  toShortLinkGrant,
 } from "#runtime/streams/link-grants";
-import { readGrantMs } from "#runtime/streams/parameters";
+import { parseTokenLifetimeMs } from "#runtime/streams/parameters";
 import type { StreamService } from "#runtime/streams/stream-service";
 import type { VerifiedIdentity } from "#security/auth/identity";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { mayUse } from "#security/permissions/roles";
-import { isPrefixWithin, isWithinRestrictions } from "#security/permissions/token-restrictions";
+import { isKeyPrefixAllowed, isWithinRestrictions } from "#security/permissions/token-restrictions";
 import type { SignedGrant } from "#security/signing/grant";
 import type { SigningKeys } from "#security/signing/signing-keys";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { routeWith } from "../route.ts";
+import { createRouteBuilder } from "../route.ts";
 
 export interface SigningServices {
   readonly signing: {
@@ -42,7 +46,7 @@ export interface SigningServices {
 
 type Services = SigningServices & AdminServices;
 
-const route = routeWith<Services>();
+const route = createRouteBuilder<Services>();
 const text = z.string().optional();
 const expiresIn = text.describe("Such as 90m or 7d; an hour if left out, and at most 366 days");
 /**
@@ -76,12 +80,12 @@ const createStreamToken = route({
   async handle({ body, identity }, services) {
     const { access: kind, prefix } = body;
     const address = addressOf(body);
-    const lastsMs = readGrantMs(body.expires_in);
+    const lastsMs = parseTokenLifetimeMs(body.expires_in);
     if (typeof lastsMs === "string") throw new AdminError("INVALID_ARGUMENT", lastsMs);
     const { limits, roles } = identity;
     const owner = { service: STREAMS_SERVICE, scope: address.scope, key: address.name };
-    const fits = prefix === undefined ? isWithinRestrictions : isPrefixWithin;
-    if (limits !== undefined && !fits(limits, owner)) throw outsideLimits(limits);
+    const fits = prefix === undefined ? isWithinRestrictions : isKeyPrefixAllowed;
+    if (limits !== undefined && !fits(limits, owner)) throw outsideRestrictionsError(limits);
     if (kind === "append" && !mayUse(roles, INGRESS_OPERATIONS.call)) {
       const text = "A token that appends needs the role admin, or operator together with caller";
       throw new AdminError("ROLE_INSUFFICIENT", text);
@@ -89,7 +93,7 @@ const createStreamToken = route({
     const expiresAtMs = limitExpiry(services.clock.nowMs() + lastsMs, identity, services);
     const isPrefix = prefix !== undefined || undefined;
     const token = sign({ kind, ...address, isPrefix, expiresAtMs }, services);
-    const json: SharedStream = { token, expires_at: new Date(expiresAtMs).toISOString() };
+    const json: CreatedStreamToken = { token, expires_at: new Date(expiresAtMs).toISOString() };
     if (isPrefix) return { status: 201, json };
     await ensureStream(address, services);
     return { status: 201, json: { path: `${streamPathOf(address)}?token=${token}`, ...json } };
@@ -154,7 +158,7 @@ const createLink = route({
     const { limits } = identity;
     const { workflow: service, key, scope } = members;
     if (limits && service !== undefined && !isWithinRestrictions(limits, { service, key, scope })) {
-      throw outsideLimits(limits);
+      throw outsideRestrictionsError(limits);
     }
     const handlers = new HandlerCache(() => services.registry.view());
     const requested = readLinkGrant(
@@ -170,7 +174,7 @@ const createLink = route({
     // may not see.
     const { invocationId } = subjectOfLink(requested.target);
     const found = await services.partitions.progress({ invocationId, known: undefined });
-    const name = nameOfLink(requested.target);
+    const name = linkTargetName(requested.target);
     if (found === undefined) {
       throw new AdminError("INVOCATION_NOT_FOUND", `There is no invocation for '${name}'`);
     }
@@ -181,8 +185,8 @@ const createLink = route({
       ...requested,
       expiresAtMs: limitExpiry(requested.expiresAtMs, identity, services),
     };
-    const token = sign(shortenLink(grant, services.format()), services);
-    return { status: 201, json: printLink(grant, token) satisfies CreatedLink };
+    const token = sign(toShortLinkGrant(grant, services.format()), services);
+    return { status: 201, json: toLinkReply(grant, token) satisfies CreatedSignedLink };
   },
 });
 
@@ -232,7 +236,7 @@ function sign(grant: SignedGrant, services: Services): string {
 }
 
 function requireKeys({ format, signing }: Services): void {
-  if (!allows(format(), "streams")) {
+  if (!formatAllows(format(), "streams")) {
     const text = 'Tokens and links can be signed after "stet cluster finish-upgrade"';
     throw new AdminError("UPGRADE_UNFINISHED", text);
   }

@@ -7,13 +7,13 @@ import { subscriptionBody } from "#connectors/subscriptions/describe";
 import { nameOfStream, type SeekTarget } from "#connectors/subscriptions/source";
 import type { SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import { parseResourceId } from "#core/model/index";
-import { type Route, routeWith } from "../route.ts";
+import { createRouteBuilder, type Route } from "../route.ts";
 
 export interface SubscriptionServices {
   readonly subscriptions: SubscriptionService;
 }
 
-const route = routeWith<SubscriptionServices>();
+const route = createRouteBuilder<SubscriptionServices>();
 
 const about = { subject: "deployments", tag: "subscription" } as const;
 const ONE = "/subscriptions/{subscription}";

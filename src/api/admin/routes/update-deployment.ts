@@ -5,14 +5,14 @@ import { awaitDeclaredLimits, awaitExpiryChange } from "../declared-limits.ts";
 import { deploymentDetails } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,
-  connectionOf,
+  parseDeploymentConnection,
   requireReplaySchema,
 } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
-import { changeWithForecast } from "../expiry-forecast.ts";
-import { withMissedCalls } from "../missed-calls.ts";
+import { changeWithExpiryForecast } from "../expiry-forecast.ts";
+import { withCallsOnOldLimits } from "../missed-calls.ts";
 import { deploymentIdOf } from "../path-parameters.ts";
-import { requireReplay } from "../replay-check.ts";
+import { requireReplaySuccess } from "../replay-check.ts";
 import { type RouteReply, type RouteRequest, route } from "../route.ts";
 import { connectionAuditDetails } from "../route-audit-details.ts";
 
@@ -96,23 +96,23 @@ async function update(
   if (!isChange) {
     return { status: 200, json: deploymentDetails(present, snapshot, { rules }) };
   }
-  const connection = connectionOf(body, present);
+  const connection = parseDeploymentConnection(body, present);
   const discovered = await discoverDeployment(services, connection, request);
   if (body.require_replay) {
     // Replay only this deployment's calls, since the update does not affect those of other
     // deployments.
     const calls = { onlyDeployment: id, services: present.services.map(({ name }) => name) };
-    await requireReplay(services, { ...connection, discovered, ...calls }, request);
+    await requireReplaySuccess(services, { ...connection, discovered, ...calls }, request);
   }
   const change = { ...connection, id, discovered, isOverwriting: body.overwrite };
   const plan = { isDryRun: body.dry_run, names: discovered.services.map(({ name }) => name) };
-  const updated = await changeWithForecast(services, plan, (isDryRun) =>
+  const updated = await changeWithExpiryForecast(services, plan, (isDryRun) =>
     registry.updateDeployment(change, isDryRun),
   );
   if (!body.dry_run) await awaitDeclaredLimits(services, updated.deployment.services, snapshot);
   if (!body.dry_run) await awaitExpiryChange(services, snapshot);
   const details = deploymentDetails(updated.deployment, updated.snapshot, { rules });
   const changed = { before: snapshot, after: updated.snapshot };
-  const described = await withMissedCalls(services, details.services, changed);
+  const described = await withCallsOnOldLimits(services, details.services, changed);
   return { status: 200, json: { ...details, services: described, expiry: updated.expiry } };
 }

@@ -16,7 +16,7 @@ export function encodedJsonReply(bytes: Uint8Array): RouteReply {
 }
 
 /** Returns the error for an invocation that does not exist or is no longer retained. */
-export function unknownInvocation(id: InvocationId): AdminError {
+export function invocationNotFoundError(id: InvocationId): AdminError {
   return new AdminError("INVOCATION_NOT_FOUND", `The invocation '${id}' is unknown, or forgotten`);
 }
 
@@ -27,7 +27,7 @@ export async function readInvocation(
 ): Promise<InvocationView> {
   const partitionId = inspection.partitionOf(id);
   const view = await queryPartition(inspection, "console.invocation", { partitionId, id });
-  if (view === undefined) throw unknownInvocation(id);
+  if (view === undefined) throw invocationNotFoundError(id);
   return decodeJson<InvocationView>(view);
 }
 

@@ -5,7 +5,7 @@ import { queryNumber } from "../request-body.ts";
 import { type Route, type RouteReply, route } from "../route.ts";
 import { queryPartition } from "../views/inspectors.ts";
 import { previewOf } from "../views/payload-preview.ts";
-import { encodedJsonReply, unknownInvocation } from "./view-invocation.ts";
+import { encodedJsonReply, invocationNotFoundError } from "./view-invocation.ts";
 
 const STEPS_MAX = 5_000;
 const PREVIEW_DEFAULT = 120;
@@ -43,7 +43,7 @@ const viewJournal = route({
     const partitionId = inspection.partitionOf(id);
     const journalQuery = { partitionId, id, from, limit, previewBytes };
     const view = await queryPartition(inspection, "console.journal", journalQuery);
-    if (view === undefined) throw unknownInvocation(id);
+    if (view === undefined) throw invocationNotFoundError(id);
     return encodedJsonReply(view);
   },
 });

@@ -10,7 +10,7 @@ import { queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
 import { queryPartition } from "../views/inspectors.ts";
 import type { ObjectsQuery, ObjectsResponse } from "../views/object-list.ts";
-import { NOT_MODIFIED, replyWithLongPoll, waitParameterSchema } from "./reply-live.ts";
+import { NOT_MODIFIED_DESCRIPTION, replyWithLongPoll, waitParameterSchema } from "./reply-live.ts";
 import { encodedJsonReply } from "./view-invocation.ts";
 import { attachmentReply } from "./view-journal.ts";
 
@@ -41,7 +41,7 @@ const listObjects = route({
   }),
   replies: {
     200: "Objects, and next_page unless these are the last; a page may be empty",
-    304: NOT_MODIFIED,
+    304: NOT_MODIFIED_DESCRIPTION,
   },
   errors: [400, 404, 429, 500, 503],
   records: "nothing",

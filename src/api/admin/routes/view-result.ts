@@ -6,7 +6,7 @@ import { invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
 import { queryPartition } from "../views/inspectors.ts";
 import type { PayloadsResponse } from "../views/whole-payloads.ts";
-import { unknownInvocation } from "./view-invocation.ts";
+import { invocationNotFoundError } from "./view-invocation.ts";
 
 const IDS_MAX = 100;
 const PAGE_BYTES = 4 * 1024 * 1024;
@@ -29,7 +29,7 @@ export const viewResult = route({
     const request = { kind: "get-invocation-output", invocationId } as const;
     const reply = await partitions.request(invocationId, request);
     if (reply.kind === "not-completed") return { status: 200, json: {} };
-    if (reply.kind !== "result") throw unknownInvocation(invocationId);
+    if (reply.kind !== "result") throw invocationNotFoundError(invocationId);
     const { result } = reply;
     const json: InvocationOutcome =
       result.kind === "success"

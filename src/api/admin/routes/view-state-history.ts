@@ -6,7 +6,7 @@ import { queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
 import { queryPartition } from "../views/inspectors.ts";
 import { searchInvocations } from "../views/search-invocations.ts";
-import { encodedJsonReply, readInvocation, unknownInvocation } from "./view-invocation.ts";
+import { encodedJsonReply, invocationNotFoundError, readInvocation } from "./view-invocation.ts";
 
 /** Maximum invocations of the same key that are read on each side of the requested invocation. */
 const NEIGHBOURS_MAX = 100;
@@ -63,7 +63,7 @@ export const viewStateHistory = route({
       partitionId,
       ...historyQuery,
     });
-    if (view === undefined) throw unknownInvocation(id);
+    if (view === undefined) throw invocationNotFoundError(id);
     return encodedJsonReply(view);
   },
 });

@@ -7,10 +7,10 @@ import { z } from "zod";
 import { decodeJson } from "#base/json-bytes";
 import type {
   ListedStream,
-  ShownMessage,
   StreamDetails,
   StreamList,
   StreamMessagePage,
+  StreamMessageView,
 } from "#core/api-types/streams";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import {
@@ -27,16 +27,20 @@ import {
   streamIdOf,
 } from "#core/model/index";
 import { splitMessages } from "#core/model/streams/split-messages";
-import { allows } from "#core/records/formats";
-import { notFound } from "#core/state-machine/streams/stream-edit";
-import { outsideLimits } from "#runtime/partition/index";
-import type { ReadAppend, StreamRead, StreamService } from "#runtime/streams/stream-service";
+import { formatAllows } from "#core/records/formats";
+import { streamNotFoundRefusal } from "#core/state-machine/streams/stream-edit";
+import { outsideRestrictionsError } from "#runtime/partition/index";
+import type {
+  StreamPageChunk,
+  StreamReadOptions,
+  StreamService,
+} from "#runtime/streams/stream-service";
 import { seesStream } from "#security/permissions/stream-visibility";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { queryNumber } from "../request-body.ts";
-import { type RouteRequest, routeWith } from "../route.ts";
+import { createRouteBuilder, type RouteRequest } from "../route.ts";
 import { queryPartition } from "../views/inspectors.ts";
 import type { StreamsQuery, StreamsResponse } from "../views/stream-view.ts";
 
@@ -44,7 +48,7 @@ export interface StreamViewServices {
   readonly streamService: Pick<StreamService, "read" | "write">;
 }
 
-const route = routeWith<AdminServices & StreamViewServices>();
+const route = createRouteBuilder<AdminServices & StreamViewServices>();
 const about = { subject: "state", keepsLimits: true, tag: "stream" } as const;
 /**
  * A stream can have any name, so names get a separate path prefix that cannot collide with other
@@ -162,7 +166,7 @@ const viewStream = route({
     const id = streamIdOf(address);
     const partitionId = inspection.partitionOf(id);
     const found = await queryPartition(inspection, "console.stream", { partitionId, id });
-    if (found === undefined) throw refused(notFound(address));
+    if (found === undefined) throw refused(streamNotFoundRefusal(address));
     const stream = decodeJson<StreamDetails>(found);
     if (request.identity.limits === undefined) return { status: 200, json: stream };
     // For a token with access restrictions, `partitions` finds only the invocations that the token
@@ -230,7 +234,7 @@ async function startOf(
   { offset, last }: { readonly offset?: string | undefined; readonly last?: number | undefined },
   address: StreamAddress,
   { inspection }: AdminServices,
-): Promise<StreamRead["from"]> {
+): Promise<StreamReadOptions["from"]> {
   if (last !== undefined) {
     if (offset !== undefined) throw invalidField("last", "give it or an offset, and not both");
     const id = streamIdOf(address);
@@ -244,7 +248,7 @@ async function startOf(
   throw invalidField("offset", "expected -1, now, or an offset that this stream has returned");
 }
 
-function showAppend({ data, count, drop }: ReadAppend, isJson: boolean): ShownMessage[] {
+function showAppend({ data, count, drop }: StreamPageChunk, isJson: boolean): StreamMessageView[] {
   return (isJson && count > 1 ? splitMessages(data) : [data]).map((message) => {
     const bytes = Buffer.from(message.buffer, message.byteOffset, message.length);
     if (!isUtf8(bytes)) return { base64: bytes.toString("base64") };
@@ -282,7 +286,7 @@ function addressOf(
   requireFormat(services);
   const address = parseStreamAddress(params["stream"] ?? "");
   if (typeof address === "string") throw invalidField("stream", address);
-  if (limits !== undefined && !seesStream(limits, address)) throw outsideLimits(limits);
+  if (limits !== undefined && !seesStream(limits, address)) throw outsideRestrictionsError(limits);
   return address;
 }
 
@@ -291,7 +295,7 @@ function addressOf(
  * respond to them.
  */
 function requireFormat({ format }: AdminServices): void {
-  if (allows(format(), "streams")) return;
+  if (formatAllows(format(), "streams")) return;
   const text = 'Streams can be used after "stet cluster finish-upgrade"';
   throw new AdminError("UPGRADE_UNFINISHED", text);
 }

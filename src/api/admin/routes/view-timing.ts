@@ -3,7 +3,7 @@ import { AdminError, serviceNotFound } from "../admin-error.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
 import { viewTiming } from "../views/timing-view.ts";
-import { sampleHandlerRuns, usualStepsIn } from "../views/usual-steps.ts";
+import { sampleHandlerRuns, typicalStepTimings } from "../views/usual-steps.ts";
 import { readInvocation } from "./view-invocation.ts";
 
 const about = {
@@ -48,7 +48,7 @@ const getSteps = route({
     }
     return {
       status: 200,
-      json: usualStepsIn(await sampleHandlerRuns({ service, handler }, services)),
+      json: typicalStepTimings(await sampleHandlerRuns({ service, handler }, services)),
     };
   },
 });

@@ -1,9 +1,9 @@
-import { layOutJson, printJson } from "#base/json-text";
-import type { SetChange } from "#core/api-types/schedules";
+import { printJson, reformatJson } from "#base/json-text";
+import type { DeclaredSetChange } from "#core/api-types/schedules";
 import type { ScheduleDefinition } from "#core/model/index";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { printDefinition } from "./print-schedule.ts";
+import { toScheduleDefinitionJson } from "./print-schedule.ts";
 import { readSchedule, type ScheduleContext } from "./read-schedule.ts";
 import type { ScheduleBody } from "./schedule-body.ts";
 import { changeSchedule, putSchedule, type ScheduleServices } from "./stored-schedules.ts";
@@ -22,7 +22,7 @@ export interface DeclaredScheduleSet {
 
 /** The changes that make the stored schedules of a set match the declared schedules. */
 export interface ScheduleSetPlan {
-  readonly changes: readonly SetChange[];
+  readonly changes: readonly DeclaredSetChange[];
   /** Definitions to write, by schedule name. An undefined value deletes the schedule. */
   readonly writes: ReadonlyMap<string, ScheduleDefinition | undefined>;
 }
@@ -138,10 +138,10 @@ function refuseForeign(
 function compare(
   definition: ScheduleDefinition,
   stored: ScheduleDefinition | undefined,
-): SetChange {
+): DeclaredSetChange {
   const { name } = definition;
   if (stored === undefined) return { name, change: "created" };
-  const [before, after] = [printDefinition(stored), printDefinition(definition)];
+  const [before, after] = [toScheduleDefinitionJson(stored), toScheduleDefinitionJson(definition)];
   const keys = new Set([...Object.keys(before), ...Object.keys(after)]);
   const fields = [...keys].filter((key) => {
     const field = key as keyof ScheduleBody;
@@ -152,5 +152,5 @@ function compare(
 
 /** Compares two JSON texts, ignoring whitespace between tokens. */
 function isSame(left: string, right: string): boolean {
-  return left === right || layOutJson(left) === layOutJson(right);
+  return left === right || reformatJson(left) === reformatJson(right);
 }

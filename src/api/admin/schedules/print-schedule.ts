@@ -1,7 +1,11 @@
 import { formatDuration } from "#base/duration";
 import { isJson, JsonText } from "#base/json-text";
-import { encodeSegment } from "#base/url-path";
-import type { FiringReply, FiringResult, ScheduleReply } from "#core/api-types/schedules";
+import { encodePathSegment } from "#base/url-path";
+import type {
+  ScheduleFiringReply,
+  ScheduleFiringResult,
+  ScheduleReply,
+} from "#core/api-types/schedules";
 import {
   DUE_PLACEHOLDER,
   formatTime,
@@ -25,14 +29,14 @@ const UPCOMING_MAX = 5;
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
 /** Converts a definition to the JSON form that clients send, leaving out default values. */
-export function printDefinition(definition: ScheduleDefinition): ScheduleBody {
+export function toScheduleDefinitionJson(definition: ScheduleDefinition): ScheduleBody {
   const { name, set, call, startMs, endMs, callsMax, jitterMs } = definition;
   const { overlap, catchUp, catchUpWindowMs, failuresMax } = definition;
   const body = {
     name,
     set,
     call: [call.service, ...(call.key === undefined ? [] : [call.key]), call.handler]
-      .map((segment) => encodeSegment(segment).replaceAll("%7Bdue%7D", DUE_PLACEHOLDER))
+      .map((segment) => encodePathSegment(segment).replaceAll("%7Bdue%7D", DUE_PLACEHOLDER))
       .join("/"),
     ...printInput(definition),
     scope: call.scope,
@@ -83,7 +87,7 @@ function printTiming({ timing }: ScheduleDefinition): Partial<ScheduleBody> {
 }
 
 /** Converts a schedule's definition, state and results to the API's JSON form. */
-export function printSchedule(status: ScheduleStatus): ScheduleReply {
+export function toScheduleReply(status: ScheduleStatus): ScheduleReply {
   const { definition, pause, next, backfill, running, waiting, results } = status;
   return {
     name: definition.name,
@@ -105,7 +109,7 @@ export function printSchedule(status: ScheduleStatus): ScheduleReply {
     revision: status.revision,
     created_at: formatTime(status.createdAtMs),
     modified_at: formatTime(status.modifiedAtMs),
-    definition: printDefinition(definition),
+    definition: toScheduleDefinitionJson(definition),
   };
 }
 
@@ -113,8 +117,8 @@ export function printSchedule(status: ScheduleStatus): ScheduleReply {
  * Converts a schedule to the API's JSON form, and adds its upcoming due times. Lists leave those
  * out.
  */
-export function printScheduleWithUpcoming(status: ScheduleStatus): ScheduleReply {
-  return { ...printSchedule(status), upcoming: upcomingOf(status).map(formatTime) };
+export function toScheduleReplyWithUpcoming(status: ScheduleStatus): ScheduleReply {
+  return { ...toScheduleReply(status), upcoming: upcomingOf(status).map(formatTime) };
 }
 
 /** Returns the next due times, or none while the schedule is paused. */
@@ -130,7 +134,7 @@ function upcomingOf({ definition, next, pause, dueCallCount }: ScheduleStatus): 
   return times;
 }
 
-function printFiring({ dueMs, cause }: ScheduleFiring): FiringReply {
+function printFiring({ dueMs, cause }: ScheduleFiring): ScheduleFiringReply {
   return { due: formatTime(dueMs), cause };
 }
 
@@ -139,7 +143,7 @@ function printRun(run: ScheduleRun) {
   return { ...printFiring(run), invocation_id, started_at: formatTime(startedAtMs) };
 }
 
-function printResult(result: ScheduleResult): FiringResult {
+function printResult(result: ScheduleResult): ScheduleFiringResult {
   const { outcome, atMs, invocationId, reason, untilMs } = result;
   return {
     ...printFiring(result),

@@ -1,6 +1,6 @@
 import { parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
-import { printJson, splitObject } from "#base/json-text";
+import { printJson, splitJsonObject } from "#base/json-text";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import {
   DUE_PLACEHOLDER,
@@ -9,9 +9,9 @@ import {
   type ScheduledCallee,
   type ScheduleTiming,
 } from "#core/model/index";
-import { dueAfter, findCronProblem, parseLocalTime } from "#core/schedules/index";
+import { findCronProblem, firstDueTimeAfter, parseLocalTime } from "#core/schedules/index";
 import { parseDateMs } from "#platform/parse-date";
-import { findFlow } from "#runtime/calls/call-flow";
+import { readCallFlowControl } from "#runtime/calls/call-flow";
 import { findHandler } from "#runtime/calls/handler-cache";
 import { checkLimitKey } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
@@ -110,7 +110,7 @@ function readPayload({ json, body, due_member: dueMember }: ScheduleBody): Uint8
     const isObject = given?.startsWith("{") === true;
     if (given !== undefined && !isObject) throw invalidField("due_member", "json is no object");
     if (body !== undefined) throw invalidField("due_member", "it needs json instead of body");
-    if (isObject && splitObject(given).some(([name]) => name === dueMember)) {
+    if (isObject && splitJsonObject(given).some(([name]) => name === dueMember)) {
       throw invalidField("due_member", `json has a member "${dueMember}" already`);
     }
   }
@@ -156,7 +156,7 @@ function readTiming(
     const problem = findCronProblem(cron);
     if (problem !== undefined) throw invalidField("cron", problem);
     try {
-      dueAfter(timing, nowMs);
+      firstDueTimeAfter(timing, nowMs);
     } catch (error) {
       throw invalidField("cron", (error as Error).message.replace("CronPattern: ", ""));
     }
@@ -223,8 +223,13 @@ function checkDueTimes({ timing, startMs, endMs }: ScheduleDefinition, nowMs: nu
   }
   // Fast path: a schedule without start or end is valid if it has a future due time. Other
   // schedules are checked below, and may have only past due times.
-  if (startMs === undefined && endMs === undefined && dueAfter(timing, nowMs) !== undefined) return;
-  const firstMs = dueAfter(timing, (startMs ?? 0) - 1);
+  if (
+    startMs === undefined &&
+    endMs === undefined &&
+    firstDueTimeAfter(timing, nowMs) !== undefined
+  )
+    return;
+  const firstMs = firstDueTimeAfter(timing, (startMs ?? 0) - 1);
   const field = timing.kind === "cron" ? "cron" : timing.kind === "dates" ? "at" : "every";
   if (firstMs === undefined) throw invalidField(field, "no such time ever comes");
   if (endMs !== undefined && firstMs > endMs) throw invalidField("end", "nothing is due before it");
@@ -257,6 +262,6 @@ function checkCallee({ call, callsMax, timing }: ScheduleDefinition, schema: Sch
     const reason = `a workflow runs once for each key: put ${DUE_PLACEHOLDER} into it`;
     throw invalidField("call", `${reason}, as in ${example}`);
   }
-  const found = findFlow(entry, call);
+  const found = readCallFlowControl(entry, call);
   if (found?.problem !== undefined) throw invalidField("call", found.problem);
 }

@@ -2,7 +2,7 @@
  * Streams the progress of applying a set of schedules, as lines of JSON. The last line has the
  * outcome.
  */
-import type { AppliedSet } from "#core/api-types/schedules";
+import type { ApplyDeclaredSetReply } from "#core/api-types/schedules";
 import type { AdminServices } from "../admin-services.ts";
 import { toAdminError } from "../error-mapping.ts";
 import type { ReplyStream } from "../route.ts";
@@ -29,7 +29,7 @@ async function* linesOf(
 ): AsyncGenerator<Uint8Array> {
   let done = 0;
   const onWritten = (): void => void done++;
-  const ended: Promise<AppliedSet> = applyScheduleSetPlan(plan, services, {
+  const ended: Promise<ApplyDeclaredSetReply> = applyScheduleSetPlan(plan, services, {
     signal,
     onWritten,
   }).then(

@@ -4,7 +4,7 @@ import type { InvocationList, ListedInvocation, PayloadSummary } from "#core/api
 import type { FilterTerm, TextPattern } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 import type { PartitionInspection } from "#runtime/partition/index";
-import type { ListSources } from "./describe-listed.ts";
+import type { ListDescriptionSources } from "./describe-listed.ts";
 import { queryPartition } from "./inspectors.ts";
 import type { PayloadSummaries, PayloadSummaryQuery } from "./payload-summaries.ts";
 
@@ -29,7 +29,7 @@ const newKnown = (): Known => ({ lines: new Map(), untilMs: 0 });
 export async function addPayloadSummaries(
   list: InvocationList,
   terms: readonly FilterTerm[],
-  { inspection, registry, caches }: ListSources,
+  { inspection, registry, caches }: ListDescriptionSources,
 ): Promise<InvocationList> {
   const searched = { input: patternsIn(terms, "input"), result: patternsIn(terms, "result") };
   const known = linesOf(caches.of(inspection, newKnown), Date.parse(list.as_of));

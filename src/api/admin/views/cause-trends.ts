@@ -19,7 +19,7 @@ const RATE_DIFFERENCE_MIN = 3;
 /** The highest count seen in each minute, keyed by minutes since the epoch. */
 type Peaks = Map<number, number>;
 
-export class CauseTrends {
+export class FailureCauseTrends {
   #peaks = new Map<string, Peaks>();
 
   /**

@@ -14,7 +14,7 @@ const WAITS = {
 } as const;
 
 /** @param id id of the waiting call */
-export function describeGroupWait(
+export function describeCallGroupWait(
   wait: Extract<WaitingFor, { readonly kind: "group" }>,
   id: string,
   nowMs: number,

@@ -2,12 +2,12 @@
  * Lists the object lock, concurrency slots and permits that an invocation holds, and describes them
  * in a sentence.
  */
-import type { HoldView, SentencePart } from "#core/api-types/views";
+import type { HeldResourceView, SentencePart } from "#core/api-types/views";
 import {
-  ANY_CONCURRENCY,
   formatTime,
   type InvocationId,
   type InvocationMetadata,
+  UNLIMITED_CONCURRENCY,
 } from "#core/model/index";
 import { matchingRule } from "#core/state-machine/index";
 import { type PartitionState, waitOf } from "#runtime/partition/index";
@@ -23,14 +23,15 @@ const NAMED_MAX = 3;
  * Lists the object lock, concurrency slots and permits that an invocation holds. Slots without a
  * concurrency limit are left out, since no call can wait for them.
  */
-export function findHolds(
+export function findHeldResources(
   state: PartitionState,
   id: InvocationId,
   { target }: InvocationMetadata,
-): readonly HoldView[] {
+): readonly HeldResourceView[] {
   const { holds = [], holdsKey = false } = waitOf(state, id) ?? {};
   const isLimited = (level: string) =>
-    (matchingRule(state.rules(), level)?.concurrency ?? ANY_CONCURRENCY) !== ANY_CONCURRENCY;
+    (matchingRule(state.rules(), level)?.concurrency ?? UNLIMITED_CONCURRENCY) !==
+    UNLIMITED_CONCURRENCY;
   const slots = holds.slice(0, HOLDS_MAX).flatMap(({ kind, path, levels, leaseUntilMs }) => {
     const name = kind === "permit" ? path : levels.findLast(isLimited);
     const lease_until = leaseUntilMs === undefined ? null : formatTime(leaseUntilMs);
@@ -43,7 +44,7 @@ export function findHolds(
  * Describes the concurrency slots and permits that an invocation holds. Its object lock is
  * described elsewhere, and only when other calls wait for it.
  */
-export function describeHolds(holds: readonly HoldView[]): readonly SentencePart[] {
+export function describeHeldResources(holds: readonly HeldResourceView[]): readonly SentencePart[] {
   const slots = holds.filter(({ kind }) => kind !== "key");
   if (slots.length === 0) return [];
   const named = slots

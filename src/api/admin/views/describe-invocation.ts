@@ -4,11 +4,19 @@
  */
 import { formatElapsed } from "#base/elapsed";
 import type { InvocationView, SentencePart, WaitingFor } from "#core/api-types/views";
-import { describeGroupWait } from "./describe-group-wait.ts";
-import { describeHolds } from "./describe-holds.ts";
+import { describeCallGroupWait } from "./describe-group-wait.ts";
+import { describeHeldResources } from "./describe-holds.ts";
 import { describeLimitWait, nameOfLimit } from "./describe-limit-wait.ts";
-import { describeMissingCode } from "./missing-code.ts";
-import { counted, ordinal, plain, quoted, strong, timeSince, timeUntil } from "./sentence-parts.ts";
+import { describeMissingHandler } from "./missing-code.ts";
+import {
+  formatCountWithNoun,
+  ordinal,
+  plain,
+  quoted,
+  strong,
+  timeSince,
+  timeUntil,
+} from "./sentence-parts.ts";
 
 /** The fields of an invocation's view from which its sentence is built. */
 export type DescribedInvocation = Pick<
@@ -53,10 +61,10 @@ export function describeInvocation(
     ...describeState(invocation, around),
     ...describeRun(invocation),
     ...describeBehind(invocation),
-    ...describeHolds(invocation.holds ?? []),
+    ...describeHeldResources(invocation.holds ?? []),
   ];
   if (!missing || missing.is_running) return doing;
-  return [...describeMissingCode(missing, state), plain(" "), ...doing];
+  return [...describeMissingHandler(missing, state), plain(" "), ...doing];
 }
 
 function describeRun({ answered_by: id }: DescribedInvocation): Parts {
@@ -81,7 +89,7 @@ function describeState(invocation: DescribedInvocation, { nowMs, holder }: Sente
     case "succeeded":
       return [
         strong("Finished"),
-        plain(` after ${tookOf(invocation)}, ${counted(steps, "step")}.`),
+        plain(` after ${tookOf(invocation)}, ${formatCountWithNoun(steps, "step")}.`),
       ];
     case "cancelled":
     case "killed":
@@ -152,7 +160,7 @@ function describeQueue(
 ): Parts {
   const for_ = wait?.since ? [plain(" since "), timeSince(timeOf(wait.since), nowMs)] : [];
   if (wait?.kind === "limit") return describeLimitWait(wait, nowMs);
-  if (wait?.kind === "group") return describeGroupWait(wait, id, nowMs);
+  if (wait?.kind === "group") return describeCallGroupWait(wait, id, nowMs);
   if (wait?.kind === "release") {
     const end = plain(": the cluster is paused until an operator resumes that.");
     return [strong("Waits for its service to be resumed"), end];
@@ -219,7 +227,7 @@ function describeWaits({ waiting_for: waits, needs }: DescribedInvocation, nowMs
     ...(first.kind === "timer"
       ? [plain(" that ends in "), timeUntil(timeOf(first.until), nowMs)]
       : []),
-    plain(others === 0 ? "" : ` ${together} ${counted(others, "other")}`),
+    plain(others === 0 ? "" : ` ${together} ${formatCountWithNoun(others, "other")}`),
     ...(first.since === null || first.kind === "timer"
       ? []
       : [plain(", since "), timeSince(timeOf(first.since), nowMs)]),
@@ -270,6 +278,6 @@ function describeRunning(invocation: DescribedInvocation, nowMs: number): Parts 
     ...at,
     plain(" since "),
     began,
-    plain(`, ${counted(steps, "step")} so far.`),
+    plain(`, ${formatCountWithNoun(steps, "step")} so far.`),
   ];
 }

@@ -18,7 +18,7 @@ import {
 } from "./describe-list-rows.ts";
 import { queryPartition } from "./inspectors.ts";
 import type { InspectorContext } from "./invocation-view.ts";
-import { describeMissingCode, findMissingCode } from "./missing-code.ts";
+import { describeMissingHandler, findMissingHandler } from "./missing-code.ts";
 
 /**
  * Maximum invocations of a page that are read from their partitions. The rest are described from
@@ -26,15 +26,15 @@ import { describeMissingCode, findMissingCode } from "./missing-code.ts";
  */
 const INSPECTED_MAX = DESCRIBED_ROWS_MAX;
 
-export interface ListSources {
+export interface ListDescriptionSources {
   readonly inspection: PartitionInspection;
   readonly registry: Pick<SchemaRegistry, "view">;
   readonly caches: ContentCaches;
 }
 
-export async function describeList(
+export async function describeInvocationList(
   list: InvocationList,
-  { inspection, registry }: ListSources,
+  { inspection, registry }: ListDescriptionSources,
 ): Promise<InvocationList> {
   const context = { nowMs: Date.parse(list.as_of), schema: registry.view() };
   const unfinished = list.invocations.filter(({ ended_at }) => ended_at === null);
@@ -57,9 +57,9 @@ export async function describeList(
  * Adds to a summary's failure causes what the SQL index lacks: why invocations were paused, and
  * which have lost their deployment.
  */
-export async function explainCauses(
+export async function explainFailureCauses(
   summary: Summary,
-  { inspection, registry, caches }: ListSources,
+  { inspection, registry, caches }: ListDescriptionSources,
 ): Promise<Summary> {
   const isUnexplained = ({ state, message }: ProblemCause) =>
     state === "paused" && message === null;
@@ -94,8 +94,8 @@ function withMissing(
   if (state === "failed" || deployment === null || handler === null) return error;
   if (state !== "waiting") return `Its deployment was removed. ${error ?? ""}`.trimEnd();
   const pin = { deploymentId: deployment as DeploymentId };
-  const missing = findMissingCode(schema, { target: { service, handler }, pin });
-  return missing && sentenceText(describeMissingCode({ ...missing, is_running: false }, state));
+  const missing = findMissingHandler(schema, { target: { service, handler }, pin });
+  return missing && sentenceText(describeMissingHandler({ ...missing, is_running: false }, state));
 }
 
 /** Returns the ids of the removed deployments whose address has not been registered again. */
@@ -143,7 +143,7 @@ function describeRow(
     error === null ? null : { code: 0, message: error, stack: null, step_index: null, step };
   const pin =
     row.deployment === null ? undefined : { deploymentId: row.deployment as DeploymentId };
-  const missing = ended_at === null ? findMissingCode(schema, { target: row, pin }) : null;
+  const missing = ended_at === null ? findMissingHandler(schema, { target: row, pin }) : null;
   const missing_code = missing && { ...missing, is_running: state === "running" };
   const described = { ...row, failure, missing_code, waiting_for: [], needs: "all" } as const;
   return sentenceText(describeInvocation(described, { nowMs }));

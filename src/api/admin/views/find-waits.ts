@@ -2,7 +2,7 @@
 
 import type { WaitingFor } from "#core/api-types/views";
 import { calledStream } from "#core/journal/called-stream";
-import { flattenFuture, nameOfSignal, type Step, stepsIn } from "#core/journal/index";
+import { cachedStepReaderOf, flattenFuture, nameOfSignal, type Step } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
   type Future,
@@ -13,10 +13,10 @@ import {
   queueIdOf,
   streamIdOf,
 } from "#core/model/index";
-import { nameInScope } from "#runtime/calls/inherited-scope";
+import { streamNameInScope } from "#runtime/calls/inherited-scope";
 import { type InvocationWait, type PartitionState, waitOf } from "#runtime/partition/index";
-import { type AttemptInfo, type AttemptOf, linkToInvocation } from "./invocation-link.ts";
-import { type KeyQueue, positionIn } from "./key-queue.ts";
+import { type AttemptInfo, type AttemptLookup, linkToInvocation } from "./invocation-link.ts";
+import { type KeyQueue, positionInKeyQueue } from "./key-queue.ts";
 import { limitWaitOf, type QueuePositions } from "./limit-waits.ts";
 
 /**
@@ -32,7 +32,7 @@ export interface InspectedInvocation {
   readonly id: InvocationId;
   readonly status: InvocationStatus;
   readonly state: PartitionState;
-  readonly attemptOf: AttemptOf;
+  readonly attemptOf: AttemptLookup;
   /** The queue of calls that wait for the lock on the invocation's object key. */
   readonly keyQueue: KeyQueue;
   readonly positions?: QueuePositions | undefined;
@@ -47,7 +47,7 @@ const AWAITING_VERSION = 7;
  */
 const WAITS_MAX = 100;
 
-export function findWaits(inspected: InspectedInvocation): InvocationWaits {
+export function findInvocationWaits(inspected: InspectedInvocation): InvocationWaits {
   const { id, status, state, attemptOf, positions } = inspected;
   const wait = waitOf(state, id);
   if (wait === undefined) return NOTHING;
@@ -61,7 +61,7 @@ export function findWaits(inspected: InspectedInvocation): InvocationWaits {
       return one({ kind: "start", until: formatTime(reason.untilMs) });
     case "key": {
       const holder = reason.holder && linkToInvocation(state, reason.holder, { attemptOf });
-      const position = positionIn(inspected.keyQueue, reason.sequence);
+      const position = positionInKeyQueue(inspected.keyQueue, reason.sequence);
       return one({ kind: "lock", holder: holder ?? null, position });
     }
     case "group": {
@@ -102,7 +102,7 @@ function duringAttempt(
   const { nextRetryAtMs, lastFailure } = attempt;
   const until = formatTime(Math.floor(nextRetryAtMs ?? inspected.status.modifiedAtMs));
   const { id, state } = inspected;
-  const step_index = stepsIn(id, state.journals.view(id).entries).entryIndexOf(
+  const step_index = cachedStepReaderOf(id, state.journals.view(id).entries).entryIndexOf(
     lastFailure?.relatedCommandIndex,
   );
   return { waitingFor: [{ kind: "retry", until, since: null, step_index }], needs: "all" };
@@ -120,7 +120,7 @@ function awaited(
 ): InvocationWaits {
   const { id, status, state, positions } = inspected;
   const { entries, notifications } = state.journals.view(id);
-  const reader = stepsIn(id, entries);
+  const reader = cachedStepReaderOf(id, entries);
   const steps: Step[] = [];
   const waitingFor: WaitingFor[] = [];
   if (future === undefined) {
@@ -188,7 +188,7 @@ function waitForSignal(id: InvocationId, signal: number | string): WaitingFor {
 function withScope(key: string, { id, status, state }: InspectedInvocation): string {
   const { scope } = status.metadata.target;
   if (scope === undefined) return key;
-  const name = nameInScope(key, scope);
+  const name = streamNameInScope(key, scope);
   const { waiting = [] } = state.streams.head(streamIdOf({ scope, name })) ?? {};
   return waiting.some(({ invocationId }) => invocationId === id) ? `@${scope}/${name}` : key;
 }

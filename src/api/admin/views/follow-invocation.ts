@@ -29,7 +29,7 @@ export interface FollowPosition {
   readonly isOver: boolean;
 }
 
-export interface FollowServices {
+export interface FollowInvocationServices {
   readonly partitions: PartitionClient;
   readonly inspection: PartitionInspection;
 }
@@ -61,7 +61,7 @@ export function parseFollowPosition(
 export async function* followInvocation(
   id: InvocationId,
   { from, client }: { readonly from: FollowPosition; readonly client: AbortSignal },
-  services: FollowServices,
+  services: FollowInvocationServices,
 ): AsyncGenerator<Uint8Array> {
   const events = new PageEvents(id, from, services);
   try {
@@ -86,7 +86,11 @@ class PageEvents {
   #lastSentView = "";
   isOver = false;
 
-  constructor(id: InvocationId, from: FollowPosition, { partitions, inspection }: FollowServices) {
+  constructor(
+    id: InvocationId,
+    from: FollowPosition,
+    { partitions, inspection }: FollowInvocationServices,
+  ) {
     this.#id = id;
     this.#from = from;
     this.#inspection = inspection;

@@ -3,7 +3,7 @@
  * not delayed.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { type StepReader, stepsIn } from "#core/journal/index";
+import { cachedStepReaderOf, type StepReader } from "#core/journal/index";
 import type { InvocationId, JournalEntry } from "#core/model/index";
 
 /** Entries or steps per chunk. A chunk takes a few milliseconds. */
@@ -35,14 +35,14 @@ export async function* inChunks<T>(
 }
 
 /**
- * Reads a journal's steps in chunks. A later call of `stepsIn` then has to read only the entries
- * that were added since.
+ * Reads a journal's steps in chunks. A later call of `cachedStepReaderOf` then has to read only the
+ * entries that were added since.
  */
 export async function readStepsInChunks(
   id: InvocationId,
   entries: readonly JournalEntry[],
 ): Promise<StepReader> {
-  const reader = stepsIn(id, entries, FREE_ENTRIES);
+  const reader = cachedStepReaderOf(id, entries, FREE_ENTRIES);
   // Other queries may advance the same reader while this loop yields.
   while (reader.length < entries.length) {
     await nextTurn();

@@ -17,9 +17,9 @@ import {
   type StepsQuery,
   viewJournal,
 } from "./journal-view.ts";
-import { compareKeptState, type KeptStateQuery } from "./kept-state.ts";
+import { compareRerunState, type RerunStateQuery } from "./kept-state.ts";
 import { KeyQueues } from "./key-queue.ts";
-import { countExpiring, type ExpiryQuery } from "./object-expiry.ts";
+import { countExpiringObjects, type ExpiryQuery } from "./object-expiry.ts";
 import { listObjects, type ObjectsQuery } from "./object-list.ts";
 import {
   type ObjectQuery,
@@ -56,7 +56,7 @@ export interface InspectorQueries {
   readonly "console.times": { readonly id: InvocationId };
   readonly "console.sampled-times": TimeSpentQuery;
   readonly "console.state-history": StateHistoryQuery;
-  readonly "console.kept-state": KeptStateQuery;
+  readonly "console.kept-state": RerunStateQuery;
   readonly "console.objects": ObjectsQuery;
   readonly "console.object": ObjectQuery;
   readonly "console.state-value": StateValueQuery;
@@ -76,7 +76,7 @@ type Answers = {
 const ANSWERS: Answers = {
   "console.invocation": (partition, { id }, context) => viewInvocation(partition, id, context),
   "console.lines": describeListRows,
-  "console.expiry": countExpiring,
+  "console.expiry": countExpiringObjects,
   "console.timers": countTimers,
   "console.about": readPayloadSummaries,
   "console.journal": viewJournal,
@@ -86,7 +86,7 @@ const ANSWERS: Answers = {
   "console.times": (partition, { id }, context) => readTimeSpent(partition, { ids: [id] }, context),
   "console.sampled-times": readTimeSpent,
   "console.state-history": viewStateHistory,
-  "console.kept-state": compareKeptState,
+  "console.kept-state": compareRerunState,
   "console.objects": listObjects,
   "console.object": viewObject,
   "console.state-value": readStateValue,

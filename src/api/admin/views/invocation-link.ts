@@ -1,14 +1,14 @@
 /** Builds the links from one invocation's page to other invocations. */
 
 import type { InvocationLink, TargetView } from "#core/api-types/views";
-import { stateOf, targetOf } from "#core/journal/index";
+import { stateOf, toTargetView } from "#core/journal/index";
 import type { InvocationId } from "#core/model/index";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
 
 /** Status of an invocation's attempts, as the node that runs the invocation reports it. */
 export type AttemptInfo = NonNullable<ReturnType<InspectedPartition["attemptOf"]>>;
 
-export type AttemptOf = InspectedPartition["attemptOf"];
+export type AttemptLookup = InspectedPartition["attemptOf"];
 
 /**
  * Returns a link to another invocation. The link has no state if the invocation is in another
@@ -17,10 +17,10 @@ export type AttemptOf = InspectedPartition["attemptOf"];
 export function linkToInvocation(
   state: PartitionState,
   id: InvocationId,
-  { attemptOf, target }: { readonly attemptOf: AttemptOf; readonly target?: TargetView | null },
+  { attemptOf, target }: { readonly attemptOf: AttemptLookup; readonly target?: TargetView | null },
 ): InvocationLink | undefined {
   const status = state.isLocal(id) ? state.invocations.get(id) : undefined;
-  const known = target ?? (status && targetOf(status.metadata.target));
+  const known = target ?? (status && toTargetView(status.metadata.target));
   if (known === undefined || known === null) return undefined;
   if (status === undefined) return { id, ...known, state: null };
   const attempt = attemptOf(id);

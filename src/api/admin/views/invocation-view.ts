@@ -1,8 +1,13 @@
 /** Builds the full view of one invocation from one read of its partition. */
 
-import type { FailureView, InvocationView, MissingCode, TraceView } from "#core/api-types/views";
-import { adviceBesideError } from "#core/errors/index";
-import { type StepReader, stateOf, stepsIn, targetOf } from "#core/journal/index";
+import type {
+  FailureView,
+  InvocationView,
+  MissingDeploymentView,
+  TraceView,
+} from "#core/api-types/views";
+import { adviceUnlessHandlerError } from "#core/errors/index";
+import { cachedStepReaderOf, type StepReader, stateOf, toTargetView } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
   type DeploymentPin,
@@ -23,14 +28,14 @@ import {
 } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
-import { findHolds } from "./describe-holds.ts";
+import { findHeldResources } from "./describe-holds.ts";
 import { describeInvocation } from "./describe-invocation.ts";
-import { findWaits, type InspectedInvocation } from "./find-waits.ts";
+import { findInvocationWaits, type InspectedInvocation } from "./find-waits.ts";
 import { readStepsInChunks } from "./in-chunks.ts";
-import { type AttemptInfo, type AttemptOf, linkToInvocation } from "./invocation-link.ts";
-import { type KeyQueues, NO_QUEUE } from "./key-queue.ts";
-import { findQueuePositions, type QueuePositions, withHolders } from "./limit-waits.ts";
-import { findMissingCode } from "./missing-code.ts";
+import { type AttemptInfo, type AttemptLookup, linkToInvocation } from "./invocation-link.ts";
+import { EMPTY_KEY_QUEUE, type KeyQueues } from "./key-queue.ts";
+import { findQueuePositions, type QueuePositions, withSlotHolders } from "./limit-waits.ts";
+import { findMissingHandler } from "./missing-code.ts";
 import { plain } from "./sentence-parts.ts";
 
 /**
@@ -71,16 +76,18 @@ export async function viewInvocation(
   context: InspectorContext,
 ): Promise<InvocationView | undefined> {
   const { nowMs } = context;
-  const attemptOf: AttemptOf = (each) => partition.attemptOf(each);
+  const attemptOf: AttemptLookup = (each) => partition.attemptOf(each);
   const before = await partition.read((state) => state.invocations.get(id));
   const reason = before?.kind === "paused" ? await reasonOfPause(partition, id) : undefined;
   const target = before?.kind === "completed" ? undefined : before?.metadata.target;
   const keyQueue =
-    target?.key === undefined ? NO_QUEUE : await context.queues.read(partition, instanceOf(target));
+    target?.key === undefined
+      ? EMPTY_KEY_QUEUE
+      : await context.queues.read(partition, instanceOf(target));
   if (before !== undefined) await readAhead(partition, id);
   const positions =
     context.positions ??
-    (await withHolders(await findQueuePositions(partition, [id], context), context));
+    (await withSlotHolders(await findQueuePositions(partition, [id], context), context));
   const known = { attemptOf, keyQueue, ...context, positions };
   return partition.read((state) => {
     const view = viewFieldsOf(state, id, known);
@@ -133,7 +140,7 @@ function viewFieldsOf(
   const status = state.invocations.get(id);
   if (status === undefined) return undefined;
   const attempt = status.kind === "invoked" ? attemptOf(id) : undefined;
-  const { waitingFor, needs } = findWaits({
+  const { waitingFor, needs } = findInvocationWaits({
     id,
     status,
     state,
@@ -144,10 +151,10 @@ function viewFieldsOf(
   });
   const { metadata } = status;
   const { invokedBy, restartedFrom } = metadata;
-  const target = targetOf(metadata.target);
+  const target = toTargetView(metadata.target);
   const isIdle = waitingFor.some(({ kind }) => kind !== "run");
   const { serviceType: service_type } = metadata.target;
-  const holds = findHolds(state, id, metadata);
+  const holds = findHeldResources(state, id, metadata);
   const trace = traceOf?.(id, metadata);
   return {
     as_of: formatTime(nowMs),
@@ -161,18 +168,20 @@ function viewFieldsOf(
     holds,
     ...timesOf(status),
     ...attemptFields(attempt),
-    failure: failureIn(status, attempt, () => stepsIn(id, state.journals.view(id).entries)),
+    failure: failureIn(status, attempt, () =>
+      cachedStepReaderOf(id, state.journals.view(id).entries),
+    ),
     step_count: stepCountOf(status),
     deployment: pinOf(status)?.deploymentId ?? attempt?.lastAttemptDeploymentId ?? null,
     is_being_cancelled: isBeingCancelled(state, id, status),
-    missing_code: missingCodeOf(status, attempt, schema),
+    missing_code: missingHandlerOf(status, attempt, schema),
     idempotency_key: metadata.idempotencyKey ?? null,
     limit_key: metadata.limitKey ?? null,
     called_by:
       invokedBy.kind === "service"
         ? (linkToInvocation(state, invokedBy.invocationId, {
             attemptOf,
-            target: targetOf(invokedBy.target),
+            target: toTargetView(invokedBy.target),
           }) ?? null)
         : null,
     came_by: cameBy(metadata),
@@ -240,7 +249,7 @@ export function attemptFailureView(
   const { failure, relatedCommandIndex, relatedCommandName, relatedCommandType } = cause;
   return {
     ...failureView(failure),
-    advice: adviceBesideError(cause.documentedCode),
+    advice: adviceUnlessHandlerError(cause.documentedCode),
     step_index: steps.entryIndexOf(relatedCommandIndex),
     step: relatedCommandName || relatedCommandType || null,
   };
@@ -271,14 +280,14 @@ function isBeingCancelled(state: PartitionState, id: InvocationId, { kind }: Inv
  * Returns why an invocation's handler cannot be found. Returns null if the handler is registered,
  * or if the invocation has ended.
  */
-export function missingCodeOf(
+export function missingHandlerOf(
   status: InvocationStatus,
   attempt: AttemptInfo | undefined,
   schema: SchemaSnapshot,
-): MissingCode | null {
+): MissingDeploymentView | null {
   if (status.kind === "completed") return null;
   const { target } = status.metadata;
-  const missing = findMissingCode(schema, { target, pin: pinOf(status) });
+  const missing = findMissingHandler(schema, { target, pin: pinOf(status) });
   const is_running = attempt?.phase === "running" && attempt.isFailing !== true;
   return missing && { ...missing, is_running };
 }

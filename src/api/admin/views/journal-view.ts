@@ -94,7 +94,7 @@ function readSteps(id: InvocationId, entries: readonly JournalEntry[]): readonly
  * Returns the steps that an invocation took itself, without those that a restart copied. Returns
  * undefined if the invocation is unknown or its journal is not retained.
  */
-export function ownSteps(state: PartitionState, id: InvocationId) {
+export function stepsExcludingCopied(state: PartitionState, id: InvocationId) {
   const status = state.invocations.get(id);
   if (status === undefined || hasNoJournal(status)) return undefined;
   const { restartedFrom, createdAtMs } = status.metadata;
@@ -115,12 +115,15 @@ export interface StepsQuery {
 
 export interface FoundStep extends Pick<Step, "index" | "kind" | "name"> {
   readonly isOpen: boolean;
-  /** For a signal, the hash of its result, as `digestOf` computes it. */
+  /** For a signal, the hash of its result, as `stepResultDigestOf` computes it. */
   readonly digest?: string | undefined;
 }
 
 /** Returns a hash of a step's value or failure message, for comparing results. */
-export function digestOf({ result, failure }: Partial<Pick<Step, "result" | "failure">>): string {
+export function stepResultDigestOf({
+  result,
+  failure,
+}: Partial<Pick<Step, "result" | "failure">>): string {
   if (failure !== undefined) return `failure ${hash("sha256", failure.message)}`;
   return hash("sha256", result ?? "");
 }
@@ -141,7 +144,7 @@ export function findSteps(
       .slice(-FOUND_MAX)
       .map((step) => {
         const { index, kind, name, endMs } = step;
-        const digest = kind === "signal" ? digestOf(step) : undefined;
+        const digest = kind === "signal" ? stepResultDigestOf(step) : undefined;
         return { index, kind, name, isOpen: endMs === undefined, digest };
       });
   });

@@ -2,18 +2,18 @@
  * A rerun keeps the first steps of an invocation's journal. This checks whether those steps still
  * agree with the current state of the object.
  */
-import { findStaleState, type StaleValue } from "#core/journal/index";
+import { findStaleState, type StaleStateValue } from "#core/journal/index";
 import { type InvocationId, instanceOf, shortenText } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { previewOf } from "./payload-preview.ts";
 
-export interface KeptStateQuery {
+export interface RerunStateQuery {
   readonly id: InvocationId;
   /** Index of the last journal entry that is kept. */
   readonly from: number;
 }
 
-export interface KeptStateComparison {
+export interface RerunStateComparison {
   /** One readable line for each state key that differs, up to `SHOWN_MAX`. */
   readonly differences: readonly string[];
   /**
@@ -26,10 +26,10 @@ export interface KeptStateComparison {
 const SHOWN_MAX = 10;
 const SHOWN_BYTES_MAX = 120;
 
-export function compareKeptState(
+export function compareRerunState(
   partition: InspectedPartition,
-  { id, from }: KeptStateQuery,
-): Promise<KeptStateComparison> {
+  { id, from }: RerunStateQuery,
+): Promise<RerunStateComparison> {
   return partition.read((state) => {
     const status = state.invocations.get(id);
     let mayChange = false;
@@ -48,7 +48,7 @@ export function compareKeptState(
   });
 }
 
-function describe({ name, seen, now }: StaleValue): string {
+function describe({ name, seen, now }: StaleStateValue): string {
   const key = JSON.stringify(shortenText(name, SHOWN_BYTES_MAX));
   return `${key} was ${seen === "listed" ? "set" : show(seen)}, and is now ${show(now)}`;
 }

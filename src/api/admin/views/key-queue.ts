@@ -7,7 +7,7 @@ import type { InspectedPartition } from "#runtime/partition/index";
 /** The sequence numbers of the waiting calls, in ascending order. */
 export type KeyQueue = Float64Array;
 
-export const NO_QUEUE: KeyQueue = new Float64Array(0);
+export const EMPTY_KEY_QUEUE: KeyQueue = new Float64Array(0);
 /** The store keeps queues up to this length in memory anyway. Longer queues are counted on disk. */
 const SHORT_MAX = 1_000;
 const COUNTED_MAX = 1_000_000;
@@ -69,7 +69,7 @@ async function readFromDisk(partition: InspectedPartition, instance: string): Pr
 }
 
 /** Returns the position of a sequence number in the queue, starting at 1. */
-export function positionIn(queue: KeyQueue, sequence: number): number {
+export function positionInKeyQueue(queue: KeyQueue, sequence: number): number {
   let [low, high] = [0, queue.length];
   while (low < high) {
     const middle = (low + high) >> 1;

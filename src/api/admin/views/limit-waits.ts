@@ -14,9 +14,9 @@ import {
   type InvocationWait,
   type LimitWaitRow,
   type PartitionInspection,
-  queryCalls,
+  queryCallStatuses,
   queryGroupWaits,
-  queryHolders,
+  querySlotHolders,
   queryTicketPositions,
   waitOf,
 } from "#runtime/partition/index";
@@ -87,7 +87,7 @@ export async function findQueuePositions(
  * Adds the calls that hold the concurrency slots for which the given invocations wait. Lists skip
  * this, since the limits' coordinator partitions have to search for them.
  */
-export async function withHolders(
+export async function withSlotHolders(
   positions: QueuePositions,
   { coordinators, hidesPlaces, limits }: InspectorContext,
 ): Promise<QueuePositions> {
@@ -97,7 +97,7 @@ export async function withHolders(
   if (coordinators === undefined || (hidesPlaces === true && limits === undefined))
     return positions;
   const query = { levels: [...new Set(full.map(({ path }) => path))], grantsMax: HOLDERS_MAX };
-  const holders = queryHolders(coordinators, query, (target) =>
+  const holders = querySlotHolders(coordinators, query, (target) =>
     isWithinRestrictions(limits, target),
   );
   return { ...positions, holders: await unlessUnavailable(holders) };
@@ -115,7 +115,7 @@ async function findRunners(
   const positions = await queryGroupWaits(coordinators, seats);
   if (limits === undefined) return positions;
   const ids = [...positions.values()].flatMap(({ runner }) => runner ?? []);
-  const calls = await queryCalls(coordinators, { ids, isBrief: true });
+  const calls = await queryCallStatuses(coordinators, { ids, isBrief: true });
   return new Map(
     Array.from(positions, ([id, groupWait]) => {
       const call = groupWait.runner && calls.get(groupWait.runner);

@@ -9,14 +9,14 @@ import type { ChangeReader, ClusterChanges } from "#runtime/partition/index";
 import { AdminError } from "../admin-error.ts";
 
 /** A JSON response and its ETag. */
-export interface LiveResponse {
+export interface LongPollResponse {
   /** A weak ETag, since it stays the same whatever the compression and the `as_of` time. */
   readonly etag: string;
   readonly bytes: Uint8Array;
 }
 
 /** A query that clients poll. */
-export interface LiveQuery {
+export interface LongPollQuery {
   /** Cache key. Equal queries have equal names. */
   readonly name: string;
   /**
@@ -35,7 +35,7 @@ export interface LiveQuery {
 }
 
 /** A client that waits for the next response. */
-export interface LiveClient {
+export interface LongPollClient {
   /** The client's `if-none-match` header. */
   readonly known: string;
   readonly waitMs: number;
@@ -56,7 +56,7 @@ interface Pace {
   readonly waited_ms?: number;
 }
 
-interface ComputedResponse extends LiveResponse {
+interface ComputedResponse extends LongPollResponse {
   /** Sequence number of the computation. A response with a higher number is more recent. */
   readonly order: number;
   /** Number of changes that had been noted when the computation began. */
@@ -71,7 +71,7 @@ interface ComputedResponse extends LiveResponse {
 }
 
 interface Topic {
-  readonly query: LiveQuery;
+  readonly query: LongPollQuery;
   latest: ComputedResponse | undefined;
   /** Computation times of the last few refreshes. */
   costsMs: readonly number[];
@@ -112,7 +112,7 @@ const AS_OF = /"as_of":"[^"]*",?/;
  * Returns true if the client already has this response. `if-none-match` may list several ETags, and
  * proxies alter them: `W/"x"` may arrive as `"x"` or as `"x-gzip"`.
  */
-export function matchesIfNoneMatch({ etag }: LiveResponse, ifNoneMatch: string): boolean {
+export function matchesIfNoneMatch({ etag }: LongPollResponse, ifNoneMatch: string): boolean {
   return ifNoneMatch.includes(etag.slice(etag.indexOf('"'), -1));
 }
 
@@ -125,7 +125,7 @@ export function matchesIfNoneMatch({ etag }: LiveResponse, ifNoneMatch: string):
  * grown or its maximum age has passed. Stale topics are refreshed together, in rounds whose spacing
  * grows with their cost. A waiting client returns as soon as the latest ETag differs from its own.
  */
-export class LiveResponses {
+export class LongPollCache {
   readonly #changes: Pick<ClusterChanges, "subscribe">;
   readonly #topics = new Map<string, Topic>();
   #reader: ChangeReader | undefined;
@@ -150,10 +150,10 @@ export class LiveResponses {
    * @param signal aborts when the client disconnects
    */
   async answer(
-    query: LiveQuery,
+    query: LongPollQuery,
     willPoll: boolean,
     signal: AbortSignal = STAYS,
-  ): Promise<LiveResponse> {
+  ): Promise<LongPollResponse> {
     if (!willPoll) {
       const made = await this.#make(query, false, signal);
       // Update the cache, so that the client cannot get an older response later.
@@ -181,7 +181,7 @@ export class LiveResponses {
    *
    * @throws AdminError if too many clients wait
    */
-  async next(query: LiveQuery, client: LiveClient): Promise<LiveResponse | undefined> {
+  async next(query: LongPollQuery, client: LongPollClient): Promise<LongPollResponse | undefined> {
     if (this.#clientCount >= CLIENTS_MAX) {
       const message = `${CLIENTS_MAX} clients wait for changes at this node; close some pages`;
       throw new AdminError("TOO_MANY_REQUESTS", message, { headers: { "retry-after": "10" } });
@@ -260,7 +260,7 @@ export class LiveResponses {
     return topic.urgent.made;
   }
 
-  #topicOf(query: LiveQuery): Topic {
+  #topicOf(query: LongPollQuery): Topic {
     this.#listen();
     const known = this.#topics.get(query.name);
     if (known !== undefined) return known;
@@ -336,7 +336,7 @@ export class LiveResponses {
   }
 
   async #make(
-    query: LiveQuery,
+    query: LongPollQuery,
     isRenewal: boolean,
     signal: AbortSignal,
   ): Promise<ComputedResponse> {

@@ -3,7 +3,7 @@
  * not.
  */
 
-import type { InvocationView, MissingCode, SentencePart } from "#core/api-types/views";
+import type { InvocationView, MissingDeploymentView, SentencePart } from "#core/api-types/views";
 import type { DeploymentId } from "#core/model/index";
 import { findDeployment, type SchemaSnapshot } from "#runtime/schema/index";
 import { plain, quoted, strong } from "./sentence-parts.ts";
@@ -27,10 +27,10 @@ export interface InvocationRouting {
  * Returns why the invocation's handler cannot be found, or null if its next attempt will find the
  * handler.
  */
-export function findMissingCode(
+export function findMissingHandler(
   schema: SchemaSnapshot,
   { target: { service, handler }, pin }: InvocationRouting,
-): Omit<MissingCode, "is_running"> | null {
+): Omit<MissingDeploymentView, "is_running"> | null {
   const latest = schema.resolveHandler(service, handler)?.deploymentId;
   const has = (id: DeploymentId) => schema.resolvePinnedHandler(id, service, handler) !== undefined;
   if (pin === undefined ? latest !== undefined : has(pin.deploymentId)) return null;
@@ -63,8 +63,8 @@ function canMove(schema: SchemaSnapshot, id: DeploymentId, pin: InvocationRoutin
 }
 
 /** Describes what is missing, and how the invocation can continue. */
-export function describeMissingCode(
-  { reason, deployment, address, elsewhere, is_bound }: MissingCode,
+export function describeMissingHandler(
+  { reason, deployment, address, elsewhere, is_bound }: MissingDeploymentView,
   state: InvocationView["state"],
 ): readonly SentencePart[] {
   const isAtRest = state === "waiting" || state === "paused";

@@ -1,7 +1,11 @@
 /** Computes when the objects of one partition expire, from the times stored in their rows. */
-import { EXPIRY_SPANS, type ExpiryCounts, type ObjectExpiry } from "#core/api-types/expiry";
+import {
+  EXPIRY_FORECAST_BUCKETS,
+  type ExpiryCounts,
+  type ObjectExpiry,
+} from "#core/api-types/expiry";
 import { formatTime, splitInstance } from "#core/model/index";
-import type { ObjectTimes } from "#core/state-machine/objects/catalogue";
+import type { ObjectExpiryTimes } from "#core/state-machine/objects/catalogue";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
 
 export interface ExpiryQuery {
@@ -28,11 +32,11 @@ const ANSWER_ROWS_MAX = 10_000;
  * expire, or its expiry handler failed, it is queued for expiry again, which restarts its idle
  * time.
  */
-function idleSinceMs(sinceMs: number, times: ObjectTimes | undefined): number {
+function idleSinceMs(sinceMs: number, times: ObjectExpiryTimes | undefined): number {
   return Math.max(sinceMs, times?.writtenAtMs ?? 0, times?.queuedAtMs ?? 0);
 }
 
-export function expiryOf(state: PartitionState, instance: string): ObjectExpiry | undefined {
+export function objectExpiryOf(state: PartitionState, instance: string): ObjectExpiry | undefined {
   const service = state.catalogue.services().get(splitInstance(instance).service);
   if (service?.expiresAfterMs === undefined || !state.objects.hasState(instance)) return undefined;
   const sinceMs = idleSinceMs(service.sinceMs, state.objects.times(instance));
@@ -43,7 +47,7 @@ export function expiryOf(state: PartitionState, instance: string): ObjectExpiry 
   };
 }
 
-export async function countExpiring(
+export async function countExpiringObjects(
   partition: InspectedPartition,
   { service, expiresAfterMs, after }: ExpiryQuery,
   { nowMs }: { readonly nowMs: number },
@@ -53,7 +57,7 @@ export async function countExpiring(
   // their idle time starts now.
   const sinceMs = row?.expiresAfterMs === undefined ? nowMs : row.sinceMs;
   const tables = await partition.tables();
-  const later = [...EXPIRY_SPANS.map(() => 0), 0];
+  const later = [...EXPIRY_FORECAST_BUCKETS.map(() => 0), 0];
   const counts = { objects: 0, at_once: 0, later, is_walking: row?.pass !== undefined };
   let [next, rowCount] = [after, 0];
   do {
@@ -65,7 +69,7 @@ export async function countExpiring(
       counts.objects++;
       if (expiresAfterMs === null) continue;
       const leftMs = idleSinceMs(sinceMs, value.times) + expiresAfterMs - nowMs;
-      const bucket = EXPIRY_SPANS.findLastIndex(([, spanMs]) => leftMs > spanMs) + 1;
+      const bucket = EXPIRY_FORECAST_BUCKETS.findLastIndex(([, spanMs]) => leftMs > spanMs) + 1;
       if (leftMs <= 0) counts.at_once++;
       else later[bucket] = (later[bucket] ?? 0) + 1;
     }

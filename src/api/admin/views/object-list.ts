@@ -5,8 +5,8 @@ import type { ListedObject } from "#core/api-types/views";
 import { splitInstance } from "#core/model/index";
 import type { InspectedPartition, PartitionInspection } from "#runtime/partition/index";
 import {
+  allowedScopes,
   isWithinRestrictions,
-  scopesWithin,
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
 import type { InspectorContext } from "./invocation-view.ts";
@@ -53,7 +53,7 @@ export async function listObjects(
   let bytes = 0;
   let scanned = 0;
   let last = after;
-  const scopes = scope === null ? scopesWithin(limits) : [scope];
+  const scopes = scope === null ? allowedScopes(limits) : [scope];
   for await (const instance of tables.instances(after ?? undefined, scopes)) {
     if (objects.length >= limit || bytes > STATE_BYTES_MAX || scanned++ >= SCANNED_MAX) {
       return { objects, next: last };
@@ -73,7 +73,7 @@ export async function listObjects(
  * Queries a partition's leader for the objects that a restricted token may see. This also works
  * with a leader of an earlier version.
  */
-export async function listObjectsWithinLimits(
+export async function listPermittedObjects(
   inspection: PartitionInspection,
   call: Parameters<PartitionInspection["inspect"]>[0],
   limits: TokenRestrictions,

@@ -1,6 +1,6 @@
 /** Builds the view of one object or workflow: its state, lock holder, queue and promises. */
 
-import type { ObjectView, PromiseView, QueuedView, StateValue } from "#core/api-types/views";
+import type { LockWaiterView, ObjectView, PromiseView, StateValue } from "#core/api-types/views";
 import {
   formatTime,
   hideSignedTokens,
@@ -11,9 +11,9 @@ import {
 } from "#core/model/index";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
-import { type AttemptInfo, type AttemptOf, linkToInvocation } from "./invocation-link.ts";
-import { type InspectorContext, missingCodeOf } from "./invocation-view.ts";
-import { expiryOf } from "./object-expiry.ts";
+import { type AttemptInfo, type AttemptLookup, linkToInvocation } from "./invocation-link.ts";
+import { type InspectorContext, missingHandlerOf } from "./invocation-view.ts";
+import { objectExpiryOf } from "./object-expiry.ts";
 import { previewOf } from "./payload-preview.ts";
 
 interface NamedObject {
@@ -42,7 +42,7 @@ function isMissing(
   attempt: AttemptInfo | undefined,
   schema: SchemaSnapshot,
 ): boolean {
-  return status !== undefined && missingCodeOf(status, attempt, schema)?.is_running === false;
+  return status !== undefined && missingHandlerOf(status, attempt, schema)?.is_running === false;
 }
 
 /** Returns the view of an object. An object that was never used appears empty. */
@@ -51,7 +51,7 @@ export async function viewObject(
   { service, key, scope, previewBytes }: ObjectQuery,
   { nowMs, schema, queues }: InspectorContext,
 ): Promise<ObjectView> {
-  const attemptOf: AttemptOf = (id) => partition.attemptOf(id);
+  const attemptOf: AttemptLookup = (id) => partition.attemptOf(id);
   const instance = instanceOf({ service, key, scope: scope ?? undefined });
   const { length: waiting } = await queues.read(partition, instance);
   return partition.read((state) => {
@@ -72,7 +72,7 @@ export async function viewObject(
       waiting,
       queue: queueOf(state, instance, attemptOf),
       promises: promisesOf(state, instance, previewBytes),
-      expiry: expiryOf(state, instance),
+      expiry: objectExpiryOf(state, instance),
     };
   });
 }
@@ -105,9 +105,9 @@ function valuesOf(
 function queueOf(
   state: PartitionState,
   instance: string,
-  attemptOf: AttemptOf,
-): readonly QueuedView[] {
-  const queue: QueuedView[] = [];
+  attemptOf: AttemptLookup,
+): readonly LockWaiterView[] {
+  const queue: LockWaiterView[] = [];
   for (const item of state.objects.inbox(instance, QUEUE_MAX).values()) {
     if (item.kind === "mutation") queue.push({ kind: "state-change" });
     else {

@@ -7,7 +7,7 @@ import { withTimeout } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import { decodeJson } from "#base/json-bytes";
 import type { AuditRow } from "#core/api-types/audit";
-import type { FailingSchedule, Outlook, RecentChange } from "#core/api-types/overview";
+import type { FailingSchedule, RecentChange, StartPageOutlook } from "#core/api-types/overview";
 import { formatTime, type ScheduleStatus } from "#core/model/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import type { ClientView } from "#security/permissions/view";
@@ -16,14 +16,14 @@ import { findAuditEntries } from "../routes/audit-search.ts";
 import type { TimersQuery, UpcomingTimerCounts } from "./coming-timers.ts";
 import { queryPartition } from "./inspectors.ts";
 import {
+  changesOfBulkOperations,
   changesOfDeployments,
-  changesOfOperations,
   changesOfReleases,
   changesOfRules,
   changesOfSchedules,
   changesOfSettings,
+  mergeAuditEntries,
   releaseUpdatesOf,
-  withAudit,
 } from "./recent-changes.ts";
 import {
   countScheduledCalls,
@@ -57,7 +57,7 @@ const KEPT_MS_PER_SCHEDULE = 3;
 const SOURCE_TIMEOUT_MS = 2_000;
 
 interface Gathered {
-  readonly outlook: Outlook;
+  readonly outlook: StartPageOutlook;
   readonly entries: readonly AuditRow[];
 }
 
@@ -90,7 +90,7 @@ const newShared = (): Shared => ({});
  * access restrictions share one cached result. A data source that does not respond in time is left
  * out.
  */
-export class OutlookService {
+export class ActivityOverviewService {
   #audited: Audited = { last: 0, entries: [] };
   #document: SchemaSnapshot["document"];
   #settings: readonly RecentChange[] = [];
@@ -112,7 +112,10 @@ export class OutlookService {
    * @param services the admin API's dependencies, restricted to what the client may see. A
    *   restricted client gets only its own schedules
    */
-  async answer(services: AdminServices, { limits, seesAudit }: ClientView): Promise<Outlook> {
+  async answer(
+    services: AdminServices,
+    { limits, seesAudit }: ClientView,
+  ): Promise<StartPageOutlook> {
     if (limits !== undefined) return (await this.#gather(services, true)).outlook;
     const [{ outlook: kept, entries }, failing] = await Promise.all([
       this.#share(services),
@@ -120,7 +123,10 @@ export class OutlookService {
     ]);
     const outlook = { ...kept, failing_schedules: failing ?? kept.failing_schedules };
     if (!seesAudit) return outlook;
-    return { ...outlook, changes: latest(withAudit(outlook.changes, entries), outlook.as_of) };
+    return {
+      ...outlook,
+      changes: latest(mergeAuditEntries(outlook.changes, entries), outlook.as_of),
+    };
   }
 
   #share(services: AdminServices): Promise<Gathered> {
@@ -178,7 +184,7 @@ export class OutlookService {
           ...changesOfReleases(registry.view().document),
           ...this.#settings,
           ...changesOfRules(rules.view()),
-          ...changesOfOperations(operated ?? []),
+          ...changesOfBulkOperations(operated ?? []),
         ];
     const as_of = formatTime(nowMs);
     const hasAll = schedules !== undefined && known.length < SCHEDULES_MAX;

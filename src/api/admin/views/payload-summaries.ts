@@ -3,18 +3,18 @@
  * of its input and result. Runs on the partition that stores the payloads.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { isJson, splitList, splitObject } from "#base/json-text";
+import { isJson, splitJsonArray, splitJsonObject } from "#base/json-text";
 import type { BusinessField, PayloadSummary } from "#core/api-types/lists";
 import { findText, type TextPattern } from "#core/filter-words/index";
 import {
   ABOUT_METADATA,
-  type AboutPath,
   decodeInput,
   type InvocationId,
   invocationIdFromBytes,
   invocationIdToBytes,
+  type LabelledInputPath,
   parseAboutFields,
-  searchedText,
+  toSearchableText,
 } from "#core/model/index";
 import { type ContractPath, canonicalValue } from "#core/model/json/contract-path";
 import type { InspectedPartition } from "#runtime/partition/index";
@@ -33,7 +33,7 @@ export interface PayloadSummaries {
   readonly readBytes: number;
 }
 
-type AboutSource = AboutPath & { readonly contract?: ContractPath };
+type AboutSource = LabelledInputPath & { readonly contract?: ContractPath };
 
 /** Business fields are extracted only from inputs up to this size. */
 const PARSED_BYTES_MAX = 256 * 1024;
@@ -68,7 +68,7 @@ export async function readPayloadSummaries(
     const input = entry === undefined ? EMPTY : decodeInput(entry.body).payload;
     const ended = status.kind === "completed" ? status.result : undefined;
     const result = ended?.kind === "success" ? ended.value : EMPTY;
-    const paths = aboutPathsOf(schema, status.metadata.target);
+    const paths = businessFieldPathsOf(schema, status.metadata.target);
     lines[invocationIdFromBytes(id)] = summarisePayloads({ input, result }, paths, searched);
     readBytes += input.length + result.length;
     if (readBytes > READ_BYTES_MAX) break;
@@ -81,7 +81,7 @@ export async function readPayloadSummaries(
  * Returns the JSON paths of the input fields that lists show for a handler (its business fields),
  * followed by those of its service. Fields set by an operator replace those in the metadata.
  */
-export function aboutPathsOf(
+export function businessFieldPathsOf(
   schema: SchemaSnapshot,
   target: { readonly service: string; readonly handler: string },
 ): readonly AboutSource[] {
@@ -102,8 +102,8 @@ export function summarisePayloads(
   searched: PayloadSummaryQuery["searched"],
 ): PayloadSummary {
   const texts = {
-    input: searchedText(payloads.input.subarray(0, TEXT_BYTES)),
-    result: searchedText(payloads.result.subarray(0, TEXT_BYTES)),
+    input: toSearchableText(payloads.input.subarray(0, TEXT_BYTES)),
+    result: toSearchableText(payloads.result.subarray(0, TEXT_BYTES)),
   };
   const around = (part: "input" | "result"): PayloadSummary["found"] => {
     const [start] = findText(texts[part], searched[part])[0] ?? [];
@@ -152,7 +152,9 @@ function fieldsOf(input: Uint8Array, paths: readonly AboutSource[]): readonly Bu
 type Parts = ReadonlyMap<string | number, string>;
 
 function partsOf(json: string): Parts {
-  return json.startsWith("[") ? new Map(splitList(json).entries()) : new Map(splitObject(json));
+  return json.startsWith("[")
+    ? new Map(splitJsonArray(json).entries())
+    : new Map(splitJsonObject(json));
 }
 
 function cut(text: string, length: number): string {

@@ -10,7 +10,7 @@ import type { RecentChange, ReleaseUpdate } from "#core/api-types/overview";
 import { parseFilter } from "#core/filter-words/index";
 import { formatTime, type ScheduleStatus } from "#core/model/index";
 import type { RuleDocument, SchemaSnapshot } from "#runtime/schema/index";
-import { lastChangeOf, type ReleaseChange } from "#runtime/schema/release";
+import { lastReleaseChange, type ReleaseChange } from "#runtime/schema/release";
 import { currentReleaseOf } from "#runtime/schema/release-changes";
 
 const NAMES_MAX = 3;
@@ -100,7 +100,7 @@ export function releaseUpdatesOf(document: Document, nowMs: number): readonly Re
   const { deployments, releases = [] } = document;
   const updates = releases.toReversed().flatMap((release): readonly ReleaseUpdate[] => {
     const { deploymentId: deployment_id, services } = release;
-    const { state, percent, atMs, reason } = lastChangeOf(release);
+    const { state, percent, atMs, reason } = lastReleaseChange(release);
     const isRecent = () =>
       nowMs - atMs < ROLLBACK_SHOWN_MS &&
       deployments.some(({ id }) => id === deployment_id) &&
@@ -168,7 +168,7 @@ const DONE: Readonly<Record<Operation["verb"], string>> = {
   purge: "purged",
 };
 
-export function changesOfOperations(operations: readonly Operation[]): readonly RecentChange[] {
+export function changesOfBulkOperations(operations: readonly Operation[]): readonly RecentChange[] {
   return operations
     .filter(({ changed }) => changed > 0)
     .map(({ verb, changed, show, created_at }) => {
@@ -186,7 +186,7 @@ export function changesOfOperations(operations: readonly Operation[]): readonly 
 }
 
 /** Adds the author to each change, and adds the changes that only the audit log records. */
-export function withAudit(
+export function mergeAuditEntries(
   changes: readonly RecentChange[],
   entries: readonly AuditRow[],
 ): RecentChange[] {

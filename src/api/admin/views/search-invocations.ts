@@ -1,13 +1,13 @@
 import { decodeJson } from "#base/json-bytes";
 import type { InvocationList } from "#core/api-types/lists";
-import type { FilterCondition, Sort, TextField } from "#core/filter-words/index";
+import type { FilterCondition, InvocationSortOrder, TextField } from "#core/filter-words/index";
 import type { AdminServices } from "../admin-services.ts";
 
 interface Search {
   /** Values that these fields must match exactly. */
   readonly names: Readonly<Partial<Record<TextField, string>>>;
   readonly others: readonly FilterCondition[];
-  readonly sort: Sort;
+  readonly sort: InvocationSortOrder;
   readonly limit: number;
 }
 

@@ -9,7 +9,7 @@ import { formatTime } from "#core/model/index";
 const QUOTED_LENGTH_MAX = 300;
 
 /** Formats a count with its noun: `1 step`, `2 steps`. */
-export function counted(count: number, one: string): string {
+export function formatCountWithNoun(count: number, one: string): string {
   return `${count.toLocaleString("en")} ${plural(count, one)}`;
 }
 

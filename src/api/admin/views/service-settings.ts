@@ -23,9 +23,12 @@ import {
   statePreloadOf,
 } from "#runtime/schema/index";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
-import { printSetting } from "../service-body.ts";
+import { toSettingJson } from "../service-body.ts";
 
-export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults): ServiceSetting[] {
+export function listServiceSettings(
+  revision: ServiceRevision,
+  defaults: SchemaDefaults,
+): ServiceSetting[] {
   const { deployment, service } = revision;
   const { options, handlers, type } = service;
   const effective = resolveServiceOptions(deployment, service, defaults);
@@ -51,7 +54,7 @@ export function settingsOf(revision: ServiceRevision, defaults: SchemaDefaults):
     const isLimited = capAtMaximum(wanted, key, defaults.maxima) !== wanted;
     return {
       name,
-      value: printSetting({ type }, effective[key]),
+      value: toSettingJson({ type }, effective[key]),
       from: isUnused ? "transport" : isLimited ? "limit" : from(key),
       handlers: key === "public" ? hidden : whoSay(key),
       can_change: !isUnused,

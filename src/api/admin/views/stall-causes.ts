@@ -11,7 +11,7 @@ import type { SchemaView } from "#runtime/schema/index";
 import { seesLimit } from "#security/permissions/rule-visibility";
 import {
   isWithinRestrictions,
-  mayList,
+  mayListObjects,
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
 
@@ -34,7 +34,7 @@ export function causesOfStalls(
     limits === undefined ||
     isShared === undefined ||
     (kind === "group"
-      ? mayList(limits, target.service, target)
+      ? mayListObjects(limits, target.service, target)
       : seesLimit(limits, name, isShared));
   const isSeen = ({ kind, name, oldest, holders }: Stall) =>
     seesCount({ kind, name, oldest }) &&

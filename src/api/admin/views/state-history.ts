@@ -3,7 +3,7 @@
  * derived from the reads and writes in journals, and from the current state.
  */
 
-import type { PastValue, StateChange, StateHistory } from "#core/api-types/views";
+import type { PastStateValue, StateChange, StateHistory } from "#core/api-types/views";
 import { type Step, traitsOfStepKind } from "#core/journal/index";
 import {
   formatTime,
@@ -13,7 +13,7 @@ import {
 } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { type InspectorContext, startedAtOf } from "./invocation-view.ts";
-import { ownSteps } from "./journal-view.ts";
+import { stepsExcludingCopied } from "./journal-view.ts";
 import { previewOf } from "./payload-preview.ts";
 
 export interface StateHistoryQuery {
@@ -82,7 +82,7 @@ export async function viewStateHistory(
     const status = state.invocations.get(id);
     if (status === undefined) return undefined;
     const values = new Map(state.objects.stateValues(instanceOf(status.metadata.target)));
-    return { status, values, steps: ownSteps(state, id)?.steps };
+    return { status, values, steps: stepsExcludingCopied(state, id)?.steps };
   });
   if (own === undefined) return undefined;
   const { status, values, steps } = own;
@@ -113,7 +113,7 @@ export async function viewStateHistory(
   });
   return {
     as_of: formatTime(nowMs),
-    before: valuesBefore(id, shown, accesses, showing(previewBytes)),
+    before: stateValuesBefore(id, shown, accesses, showing(previewBytes)),
     changes: changes.reverse(),
     is_cut: all.length > shown.length || writes.length > changes.length,
   };
@@ -142,7 +142,7 @@ async function readOthers(
     let [stepCount, byteCount] = [0, 0];
     for (const holder of nearestFirst) {
       if (stepCount >= STEPS_MAX || byteCount >= READ_BYTES_MAX) return { seen, gap: holder };
-      const steps = await partition.read((state) => ownSteps(state, holder.id)?.steps);
+      const steps = await partition.read((state) => stepsExcludingCopied(state, holder.id)?.steps);
       if (steps === undefined) return { seen, gap: holder };
       stepCount += steps.length;
       for (const step of steps) byteCount += bytesOf(step);
@@ -223,7 +223,7 @@ function accessesIn(invocation: string, steps: readonly Step[]): StateAccess[] {
   });
 }
 
-type Show = (value: Uint8Array | undefined) => PastValue["value"];
+type Show = (value: Uint8Array | undefined) => PastStateValue["value"];
 
 function showing(previewBytes: number): Show {
   let left = SHOWN_BYTES_MAX;
@@ -240,16 +240,19 @@ function showing(previewBytes: number): Show {
  * Returns the value that each state key had before an invocation. The sources, best first, are the
  * invocation's own read, the last earlier access, a later read, and the current state.
  */
-export function valuesBefore(
+export function stateValuesBefore(
   id: string,
   names: readonly string[],
   { earlier, during, later, now }: StateAccesses,
   show: Show,
-): readonly PastValue[] {
+): readonly PastStateValue[] {
   const [lastBefore, firstAfter] = [firstOf(earlier.toReversed()), firstOf([...during, ...later])];
   return names.map((name) => {
     const [before, after] = [lastBefore(name), firstAfter(name)];
-    const from = (source: PastValue["source"], { invocation, value }: StateAccess): PastValue => {
+    const from = (
+      source: PastStateValue["source"],
+      { invocation, value }: StateAccess,
+    ): PastStateValue => {
       return { name, source, invocation, value: show(value) };
     };
     if (after?.isWrite === false && after.invocation === id) return from("read", after);

@@ -88,13 +88,13 @@ export async function readTimeSpent(
   const statuses = await partition.read((state) => ids.map((id) => state.invocations.get(id)));
   const tables = await partition.tables();
   for (const [at, id] of ids.entries()) {
-    if (bytesOf(found) >= bytesMax) break;
+    if (totalPayloadBytes(found) >= bytesMax) break;
     const status = statuses[at];
     if (status === undefined || hasNoJournal(status) || startedAtOf(status) === undefined) continue;
     const { reader, ...read } = await readTimedSteps(tables.journalRuns(id), id, status);
     const attempts = await failedAttempts(partition, id, { status, reader });
     const failedAt = attempts.map(({ step_index }) => step_index);
-    found.push(await timeSpentBy(id, { ...read, status, failedAt, nowMs }));
+    found.push(await computeTimeSpent(id, { ...read, status, failedAt, nowMs }));
   }
   return found;
 }
@@ -125,7 +125,7 @@ async function readTimedSteps(
   return { reader, steps, bytes };
 }
 
-export function bytesOf(runs: readonly TimeSpent[]): number {
+export function totalPayloadBytes(runs: readonly TimeSpent[]): number {
   return runs.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
@@ -139,7 +139,7 @@ interface Recorded {
   readonly nowMs: number;
 }
 
-export async function timeSpentBy(id: InvocationId, recorded: Recorded): Promise<TimeSpent> {
+export async function computeTimeSpent(id: InvocationId, recorded: Recorded): Promise<TimeSpent> {
   const { status, steps, bytes, failedAt } = recorded;
   const { target, createdAtMs, executionTimeMs = 0 } = status.metadata;
   const startMs = startedAtOf(status) ?? createdAtMs;

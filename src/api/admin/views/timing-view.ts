@@ -3,14 +3,14 @@
  * handler's usual timing.
  */
 import { decodeJson } from "#base/json-bytes";
-import type { HandlerSteps, PathStep, TimingView } from "#core/api-types/views";
+import type { CriticalPathStep, HandlerStepStats, TimingView } from "#core/api-types/views";
 import { stepGroupKeyOf } from "#core/journal/index";
 import { formatTime, type InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
 import { describeTiming } from "./describe-timing.ts";
 import { queryPartition } from "./inspectors.ts";
 import type { StepGroup, TimeSpent } from "./time-spent.ts";
-import { sampleHandlerRuns, usualStepsIn } from "./usual-steps.ts";
+import { sampleHandlerRuns, typicalStepTimings } from "./usual-steps.ts";
 
 /** Maximum callees that are read. The longest calls are read first. */
 const CALLED_MAX = 32;
@@ -62,13 +62,13 @@ async function readCalled(root: TimeSpent, services: AdminServices): Promise<Cal
  * Returns the handler's typical timing, or null if there are too few other runs. A failure of the
  * SQL index also gives null, since the comparison is optional.
  */
-async function usualFor(run: TimeSpent, services: AdminServices): Promise<HandlerSteps | null> {
+async function usualFor(run: TimeSpent, services: AdminServices): Promise<HandlerStepStats | null> {
   const sample = await sampleHandlerRuns(run, services).catch(() => []);
   const others = sample.filter(({ id }) => id !== run.id);
-  return others.length < USUAL_RUNS_MIN ? null : usualStepsIn(others);
+  return others.length < USUAL_RUNS_MIN ? null : typicalStepTimings(others);
 }
 
-function usualOf(group: StepGroup, usual: HandlerSteps | null): number | undefined {
+function usualOf(group: StepGroup, usual: HandlerStepStats | null): number | undefined {
   const step = usual?.steps.find((each) => stepGroupKeyOf(each) === stepGroupKeyOf(group));
   // Scale the typical duration by the steps' share on the critical path, since concurrent steps
   // overlap.
@@ -94,11 +94,16 @@ function longestIn(
   return inner !== undefined && inner.group.pathMs > group.pathMs / 2 ? inner : { run, group };
 }
 
-function pathOf(run: TimeSpent, called: Called, usual: HandlerSteps | null, depth = 0): PathStep[] {
+function pathOf(
+  run: TimeSpent,
+  called: Called,
+  usual: HandlerStepStats | null,
+  depth = 0,
+): CriticalPathStep[] {
   return run.groups.flatMap((group) => {
     const { kind, name, count, pathMs, failedTries, longest } = group;
     if (pathMs === 0) return [];
-    const step: PathStep = {
+    const step: CriticalPathStep = {
       ...{ invocation: run.id, depth, index: longest?.index ?? null, kind, name, count },
       ...{ took_ms: pathMs, usual_ms: usualOf(group, usual) ?? null, failed_tries: failedTries },
     };

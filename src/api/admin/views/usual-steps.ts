@@ -1,12 +1,12 @@
 /** Computes the usual timing of a handler's steps from its latest successful invocations. */
 import { decodeJson } from "#base/json-bytes";
-import type { HandlerSteps, UsualStep } from "#core/api-types/views";
+import type { HandlerStepStats, StepStats } from "#core/api-types/views";
 import { stepGroupKeyOf, stepNamePatternOf } from "#core/journal/index";
 import type { InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
 import { queryPartition } from "./inspectors.ts";
 import { searchInvocations } from "./search-invocations.ts";
-import { bytesOf, type TimeSpent } from "./time-spent.ts";
+import { type TimeSpent, totalPayloadBytes } from "./time-spent.ts";
 
 export interface NamedHandler {
   readonly service: string;
@@ -80,7 +80,7 @@ async function readSample(
   const sample: TimeSpent[] = [];
   let failure: unknown;
   for (const [partitionId, own] of Map.groupBy(ids, (id) => inspection.partitionOf(id))) {
-    const bytesMax = SAMPLE_BYTES_MAX - bytesOf(sample);
+    const bytesMax = SAMPLE_BYTES_MAX - totalPayloadBytes(sample);
     if (bytesMax <= 0) break;
     try {
       const query = { partitionId, ids: own, bytesMax };
@@ -96,7 +96,7 @@ async function readSample(
 }
 
 /** Summarises the steps of a sample. The steps that take the most time come first. */
-export function usualStepsIn(sample: readonly TimeSpent[]): HandlerSteps {
+export function typicalStepTimings(sample: readonly TimeSpent[]): HandlerStepStats {
   const all = sample.flatMap(({ id, groups }) => groups.map((group) => ({ ...group, id })));
   const wholeMs = all.reduce((sum, { pathMs }) => sum + pathMs, 0);
   const steps = [...Map.groupBy(all, stepGroupKeyOf).values()].map((groups) => {
@@ -105,7 +105,7 @@ export function usualStepsIn(sample: readonly TimeSpent[]): HandlerSteps {
     const slowest = groups.reduce((most, group) => (group.totalMs > most.totalMs ? group : most));
     const { kind, name } = slowest;
     const times = groups.map(({ totalMs, count }) => totalMs / count);
-    const step: UsualStep = {
+    const step: StepStats = {
       kind,
       name: groups.every((group) => group.name === name) ? name : stepNamePatternOf(name),
       count: sum("count"),

@@ -38,7 +38,7 @@ const PAGE_HEADERS = {
 const HASHED = /-[A-Z0-9]{8}\.\w+$/;
 
 /** The parts of an HTTP request that the console needs. */
-export interface PageRequest {
+export interface WebUiRequest {
   readonly method: string | undefined;
   /** The path as sent, without the query string. */
   readonly pathname: string;
@@ -64,7 +64,7 @@ export class WebUi {
    *
    * @throws AdminError if the console is turned off, or has not been built
    */
-  async answer({ method, pathname, accept }: PageRequest): Promise<RouteReply | undefined> {
+  async answer({ method, pathname, accept }: WebUiRequest): Promise<RouteReply | undefined> {
     if (method !== "GET" && method !== "HEAD") return undefined;
     const isBrowser = accept?.includes("text/html") === true;
     if (pathname === "/ui" || (pathname === "/" && isBrowser && this.#folder !== undefined)) {

@@ -23,7 +23,7 @@ import { type GrpcFormat, grpcResponse, type UnaryResponse } from "./grpc-format
 import { refusalTrailers } from "./grpc-status.ts";
 import { HEALTH_SERVICE } from "./health.ts";
 import { type MessageReadOptions, readMessage } from "./message-frame.ts";
-import { type OnTooLarge, readMessages, streamAnswers } from "./message-stream.ts";
+import { type OversizedMessageHandler, readMessages, streamAnswers } from "./message-stream.ts";
 import type { UnaryMethodHandler } from "./method.ts";
 import { findMethod } from "./method-names.ts";
 import { RESTATE_INGEST_PATH } from "./restate-ingest.ts";
@@ -124,14 +124,14 @@ function refuse({ request, format }: GrpcCall, error: unknown): IngressResponse 
   const isPathUnknown =
     (error.code === "SERVICE_NOT_FOUND" || error.code === "HANDLER_NOT_FOUND") &&
     !BUILT_IN_SERVICES.includes(request.segments[0] ?? "");
-  return refusalOf(format, error, {
+  return grpcRefusalResponse(format, error, {
     headers: [...encodingHeaders(request), ...(error.status === 429 ? error.headers : [])],
     status: isPathUnknown ? UNIMPLEMENTED : undefined,
   });
 }
 
 /** Builds the gRPC response that reports a refusal as a status. */
-export function refusalOf(
+export function grpcRefusalResponse(
   format: GrpcFormat,
   error: IngressError,
   {
@@ -160,7 +160,8 @@ async function openStream(call: GrpcCall, method: StreamingMethod): Promise<Stre
   const parts = format.isWeb
     ? inOnePart(bytesOf(format, await withBody(request, (body) => body)))
     : request.exchange.readParts();
-  const read = (onTooLarge?: OnTooLarge) => readMessages(parts, { ...options, onTooLarge });
+  const read = (onTooLarge?: OversizedMessageHandler) =>
+    readMessages(parts, { ...options, onTooLarge });
   const headers = [...dialInHeaders(call), ...encodingHeaders(request)];
   const answer = (signal: AbortSignal) => {
     const { pass, operation } = request;

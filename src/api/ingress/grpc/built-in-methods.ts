@@ -4,15 +4,20 @@ import type { Operation } from "#base/operation";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import { DIAL_IN_SERVICE, dialInIdentityOf, dialInsOf, pieceInfoOf } from "./dial-in.ts";
-import { follow } from "./follow.ts";
+import {
+  authorizeDialIn,
+  DIAL_IN_SERVICE,
+  dialInIdentityOf,
+  readResponsePieceHeaders,
+} from "./dial-in.ts";
+import { streamInvocationEvents } from "./follow.ts";
 import { followChanges } from "./follow-changes.ts";
 import type { GrpcFormat } from "./grpc-format.ts";
 import { okTrailers } from "./grpc-status.ts";
 import { checkHealth, HEALTH_SERVICE, watchHealth } from "./health.ts";
 import { ingest } from "./ingest.ts";
 import { INGRESS_METHODS, INGRESS_SERVICE } from "./ingress-service.ts";
-import type { OnTooLarge } from "./message-stream.ts";
+import type { OversizedMessageHandler } from "./message-stream.ts";
 import type { UnaryMethodHandler } from "./method.ts";
 import type { Reflection } from "./reflection.ts";
 import { ingestAsRestate, RESTATE_INGEST_PATH } from "./restate-ingest.ts";
@@ -29,7 +34,7 @@ export interface GrpcCall {
  */
 export type StreamingMethod = (
   call: GrpcCall,
-  read: (onTooLarge?: OnTooLarge) => AsyncGenerator<Uint8Array>,
+  read: (onTooLarge?: OversizedMessageHandler) => AsyncGenerator<Uint8Array>,
   signal: AbortSignal,
 ) => AsyncIterable<Uint8Array>;
 
@@ -63,7 +68,7 @@ const METHODS: Readonly<Record<string, BuiltInMethod>> = {
   },
   [`/${INGRESS_SERVICE}/Follow`]: {
     operation: INGRESS_OPERATIONS.follow,
-    stream: (call, read, signal) => follow(read(), call, signal),
+    stream: (call, read, signal) => streamInvocationEvents(read(), call, signal),
   },
   [`/${INGRESS_SERVICE}/FollowChanges`]: {
     operation: INGRESS_OPERATIONS.follow_changes,
@@ -89,15 +94,16 @@ const METHODS: Readonly<Record<string, BuiltInMethod>> = {
   [`/${DIAL_IN_SERVICE}/Serve`]: {
     operation: serve,
     stream: (call, read, signal) =>
-      dialInsOf(call).carry(dialInIdentityOf(call.request), read(), signal),
+      authorizeDialIn(call).carry(dialInIdentityOf(call.request), read(), signal),
   },
   [`/${DIAL_IN_SERVICE}/Continue`]: {
     operation: serve,
-    stream: (call, read) => dialInsOf(call).takePiece(pieceInfoOf(call.request), read()),
+    stream: (call, read) =>
+      authorizeDialIn(call).takePiece(readResponsePieceHeaders(call.request), read()),
   },
   [`/${DIAL_IN_SERVICE}/Follow`]: {
     operation: serve,
-    stream: (call, _, signal) => dialInsOf(call).follow(signal),
+    stream: (call, _, signal) => authorizeDialIn(call).follow(signal),
   },
 };
 

@@ -4,7 +4,7 @@ import {
   type Contract,
   type ContractMethod,
   findHandlerName,
-  type MessageForms,
+  type MessageEncodings,
 } from "#api/contracts/index";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import type { HandlerCache, HandlerEntry, ServiceEntry } from "#runtime/calls/handler-cache";
@@ -17,7 +17,7 @@ import {
 } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import { type ReceivedCall, readMetadata } from "./call-method.ts";
+import { type ReceivedCall, readHandlerCallOptions } from "./call-method.ts";
 import type { UnaryResponse } from "./grpc-format.ts";
 import { failureTrailers, okTrailers, refusalTrailers } from "./grpc-status.ts";
 import { type HandlerCall, invokeHandler } from "./invoke-handler.ts";
@@ -87,7 +87,7 @@ export async function callContract(
   { method, entry }: ContractCall,
   { request, received, format, environment }: ReceivedCall,
 ): Promise<UnaryResponse> {
-  const metadata = readMetadata(request.exchange.headers);
+  const metadata = readHandlerCallOptions(request.exchange.headers);
   const isBinaryInside = inputFormOf(entry) === "bytes";
   const { payload, key } = readRequest(method, received, {
     isJson: format.isJson,
@@ -111,7 +111,7 @@ export async function callContract(
 function readRequest(
   method: ContractMethod,
   received: Uint8Array,
-  forms: MessageForms,
+  forms: MessageEncodings,
 ): ReturnType<ContractMethod["readRequest"]> {
   try {
     return method.readRequest(received, forms);
@@ -143,7 +143,11 @@ function requireKey({ inputType, key }: ContractMethod, { plainTarget }: Handler
   throw invalidArgument(text);
 }
 
-function answerOf(reply: CallReply, method: ContractMethod, forms: MessageForms): UnaryResponse {
+function answerOf(
+  reply: CallReply,
+  method: ContractMethod,
+  forms: MessageEncodings,
+): UnaryResponse {
   const { invocationId } = reply;
   const headers = ["x-restate-id", invocationId];
   if (reply.kind === "submitted") {

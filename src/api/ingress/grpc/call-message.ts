@@ -4,7 +4,7 @@ import { invalidArgument } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { CallMetadata } from "./call-metadata.ts";
 import type { HandlerCall } from "./invoke-handler.ts";
-import { decodeToJson } from "./json-value.ts";
+import { protobufValueToJson } from "./json-value.ts";
 import { findNamedHandler } from "./method-names.ts";
 
 /** Makes every field optional, since a client may leave out any field. */
@@ -43,7 +43,7 @@ export function resolveCallMessage(
   const isRun = entry.plainTarget.handlerType === "workflow";
   const idempotencyKey = own.idempotencyKey ?? (isRun ? undefined : metadata.idempotencyKey);
   const limitKey = own.limitKey ?? (scope === undefined ? undefined : metadata.limitKey);
-  const payload = payloadOf(input);
+  const payload = payloadBytesOf(input);
   return {
     entry,
     key,
@@ -60,10 +60,10 @@ export function resolveCallMessage(
  *
  * @throws IngressError if the value is malformed
  */
-export function payloadOf(payload: PayloadMessage | undefined): Uint8Array {
+export function payloadBytesOf(payload: PayloadMessage | undefined): Uint8Array {
   if (payload?.json === undefined) return payload?.data ?? EMPTY_BODY;
   try {
-    return Buffer.from(decodeToJson(payload.json), "utf8");
+    return Buffer.from(protobufValueToJson(payload.json), "utf8");
   } catch (error) {
     throw invalidArgument(`the JSON of the message cannot be read: ${(error as Error).message}`);
   }

@@ -11,10 +11,10 @@ import { failureTrailers, okTrailers } from "./grpc-status.ts";
 import { type HandlerCall, invokeHandler } from "./invoke-handler.ts";
 import {
   inputFormOf,
+  messageToPayload,
   outputFormOf,
   type PayloadForm,
-  toMessage,
-  toPayload,
+  payloadToMessage,
 } from "./payload-form.ts";
 
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -32,8 +32,8 @@ export async function callMethod(
   entry: HandlerEntry,
   { request, received, format, environment }: ReceivedCall,
 ): Promise<UnaryResponse> {
-  const metadata = readMetadata(request.exchange.headers);
-  const payload = format.isJson ? received : toPayload(received, inputFormOf(entry));
+  const metadata = readHandlerCallOptions(request.exchange.headers);
+  const payload = format.isJson ? received : messageToPayload(received, inputFormOf(entry));
   const reply = await invokeHandler(
     request,
     { ...metadata, wayIn: "grpc", entry, payload },
@@ -47,7 +47,7 @@ export async function callMethod(
  *
  * @throws IngressError if a value is malformed
  */
-export function readMetadata(
+export function readHandlerCallOptions(
   headers: readonly string[],
 ): Omit<HandlerCall, "wayIn" | "entry" | "payload"> {
   const send = findAsciiHeader(headers, CALL_METADATA_NAMES.send);
@@ -76,7 +76,7 @@ function answerOf(
 ): UnaryResponse {
   const headers = ["x-restate-id", reply.invocationId];
   if (reply.kind === "submitted") {
-    const message = format.isJson ? Buffer.from("null") : toMessage(new Uint8Array(0), form);
+    const message = format.isJson ? Buffer.from("null") : payloadToMessage(new Uint8Array(0), form);
     return { headers, message, trailers: okTrailers() };
   }
   const { result } = reply;
@@ -84,6 +84,6 @@ function answerOf(
     const trailers = failureTrailers(reply, result.failure);
     return { headers, message: undefined, trailers };
   }
-  const message = format.isJson ? result.value : toMessage(result.value, form);
+  const message = format.isJson ? result.value : payloadToMessage(result.value, form);
   return { headers, message, trailers: okTrailers() };
 }

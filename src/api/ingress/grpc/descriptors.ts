@@ -1,6 +1,6 @@
 /** Builds the file descriptors (`descriptor.proto`) that gRPC reflection sends. */
 import descriptor from "protobufjs/google/protobuf/descriptor.json" with { type: "json" };
-import { messagesOf } from "#core/messages/proto-codec";
+import { createMessageLookup } from "#core/messages/proto-codec";
 
 /** The output of `pbjs -t json` for a `.proto` file, limited to the parts used here. */
 export interface ProtoNamespace {
@@ -44,13 +44,15 @@ const TYPE_ENUM = 14;
 const LABEL_OPTIONAL = 1;
 const LABEL_REPEATED = 3;
 
-const fileMessage = messagesOf(descriptor)<Descriptor>("google.protobuf.FileDescriptorProto");
+const fileMessage = createMessageLookup(descriptor)<Descriptor>(
+  "google.protobuf.FileDescriptorProto",
+);
 
 /** A message of `descriptor.proto`, as a plain object. */
 type Descriptor = { readonly [name: string]: unknown };
 
 /** An encoded file descriptor, and the symbols that it declares. */
-export interface DescribedFile {
+export interface EncodedFileDescriptor {
   readonly name: string;
   /** A serialized `FileDescriptorProto`. */
   readonly bytes: Uint8Array;
@@ -72,7 +74,7 @@ export function declarationsOf(root: ProtoNamespace, name: string): FileSource["
   return at.nested ?? {};
 }
 
-export function describeFile(source: FileSource): DescribedFile {
+export function buildFileDescriptor(source: FileSource): EncodedFileDescriptor {
   const { name, dependencies, declarations } = source;
   const nodes = Object.entries(declarations);
   const scope = new Scope(source.package, declarations);

@@ -29,7 +29,7 @@ interface DialInCall {
  *
  * @throws IngressError if it may not dial in
  */
-export function dialInsOf({ request, format, environment }: DialInCall): DialInService {
+export function authorizeDialIn({ request, format, environment }: DialInCall): DialInService {
   const { headers, connection } = request.exchange;
   const { dialIns } = environment;
   if (dialIns === undefined) {
@@ -64,7 +64,7 @@ export function dialInIdentityOf({ exchange }: IngressRequest): {
  * A handler process that dials in may send its response in numbered pieces, one request each. Reads
  * the piece's number and its stream id from the headers.
  */
-export function pieceInfoOf({ exchange }: IngressRequest): {
+export function readResponsePieceHeaders({ exchange }: IngressRequest): {
   readonly stream: string;
   readonly number: number;
 } {

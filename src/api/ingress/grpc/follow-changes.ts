@@ -5,12 +5,12 @@ import { ServerError } from "#core/errors/index";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { shuttingDown } from "#runtime/submit/routing-failure";
-import { feedAuditFields, printAuditFields } from "#security/audit/audit-fields";
+import { changeFeedAuditFields, printAuditFields } from "#security/audit/audit-fields";
 import { NO_AUDIT } from "#security/audit/no-audit";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import { ingressMessage } from "./ingress-message.ts";
+import { ingressMessageCodec } from "./ingress-message.ts";
 import { failureMessageOf } from "./outcome.ts";
 
 /** A change feed stream without new changes sends its cursor at this interval. */
@@ -22,12 +22,14 @@ const QUIET_MS = 10_000;
 const VALUE_BYTES_DEFAULT = 4 * 1024 * 1024 - 64 * 1024;
 const TYPES = { set: 1, clear: 2, "clear-all": 3, completed: 4 } as const;
 
-const requestMessage = ingressMessage<{
+const requestMessage = ingressMessageCodec<{
   cursor: string;
   services: string[];
   maxValueBytes: number;
 }>("FollowChangesRequest");
-const responseMessage = ingressMessage<{ cursor: string; change: object }>("FollowChangesResponse");
+const responseMessage = ingressMessageCodec<{ cursor: string; change: object }>(
+  "FollowChangesResponse",
+);
 
 interface FeedCall {
   readonly request: IngressRequest;
@@ -96,7 +98,7 @@ async function recordReader<T>(
     address: request.exchange.connection.remoteAddress,
     // Omit the cursor and service names for anonymous readers, who could otherwise create unlimited
     // audit entries by varying them.
-    ...(identity && printAuditFields(feedAuditFields(cursor, services))),
+    ...(identity && printAuditFields(changeFeedAuditFields(cursor, services))),
   };
   return await feedAudit.record(event, open, (outcome) => {
     if (!("error" in outcome)) return {};

@@ -9,26 +9,30 @@ import {
   ProgressFollower,
 } from "#runtime/partition/index";
 import { IngressError } from "#runtime/submit/ingress-error";
-import { refuseRoutingFailure, shuttingDown } from "#runtime/submit/routing-failure";
+import { rethrowAsIngressError, shuttingDown } from "#runtime/submit/routing-failure";
 import type { PayloadMessage } from "./call-message.ts";
-import { ingressMessage } from "./ingress-message.ts";
+import { ingressMessageCodec } from "./ingress-message.ts";
 import type { MethodRequest } from "./method.ts";
-import { idOf, type NamedInvocation, unknownInvocation } from "./named-invocation.ts";
+import {
+  type InvocationSelector,
+  invocationNotFoundError,
+  resolveInvocationId,
+} from "./named-invocation.ts";
 import { outcomeFieldsOf } from "./outcome.ts";
-import { statusOf } from "./status.ts";
-import { stepOf } from "./step.ts";
+import { toStatusMessage } from "./status.ts";
+import { toStepMessage } from "./step.ts";
 
-const requestMessage = ingressMessage<{ invocation: NamedInvocation; cursor: string }>(
+const requestMessage = ingressMessageCodec<{ invocation: InvocationSelector; cursor: string }>(
   "FollowRequest",
 );
 
 interface FollowEvent {
   readonly cursor: string;
-  readonly status: ReturnType<typeof statusOf>;
-  readonly step: ReturnType<typeof stepOf>;
+  readonly status: ReturnType<typeof toStatusMessage>;
+  readonly step: ReturnType<typeof toStepMessage>;
   readonly end: { readonly output: PayloadMessage | undefined; readonly stepsAreLost: boolean };
 }
-const eventMessage = ingressMessage<FollowEvent>("FollowEvent");
+const eventMessage = ingressMessageCodec<FollowEvent>("FollowEvent");
 
 /** Marks a cursor that is past the last event. */
 const OVER = "over";
@@ -40,14 +44,14 @@ const CURSOR = /^(\d{1,15})\.(\d{1,15})\.([a-z]+(?:-[a-z0-9]+)*)?$/;
  *
  * @throws IngressError
  */
-export async function* follow(
+export async function* streamInvocationEvents(
   messages: AsyncIterator<Uint8Array>,
   { request, environment }: Omit<MethodRequest, "received">,
   client: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   const { value } = await messages.next();
   const { invocation, cursor } = requestMessage.decode(value ?? EMPTY_BODY);
-  const id = idOf(invocation, request);
+  const id = resolveInvocationId(invocation, request);
   const known = cursor === undefined || cursor === "" ? NOTHING_KNOWN : parseCursor(cursor);
   if (known.mark === OVER) return;
   const { stopping } = environment;
@@ -101,7 +105,7 @@ class FollowMessages {
   async *next(signal: AbortSignal): AsyncGenerator<Uint8Array> {
     const update = await this.#follower
       .next(signal)
-      .catch((error: unknown) => refuseRoutingFailure(error, "read"));
+      .catch((error: unknown) => rethrowAsIngressError(error, "read"));
     if (update.kind === "gone") {
       yield this.#end(await this.#unkeptResult(), false);
       return;
@@ -116,11 +120,11 @@ class FollowMessages {
       const index = before.entryCount + offset;
       this.#lastType = entry.type;
       const fields = { ...known, entryCount: index + 1, mark: before.mark };
-      yield encodeEvent(fields, { step: stepOf(this.#id, index, entry) });
+      yield encodeEvent(fields, { step: toStepMessage(this.#id, index, entry) });
     }
     if (progress.hasMore) return;
     if (known.mark !== before.mark) {
-      yield encodeEvent(known, { status: statusOf(this.#id, progress) });
+      yield encodeEvent(known, { status: toStatusMessage(this.#id, progress) });
     }
     if (progress.result !== undefined) yield this.#end(progress.result, progress.isJournalKept);
     else if (!progress.isResultKept) this.#result ??= this.#attach(signal);
@@ -155,7 +159,7 @@ class FollowMessages {
   async #unkeptResult(): Promise<InvocationResult> {
     const result = await this.#result;
     if (result !== undefined) return result;
-    if (this.#follower.known.incarnation === undefined) throw unknownInvocation(this.#id);
+    if (this.#follower.known.incarnation === undefined) throw invocationNotFoundError(this.#id);
     const text = `the invocation ${this.#id} has ended, and its handler keeps no results`;
     throw new IngressError("INVOCATION_NOT_FOUND", text);
   }

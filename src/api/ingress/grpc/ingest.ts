@@ -6,20 +6,20 @@ import { ByteReader, WireFormatError } from "#base/byte-reader";
 import { type RecordProgress, RecordStream } from "#runtime/calls/record-stream";
 import {
   finalRefusalOf,
-  progressOf,
   type RefusedRecord,
+  recordOutcomesOf,
   refusedRecord,
 } from "#runtime/submit/enter-record";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { type CallMessage, type OptionalFields, resolveCallMessage } from "./call-message.ts";
 import { readCallMetadata } from "./call-metadata.ts";
-import { RecordIntake, type RecordSource } from "./ingested-call.ts";
-import { ingressMessage } from "./ingress-message.ts";
-import type { OnTooLarge } from "./message-stream.ts";
+import { IngestedRecordSubmitter, type IngestionRequest } from "./ingested-call.ts";
+import { ingressMessageCodec } from "./ingress-message.ts";
+import type { OversizedMessageHandler } from "./message-stream.ts";
 
 type Record = OptionalFields<{ offset: number; call: CallMessage }>;
-const requestMessage = ingressMessage<{ producer: string; record: Record }>("IngestRequest");
-const progressMessage = ingressMessage<RecordProgress<RefusedRecord>>("IngestResponse");
+const requestMessage = ingressMessageCodec<{ producer: string; record: Record }>("IngestRequest");
+const progressMessage = ingressMessageCodec<RecordProgress<RefusedRecord>>("IngestResponse");
 
 /**
  * Accepts records, and streams back their progress.
@@ -27,12 +27,12 @@ const progressMessage = ingressMessage<RecordProgress<RefusedRecord>>("IngestRes
  * @throws IngressError
  */
 export async function* ingest(
-  read: (onTooLarge: OnTooLarge) => AsyncGenerator<Uint8Array>,
-  source: RecordSource,
+  read: (onTooLarge: OversizedMessageHandler) => AsyncGenerator<Uint8Array>,
+  source: IngestionRequest,
 ): AsyncGenerator<Uint8Array> {
   const stream = new RecordStream({}, finalRefusalOf);
   void new RecordReader(stream, source).run(read);
-  for await (const progress of progressOf(stream, source.environment.stopping)) {
+  for await (const progress of recordOutcomesOf(stream, source.environment.stopping)) {
     yield progressMessage.encode(progress);
   }
 }
@@ -40,18 +40,20 @@ export async function* ingest(
 /** Reads the messages of a producer, and adds their records to the stream. */
 class RecordReader {
   readonly #stream: RecordStream<RefusedRecord>;
-  readonly #source: RecordSource;
-  readonly #intake: RecordIntake;
+  readonly #source: IngestionRequest;
+  readonly #intake: IngestedRecordSubmitter;
   #producer: string | undefined;
   #lastOffset = -1;
 
-  constructor(stream: RecordStream<RefusedRecord>, source: RecordSource) {
+  constructor(stream: RecordStream<RefusedRecord>, source: IngestionRequest) {
     this.#stream = stream;
     this.#source = source;
-    this.#intake = new RecordIntake(stream, source);
+    this.#intake = new IngestedRecordSubmitter(stream, source);
   }
 
-  async run(read: (onTooLarge: OnTooLarge) => AsyncGenerator<Uint8Array>): Promise<void> {
+  async run(
+    read: (onTooLarge: OversizedMessageHandler) => AsyncGenerator<Uint8Array>,
+  ): Promise<void> {
     try {
       const messages = read((beginning) => this.#refuseTooLarge(beginning));
       for await (const message of messages) {

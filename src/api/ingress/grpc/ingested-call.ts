@@ -9,25 +9,25 @@ import {
 } from "#runtime/submit/enter-call";
 import { orderKeyOf, type RefusedRecord, refusedRecord } from "#runtime/submit/enter-record";
 import { IngressError } from "#runtime/submit/ingress-error";
-import { RecordGate, withPosition } from "#runtime/submit/record-gate";
-import { refuseRoutingFailure } from "#runtime/submit/routing-failure";
+import { RecordGate, withRecordPosition } from "#runtime/submit/record-gate";
+import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import { contentOf, type HandlerCall } from "./invoke-handler.ts";
+import { buildCallContent, type HandlerCall } from "./invoke-handler.ts";
 
 /** The ingestion request that streams in the records, and its route environment. */
-export interface RecordSource {
+export interface IngestionRequest {
   readonly request: IngressRequest;
   readonly environment: RouteEnvironment;
 }
 
 /** Validates the records of one stream in order, and submits the valid records as calls. */
-export class RecordIntake {
+export class IngestedRecordSubmitter {
   readonly #stream: Pick<RecordStream<unknown>, "add" | "drain">;
-  readonly #source: RecordSource;
+  readonly #source: IngestionRequest;
   readonly #gate: RecordGate;
 
-  constructor(stream: Pick<RecordStream<unknown>, "add" | "drain">, source: RecordSource) {
+  constructor(stream: Pick<RecordStream<unknown>, "add" | "drain">, source: IngestionRequest) {
     this.#stream = stream;
     this.#source = source;
     this.#gate = new RecordGate(source.environment.leaders, source.environment.clock);
@@ -49,7 +49,7 @@ export class RecordIntake {
     try {
       call = read();
       const admitted = admitCall(call, environment, call.keyLocation);
-      command = buildCommand(admitted, contentOf(outer, call, environment), environment);
+      command = buildCommand(admitted, buildCallContent(outer, call, environment), environment);
     } catch (error) {
       if (!(error instanceof IngressError) || error.isRetryable) throw error;
       return refusedRecord(offset, error);
@@ -59,10 +59,13 @@ export class RecordIntake {
       if (gate.followsRecent(command.request)) await this.#stream.drain();
       const refusal = await gate
         .findRefusal(command.request)
-        .catch((error: unknown) => refuseRoutingFailure(error, "invoke"));
+        .catch((error: unknown) => rethrowAsIngressError(error, "invoke"));
       if (refusal !== undefined) return refusedRecord(offset, refusal);
     }
-    const request = withPosition(command.request, gate.admit(command.request, producer, offset));
+    const request = withRecordPosition(
+      command.request,
+      gate.admit(command.request, producer, offset),
+    );
     const send = () => submitCall({ ...command, request }, environment);
     const enter = () => environment.admission?.enterRecords(1)?.then(send) ?? send();
     const submit = () => enter().then((reply) => requireSubmitted(reply));

@@ -1,11 +1,11 @@
 /** Codecs for the messages that clients send. They refuse malformed messages. */
 import { WireFormatError } from "#base/byte-reader";
-import { messageOf, type ProtoMessage } from "#core/messages/message";
+import { type ProtoMessage, protoCodecOf } from "#core/messages/message";
 import { IngressError } from "#runtime/submit/ingress-error";
 
 /** Returns the codec of a message in `stet.ingress.v1`. */
-export function ingressMessage<T extends object>(name: string): ProtoMessage<T> {
-  return clientMessageCodec(messageOf<T>(`stet.ingress.v1.${name}`));
+export function ingressMessageCodec<T extends object>(name: string): ProtoMessage<T> {
+  return clientMessageCodec(protoCodecOf<T>(`stet.ingress.v1.${name}`));
 }
 
 /** Wraps a codec so that `decode` throws an `IngressError` for malformed input. */

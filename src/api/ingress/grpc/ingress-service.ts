@@ -18,30 +18,36 @@ import {
 import { CALL_METADATA_NAMES, readCallMetadata } from "./call-metadata.ts";
 import type { UnaryResponse } from "./grpc-format.ts";
 import { failureTrailers } from "./grpc-status.ts";
-import { ingressMessage } from "./ingress-message.ts";
+import { ingressMessageCodec } from "./ingress-message.ts";
 import { invokeHandler } from "./invoke-handler.ts";
 import {
-  answer,
   EMPTY_OK_RESPONSE,
   type MethodRequest,
+  okUnaryResponse,
   requestPartition,
   type UnaryMethodHandler,
 } from "./method.ts";
-import { idOf, invocationMessage, unknownInvocation } from "./named-invocation.ts";
-import { formOf, outcomeOf, packPayload } from "./outcome.ts";
+import {
+  invocationNotFoundError,
+  invocationSelectorCodec,
+  resolveInvocationId,
+} from "./named-invocation.ts";
+import { packPayload, readCompletionResult, resultPayloadFormOf } from "./outcome.ts";
 import { outputFormOf, type PayloadForm } from "./payload-form.ts";
 import { completePromise, peekPromise, sendSignal } from "./promises.ts";
-import { status } from "./status.ts";
+import { getInvocationStatus } from "./status.ts";
 
 export const INGRESS_SERVICE = "stet.ingress.v1.Ingress";
 
-const callMessage = ingressMessage<CallMessage>("CallRequest");
-const sendMessage = ingressMessage<{ call: CallMessage; delay: string; time: string }>(
+const callMessage = ingressMessageCodec<CallMessage>("CallRequest");
+const sendMessage = ingressMessageCodec<{ call: CallMessage; delay: string; time: string }>(
   "SendRequest",
 );
-const sentMessage = ingressMessage<{ invocationId: string }>("SendResponse");
-const resultMessage = ingressMessage<{ invocationId: string; output: PayloadMessage }>("Result");
-const completionMessage = ingressMessage<{
+const sentMessage = ingressMessageCodec<{ invocationId: string }>("SendResponse");
+const resultMessage = ingressMessageCodec<{ invocationId: string; output: PayloadMessage }>(
+  "Result",
+);
+const completionMessage = ingressMessageCodec<{
   awakeableId: string;
   value: PayloadMessage;
   failure: string;
@@ -62,7 +68,7 @@ export const INGRESS_METHODS = {
     operation: INGRESS_OPERATIONS.output,
     answer: (request) => readResult(request, "get-invocation-output"),
   },
-  Status: { operation: INGRESS_OPERATIONS.status, answer: status },
+  Status: { operation: INGRESS_OPERATIONS.status, answer: getInvocationStatus },
   Cancel: { operation: INGRESS_OPERATIONS.cancel, answer: cancel },
   CompleteAwakeable: {
     operation: INGRESS_OPERATIONS.complete_awakeable,
@@ -103,7 +109,7 @@ async function call(
     environment,
   );
   const id = reply.invocationId;
-  if (reply.kind === "submitted") return answer(sentMessage, { invocationId: id });
+  if (reply.kind === "submitted") return okUnaryResponse(sentMessage, { invocationId: id });
   return resultAnswer(reply, outputFormOf(understood.entry));
 }
 
@@ -111,28 +117,34 @@ async function readResult(
   method: MethodRequest,
   kind: "attach-invocation" | "get-invocation-output",
 ): Promise<UnaryResponse> {
-  const invocationId = idOf(invocationMessage.decode(method.received), method.request);
+  const invocationId = resolveInvocationId(
+    invocationSelectorCodec.decode(method.received),
+    method.request,
+  );
   const reply = await requestPartition(method, { kind, invocationId }, "read");
   switch (reply.kind) {
     case "result": {
       const target = reply.target ?? { service: "", handler: "" };
-      return resultAnswer(reply, formOf(method.environment, target));
+      return resultAnswer(reply, resultPayloadFormOf(method.environment, target));
     }
     case "not-completed":
       throw new IngressError("INVOCATION_NOT_READY", "the invocation has not completed yet");
     default:
-      throw unknownInvocation(invocationId);
+      throw invocationNotFoundError(invocationId);
   }
 }
 
 async function cancel(method: MethodRequest): Promise<UnaryResponse> {
-  const invocationId = idOf(invocationMessage.decode(method.received), method.request);
+  const invocationId = resolveInvocationId(
+    invocationSelectorCodec.decode(method.received),
+    method.request,
+  );
   const reply = await requestPartition(
     method,
     { kind: "cancel-invocation", invocationId },
     "complete",
   );
-  if (reply.kind === "not-found") throw unknownInvocation(invocationId);
+  if (reply.kind === "not-found") throw invocationNotFoundError(invocationId);
   // Cancelling an invocation that has already ended succeeds too.
   return EMPTY_OK_RESPONSE;
 }
@@ -143,7 +155,7 @@ async function completeAwakeable(method: MethodRequest): Promise<UnaryResponse> 
   if (!parsed.ok) {
     throw invalidArgument(`bad awakeable id '${id}': ${parsed.error}`);
   }
-  const result = outcomeOf(value, failure, "awakeable");
+  const result = readCompletionResult(value, failure, "awakeable");
   // Nothing to complete: the invocations that could wait for an awakeable id in the legacy format
   // have ended long ago.
   if (parsed.value.kind === "legacy") return EMPTY_OK_RESPONSE;
@@ -161,5 +173,8 @@ function resultAnswer(reply: CallReply & { kind: "result" }, form: PayloadForm):
   if (result.kind === "failure") {
     return { headers: [], message: undefined, trailers: failureTrailers(reply, result.failure) };
   }
-  return answer(resultMessage, { invocationId: id, output: packPayload(result.value, form) });
+  return okUnaryResponse(resultMessage, {
+    invocationId: id,
+    output: packPayload(result.value, form),
+  });
 }

@@ -1,6 +1,6 @@
 /** A gRPC call whose handler and input have been resolved. */
 import type { Clock } from "#base/clock";
-import type { WayIn } from "#runtime/calls/ways-in";
+import type { CallEntryPoint } from "#runtime/calls/ways-in";
 import {
   admitCall,
   type CallAddress,
@@ -8,16 +8,16 @@ import {
   type CallReply,
   prepareCall,
 } from "#runtime/submit/enter-call";
-import { findTraceParent, recordHeaders } from "#runtime/submit/header-fields";
+import { buildHandlerHeaders, findTraceParent } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import { overloaded } from "#runtime/submit/routing-failure";
 import { parseExecutionTime, parseTime } from "../http/delay.ts";
 import type { RouteEnvironment } from "../http/environment.ts";
-import { credentialsIn, type IngressRequest } from "../http/ingress-request.ts";
-import { inputTypeOf } from "./payload-form.ts";
+import { credentialsToRedact, type IngressRequest } from "../http/ingress-request.ts";
+import { inputContentTypeOf } from "./payload-form.ts";
 
 export interface HandlerCall extends CallAddress {
-  readonly wayIn: WayIn;
+  readonly wayIn: CallEntryPoint;
   /** Describes where the client passes the key, for error messages. */
   readonly keyLocation: string;
   readonly limitKey: string | undefined;
@@ -41,7 +41,7 @@ export async function invokeHandler(
 ): Promise<CallReply> {
   const { admission } = environment;
   if (admission?.refuses("client")) throw overloaded();
-  const content = contentOf(request, call, environment);
+  const content = buildCallContent(request, call, environment);
   request.call = { service: call.entry.resolved.service, mode: content.mode };
   const submit = prepareCall(admitCall(call, environment, call.keyLocation), content, environment);
   return admission?.enterCall(call.payload.length)?.then(submit) ?? submit();
@@ -52,7 +52,7 @@ export async function invokeHandler(
  *
  * @throws IngressError if the call's delay or start time is invalid
  */
-export function contentOf(
+export function buildCallContent(
   request: IngressRequest,
   call: HandlerCall,
   environment: RouteEnvironment,
@@ -60,7 +60,7 @@ export function contentOf(
   const { wayIn, entry, payload, limitKey } = call;
   const startMs = startOf(call, environment.clock);
   const mode = startMs !== undefined || call.isSend ? "send" : "call";
-  const contentType = inputTypeOf(entry);
+  const contentType = inputContentTypeOf(entry);
   const { headers } = request.exchange;
   return {
     wayIn,
@@ -69,10 +69,10 @@ export function contentOf(
     payload,
     contentType: payload.length === 0 ? undefined : contentType,
     headers: () =>
-      recordHeaders(
+      buildHandlerHeaders(
         withoutTransport(headers, contentType),
         request.path,
-        credentialsIn(request, environment),
+        credentialsToRedact(request, environment),
       ),
     startMs: () => startMs,
     traceParent: findTraceParent(headers),

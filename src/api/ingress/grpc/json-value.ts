@@ -35,7 +35,7 @@ const doubleView = new DataView(double.buffer);
  * @throws SyntaxError if the text is not JSON
  * @throws WireFormatError if it is nested too deeply for clients to read
  */
-export function encodeJson(json: Uint8Array): Uint8Array {
+export function jsonToProtobufValue(json: Uint8Array): Uint8Array {
   const value: unknown = json.length === 0 ? null : JSON.parse(decodeText(json));
   writer.cutTo(0);
   writeValue(value, 0);
@@ -96,7 +96,7 @@ function writeNested(fieldTag: number, write: () => void): void {
  *
  * @throws WireFormatError if the message is malformed, or cannot be expressed in JSON
  */
-export function decodeToJson(message: Uint8Array): string {
+export function protobufValueToJson(message: Uint8Array): string {
   return message.length === 0 ? "" : readValue(message, 0);
 }
 

@@ -5,10 +5,10 @@ import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import { IngressError } from "#runtime/submit/ingress-error";
 
 /** Bytes in front of each message. */
-export const PREFIX_BYTES = 5;
+export const MESSAGE_PREFIX_BYTES = 5;
 const COMPRESSED = 1;
 /** Bytes that are read from the start of an oversized message. */
-export const BEGINNING_BYTES = 1_024;
+export const OVERSIZED_PEEK_BYTES = 1_024;
 /** Flag of a gRPC-Web frame that holds trailers. */
 const TRAILERS = 0x80;
 const gunzipAsync = promisify(gunzip);
@@ -31,12 +31,12 @@ export function readMessage(
   options: MessageReadOptions,
 ): Uint8Array | Promise<Uint8Array> {
   const view = new DataView(body.buffer, body.byteOffset, body.length);
-  const length = body.length < PREFIX_BYTES ? -1 : view.getUint32(1);
-  if (length !== body.length - PREFIX_BYTES) {
+  const length = body.length < MESSAGE_PREFIX_BYTES ? -1 : view.getUint32(1);
+  if (length !== body.length - MESSAGE_PREFIX_BYTES) {
     const reason = "the body is not one message of gRPC";
     throw new IngressError("BODY_UNREADABLE", `cannot read body: ${reason}`);
   }
-  const message = body.subarray(PREFIX_BYTES);
+  const message = body.subarray(MESSAGE_PREFIX_BYTES);
   return body[0] === COMPRESSED ? unpack(message, options) : message;
 }
 
@@ -45,8 +45,10 @@ export function readMessage(
  * incomplete.
  */
 export function endOfMessage(bytes: Uint8Array): number {
-  if (bytes.length < PREFIX_BYTES) return PREFIX_BYTES;
-  return PREFIX_BYTES + new DataView(bytes.buffer, bytes.byteOffset, bytes.length).getUint32(1);
+  if (bytes.length < MESSAGE_PREFIX_BYTES) return MESSAGE_PREFIX_BYTES;
+  return (
+    MESSAGE_PREFIX_BYTES + new DataView(bytes.buffer, bytes.byteOffset, bytes.length).getUint32(1)
+  );
 }
 
 /** Returns the error for a message above the size limit. */
@@ -56,8 +58,11 @@ export function messageTooLarge({ bytesMax }: Pick<MessageReadOptions, "bytesMax
 }
 
 /** Returns the first bytes of an oversized message, or no bytes if they cannot be decompressed. */
-export function beginningOf(frame: Uint8Array): Uint8Array {
-  const beginning = frame.subarray(PREFIX_BYTES, PREFIX_BYTES + BEGINNING_BYTES);
+export function peekOversizedMessage(frame: Uint8Array): Uint8Array {
+  const beginning = frame.subarray(
+    MESSAGE_PREFIX_BYTES,
+    MESSAGE_PREFIX_BYTES + OVERSIZED_PEEK_BYTES,
+  );
   if (frame[0] !== COMPRESSED) return beginning;
   try {
     return gunzipSync(beginning, { finishFlush: constants.Z_SYNC_FLUSH });
@@ -99,9 +104,9 @@ export function trailersFrame(trailers: readonly string[]): Uint8Array {
 }
 
 function framed(flag: number, message: Uint8Array): Uint8Array {
-  const frame = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
+  const frame = Buffer.allocUnsafe(MESSAGE_PREFIX_BYTES + message.length);
   frame[0] = flag;
   frame.writeUInt32BE(message.length, 1);
-  frame.set(message, PREFIX_BYTES);
+  frame.set(message, MESSAGE_PREFIX_BYTES);
   return frame;
 }

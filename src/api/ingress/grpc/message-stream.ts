@@ -10,13 +10,13 @@ import { bodyRefusal } from "../http/ingress-request.ts";
 import { type GrpcFormat, toBase64Body } from "./grpc-format.ts";
 import { okTrailers, refusalTrailers } from "./grpc-status.ts";
 import {
-  BEGINNING_BYTES,
-  beginningOf,
   endOfMessage,
   frameOf,
+  MESSAGE_PREFIX_BYTES,
   type MessageReadOptions,
   messageTooLarge,
-  PREFIX_BYTES,
+  OVERSIZED_PEEK_BYTES,
+  peekOversizedMessage,
   readMessage,
   trailersFrame,
 } from "./message-frame.ts";
@@ -33,11 +33,11 @@ export interface MessageStreamOptions extends MessageReadOptions {
    * Receives the first bytes of an oversized message, which is then skipped. Without it, such a
    * message ends the stream.
    */
-  readonly onTooLarge?: OnTooLarge | undefined;
+  readonly onTooLarge?: OversizedMessageHandler | undefined;
 }
 
 /** Handles an oversized message. Rejects if the stream cannot continue without that message. */
-export type OnTooLarge = (beginning: Uint8Array) => Promise<void>;
+export type OversizedMessageHandler = (beginning: Uint8Array) => Promise<void>;
 
 /**
  * Yields the messages of a stream as they arrive.
@@ -55,7 +55,7 @@ export async function* readMessages(
     if (!budget.take(bytes.length)) throw overloaded();
     held.add(bytes);
   };
-  let wantedBytes = PREFIX_BYTES;
+  let wantedBytes = MESSAGE_PREFIX_BYTES;
   /** Bytes of a skipped message that have yet to arrive. */
   let unwantedBytes = 0;
   try {
@@ -73,9 +73,9 @@ export async function* readMessages(
       let rest = held.take();
       for (;;) {
         const end = endOfMessage(rest);
-        const isTooLarge = end - PREFIX_BYTES > options.bytesMax;
+        const isTooLarge = end - MESSAGE_PREFIX_BYTES > options.bytesMax;
         if (isTooLarge && onTooLarge === undefined) throw messageTooLarge(options);
-        wantedBytes = isTooLarge ? Math.min(end, PREFIX_BYTES + BEGINNING_BYTES) : end;
+        wantedBytes = isTooLarge ? Math.min(end, MESSAGE_PREFIX_BYTES + OVERSIZED_PEEK_BYTES) : end;
         if (wantedBytes > rest.length) break;
         const message = await readOrLeave(rest.subarray(0, end), isTooLarge, options);
         if (message !== undefined) yield message;
@@ -103,7 +103,7 @@ async function readOrLeave(
   } catch (error) {
     if (!(error instanceof IngressError) || error.code !== "PAYLOAD_TOO_LARGE") throw error;
   }
-  await onTooLarge(beginningOf(frame));
+  await onTooLarge(peekOversizedMessage(frame));
   return undefined;
 }
 

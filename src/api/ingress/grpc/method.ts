@@ -4,7 +4,7 @@ import type { ProtoMessage } from "#core/messages/message";
 import type { InvocationId } from "#core/model/index";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
-import { type PartitionOperation, refuseRoutingFailure } from "#runtime/submit/routing-failure";
+import { type PartitionOperation, rethrowAsIngressError } from "#runtime/submit/routing-failure";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
 import type { UnaryResponse } from "./grpc-format.ts";
@@ -29,11 +29,11 @@ export function requestPartition(
 ): Promise<PartitionReply> {
   return environment.partitions
     .request(request.invocationId, request, exchange)
-    .catch((error: unknown) => refuseRoutingFailure(error, operation));
+    .catch((error: unknown) => rethrowAsIngressError(error, operation));
 }
 
 /** Builds a successful response with a message. */
-export function answer<T>(message: ProtoMessage<T>, fields: Partial<T>): UnaryResponse {
+export function okUnaryResponse<T>(message: ProtoMessage<T>, fields: Partial<T>): UnaryResponse {
   return { headers: [], message: message.encode(fields), trailers: okTrailers() };
 }
 

@@ -2,12 +2,12 @@
 
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { type InvocationId, parseInvocationId } from "#core/model/index";
-import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
+import { type InvocationLookupKey, invocationIdOf } from "#runtime/calls/call-subject";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { IngressRequest } from "../http/ingress-request.ts";
 import type { OptionalFields, TargetMessage } from "./call-message.ts";
 import { readCallMetadata } from "./call-metadata.ts";
-import { ingressMessage } from "./ingress-message.ts";
+import { ingressMessageCodec } from "./ingress-message.ts";
 
 /** Identifies the run of a workflow. */
 export type WorkflowRun = OptionalFields<{ workflow: string; key: string; scope: string }>;
@@ -15,19 +15,22 @@ export type WorkflowRun = OptionalFields<{ workflow: string; key: string; scope:
 type IdempotentCall = OptionalFields<{ target: TargetMessage; idempotencyKey: string }>;
 
 /** Identifies an invocation by its id, its workflow or its idempotency key. */
-export type NamedInvocation = OptionalFields<{
+export type InvocationSelector = OptionalFields<{
   invocationId: string;
   workflow: WorkflowRun;
   idempotent: IdempotentCall;
 }>;
-export const invocationMessage = ingressMessage<NamedInvocation>("Invocation");
+export const invocationSelectorCodec = ingressMessageCodec<InvocationSelector>("Invocation");
 
 /**
  * Returns the id of the invocation that a message identifies by id, workflow or idempotency key.
  *
  * @throws IngressError if the message identifies no invocation, or has an invalid id or scope
  */
-export function idOf(named: NamedInvocation | undefined, request: IngressRequest): InvocationId {
+export function resolveInvocationId(
+  named: InvocationSelector | undefined,
+  request: IngressRequest,
+): InvocationId {
   const id = named?.invocationId;
   if (id !== undefined) {
     const parsed = parseInvocationId(id);
@@ -35,13 +38,14 @@ export function idOf(named: NamedInvocation | undefined, request: IngressRequest
     throw invalidArgument(`bad invocation id '${id}': ${parsed.error}`);
   }
   const subject = subjectOf(named?.workflow, named?.idempotent);
-  if (subject !== undefined) return idOfSubject({ ...subject, scope: scopeOf(subject, request) });
+  if (subject !== undefined)
+    return deriveInvocationId({ ...subject, scope: resolveScope(subject, request) });
   const text = "name the invocation: by its id, as run of a workflow, or by an idempotency key";
   throw invalidArgument(text);
 }
 
 /** Returns the scope from the message, or else from the gRPC metadata. */
-export function scopeOf(
+export function resolveScope(
   { scope }: OptionalFields<{ scope: string }>,
   { exchange }: IngressRequest,
 ) {
@@ -53,7 +57,7 @@ export function scopeOf(
  *
  * @throws IngressError if the scope is not a valid name
  */
-export function idOfSubject(subject: CallSubject): InvocationId {
+export function deriveInvocationId(subject: InvocationLookupKey): InvocationId {
   const problem = subject.scope === undefined ? undefined : findScopeNameProblem(subject.scope);
   if (problem === undefined) return invocationIdOf(subject);
   throw invalidArgument(`bad scope value: ${problem}`);
@@ -62,7 +66,7 @@ export function idOfSubject(subject: CallSubject): InvocationId {
 function subjectOf(
   run: WorkflowRun | undefined,
   request: IdempotentCall | undefined,
-): CallSubject | undefined {
+): InvocationLookupKey | undefined {
   if (run?.workflow !== undefined && run.key !== undefined) {
     return { kind: "workflow", workflow: run.workflow, key: run.key, scope: run.scope };
   }
@@ -75,6 +79,6 @@ function subjectOf(
 }
 
 /** Returns the error for an invocation that does not exist or is no longer retained. */
-export function unknownInvocation(id: InvocationId): IngressError {
+export function invocationNotFoundError(id: InvocationId): IngressError {
   return new IngressError("INVOCATION_NOT_FOUND", `the invocation ${id} is unknown, or forgotten`);
 }

@@ -4,8 +4,8 @@ import { type Failure, failureOf, type InvocationResult } from "#core/model/inde
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
-import { type OptionalFields, type PayloadMessage, payloadOf } from "./call-message.ts";
-import { encodeJson } from "./json-value.ts";
+import { type OptionalFields, type PayloadMessage, payloadBytesOf } from "./call-message.ts";
+import { jsonToProtobufValue } from "./json-value.ts";
 import { outputFormOf, type PayloadForm } from "./payload-form.ts";
 
 /** Failure code for an awakeable, promise or signal that a client rejects. */
@@ -58,7 +58,7 @@ export function outcomeFieldsOf(result: InvocationResult | undefined): OutcomeFi
 export function packPayload(value: Uint8Array, form: PayloadForm): PayloadMessage {
   if (form === "bytes") return { data: value };
   try {
-    return { json: encodeJson(value) };
+    return { json: jsonToProtobufValue(value) };
   } catch {
     return { data: value };
   }
@@ -70,7 +70,7 @@ export function packPayload(value: Uint8Array, form: PayloadForm): PayloadMessag
  * @param what the thing being completed, for the error message
  * @throws IngressError if neither is given, or the value cannot be read
  */
-export function outcomeOf(
+export function readCompletionResult(
   value: PayloadMessage | undefined,
   failure: string | undefined,
   what: string,
@@ -78,7 +78,7 @@ export function outcomeOf(
   if (failure !== undefined) {
     return { kind: "failure", failure: failureOf(REJECTED_CODE, failure) };
   }
-  if (value !== undefined) return { kind: "success", value: payloadOf(value) };
+  if (value !== undefined) return { kind: "success", value: payloadBytesOf(value) };
   throw invalidArgument(`give the ${what} a value or a failure`);
 }
 
@@ -86,7 +86,7 @@ export function outcomeOf(
  * Returns whether a handler's result is sent as JSON or as bytes. Defaults to JSON if the handler
  * is no longer registered.
  */
-export function formOf(
+export function resultPayloadFormOf(
   { handlers }: RouteEnvironment,
   { service, handler }: { readonly service: string; readonly handler: string },
 ): PayloadForm {

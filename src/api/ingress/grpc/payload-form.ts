@@ -3,12 +3,12 @@
  * bytes.
  */
 
-import { messageOf } from "#core/messages/message";
+import { protoCodecOf } from "#core/messages/message";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { matchesContentType } from "#runtime/submit/input-rules";
-import { decodeToJson, encodeJson } from "./json-value.ts";
+import { jsonToProtobufValue, protobufValueToJson } from "./json-value.ts";
 
 /** The message type that carries a payload: `Value` for JSON, or `BytesValue`. */
 export type PayloadForm = "json" | "bytes";
@@ -16,7 +16,7 @@ export type PayloadForm = "json" | "bytes";
 const JSON_TYPE = "application/json";
 const BYTES_TYPE = "application/octet-stream";
 
-const bytesMessage = messageOf<{ value: Uint8Array }>("google.protobuf.BytesValue");
+const bytesMessage = protoCodecOf<{ value: Uint8Array }>("google.protobuf.BytesValue");
 
 /** Returns whether a handler takes its input as JSON or as bytes. */
 export function inputFormOf({ resolved }: HandlerEntry): PayloadForm {
@@ -27,7 +27,7 @@ export function inputFormOf({ resolved }: HandlerEntry): PayloadForm {
 }
 
 /** Returns the content type for a handler's input, since gRPC messages carry none. */
-export function inputTypeOf(entry: HandlerEntry): string {
+export function inputContentTypeOf(entry: HandlerEntry): string {
   if (inputFormOf(entry) === "json") return JSON_TYPE;
   for (const rule of entry.resolved.inputRules) {
     if (rule.kind === "content-type" && !rule.contentType.includes("*")) return rule.contentType;
@@ -46,10 +46,10 @@ export function outputFormOf({ resolved }: HandlerEntry): PayloadForm {
  *
  * @throws IngressError if the message is not of the type that `form` selects
  */
-export function toPayload(received: Uint8Array, form: PayloadForm): Uint8Array {
+export function messageToPayload(received: Uint8Array, form: PayloadForm): Uint8Array {
   try {
     if (form === "bytes") return bytesMessage.decode(received).value ?? EMPTY_BODY;
-    return Buffer.from(decodeToJson(received), "utf8");
+    return Buffer.from(protobufValueToJson(received), "utf8");
   } catch (error) {
     const name = form === "bytes" ? "BytesValue" : "Value";
     throw invalidArgument(`the message is no google.protobuf.${name}: ${(error as Error).message}`);
@@ -61,10 +61,10 @@ export function toPayload(received: Uint8Array, form: PayloadForm): Uint8Array {
  *
  * @throws IngressError if `form` is JSON but the result is not
  */
-export function toMessage(payload: Uint8Array, form: PayloadForm): Uint8Array {
+export function payloadToMessage(payload: Uint8Array, form: PayloadForm): Uint8Array {
   if (form === "bytes") return bytesMessage.encode({ value: payload });
   try {
-    return encodeJson(payload);
+    return jsonToProtobufValue(payload);
   } catch (error) {
     const reason = `the result of the handler is not JSON: ${(error as Error).message}`;
     throw new IngressError("RESULT_UNREADABLE", `${reason}; ask for it over HTTP`);

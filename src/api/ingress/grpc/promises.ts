@@ -4,31 +4,41 @@ import { IngressError, invalidArgument, serviceNotFound } from "#runtime/submit/
 import { readProgress } from "../http/stage.ts";
 import type { OptionalFields, PayloadMessage } from "./call-message.ts";
 import type { UnaryResponse } from "./grpc-format.ts";
-import { ingressMessage } from "./ingress-message.ts";
-import { answer, EMPTY_OK_RESPONSE, type MethodRequest, requestPartition } from "./method.ts";
+import { ingressMessageCodec } from "./ingress-message.ts";
+import {
+  EMPTY_OK_RESPONSE,
+  type MethodRequest,
+  okUnaryResponse,
+  requestPartition,
+} from "./method.ts";
 import { findServiceByGrpcName } from "./method-names.ts";
 import {
-  idOf,
-  idOfSubject,
-  type NamedInvocation,
-  scopeOf,
-  unknownInvocation,
+  deriveInvocationId,
+  type InvocationSelector,
+  invocationNotFoundError,
+  resolveInvocationId,
+  resolveScope,
   type WorkflowRun,
 } from "./named-invocation.ts";
-import { type FailureMessage, failureMessageOf, outcomeOf, packPayload } from "./outcome.ts";
+import {
+  type FailureMessage,
+  failureMessageOf,
+  packPayload,
+  readCompletionResult,
+} from "./outcome.ts";
 
 type NamedPromise = OptionalFields<{ workflow: WorkflowRun; name: string }>;
-const promiseMessage = ingressMessage<NamedPromise>("Promise");
-const completionMessage = ingressMessage<{
+const promiseMessage = ingressMessageCodec<NamedPromise>("Promise");
+const completionMessage = ingressMessageCodec<{
   promise: NamedPromise;
   value: PayloadMessage;
   failure: string;
 }>("CompletePromiseRequest");
-const resultMessage = ingressMessage<{ value: PayloadMessage; failure: FailureMessage }>(
+const resultMessage = ingressMessageCodec<{ value: PayloadMessage; failure: FailureMessage }>(
   "PromiseResult",
 );
-const signalMessage = ingressMessage<{
-  invocation: NamedInvocation;
+const signalMessage = ingressMessageCodec<{
+  invocation: InvocationSelector;
   name: string;
   value: PayloadMessage;
   failure: string;
@@ -38,7 +48,7 @@ const signalMessage = ingressMessage<{
 export async function completePromise(method: MethodRequest): Promise<UnaryResponse> {
   const { promise, value, failure } = completionMessage.decode(method.received);
   const named = requestOf(promise, method);
-  const result = outcomeOf(value, failure, "promise");
+  const result = readCompletionResult(value, failure, "promise");
   const request = { kind: "complete-promise", ...named, result } as const;
   const reply = await requestPartition(method, request, "complete");
   if (reply.kind === "done") return EMPTY_OK_RESPONSE;
@@ -49,11 +59,11 @@ export async function completePromise(method: MethodRequest): Promise<UnaryRespo
 export async function peekPromise(method: MethodRequest): Promise<UnaryResponse> {
   const named = requestOf(promiseMessage.decode(method.received), method);
   const reply = await requestPartition(method, { kind: "peek-promise", ...named }, "read");
-  if (reply.kind !== "result") return answer(resultMessage, {});
+  if (reply.kind !== "result") return okUnaryResponse(resultMessage, {});
   const { result } = reply;
   return result.kind === "success"
-    ? answer(resultMessage, { value: packPayload(result.value, "json") })
-    : answer(resultMessage, { failure: failureMessageOf(result.failure) });
+    ? okUnaryResponse(resultMessage, { value: packPayload(result.value, "json") })
+    : okUnaryResponse(resultMessage, { failure: failureMessageOf(result.failure) });
 }
 
 /** @throws IngressError if the request does not name a public workflow and a promise */
@@ -62,7 +72,7 @@ function requestOf(
   { request, environment: { handlers } }: MethodRequest,
 ): PromiseRequest {
   const { workflow: name, key } = promise?.workflow ?? {};
-  const scope = scopeOf(promise?.workflow ?? {}, request);
+  const scope = resolveScope(promise?.workflow ?? {}, request);
   if (name === undefined || key === undefined || !promise?.name) {
     throw invalidArgument("name the workflow, its key, and the promise");
   }
@@ -76,20 +86,20 @@ function requestOf(
     .handlerNames(service)
     .some((each) => handlers.handler(found, each)?.resolved.options.public);
   if (!isPublic) throw new IngressError("SERVICE_NOT_PUBLIC", "the workflow is not public");
-  const invocationId = idOfSubject({ kind: "workflow", workflow: service, key, scope });
+  const invocationId = deriveInvocationId({ kind: "workflow", workflow: service, key, scope });
   return { invocationId, instance: { service, key, scope }, promise: promise.name };
 }
 
 /** Sends a named signal to an invocation, whose handler may wait for it now or later. */
 export async function sendSignal(method: MethodRequest): Promise<UnaryResponse> {
   const { invocation, name, value, failure } = signalMessage.decode(method.received);
-  const invocationId = idOf(invocation, method.request);
+  const invocationId = resolveInvocationId(invocation, method.request);
   if (!name) throw invalidArgument("name the signal");
-  const result = outcomeOf(value, failure, "signal");
+  const result = readCompletionResult(value, failure, "signal");
   // Refuse the signal if the invocation has not started: its handler would never see a signal that
   // arrives before the journal has begun.
   const progress = await readProgress(method.environment, invocationId);
-  if (progress === undefined) throw unknownInvocation(invocationId);
+  if (progress === undefined) throw invocationNotFoundError(invocationId);
   if (!progress.hasStarted) {
     const text = `the invocation ${invocationId} has not begun, and takes no signals yet`;
     throw new IngressError("INVOCATION_NOT_STARTED", text);

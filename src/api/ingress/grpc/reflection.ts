@@ -4,7 +4,7 @@
  */
 
 import type { Contract } from "#api/contracts/index";
-import { messagesOf } from "#core/messages/proto-codec";
+import { createMessageLookup } from "#core/messages/proto-codec";
 import errorDetails from "#proto/error_details.json" with { type: "json" };
 import health from "#proto/health.json" with { type: "json" };
 import ingress from "#proto/ingress.json" with { type: "json" };
@@ -15,9 +15,9 @@ import type { HandlerCache } from "#runtime/calls/handler-cache";
 import { mayAllowService, type TokenRestrictions } from "#security/permissions/token-restrictions";
 import type { ContractSource, RouteEnvironment } from "../http/environment.ts";
 import {
-  type DescribedFile,
+  buildFileDescriptor,
   declarationsOf,
-  describeFile,
+  type EncodedFileDescriptor,
   type ProtoMethod,
   type ProtoNamespace,
 } from "./descriptors.ts";
@@ -30,7 +30,7 @@ const WRAPPERS_FILE = "google/protobuf/wrappers.proto";
 const NOT_FOUND = 5;
 const UNIMPLEMENTED = 12;
 
-const findMessage = messagesOf(reflection);
+const findMessage = createMessageLookup(reflection);
 const requestMessage = clientMessageCodec(
   findMessage<ReflectionRequest>("grpc.reflection.v1.ServerReflectionRequest"),
 );
@@ -52,9 +52,14 @@ type ReflectionResponse = { readonly [name: string]: unknown };
  * Returns the descriptors of the built-in services. The v1alpha package of reflection has the same
  * messages as v1.
  */
-function builtInFiles(): readonly DescribedFile[] {
-  const file = (name: string, pkg: string, json: ProtoNamespace, source = pkg): DescribedFile =>
-    describeFile({
+function builtInFiles(): readonly EncodedFileDescriptor[] {
+  const file = (
+    name: string,
+    pkg: string,
+    json: ProtoNamespace,
+    source = pkg,
+  ): EncodedFileDescriptor =>
+    buildFileDescriptor({
       name,
       package: pkg,
       dependencies: json === ingress ? [STRUCT_FILE] : [],
@@ -81,7 +86,7 @@ export class Reflection {
   readonly #contracts: ContractSource | undefined;
   readonly #limits: TokenRestrictions | undefined;
   readonly #builtInServices: readonly string[];
-  #builtIn: readonly DescribedFile[] | undefined;
+  #builtIn: readonly EncodedFileDescriptor[] | undefined;
 
   constructor(
     { handlers, contracts, limits }: Pick<RouteEnvironment, "handlers" | "contracts" | "limits">,
@@ -134,12 +139,12 @@ export class Reflection {
     return errorResponse(UNIMPLEMENTED, "there are no extensions here");
   }
 
-  #fileOr(file: DescribedFile | undefined, name: string): ReflectionResponse {
+  #fileOr(file: EncodedFileDescriptor | undefined, name: string): ReflectionResponse {
     if (file === undefined) return errorResponse(NOT_FOUND, `${name} is unknown`);
     return filesResponse([file.bytes]);
   }
 
-  #findByName(name: string): DescribedFile | undefined {
+  #findByName(name: string): EncodedFileDescriptor | undefined {
     this.#builtIn ??= builtInFiles();
     const builtIn = this.#builtIn.find((file) => file.name === name);
     if (builtIn !== undefined) return builtIn;
@@ -148,7 +153,7 @@ export class Reflection {
   }
 
   /** A symbol may name a service, a message, or a member of either. */
-  #findBySymbol(symbol: string): DescribedFile | undefined {
+  #findBySymbol(symbol: string): EncodedFileDescriptor | undefined {
     this.#builtIn ??= builtInFiles();
     const isPartOf = (name: string): boolean => symbol === name || symbol.startsWith(`${name}.`);
     const builtIn = this.#builtIn.find(({ symbols }) => symbols.some(isPartOf));
@@ -166,10 +171,10 @@ export class Reflection {
     return all.filter(({ stored }) => mayAllowService(this.#limits, stored.service));
   }
 
-  #describe(service: string): DescribedFile {
+  #describe(service: string): EncodedFileDescriptor {
     const fullName = grpcNameOf(service);
     const dot = fullName.lastIndexOf(".");
-    return describeFile({
+    return buildFileDescriptor({
       name: fileNameOf(service),
       package: fullName.slice(0, Math.max(dot, 0)),
       dependencies: [STRUCT_FILE, WRAPPERS_FILE],

@@ -4,14 +4,14 @@
  */
 
 import type { ErrorCode } from "#core/errors/index";
-import { messageOf } from "#core/messages/message";
+import { protoCodecOf } from "#core/messages/message";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import { RecordStream } from "#runtime/calls/record-stream";
-import { progressOf, type RefusedRecord } from "#runtime/submit/enter-record";
+import { type RefusedRecord, recordOutcomesOf } from "#runtime/submit/enter-record";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { OptionalFields } from "./call-message.ts";
-import { RecordIntake, type RecordSource } from "./ingested-call.ts";
+import { IngestedRecordSubmitter, type IngestionRequest } from "./ingested-call.ts";
 import { clientMessageCodec } from "./ingress-message.ts";
 import type { HandlerCall } from "./invoke-handler.ts";
 
@@ -50,21 +50,21 @@ type Response = OptionalFields<{
 }>;
 
 const PACKAGE = "dev.restate.ingress.ingestion.v1";
-const requestMessage = clientMessageCodec(messageOf<Request>(`${PACKAGE}.IngestRequest`));
-const invocationMessage = clientMessageCodec(messageOf<Invocation>(`${PACKAGE}.Invocation`));
-const responseMessage = messageOf<Response>(`${PACKAGE}.IngestResponse`);
+const requestMessage = clientMessageCodec(protoCodecOf<Request>(`${PACKAGE}.IngestRequest`));
+const invocationMessage = clientMessageCodec(protoCodecOf<Invocation>(`${PACKAGE}.Invocation`));
+const responseMessage = protoCodecOf<Response>(`${PACKAGE}.IngestResponse`);
 
 /** Accepts records, and acknowledges them once they are durable. */
 export async function* ingestAsRestate(
   messages: AsyncGenerator<Uint8Array>,
-  source: RecordSource,
+  source: IngestionRequest,
 ): AsyncGenerator<Uint8Array> {
   const stream = new RecordStream<never>();
   const reader = new RecordReader(stream, source);
   void reader.run(messages);
   let lastCommitted: number | undefined;
   let windowBytes = FIRST_WINDOW_BYTES;
-  for await (const { committedOffset } of progressOf(stream, source.environment.stopping)) {
+  for await (const { committedOffset } of recordOutcomesOf(stream, source.environment.stopping)) {
     lastCommitted = committedOffset;
     const incrementBytes = windowBytes + reader.forget(committedOffset);
     yield responseMessage.encode({ lastCommitted, ack: { incrementBytes } });
@@ -82,8 +82,8 @@ class RecordReader {
   /** The error that ended the stream. All records before it were accepted, and none after it. */
   problem: Problem | undefined;
   readonly #stream: RecordStream<never>;
-  readonly #source: RecordSource;
-  readonly #intake: RecordIntake;
+  readonly #source: IngestionRequest;
+  readonly #intake: IngestedRecordSubmitter;
   /** A random producer name, since the offsets of one stream are unrelated to those of another. */
   readonly #name: string;
   /** Sizes of the unacknowledged records, in offset order. */
@@ -92,10 +92,10 @@ class RecordReader {
   #defaults: Defaults | undefined;
   #lastOffset = -1;
 
-  constructor(stream: RecordStream<never>, source: RecordSource) {
+  constructor(stream: RecordStream<never>, source: IngestionRequest) {
     this.#stream = stream;
     this.#source = source;
-    this.#intake = new RecordIntake(stream, source);
+    this.#intake = new IngestedRecordSubmitter(stream, source);
     this.#name = Buffer.from(source.environment.random.nextBytes(12)).toString("hex");
   }
 

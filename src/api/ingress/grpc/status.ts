@@ -4,9 +4,13 @@ import type { InvocationProgress, ProgressState } from "#runtime/partition/index
 import { readProgress } from "../http/stage.ts";
 import type { TargetMessage } from "./call-message.ts";
 import type { UnaryResponse } from "./grpc-format.ts";
-import { ingressMessage } from "./ingress-message.ts";
-import { answer, type MethodRequest } from "./method.ts";
-import { idOf, invocationMessage, unknownInvocation } from "./named-invocation.ts";
+import { ingressMessageCodec } from "./ingress-message.ts";
+import { type MethodRequest, okUnaryResponse } from "./method.ts";
+import {
+  invocationNotFoundError,
+  invocationSelectorCodec,
+  resolveInvocationId,
+} from "./named-invocation.ts";
 import { type FailureMessage, failureMessageOf } from "./outcome.ts";
 
 const STATES: Readonly<Record<ProgressState, number>> = {
@@ -19,7 +23,7 @@ const STATES: Readonly<Record<ProgressState, number>> = {
   completed: 7,
 };
 
-const statusMessage = ingressMessage<StatusMessage>("InvocationStatus");
+const statusMessage = ingressMessageCodec<StatusMessage>("InvocationStatus");
 
 interface StatusMessage {
   readonly invocationId: InvocationId;
@@ -31,7 +35,7 @@ interface StatusMessage {
   readonly failure: FailureMessage | undefined;
 }
 
-export function statusOf(id: InvocationId, progress: InvocationProgress): StatusMessage {
+export function toStatusMessage(id: InvocationId, progress: InvocationProgress): StatusMessage {
   const { state, target, createdAtMs, nextStartAtMs, attemptCount: attempts, failure } = progress;
   return {
     invocationId: id,
@@ -50,13 +54,13 @@ export function formatTime(timeMs: number): string {
 }
 
 /** Returns the current status of an invocation. */
-export async function status({
+export async function getInvocationStatus({
   request,
   received,
   environment,
 }: MethodRequest): Promise<UnaryResponse> {
-  const id = idOf(invocationMessage.decode(received), request);
+  const id = resolveInvocationId(invocationSelectorCodec.decode(received), request);
   const progress = await readProgress(environment, id);
-  if (progress === undefined) throw unknownInvocation(id);
-  return answer(statusMessage, statusOf(id, progress));
+  if (progress === undefined) throw invocationNotFoundError(id);
+  return okUnaryResponse(statusMessage, toStatusMessage(id, progress));
 }

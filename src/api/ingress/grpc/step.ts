@@ -10,7 +10,7 @@ import { outcomeFieldsOf } from "./outcome.ts";
 import { formatTime } from "./status.ts";
 
 /** Describes a journal entry, with the field names of the message `Step`. */
-export function stepOf(id: InvocationId, index: number, entry: JournalEntry) {
+export function toStepMessage(id: InvocationId, index: number, entry: JournalEntry) {
   const { name, input, result, failure, untilMs, ...details } = describeEntry(id, entry);
   const value = result ?? input;
   return {

@@ -4,11 +4,11 @@
 
 import { type InvocationId, NOT_FOUND, parseInvocationId } from "#core/model/index";
 import type { IngressResponse } from "#platform/listener/server-exchange";
-import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
+import { type InvocationLookupKey, invocationIdOf } from "#runtime/calls/call-subject";
 import type { HandlerCache } from "#runtime/calls/handler-cache";
 import type { Caller, PartitionReply } from "#runtime/partition/index";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
-import { refuseRoutingFailure } from "#runtime/submit/routing-failure";
+import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
 import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
 import {
   DEFAULT_RESULT_FORMAT,
@@ -16,7 +16,7 @@ import {
   type ResultFormat,
   resultResponse,
 } from "./responses.ts";
-import { answerWithStage } from "./stage.ts";
+import { answerWithInvocationStage } from "./stage.ts";
 
 /**
  * `attach` waits for the invocation to complete, `output` does not wait, and `status` returns its
@@ -25,13 +25,13 @@ import { answerWithStage } from "./stage.ts";
 export type ResultMode = "attach" | "output" | "status";
 
 /** The invocation whose result a client requests. */
-export interface ResultSubject {
+export interface ResultTarget {
   readonly invocationId: InvocationId;
   /** Service and handler, if the request names them; they decide the content type. */
   readonly handler: { readonly service: string; readonly handler: string } | undefined;
 }
 
-export function resultSubjectOfId(text: string): ResultSubject {
+export function resultTargetOfId(text: string): ResultTarget {
   const parsed = parseInvocationId(text);
   if (parsed.ok) return { invocationId: parsed.value, handler: undefined };
   throw invalidArgument(`bad invocation id '${text}': ${parsed.error}`);
@@ -41,27 +41,27 @@ export function resultSubjectOfId(text: string): ResultSubject {
  * Derives the invocation id from a workflow key or an idempotency key. The service need not be
  * registered.
  */
-export function resultSubjectOf(named: CallSubject): ResultSubject {
+export function resultTargetOf(named: InvocationLookupKey): ResultTarget {
   const handler = named.kind === "workflow" ? { service: named.workflow, handler: "run" } : named;
   return { invocationId: invocationIdOf(named), handler };
 }
 
 export function answerWithResult(
-  subject: ResultSubject,
+  subject: ResultTarget,
   { mode, caller }: { readonly mode: ResultMode; readonly caller: Caller },
   environment: RouteEnvironment,
 ): RouteAnswer {
   const { invocationId } = subject;
-  if (mode === "status") return answerWithStage(invocationId, environment);
+  if (mode === "status") return answerWithInvocationStage(invocationId, environment);
   const kind = mode === "attach" ? "attach-invocation" : "get-invocation-output";
   return environment.partitions.request(invocationId, { kind, invocationId }, caller).then(
     (reply) => answerOf(reply, { subject, mode, handlers: environment.handlers }),
-    (error: unknown) => refuseRoutingFailure(error, "read"),
+    (error: unknown) => rethrowAsIngressError(error, "read"),
   );
 }
 
 interface ResultContext {
-  readonly subject: ResultSubject;
+  readonly subject: ResultTarget;
   readonly mode: ResultMode;
   readonly handlers: HandlerCache;
 }
@@ -88,12 +88,12 @@ function answerOf(
 }
 
 /** Returns the service and handler that were invoked, if the partition's reply names them. */
-function targetOf(reply: PartitionReply): ResultSubject["handler"] {
+function targetOf(reply: PartitionReply): ResultTarget["handler"] {
   return reply.kind === "result" ? reply.target : undefined;
 }
 
 export function resultFormatOf(
-  named: ResultSubject["handler"],
+  named: ResultTarget["handler"],
   handlers: HandlerCache,
 ): ResultFormat {
   if (named === undefined) return DEFAULT_RESULT_FORMAT;

@@ -10,7 +10,7 @@ import {
   methodNotAllowed,
   notFound,
 } from "#runtime/submit/ingress-error";
-import { refuseRoutingFailure } from "#runtime/submit/routing-failure";
+import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
 import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
 import { type IngressRequest, withBody } from "./ingress-request.ts";
 import { emptyResponse } from "./responses.ts";
@@ -59,6 +59,6 @@ function complete(
     .request(invocationId, { kind: "append-signal", invocationId, signal: index, result })
     .then(
       () => accepted,
-      (error: unknown) => refuseRoutingFailure(error, "complete"),
+      (error: unknown) => rethrowAsIngressError(error, "complete"),
     );
 }

@@ -13,7 +13,7 @@ import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { ObjectLists } from "#runtime/objects/object-lists";
 import type { Admission, PartitionClient } from "#runtime/partition/index";
 import type { LinkRequest, LinkStatus } from "#runtime/partition/inspection/link-query";
-import type { GatePartitions } from "#runtime/submit/record-gate";
+import type { RecordGatePartitions } from "#runtime/submit/record-gate";
 import type { Audit } from "#security/audit/no-audit";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { FindProviderToken } from "#security/auth/without-credentials";
@@ -66,7 +66,7 @@ export interface DialInService {
 export type ContractSource = Pick<ContractRegistry, "find" | "all">;
 
 /** Dependencies of the route for signed links, apart from the partitions. */
-export interface LinkServices {
+export interface SignedLinkServices {
   readonly keys: Pick<SigningKeys, "verify">;
   /** Records refused links, even if calls are not audited. */
   readonly audit: Pick<Audit, "refuse">;
@@ -90,7 +90,7 @@ export interface RouteEnvironment {
    * Queries partition leaders for `RecordGate`, which checks ingested records before they become
    * durable. The token's restrictions do not apply.
    */
-  readonly leaders: GatePartitions;
+  readonly leaders: RecordGatePartitions;
   /** Paces new calls. Without it, every call starts immediately. */
   readonly admission?: Admission | undefined;
   readonly random: Random;
@@ -103,7 +103,7 @@ export interface RouteEnvironment {
   readonly changeFeed?: (() => Promise<ChangeFeed>) | undefined;
   /** The protobuf contracts that users have registered for their services. */
   readonly contracts: ContractSource | undefined;
-  readonly links?: LinkServices | undefined;
+  readonly links?: SignedLinkServices | undefined;
   readonly objects?:
     | { readonly lists: Pick<ObjectLists, "list">; isPublic(service: string): boolean }
     | undefined;

@@ -4,7 +4,7 @@ import { notFound } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { invoke } from "./invoke.ts";
 import { parseShortInvokePath } from "./invoke-path.ts";
-import { LIST_OBJECTS } from "./list-objects.ts";
+import { LIST_OBJECTS_ROUTE } from "./list-objects.ts";
 import { findRestateRoute, type HttpRoute } from "./restate-routes.ts";
 
 /** The route for `/{service}/{handler}` and its variants with a key or `/send`. */
@@ -28,7 +28,7 @@ export function findHttpRoute(segments: readonly string[], handlers?: HandlerCac
     case OBJECTS_SERVICE:
       // A user's service with this reserved name, which an earlier version of Stet allowed, takes
       // precedence over the object list.
-      return handlers?.service(OBJECTS_SERVICE) === undefined ? LIST_OBJECTS : SHORT_CALL;
+      return handlers?.service(OBJECTS_SERVICE) === undefined ? LIST_OBJECTS_ROUTE : SHORT_CALL;
     default:
       return SHORT_CALL;
   }

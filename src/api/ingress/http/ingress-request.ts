@@ -35,7 +35,7 @@ export interface AuthorizedCaller {
  * Returns the credentials that must be removed from a request's headers before the headers are
  * recorded.
  */
-export function credentialsIn(
+export function credentialsToRedact(
   { pass }: IngressRequest,
   { findProviderToken }: Partial<Pick<KnownCredentials, "findProviderToken">>,
 ): KnownCredentials {

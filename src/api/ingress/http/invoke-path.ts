@@ -6,7 +6,7 @@ import { decodeKey } from "./request-path.ts";
 const SHORT_SHAPE = "either /:service-name/:handler or /:object-name/:object-key/:handler";
 
 /** The valid long paths, such as `/restate/call/…`, as error messages list them. */
-export const LONG_PATH_SHAPES =
+export const LONG_INVOKE_PATH_PATTERNS =
   "/restate/call/:service/:handler, /restate/send/:service/:handler, " +
   "/restate/scope/:scope/call/:service/:handler, /restate/attach/:invocation_id, " +
   "/restate/output/:invocation_id, or /restate/lookup";
@@ -42,10 +42,11 @@ export function parseLongInvokePath(
   const mode = segments[start];
   const name = segments[start + 1];
   if ((mode !== "call" && mode !== "send") || name === undefined)
-    throw badPathShape(LONG_PATH_SHAPES);
+    throw badPathShape(LONG_INVOKE_PATH_PATTERNS);
   const service = findService(name, handlers);
   const { key, handler, rest } = splitTarget(segments, start + 2, service);
-  if (handler === undefined || rest !== segments.length) throw badPathShape(LONG_PATH_SHAPES);
+  if (handler === undefined || rest !== segments.length)
+    throw badPathShape(LONG_INVOKE_PATH_PATTERNS);
   return { service, handler, key, scope, mode };
 }
 

@@ -10,16 +10,16 @@ import {
   prepareCall,
 } from "#runtime/submit/enter-call";
 import {
+  buildHandlerHeaders,
   findAsciiHeader,
   findHeader,
   findTraceParent,
-  recordHeaders,
 } from "#runtime/submit/header-fields";
 import { handlerNotFound, methodNotAllowed } from "#runtime/submit/ingress-error";
 import { overloaded } from "#runtime/submit/routing-failure";
 import { parseExecutionTime } from "./delay.ts";
 import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
-import { credentialsIn, type IngressRequest, withBody } from "./ingress-request.ts";
+import { credentialsToRedact, type IngressRequest, withBody } from "./ingress-request.ts";
 import { findQueryParameter } from "./query-parameters.ts";
 import { ingressErrorResponse, resultResponse, submissionResponse } from "./responses.ts";
 
@@ -77,7 +77,11 @@ function submit(
       contentType: findHeader(headers, "content-type"),
       limitKey: limitKeyOf(request),
       headers: () =>
-        recordHeaders(headers, ingressPathOf(request), credentialsIn(request, environment)),
+        buildHandlerHeaders(
+          headers,
+          ingressPathOf(request),
+          credentialsToRedact(request, environment),
+        ),
       startMs: () => startOf(request, environment.clock),
       traceParent: findTraceParent(headers),
       clientAddress: request.exchange.connection.remoteAddress,

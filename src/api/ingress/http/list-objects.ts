@@ -12,7 +12,7 @@ import {
 } from "#runtime/submit/ingress-error";
 import { overloaded } from "#runtime/submit/routing-failure";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { describeListRefusal, mayList } from "#security/permissions/token-restrictions";
+import { describeListRefusal, mayListObjects } from "#security/permissions/token-restrictions";
 import type { RouteEnvironment } from "./environment.ts";
 import { type IngressRequest, readBoundedBody } from "./ingress-request.ts";
 import { findService } from "./invoke-path.ts";
@@ -26,7 +26,7 @@ const SHAPE = "either /stet.objects/:service or /stet.objects/@:scope/:service";
  * Lists the objects of a service. No path covers all scopes, so a client cannot discover the names
  * of tenants here.
  */
-export const LIST_OBJECTS: HttpRoute = { operation: INGRESS_OPERATIONS.find_objects, answer };
+export const LIST_OBJECTS_ROUTE: HttpRoute = { operation: INGRESS_OPERATIONS.find_objects, answer };
 
 async function answer(
   request: IngressRequest,
@@ -34,7 +34,7 @@ async function answer(
 ): Promise<IngressResponse> {
   if (objects === undefined) throw notFound();
   const { service, scope } = readPath(request.segments);
-  if (limits !== undefined && !mayList(limits, service, { scope })) {
+  if (limits !== undefined && !mayListObjects(limits, service, { scope })) {
     onOutside?.();
     throw new IngressError("ROLE_INSUFFICIENT", describeListRefusal(limits));
   }

@@ -5,12 +5,17 @@ import { badPathShape, methodNotAllowed, notFound } from "#runtime/submit/ingres
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { mayAllowService } from "#security/permissions/token-restrictions";
 import { credentialsOf } from "../admit-request.ts";
-import { answerWithResult, type ResultMode, resultSubjectOf, resultSubjectOfId } from "./attach.ts";
+import { answerWithResult, type ResultMode, resultTargetOf, resultTargetOfId } from "./attach.ts";
 import { completeAwakeable } from "./awakeable.ts";
 import type { Route, RouteAnswer, RouteEnvironment } from "./environment.ts";
 import { type IngressRequest, withBody } from "./ingress-request.ts";
 import { invoke } from "./invoke.ts";
-import { findService, LONG_PATH_SHAPES, parseLongInvokePath, splitTarget } from "./invoke-path.ts";
+import {
+  findService,
+  LONG_INVOKE_PATH_PATTERNS,
+  parseLongInvokePath,
+  splitTarget,
+} from "./invoke-path.ts";
 import { decodeKey } from "./request-path.ts";
 import { jsonResponse } from "./responses.ts";
 import { parseTargetBody } from "./target-body.ts";
@@ -109,7 +114,7 @@ function invokeByLongPath(request: IngressRequest, environment: RouteEnvironment
 
 function invokeInScope(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
   const { segments } = request;
-  if (segments[2] === undefined) throw badPathShape(LONG_PATH_SHAPES);
+  if (segments[2] === undefined) throw badPathShape(LONG_INVOKE_PATH_PATTERNS);
   const at = { start: 3, scope: decodeKey(segments[2]) };
   const path = parseLongInvokePath(segments, at, environment.handlers);
   return invoke(request, path, environment);
@@ -122,11 +127,11 @@ function invokeInScope(request: IngressRequest, environment: RouteEnvironment): 
 function resultByIdOrBody(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
   const { segments, exchange } = request;
   const mode = segments[1] as ResultMode;
-  if (segments.length > 3) throw badPathShape(LONG_PATH_SHAPES);
+  if (segments.length > 3) throw badPathShape(LONG_INVOKE_PATH_PATTERNS);
   const id = segments[2];
   if (id !== undefined) {
     requireMethod(exchange.method, "GET");
-    return answerWithResult(resultSubjectOfId(id), { mode, caller: exchange }, environment);
+    return answerWithResult(resultTargetOfId(id), { mode, caller: exchange }, environment);
   }
   requireMethod(exchange.method, "POST");
   return withBody(request, (body) =>
@@ -138,7 +143,7 @@ function resultByIdOrBody(request: IngressRequest, environment: RouteEnvironment
  * Handles `POST /restate/lookup`: computes an invocation id, whether or not that invocation exists.
  */
 function lookup(request: IngressRequest): RouteAnswer {
-  if (request.segments.length > 2) throw badPathShape(LONG_PATH_SHAPES);
+  if (request.segments.length > 2) throw badPathShape(LONG_INVOKE_PATH_PATTERNS);
   requireMethod(request.exchange.method, "POST");
   return withBody(request, (body) => {
     const { invocationId } = parseTargetBody(body);
@@ -158,7 +163,7 @@ function resultByInvocationPath(
     const mode = requireResultMode(last);
     requireMethod(exchange.method, "GET");
     return answerWithResult(
-      resultSubjectOfId(segments[2] as string),
+      resultTargetOfId(segments[2] as string),
       { mode, caller: exchange },
       environment,
     );
@@ -173,7 +178,7 @@ function resultByInvocationPath(
   requireMethod(exchange.method, "GET");
   const named = { service: service.name, key, handler, idempotencyKey, scope: undefined };
   return answerWithResult(
-    resultSubjectOf({ kind: "idempotent-request", ...named }),
+    resultTargetOf({ kind: "idempotent-request", ...named }),
     { mode, caller: exchange },
     environment,
   );
@@ -190,7 +195,7 @@ function resultByWorkflowPath(request: IngressRequest, environment: RouteEnviron
   requireMethod(request.exchange.method, "GET");
   const named = { workflow: name, key: decodedKey, scope: undefined };
   return answerWithResult(
-    resultSubjectOf({ kind: "workflow", ...named }),
+    resultTargetOf({ kind: "workflow", ...named }),
     { mode, caller: request.exchange },
     environment,
   );

@@ -4,7 +4,7 @@ import type { InvocationId } from "#core/model/index";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import type { InvocationProgress } from "#runtime/partition/index";
 import { IngressError } from "#runtime/submit/ingress-error";
-import { refuseRoutingFailure } from "#runtime/submit/routing-failure";
+import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
 import type { RouteEnvironment } from "./environment.ts";
 import { jsonResponse } from "./responses.ts";
 
@@ -18,11 +18,11 @@ export function readProgress(
 ): Promise<InvocationProgress | undefined> {
   return partitions
     .progress({ invocationId, known: undefined })
-    .catch((error: unknown) => refuseRoutingFailure(error, "read"));
+    .catch((error: unknown) => rethrowAsIngressError(error, "read"));
 }
 
 /** Responds with the stage of an invocation: created, started or completed. */
-export async function answerWithStage(
+export async function answerWithInvocationStage(
   id: InvocationId,
   environment: RouteEnvironment,
 ): Promise<IngressResponse> {

@@ -1,26 +1,26 @@
 import { decodeText } from "#base/decode-text";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { invalidArgument } from "#runtime/submit/ingress-error";
-import { type ResultSubject, resultSubjectOf, resultSubjectOfId } from "./attach.ts";
+import { type ResultTarget, resultTargetOf, resultTargetOfId } from "./attach.ts";
 
 /**
  * Reads the JSON body of lookup, attach and output; unknown fields are ignored.
  *
  * @throws IngressError 400 for anything that is not such a body
  */
-export function parseTargetBody(body: Uint8Array): ResultSubject {
+export function parseTargetBody(body: Uint8Array): ResultTarget {
   const fields = new Fields(parseJson(body));
   const target = fields.text("target");
   switch (target) {
     case "invocation":
-      return resultSubjectOfId(fields.text("invocationId"));
+      return resultTargetOfId(fields.text("invocationId"));
     case "workflow": {
       const workflow = fields.text("workflowName");
       const key = fields.text("workflowKey");
-      return resultSubjectOf({ kind: "workflow", workflow, key, scope: scopeOf(fields) });
+      return resultTargetOf({ kind: "workflow", workflow, key, scope: scopeOf(fields) });
     }
     case "idempotentInvocation":
-      return resultSubjectOf({
+      return resultTargetOf({
         kind: "idempotent-request",
         service: fields.text("service"),
         key: fields.optionalText("key"),

@@ -1,8 +1,8 @@
 import { ByteWriter } from "#base/byte-writer";
 import {
-  type PartSink,
+  type ResponsePartSink,
   type StreamedResponse,
-  sendParts,
+  sendResponseParts,
 } from "#platform/listener/streamed-response";
 import type { RequestHead } from "./request-head.ts";
 import { mayHaveBody, writeResponseHead } from "./response-encoder.ts";
@@ -21,7 +21,7 @@ const LINE_END = Buffer.from("\r\n");
  * Sends a streamed response over HTTP/1: with chunked encoding, or for HTTP/1.0 by closing the
  * connection at the end.
  */
-export class AnswerStream implements PartSink {
+export class StreamedResponseWriter implements ResponsePartSink {
   readonly #response: StreamedResponse;
   readonly #head: RequestHead;
   readonly #client = new AbortController();
@@ -109,7 +109,7 @@ export class AnswerStream implements PartSink {
   }
 
   async #sendBody(): Promise<void> {
-    await sendParts(this.#response, this);
+    await sendResponseParts(this.#response, this);
     if (this.signal.aborted || this.endsConnection) return;
     const trailers = this.#response.trailers?.() ?? [];
     let end = "0\r\n";

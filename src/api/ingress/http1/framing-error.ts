@@ -26,6 +26,6 @@ export class FramingError extends Error {
   }
 }
 
-export function malformed(message: string): FramingError {
+export function malformedRequestError(message: string): FramingError {
   return new FramingError("REQUEST_MALFORMED", message);
 }

@@ -20,7 +20,7 @@ import type { ExchangeHandler, IngressResponse } from "#platform/listener/server
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import type { BodyLimits } from "../transport/body-collector.ts";
 import type { DateHeader } from "../transport/date-header.ts";
-import type { AnswerStream } from "./answer-stream.ts";
+import type { StreamedResponseWriter } from "./answer-stream.ts";
 import { FramingError } from "./framing-error.ts";
 import { type ExchangeOwner, Http1Exchange } from "./http1-exchange.ts";
 import type { RequestHead } from "./request-head.ts";
@@ -105,7 +105,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   #undispatched: Http1Exchange | undefined;
   #state: "open" | "last" | "lingering" | "closed" = "open";
   /** The streamed response that is being sent. It belongs to the first request in the queue. */
-  #stream: AnswerStream | undefined;
+  #stream: StreamedResponseWriter | undefined;
   #needsDrain = false;
   /** This connection's share of the budget for responses that clients have not read yet. */
   #unreadBytes = 0;
@@ -385,7 +385,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   }
 
   /** Starts sending a streamed response. Later responses wait until it ends. */
-  #startStream(stream: AnswerStream): void {
+  #startStream(stream: StreamedResponseWriter): void {
     this.#stream = stream;
     if (stream.endsConnection) this.#state = "last";
     const close = this.#state === "last" && this.#queue.length === 1;
@@ -403,7 +403,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     );
   }
 
-  #finishStream(stream: AnswerStream): void {
+  #finishStream(stream: StreamedResponseWriter): void {
     this.#stream = undefined;
     if (this.#state === "closed") return;
     this.#queue.shift();

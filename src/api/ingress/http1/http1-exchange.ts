@@ -2,12 +2,12 @@ import { Abandonable } from "#base/abandonable";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import {
   type IngressResponse,
-  inOnePart,
+  readBodyAsOnePart,
   type ServerExchange,
 } from "#platform/listener/server-exchange";
 import type { StreamedResponse } from "#platform/listener/streamed-response";
 import { BodyCollector, type BodyLimits } from "../transport/body-collector.ts";
-import { AnswerStream } from "./answer-stream.ts";
+import { StreamedResponseWriter } from "./answer-stream.ts";
 import type { RequestHead } from "./request-head.ts";
 
 export interface ExchangeOwner {
@@ -26,7 +26,7 @@ export class Http1Exchange extends Abandonable implements ServerExchange {
   readonly body: BodyCollector;
   readonly #owner: ExchangeOwner;
   #response: IngressResponse | undefined;
-  #stream: AnswerStream | undefined;
+  #stream: StreamedResponseWriter | undefined;
   #continueWanted = false;
 
   constructor(head: RequestHead, bodies: BodyLimits, owner: ExchangeOwner) {
@@ -63,7 +63,7 @@ export class Http1Exchange extends Abandonable implements ServerExchange {
   }
 
   /** The response, if it is streamed. */
-  get answerStream(): AnswerStream | undefined {
+  get answerStream(): StreamedResponseWriter | undefined {
     return this.#stream;
   }
 
@@ -85,7 +85,7 @@ export class Http1Exchange extends Abandonable implements ServerExchange {
   }
 
   readParts(): AsyncIterable<Uint8Array> {
-    return inOnePart(this);
+    return readBodyAsOnePart(this);
   }
 
   respond(response: IngressResponse): void {
@@ -97,7 +97,7 @@ export class Http1Exchange extends Abandonable implements ServerExchange {
 
   stream(response: StreamedResponse): Promise<void> {
     if (this.isAnswered) return Promise.resolve();
-    this.#stream = new AnswerStream(response, this.head);
+    this.#stream = new StreamedResponseWriter(response, this.head);
     this.body.discard();
     this.#owner.onResponse(this);
     return this.#stream.sent;

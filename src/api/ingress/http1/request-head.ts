@@ -6,7 +6,7 @@
  * with Transfer-Encoding, and any transfer coding but one `chunked` are refused.
  */
 import { originForm } from "#platform/listener/origin-form";
-import { FramingError, malformed } from "./framing-error.ts";
+import { FramingError, malformedRequestError } from "./framing-error.ts";
 
 /** Maximum number of headers in a request. A request with more is refused with 431. */
 export const HEADERS_COUNT_MAX = 100;
@@ -81,7 +81,7 @@ export function parseRequestHead(
   end: number,
   last: HeaderLinesCache,
 ): RequestHead {
-  if (!isClean(buffer, start, end)) throw malformed("Control character in the head");
+  if (!isClean(buffer, start, end)) throw malformedRequestError("Control character in the head");
   const text = buffer.toString("latin1", start, end);
   const lineEnd = text.indexOf("\r\n");
   const { method, target, minorVersion } = parseRequestLine(
@@ -93,7 +93,7 @@ export function parseRequestHead(
   const { headers, framing } = lines;
   const { contentLength, chunked } = framing;
   if (chunked && (contentLength !== undefined || minorVersion === 0)) {
-    throw malformed("Transfer-Encoding with Content-Length, or in HTTP/1.0");
+    throw malformedRequestError("Transfer-Encoding with Content-Length, or in HTTP/1.0");
   }
   return {
     method,
@@ -127,20 +127,21 @@ function isClean(buffer: Buffer, start: number, end: number): boolean {
 function parseRequestLine(line: string): Pick<RequestHead, "method" | "target" | "minorVersion"> {
   const methodEnd = line.indexOf(" ");
   const targetEnd = line.indexOf(" ", methodEnd + 1);
-  if (methodEnd <= 0 || targetEnd < 0) throw malformed("Malformed request line");
+  if (methodEnd <= 0 || targetEnd < 0) throw malformedRequestError("Malformed request line");
   const method = line.slice(0, methodEnd);
   if (method !== "POST" && method !== "GET" && !TOKEN.test(method)) {
-    throw malformed("Malformed method");
+    throw malformedRequestError("Malformed method");
   }
   if (targetEnd - methodEnd - 1 > TARGET_BYTES_MAX) {
     throw new FramingError("TARGET_TOO_LONG", "Request target is too long");
   }
   const target = originForm(method, line.slice(methodEnd + 1, targetEnd));
-  if (target === undefined || target.includes("\t")) throw malformed("Malformed request target");
+  if (target === undefined || target.includes("\t"))
+    throw malformedRequestError("Malformed request target");
   const version = line.slice(targetEnd + 1);
   if (version === "HTTP/1.1") return { method, target, minorVersion: 1 };
   if (version === "HTTP/1.0") return { method, target, minorVersion: 0 };
-  throw malformed("Unsupported version");
+  throw malformedRequestError("Unsupported version");
 }
 
 function parseHeaderLines(text: string): HeaderLines {
@@ -159,7 +160,7 @@ function parseHeaderLines(text: string): HeaderLines {
     let lineEnd = text.indexOf("\r\n", lineStart);
     if (lineEnd < 0) lineEnd = length;
     const colon = text.indexOf(":", lineStart);
-    if (colon < 0 || colon >= lineEnd) throw malformed("Header line without a colon");
+    if (colon < 0 || colon >= lineEnd) throw malformedRequestError("Header line without a colon");
     const name = headerName(text.slice(lineStart, colon));
     const value = trimmedSlice(text, colon + 1, lineEnd);
     if (headers.length >= 2 * HEADERS_COUNT_MAX)
@@ -182,7 +183,7 @@ const knownNames = new Map<string, string>();
 function headerName(text: string): string {
   const known = knownNames.get(text);
   if (known !== undefined) return known;
-  if (!TOKEN.test(text)) throw malformed("Malformed header name");
+  if (!TOKEN.test(text)) throw malformedRequestError("Malformed header name");
   const name = text.toLowerCase();
   if (text.length <= NAME_LENGTH_MAX && knownNames.size < NAMES_MAX) {
     // A slice would keep the whole head alive; a copy does not.
@@ -207,15 +208,15 @@ function noteFraming(framing: Framing, name: string, value: string): void {
   switch (name) {
     case "content-length":
       if (framing.contentLength !== undefined) {
-        throw malformed("Repeated Content-Length");
+        throw malformedRequestError("Repeated Content-Length");
       }
       if (value.length > LENGTH_DIGITS_MAX || !DIGITS.test(value)) {
-        throw malformed("Malformed Content-Length");
+        throw malformedRequestError("Malformed Content-Length");
       }
       framing.contentLength = Number(value);
       return;
     case "transfer-encoding":
-      if (framing.chunked) throw malformed("Repeated Transfer-Encoding");
+      if (framing.chunked) throw malformedRequestError("Repeated Transfer-Encoding");
       if (value.toLowerCase() !== "chunked") {
         throw new FramingError("NOT_SUPPORTED", "Unsupported transfer coding");
       }
@@ -230,8 +231,8 @@ function noteFraming(framing: Framing, name: string, value: string): void {
     case "host":
       // A missing Host is accepted: by default, HAProxy's health checks send HTTP/1.1 without it.
       framing.hostCount += 1;
-      if (framing.hostCount > 1) throw malformed("Repeated Host");
-      if (!HOST.test(value)) throw malformed("Malformed Host");
+      if (framing.hostCount > 1) throw malformedRequestError("Repeated Host");
+      if (!HOST.test(value)) throw malformedRequestError("Malformed Host");
   }
 }
 

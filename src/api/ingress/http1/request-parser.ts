@@ -8,7 +8,7 @@
  * Bodies are handed out as slices of what was pushed; nothing is copied unless a head or a chunk
  * line is split over two reads.
  */
-import { FramingError, malformed } from "./framing-error.ts";
+import { FramingError, malformedRequestError } from "./framing-error.ts";
 import { type HeaderLinesCache, parseRequestHead, type RequestHead } from "./request-head.ts";
 
 /** Receives the parser's events, in the order of the input. */
@@ -230,7 +230,7 @@ export class RequestParser {
       this.#offset += 2;
       this.#searched = 0;
       this.#emptyLines += 1;
-      if (this.#emptyLines > EMPTY_LINES_MAX) throw malformed("Empty request");
+      if (this.#emptyLines > EMPTY_LINES_MAX) throw malformedRequestError("Empty request");
     }
   }
 
@@ -241,7 +241,7 @@ export class RequestParser {
   #refuseBareLineFeed(from: number): void {
     const buffer = this.#buffer;
     for (let i = buffer.indexOf(LF, from); i >= 0; i = buffer.indexOf(LF, i + 1)) {
-      if (i === this.#offset || buffer[i - 1] !== CR) throw malformed("Bare line feed");
+      if (i === this.#offset || buffer[i - 1] !== CR) throw malformedRequestError("Bare line feed");
     }
   }
 
@@ -270,7 +270,7 @@ export class RequestParser {
     const line = this.#takeLine(CHUNK_LINE_BYTES_MAX);
     if (line === undefined) return false;
     const size = CHUNK_LINE.exec(line)?.[1];
-    if (size === undefined) throw malformed("Malformed chunk size");
+    if (size === undefined) throw malformedRequestError("Malformed chunk size");
     this.#remaining = Number.parseInt(size, 16);
     this.#trailerBytes = 0;
     this.#state = this.#remaining === 0 ? "trailer" : "chunk-data";
@@ -283,7 +283,7 @@ export class RequestParser {
     const isMalformed =
       (available > 0 && buffer[this.#offset] !== CR) ||
       (available > 1 && buffer[this.#offset + 1] !== LF);
-    if (isMalformed) throw malformed("Chunk is longer than its size");
+    if (isMalformed) throw malformedRequestError("Chunk is longer than its size");
     if (available < 2) return false;
     this.#offset += 2;
     this.#state = "chunk-line";
@@ -301,7 +301,7 @@ export class RequestParser {
     this.#trailerBytes += line.length + 2;
     if (this.#trailerBytes > TRAILER_BYTES_MAX)
       throw new FramingError("HEADERS_TOO_LARGE", "Trailers too large");
-    if (!TRAILER_LINE.test(line)) throw malformed("Malformed trailer");
+    if (!TRAILER_LINE.test(line)) throw malformedRequestError("Malformed trailer");
     return true;
   }
 
@@ -311,7 +311,7 @@ export class RequestParser {
     const from = start + Math.max(0, this.#searched - 1);
     const end = this.#buffer.indexOf(CRLF, from);
     const bytes = (end < 0 ? this.#buffer.length : end) - start;
-    if (bytes > bytesMax + 1) throw malformed("Line is too long");
+    if (bytes > bytesMax + 1) throw malformedRequestError("Line is too long");
     if (end < 0) {
       this.#refuseBareLineFeed(start + this.#searched);
       this.#searched = bytes;

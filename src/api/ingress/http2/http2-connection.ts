@@ -51,7 +51,7 @@ import { GracefulClose, type GracefulCloseOwner } from "./graceful-close.ts";
 import { Http2Exchange, STREAM_WINDOW_BYTES } from "./http2-exchange.ts";
 import { type RequestHead, requestHeadDecoder } from "./request-head.ts";
 import type { ResponseFields } from "./response-fields.ts";
-import { UnwantedUploads } from "./unwanted-uploads.ts";
+import { PendingUploadResets } from "./unwanted-uploads.ts";
 
 /** Bytes that a client may send on all streams of a connection together. */
 const CONNECTION_WINDOW_BYTES = 8_388_608;
@@ -118,7 +118,7 @@ export class Http2Connection
   readonly #writer: SocketWriter;
   readonly #streams = new ChurningMap<number, Http2Exchange>();
   readonly #closedStreams = new ClosedStreams();
-  readonly #unwanted = new UnwantedUploads();
+  readonly #unwanted = new PendingUploadResets();
   readonly #gracefulClose = new GracefulClose(this);
   readonly #receiveWindow = new ReceiveWindow(CONNECTION_WINDOW_BYTES, CONNECTION_WINDOW_BYTES);
   #state: "open" | "draining" | "closed" = "open";

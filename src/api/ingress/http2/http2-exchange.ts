@@ -8,9 +8,9 @@ import {
   type ServerExchange,
 } from "#platform/listener/server-exchange";
 import {
-  type PartSink,
+  type ResponsePartSink,
   type StreamedResponse,
-  sendParts,
+  sendResponseParts,
 } from "#platform/listener/streamed-response";
 import { announcedLength } from "../transport/announced-length.ts";
 import { BodyCollector } from "../transport/body-collector.ts";
@@ -24,7 +24,7 @@ export const STREAM_WINDOW_BYTES = 1_048_576;
 const NO_TRAILERS: readonly string[] = [];
 
 /** One stream of a connection: a request and its response. */
-export class Http2Exchange extends Abandonable implements ServerExchange, PartSink {
+export class Http2Exchange extends Abandonable implements ServerExchange, ResponsePartSink {
   readonly httpVersion = 2;
   readonly id: number;
   /**
@@ -195,7 +195,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, PartSi
     if (this.#isAnswered || this.#isOver) return;
     this.#begin(response, undefined);
     try {
-      if (this.#mayHaveBody(response.status)) await sendParts(response, this);
+      if (this.#mayHaveBody(response.status)) await sendResponseParts(response, this);
       if (this.#isOver) return;
       this.#trailers = response.trailers?.() ?? NO_TRAILERS;
       this.#end();

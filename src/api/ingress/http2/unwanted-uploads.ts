@@ -8,7 +8,7 @@
 /** Milliseconds that a client has to read its response before the stream is reset. */
 const READING_MS = 500;
 
-export class UnwantedUploads {
+export class PendingUploadResets {
   readonly #sinceMs = new Map<number, number>();
 
   add(streamId: number, nowMs: number): void {

@@ -11,19 +11,24 @@ import {
   digestOfResult,
   type LinkRequest,
   type LinkStatus,
-  type LinkSubject,
+  type SignedLinkTarget,
 } from "#runtime/partition/inspection/link-query";
-import { nameOfLink, subjectOfLink } from "#runtime/streams/link-grants";
+import { linkTargetName, subjectOfLink } from "#runtime/streams/link-grants";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError, methodNotAllowed, notFound } from "#runtime/submit/ingress-error";
-import { refuseRoutingFailure } from "#runtime/submit/routing-failure";
+import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { LinkGrant } from "#security/signing/grant";
-import { auditEndOf } from "../admit-request.ts";
+import { auditOutcomeOf } from "../admit-request.ts";
 import { resultFormatOf } from "../http/attach.ts";
-import type { LinkServices, RouteAnswer, RouteEnvironment } from "../http/environment.ts";
+import type { RouteAnswer, RouteEnvironment, SignedLinkServices } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import { doneAnswer, openAnswer, refusalAnswer, resultAnswer } from "./link-answers.ts";
+import {
+  completedLinkResponse,
+  linkRefusalResponse,
+  linkResultResponse,
+  openLinkResponse,
+} from "./link-answers.ts";
 import { readLinkBody } from "./link-body.ts";
 
 /** The code of the failure that the handler sees, as for any awakeable that is rejected. */
@@ -42,9 +47,9 @@ const HOLDER = { name: "a signed link", proof: "token", roles: [] } as const;
 interface VerifiedLinkRequest {
   readonly request: IngressRequest;
   readonly environment: RouteEnvironment;
-  readonly links: LinkServices;
+  readonly links: SignedLinkServices;
   readonly grant: LinkGrant;
-  readonly subject: LinkSubject;
+  readonly subject: SignedLinkTarget;
   readonly wantsPage: boolean;
 }
 
@@ -63,7 +68,7 @@ export function answerLink(request: IngressRequest, environment: RouteEnvironmen
   const wantsPage = findHeader(headers, "accept")?.includes("text/html") === true;
   return useLink(request, environment, wantsPage).catch((error: unknown) => {
     if (!(error instanceof IngressError)) throw error;
-    return refusalAnswer(error, { wantsPage, isPost: method === "POST" });
+    return linkRefusalResponse(error, { wantsPage, isPost: method === "POST" });
   });
 }
 
@@ -89,7 +94,7 @@ async function useLink(
   if (audit === undefined) return await work();
   const linkStatus = { target: await nameOfTarget(use), details: { link: grant.action } };
   const event = { operation, identity: HOLDER, address: connection.remoteAddress, ...linkStatus };
-  return await audit.record(event, work, auditEndOf);
+  return await audit.record(event, work, auditOutcomeOf);
 }
 
 function operationOf({ request, grant, subject }: VerifiedLinkRequest): Operation {
@@ -99,7 +104,10 @@ function operationOf({ request, grant, subject }: VerifiedLinkRequest): Operatio
   return subject.promise === undefined ? complete_awakeable : complete_promise;
 }
 
-async function requireGrant(request: IngressRequest, links: LinkServices): Promise<LinkGrant> {
+async function requireGrant(
+  request: IngressRequest,
+  links: SignedLinkServices,
+): Promise<LinkGrant> {
   const [, token = "", action, more] = request.segments;
   try {
     const grant = await links.keys.verify(token);
@@ -126,12 +134,12 @@ async function nameOfTarget({
   grant: { target },
   subject,
 }: VerifiedLinkRequest): Promise<string> {
-  if (!("invocationId" in target && target.isWorkflow)) return nameOfLink(target);
+  if (!("invocationId" in target && target.isWorkflow)) return linkTargetName(target);
   // Ignore a failure here: handling the request hits the same failure, and reports it.
   const found = await links.inspect(subject).catch(() => undefined);
-  if (found?.service === undefined || found.key === undefined) return nameOfLink(target);
+  if (found?.service === undefined || found.key === undefined) return linkTargetName(target);
   const { service: workflow, key, scope } = found;
-  return nameOfLink({ workflow, key, scope, promise: target.promise });
+  return linkTargetName({ workflow, key, scope, promise: target.promise });
 }
 
 /** @throws IngressError unless the invocation of the link exists, and can be read */
@@ -141,7 +149,7 @@ async function inspect(
 ): Promise<LinkStatus> {
   const linkStatus = await links
     .inspect({ ...subject, ...more })
-    .catch((error: unknown) => refuseRoutingFailure(error, "read"));
+    .catch((error: unknown) => rethrowAsIngressError(error, "read"));
   const { state, createdAtMs = 0, scope } = linkStatus;
   if (grant.within !== undefined && grant.within !== (scope ?? "")) throw unknown();
   const lost = scope === undefined ? undefined : environment.problemOfScope?.(scope);
@@ -162,7 +170,7 @@ function requireOpen({ state, endedWait }: LinkStatus): void {
 
 async function showLink(use: VerifiedLinkRequest): Promise<IngressResponse> {
   requireOpen(await inspect(use, { madeAtMs: use.grant.madeAtMs }));
-  return openAnswer(use.grant, use.wantsPage);
+  return openLinkResponse(use.grant, use.wantsPage);
 }
 
 async function complete(use: VerifiedLinkRequest): Promise<IngressResponse> {
@@ -173,7 +181,7 @@ async function complete(use: VerifiedLinkRequest): Promise<IngressResponse> {
   const result = resultOf(grant, content);
   const digest = digestOfResult(result);
   const linkStatus = await inspectWithRetries(use, digest);
-  if (linkStatus.isRepeat) return doneAnswer(grant, use.wantsPage);
+  if (linkStatus.isRepeat) return completedLinkResponse(grant, use.wantsPage);
   requireOpen(linkStatus);
   if (linkStatus.endedWait === "busy") {
     const text = "The handler does not wait for this link at the moment. Try again";
@@ -183,7 +191,7 @@ async function complete(use: VerifiedLinkRequest): Promise<IngressResponse> {
   // If two requests race, the partition accepts the first. The second also succeeds if it has the
   // same result.
   if (reply.kind === "done" || (await inspect(use, { digest })).isRepeat) {
-    return doneAnswer(grant, use.wantsPage);
+    return completedLinkResponse(grant, use.wantsPage);
   }
   throw reply.kind === "already-completed" ? answered() : ended();
 }
@@ -220,7 +228,7 @@ function submit(
         } as const);
   return environment.partitions
     .request(invocationId, command)
-    .catch((error: unknown) => refuseRoutingFailure(error, "read"));
+    .catch((error: unknown) => rethrowAsIngressError(error, "read"));
 }
 
 function workflowOf({ target }: LinkGrant, { service, key, scope }: LinkStatus) {
@@ -241,12 +249,12 @@ async function readResult(use: VerifiedLinkRequest): Promise<IngressResponse> {
   await inspect(use, {});
   const reply = await partitions
     .request(invocationId, { kind: "get-invocation-output", invocationId })
-    .catch((error: unknown) => refuseRoutingFailure(error, "read"));
+    .catch((error: unknown) => rethrowAsIngressError(error, "read"));
   if (reply.kind === "not-completed") {
     throw new IngressError("INVOCATION_NOT_READY", "The invocation has not ended yet");
   }
   if (reply.kind !== "result") throw unknown();
-  return resultAnswer(
+  return linkResultResponse(
     reply.result,
     resultFormatOf(reply.target, handlers).contentType,
     use.wantsPage,

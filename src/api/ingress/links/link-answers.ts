@@ -5,7 +5,7 @@ import type { IngressResponse } from "#platform/listener/server-exchange";
 import type { IngressError } from "#runtime/submit/ingress-error";
 import type { LinkGrant } from "#security/signing/grant";
 import { httpStatusOfFailure, jsonResponse } from "../http/responses.ts";
-import { PRIVATE_HEADERS, pageResponse } from "./link-page.ts";
+import { LINK_PRIVACY_HEADERS, pageResponse } from "./link-page.ts";
 
 const INERT_POLICY = "default-src 'none'; frame-ancestors 'none'; sandbox";
 /** Content types that a browser displays without running any code. */
@@ -43,7 +43,7 @@ const REFUSALS: Partial<Record<ErrorCode, readonly [heading: string, text: strin
   INVOCATION_NOT_READY: ["The result is not ready yet", "This page looks again every few seconds."],
 };
 
-export function openAnswer(grant: LinkGrant, wantsPage: boolean): IngressResponse {
+export function openLinkResponse(grant: LinkGrant, wantsPage: boolean): IngressResponse {
   const { action, title, body, bytesMax } = grant;
   const expires_at = new Date(grant.expiresAtMs).toISOString();
   if (!wantsPage) {
@@ -62,7 +62,7 @@ export function openAnswer(grant: LinkGrant, wantsPage: boolean): IngressRespons
   });
 }
 
-export function doneAnswer(grant: LinkGrant, wantsPage: boolean): IngressResponse {
+export function completedLinkResponse(grant: LinkGrant, wantsPage: boolean): IngressResponse {
   if (!wantsPage)
     return json(200, { status: grant.action === "resolve" ? "resolved" : "rejected" });
   const text = [grant.title, `You chose “${buttonOf(grant)}”.`].filter(Boolean).join("\n");
@@ -78,7 +78,7 @@ function buttonOf({ action, button }: LinkGrant): string {
  * Builds the response to a signed result link. For a failure it shows the message, without stack
  * trace and metadata.
  */
-export function resultAnswer(
+export function linkResultResponse(
   result: InvocationResult,
   contentType: string | undefined,
   wantsPage: boolean,
@@ -99,7 +99,7 @@ export function resultAnswer(
   return inert({ status: 200, headers, body: result.value });
 }
 
-export function refusalAnswer(
+export function linkRefusalResponse(
   { code, status, message, headers }: IngressError,
   { wantsPage, isPost }: { readonly wantsPage: boolean; readonly isPost: boolean },
 ): IngressResponse {
@@ -123,5 +123,5 @@ function json(status: number, value: object, more: readonly string[] = []): Ingr
 
 function inert({ status, headers, body }: IngressResponse): IngressResponse {
   const policy = ["content-security-policy", INERT_POLICY];
-  return { status, headers: [...headers, ...policy, ...PRIVATE_HEADERS], body };
+  return { status, headers: [...headers, ...policy, ...LINK_PRIVACY_HEADERS], body };
 }

@@ -11,7 +11,7 @@ export interface LinkPage {
 }
 
 /** Headers for every response of a link, whose URL is a secret. */
-export const PRIVATE_HEADERS = Object.entries({
+export const LINK_PRIVACY_HEADERS = Object.entries({
   "cache-control": "no-store",
   "referrer-policy": "no-referrer",
   "x-content-type-options": "nosniff",
@@ -55,7 +55,7 @@ export function pageResponse(
     "</main></html>",
   ];
   const own = ["content-type", "text/html; charset=utf-8", "content-security-policy", POLICY];
-  const headers = [...own, ...PRIVATE_HEADERS, ...more];
+  const headers = [...own, ...LINK_PRIVACY_HEADERS, ...more];
   return { status, headers, body: Buffer.from(lines.join("\n")) };
 }
 

@@ -7,7 +7,7 @@ const [OPEN, COMMA, CLOSE] = [Buffer.from("["), Buffer.from(","), Buffer.from("]
 const DATA_EVENT = Buffer.from("event: data\ndata:");
 
 /** The suffix after the offset in the id of the event that reports a closed stream. */
-export const CLOSED_MARK = "_closed";
+export const CLOSED_EVENT_ID_SUFFIX = "_closed";
 
 /** Whether server-sent events carry the messages of a stream as base64. */
 export function isBinaryStream(contentType: string): boolean {
@@ -47,7 +47,7 @@ export class StreamBatch {
       `"streamNextOffset":"${offset}",${state}` + `${isUpToDate ? ',"upToDate":true' : ""}`;
     const id = `\nid:${offset}\n\n`;
     let controlEnd = chunks.length === 0 ? id : "\n\n";
-    if (isAtEnd) controlEnd = `\nid:${offset}${CLOSED_MARK}\n\n`;
+    if (isAtEnd) controlEnd = `\nid:${offset}${CLOSED_EVENT_ID_SUFFIX}\n\n`;
     const control = `event: control\ndata:{${controlFields}}${controlEnd}`;
     this.#cursor = cursor;
     this.#events =

@@ -1,6 +1,6 @@
 import { sleep } from "#async/sleep";
 import type { StreamOffset } from "#core/model/index";
-import type { StreamRead } from "#runtime/streams/stream-service";
+import type { StreamReadOptions } from "#runtime/streams/stream-service";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { StreamBatch } from "./batch.ts";
 import type { StreamOptions } from "./stream-options.ts";
@@ -9,7 +9,7 @@ import type { StreamOptions } from "./stream-options.ts";
  * Identifies the stream that a feed tails: its address, its view (all or only committed messages),
  * and `born`, the log index of its creation, which tells apart streams that reuse a name.
  */
-export interface FollowedStream extends Pick<StreamRead, "address" | "view"> {
+export interface FollowedStream extends Pick<StreamReadOptions, "address" | "view"> {
   readonly born: number;
   readonly ttlMs: number | undefined;
 }
@@ -111,7 +111,7 @@ export class StreamFeed {
     }
   }
 
-  #nextRead(from: StreamOffset): StreamRead {
+  #nextRead(from: StreamOffset): StreamReadOptions {
     const { address, view, born, ttlMs = Number.POSITIVE_INFINITY } = this.#followed;
     // Each read renews the stream's TTL. Wait at most half the TTL, so that the stream does not
     // expire while it has readers.

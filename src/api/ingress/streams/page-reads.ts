@@ -1,11 +1,11 @@
 import { hasCode } from "#core/errors/index";
 import { formatOffset, formatStreamAddress } from "#core/model/index";
-import type { StreamRead } from "#runtime/streams/stream-service";
+import type { StreamReadOptions } from "#runtime/streams/stream-service";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { StreamBatch } from "./batch.ts";
 import type { StreamOptions } from "./stream-options.ts";
 
-export type PageRead = Omit<StreamRead, "waitMs">;
+export type PageRead = Omit<StreamReadOptions, "waitMs">;
 
 /** Maximum number of concurrent reads per partition. It bounds the pages that are being loaded. */
 const RUNNING_MAX = 4;
@@ -21,7 +21,7 @@ interface Queue {
  * Identical queued reads are merged. A read never joins another that has already started, since
  * that read may miss what the reader has just written.
  */
-export class PageReads {
+export class PageReadQueue {
   readonly #service: StreamOptions["service"];
   readonly #queues = new Map<number, Queue>();
 

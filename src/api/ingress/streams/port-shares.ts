@@ -2,7 +2,7 @@ import type { ByteBudget } from "#async/byte-budget";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import { IngressError } from "#runtime/submit/ingress-error";
 import type { StreamReader } from "./reader.ts";
-import { FairShares, type ShareOwner } from "./shares.ts";
+import { type FairShareOwner, FairShares } from "./shares.ts";
 
 export interface PortCapacity {
   readonly connectionsMax: number;
@@ -23,7 +23,7 @@ const CONNECTIONS_SHARE = 0.95;
 const UNREAD_SHARE = 0.25;
 
 /** Keeps the readers of one port from taking all its connections and all its buffers. */
-export class PortShares {
+export class PortReaderQuotas {
   readonly #capacity: PortCapacity;
   /**
    * Connections with stream readers, for fair sharing. Each counts against the tenant and token of
@@ -51,7 +51,7 @@ export class PortShares {
    *
    * @throws IngressError if the port is full and the client already has its fair share
    */
-  admitConnection(connection: ConnectionInfo, owner: ShareOwner): void {
+  admitConnection(connection: ConnectionInfo, owner: FairShareOwner): void {
     const countMax = Math.max(1, Math.floor(this.#capacity.connectionsMax * CONNECTIONS_SHARE));
     if (this.#readers.size < countMax || this.#readers.has(connection)) return;
     const victim = this.#connections.findVictimFor(owner);
@@ -85,7 +85,7 @@ export class PortShares {
    *
    * @returns a function that stops counting the bytes
    */
-  holdUnread(owner: ShareOwner, bytes: number, cut: () => void): () => void {
+  holdUnread(owner: FairShareOwner, bytes: number, cut: () => void): () => void {
     const unread = this.#unread;
     unread.add(cut, owner, bytes);
     while (this.isTight && unread.total > this.#capacity.answersBytesMax * UNREAD_SHARE) {

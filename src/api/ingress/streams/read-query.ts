@@ -1,13 +1,13 @@
 /** Parses the query of a `GET` for a stream. */
 import { parseOffset } from "#core/model/index";
-import type { StreamRead } from "#runtime/streams/stream-service";
+import type { StreamReadOptions } from "#runtime/streams/stream-service";
 import { findHeader } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
-import { CLOSED_MARK } from "./batch.ts";
+import { CLOSED_EVENT_ID_SUFFIX } from "./batch.ts";
 import type { ParsedStreamRequest } from "./stream-access.ts";
 import { findParameter } from "./stream-target.ts";
 
-export interface ReadQuery extends Pick<StreamRead, "address" | "from" | "view"> {
+export interface ReadQuery extends Pick<StreamReadOptions, "address" | "from" | "view"> {
   readonly live: "long-poll" | "sse" | undefined;
   /**
    * True if an `EventSource` is reconnecting after it received the event that the stream is closed.
@@ -24,7 +24,7 @@ const CURSOR_MS = 20_000;
  *
  * @throws IngressError if a parameter is invalid
  */
-export function readQuery({
+export function parseReadQuery({
   exchange,
   target: { address, query },
 }: ParsedStreamRequest): ReadQuery {
@@ -41,8 +41,8 @@ export function readQuery({
   if (offset === undefined) throw invalidArgument('a live read needs an "offset"; the start is -1');
   // Web pages may pass their last event id as `offset` too, so strip the suffix that marks a closed
   // stream in either case.
-  const isMarked = offset.endsWith(CLOSED_MARK);
-  const bare = isMarked ? offset.slice(0, -CLOSED_MARK.length) : offset;
+  const isMarked = offset.endsWith(CLOSED_EVENT_ID_SUFFIX);
+  const bare = isMarked ? offset.slice(0, -CLOSED_EVENT_ID_SUFFIX.length) : offset;
   const from = offset === "-1" ? "start" : offset === "now" ? offset : parseOffset(bare);
   if (from === undefined) {
     const name = lastId === undefined ? '"offset"' : "Last-Event-ID";

@@ -4,15 +4,15 @@ import { FIRST_OFFSET, type StreamOffset } from "#core/model/index";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { StreamBatch } from "./batch.ts";
 import { BATCH_BYTES, type FeedWaiter, type FollowedStream, type StreamFeed } from "./feed.ts";
-import type { PageRead, PageReads } from "./page-reads.ts";
-import type { PortShares } from "./port-shares.ts";
-import type { ShareOwner } from "./shares.ts";
+import type { PageRead, PageReadQueue } from "./page-reads.ts";
+import type { PortReaderQuotas } from "./port-shares.ts";
+import type { FairShareOwner } from "./shares.ts";
 
 /** The services that all readers of a node share. */
 export interface ReaderHost {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  readonly pages: PageReads;
+  readonly pages: PageReadQueue;
   join(followed: FollowedStream): StreamFeed;
   /** Called when a reader has ended. Removes it from the node and from its feed. */
   leave(reader: StreamReader, followed: FollowedStream | undefined): void;
@@ -23,8 +23,8 @@ export interface ReaderHost {
  * connection.
  */
 export interface ReaderClient {
-  readonly owner: ShareOwner;
-  readonly port: PortShares;
+  readonly owner: FairShareOwner;
+  readonly port: PortReaderQuotas;
   readonly connection: ConnectionInfo;
   /** The time at which the client's signed token expires, or undefined if it has no such token. */
   readonly expiresAtMs: number | undefined;

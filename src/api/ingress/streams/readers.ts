@@ -2,7 +2,7 @@ import type { Clock, Scheduler } from "#base/clock";
 import { formatStreamAddress } from "#core/model/index";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { type FollowedStream, StreamFeed } from "./feed.ts";
-import { PageReads } from "./page-reads.ts";
+import { PageReadQueue } from "./page-reads.ts";
 import { type ReaderClient, type ReaderHost, StreamReader } from "./reader.ts";
 import { FairShares } from "./shares.ts";
 import type { StreamOptions } from "./stream-options.ts";
@@ -11,7 +11,7 @@ import type { StreamOptions } from "./stream-options.ts";
 export class StreamReaders implements ReaderHost {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  readonly pages: PageReads;
+  readonly pages: PageReadQueue;
   readonly #options: StreamOptions;
   readonly #readers = new Set<StreamReader>();
   readonly #shares = new FairShares<StreamReader>();
@@ -22,7 +22,7 @@ export class StreamReaders implements ReaderHost {
     this.#options = options;
     this.clock = clock;
     this.scheduler = options.scheduler;
-    this.pages = new PageReads(options.service);
+    this.pages = new PageReadQueue(options.service);
     options.signingKeys.onRotation(() => {
       for (const reader of this.#readers) if (reader.client.expiresAtMs !== undefined) reader.end();
     });

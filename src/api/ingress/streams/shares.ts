@@ -2,7 +2,7 @@
  * The tenant and token to which a stream reader's resources are charged for fair sharing. A tenant
  * cannot enlarge its share with more tokens or streams.
  */
-export interface ShareOwner {
+export interface FairShareOwner {
   /**
    * The tenant: a scope or, for a caller whose token is not restricted to a single scope, that
    * token.
@@ -36,7 +36,7 @@ interface Tenant<Item> {
  */
 export class FairShares<Item> {
   readonly #tenants = new Map<string, Tenant<Item>>();
-  readonly #owners = new Map<Item, ShareOwner>();
+  readonly #owners = new Map<Item, FairShareOwner>();
   #total = 0;
 
   get total(): number {
@@ -44,7 +44,7 @@ export class FairShares<Item> {
   }
 
   /** Charges an item to its owner. The item must not be counted yet. */
-  add(item: Item, owner: ShareOwner, amount = 1): void {
+  add(item: Item, owner: FairShareOwner, amount = 1): void {
     const tenant = this.#tenants.get(owner.tenant) ?? { total: 0, holders: new Map() };
     const holder = tenant.holders.get(owner.holder) ?? { total: 0, amounts: new Map() };
     this.#tenants.set(owner.tenant, tenant);
@@ -80,7 +80,7 @@ export class FairShares<Item> {
    * has its share. The victim keeps at least as much as the owner then has, so two owners never
    * keep evicting each other.
    */
-  findVictimFor(owner: ShareOwner): Item | undefined {
+  findVictimFor(owner: FairShareOwner): Item | undefined {
     const own = this.#tenants.get(owner.tenant);
     const largest = largestOf(this.#tenants);
     if (exceeds(largest, own)) return oldestOf(largestOf(largest?.holders));

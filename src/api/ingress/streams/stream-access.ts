@@ -8,21 +8,21 @@ import { IngressError } from "#runtime/submit/ingress-error";
 import type { Identity } from "#security/auth/identity";
 import { STREAM_OPERATIONS } from "#security/permissions/ingress-operations";
 import { seesStream } from "#security/permissions/stream-visibility";
-import { describeRefusal, scopesWithin } from "#security/permissions/token-restrictions";
+import { allowedScopes, describeRefusal } from "#security/permissions/token-restrictions";
 import { SIGNED_TOKEN_PREFIX, type SignedGrant } from "#security/signing/grant";
-import { admitRequest, auditEndOf, credentialsOf } from "../admit-request.ts";
+import { admitRequest, auditOutcomeOf, credentialsOf } from "../admit-request.ts";
 import type { RouteAnswer, RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import type { PortShares } from "./port-shares.ts";
+import type { PortReaderQuotas } from "./port-shares.ts";
 import type { StreamReader } from "./reader.ts";
-import type { ShareOwner } from "./shares.ts";
+import type { FairShareOwner } from "./shares.ts";
 import type { StreamOptions } from "./stream-options.ts";
 import { findParameter, type StreamTarget } from "./stream-target.ts";
 
 /** A request for a stream. */
 export interface ParsedStreamRequest {
   readonly exchange: ServerExchange;
-  readonly port: PortShares;
+  readonly port: PortReaderQuotas;
   readonly target: StreamTarget;
   readonly operation: Operation;
   /**
@@ -114,7 +114,7 @@ export class StreamAccess {
     if (audit === undefined || !this.#requiresToken(streamRequest)) return answer({ grant });
     const address = exchange.connection.remoteAddress;
     const event = { operation, identity: HOLDER, target: target.path, address };
-    return audit.record(event, () => answer({ grant }), auditEndOf);
+    return audit.record(event, () => answer({ grant }), auditOutcomeOf);
   }
 
   #admitCaller({ exchange, target, operation }: ParsedStreamRequest, answer: Answer): RouteAnswer {
@@ -155,10 +155,10 @@ export class StreamAccess {
  * signed tokens for one stream or prefix count as one holder, since handlers can sign any number of
  * them.
  */
-export function shareOwnerOf(
+export function fairShareOwnerOf(
   { address }: StreamTarget,
   { grant, caller }: StreamCredentials,
-): ShareOwner {
+): FairShareOwner {
   if (caller === undefined) {
     const { name } = grant !== undefined && "name" in grant ? grant : address;
     return { tenant: `@${address.scope ?? ""}`, holder: `/${name}` };
@@ -166,7 +166,7 @@ export function shareOwnerOf(
   // A caller with access to several scopes is its own tenant. Otherwise it would get a share in
   // each scope.
   const holder = `${caller.proof} ${caller.name}`;
-  const scopes = scopesWithin(caller.limits);
+  const scopes = allowedScopes(caller.limits);
   return { tenant: scopes?.length === 1 ? `@${scopes[0]}` : holder, holder };
 }
 

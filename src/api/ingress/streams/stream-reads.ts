@@ -14,10 +14,14 @@ import { IngressError } from "#runtime/submit/ingress-error";
 import type { RouteResponse } from "../http/environment.ts";
 import { isBinaryStream, type StreamBatch } from "./batch.ts";
 import { BATCH_BYTES } from "./feed.ts";
-import { nextCursor, type ReadQuery, readQuery } from "./read-query.ts";
+import { nextCursor, parseReadQuery, type ReadQuery } from "./read-query.ts";
 import type { StreamReader } from "./reader.ts";
 import type { StreamReaders } from "./readers.ts";
-import { type ParsedStreamRequest, type StreamCredentials, shareOwnerOf } from "./stream-access.ts";
+import {
+  fairShareOwnerOf,
+  type ParsedStreamRequest,
+  type StreamCredentials,
+} from "./stream-access.ts";
 
 /**
  * Target size of a page in a plain (not server-sent events) response. The page ends with the append
@@ -35,7 +39,7 @@ const NOT_STORED = ["cache-control", "private, no-store"];
  * Serves reads of streams. Its methods reject with `IngressError`, or with the `ServerError`s of
  * `StreamService`.
  */
-export class StreamReads {
+export class StreamReadHandler {
   readonly #readers: StreamReaders;
   readonly #clock: Clock;
   readonly #longPollMs: number;
@@ -47,7 +51,7 @@ export class StreamReads {
   }
 
   async head(request: ParsedStreamRequest, pass: StreamCredentials): Promise<IngressResponse> {
-    const { address, view } = readQuery(request);
+    const { address, view } = parseReadQuery(request);
     const read = { address, view, from: "now", bytesMax: 1, isQuiet: true } as const;
     const { page } = await this.#open(request, pass).first(read);
     const { contentType, next, isAtEnd, ttlMs, expiresAtMs } = page;
@@ -61,7 +65,7 @@ export class StreamReads {
   }
 
   async get(request: ParsedStreamRequest, pass: StreamCredentials): Promise<RouteResponse> {
-    const query = readQuery(request);
+    const query = parseReadQuery(request);
     const { address, from, view, live } = query;
     const reader = this.#open(request, pass);
     const bytesMax = live === "sse" ? BATCH_BYTES : PAGE_BYTES;
@@ -90,7 +94,7 @@ export class StreamReads {
     const expiresAtMs = grant && "expiresAtMs" in grant ? grant.expiresAtMs : undefined;
     const { connection } = exchange;
     const reader = this.#readers.open({
-      owner: shareOwnerOf(target, pass),
+      owner: fairShareOwnerOf(target, pass),
       port,
       connection,
       expiresAtMs,

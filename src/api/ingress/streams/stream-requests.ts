@@ -12,14 +12,14 @@ import { STREAM_OPERATIONS } from "#security/permissions/ingress-operations";
 import { withCrossOrigin } from "../cross-origin.ts";
 import type { RouteAnswer, RouteEnvironment, RouteResponse } from "../http/environment.ts";
 import { ingressErrorResponse } from "../http/responses.ts";
-import type { PortShares } from "./port-shares.ts";
+import type { PortReaderQuotas } from "./port-shares.ts";
 import { ReaderStalled } from "./reader.ts";
 import { StreamReaders } from "./readers.ts";
 import { type ParsedStreamRequest, StreamAccess, type StreamCredentials } from "./stream-access.ts";
 import type { StreamOptions } from "./stream-options.ts";
-import { StreamReads } from "./stream-reads.ts";
+import { StreamReadHandler } from "./stream-reads.ts";
 import { parseStreamTarget } from "./stream-target.ts";
-import { StreamWrites } from "./stream-writes.ts";
+import { StreamWriteHandler } from "./stream-writes.ts";
 
 const OPERATIONS: ReadonlyMap<string, Operation> = new Map([
   ["GET", STREAM_OPERATIONS.read],
@@ -51,25 +51,25 @@ const DRAFT_HEAD: IngressResponse = {
 };
 
 /** Handles all requests for streams. They are not calls, and have separate limits. */
-export class StreamRequests {
+export class StreamRequestHandler {
   readonly readers: StreamReaders;
   readonly #options: StreamOptions;
   readonly #logger: Logger;
   readonly #access: StreamAccess;
-  readonly #reads: StreamReads;
-  readonly #writes: StreamWrites;
+  readonly #reads: StreamReadHandler;
+  readonly #writes: StreamWriteHandler;
 
   constructor(options: StreamOptions, environment: RouteEnvironment, logger: Logger) {
     this.#options = options;
     this.#logger = logger;
     this.readers = new StreamReaders(options, environment.clock);
     this.#access = new StreamAccess(options, environment);
-    this.#reads = new StreamReads(this.readers, options.longPollMs);
-    this.#writes = new StreamWrites(options);
+    this.#reads = new StreamReadHandler(this.readers, options.longPollMs);
+    this.#writes = new StreamWriteHandler(options);
   }
 
   /** Authorizes and answers one stream request. Never rejects. */
-  async handle(exchange: ServerExchange, port: PortShares): Promise<void> {
+  async handle(exchange: ServerExchange, port: PortReaderQuotas): Promise<void> {
     let request: ParsedStreamRequest | undefined;
     let response: RouteResponse;
     try {
@@ -128,7 +128,7 @@ export class StreamRequests {
  *
  * @throws IngressError if the method or the path is invalid
  */
-function parseStreamRequest(exchange: ServerExchange, port: PortShares): ParsedStreamRequest {
+function parseStreamRequest(exchange: ServerExchange, port: PortReaderQuotas): ParsedStreamRequest {
   const operation = OPERATIONS.get(exchange.method);
   if (operation === undefined) throw methodNotAllowed([...OPERATIONS.keys()].join(","));
   return {

@@ -29,7 +29,7 @@ import {
   readProducer,
   readStreamClosed,
   readStreamSeq,
-  refuseFork,
+  refuseStreamForkHeaders,
 } from "./write-headers.ts";
 
 const HOST = /^[\w.:[\]-]{1,260}$/;
@@ -44,7 +44,7 @@ const LAST_EPOCH = ["producer-epoch", `${Number.MAX_SAFE_INTEGER}`];
  * Serves writes to streams. Its methods reject with `IngressError`, or with the `ServerError`s of
  * `StreamService`.
  */
-export class StreamWrites {
+export class StreamWriteHandler {
   readonly #options: StreamOptions;
 
   constructor(options: StreamOptions) {
@@ -53,7 +53,7 @@ export class StreamWrites {
 
   async create(request: ParsedStreamRequest): Promise<IngressResponse> {
     const { headers } = request.exchange;
-    refuseFork(headers);
+    refuseStreamForkHeaders(headers);
     const contentType = readContentType(headers) ?? "application/octet-stream";
     const settings = { contentType, closes: readStreamClosed(headers), ...readExpiry(headers) };
     const messages = messagesOf(await this.#readBody(request.exchange), contentType);

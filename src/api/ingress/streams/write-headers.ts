@@ -65,7 +65,7 @@ export function readProducer(headers: Headers): StreamProducer | undefined {
   };
 }
 
-export function refuseFork(headers: Headers): void {
+export function refuseStreamForkHeaders(headers: Headers): void {
   if (FORK_HEADERS.every((name) => findHeader(headers, name) === undefined)) return;
   throw unsupportedStreamFeature("forks", "read the stream, and append what you need to a new one");
 }

@@ -14,8 +14,8 @@ import type { ConnectionServer } from "#platform/listener/connection-server";
 import {
   HTTP2_SESSION_LIMITS,
   onSessionIdle,
+  pushBackReadBytes,
   stopUpload,
-  unread,
 } from "#platform/listener/http2-connection";
 import {
   BodyError,
@@ -24,7 +24,7 @@ import {
   type IngressResponse,
   type ServerExchange,
 } from "#platform/listener/server-exchange";
-import { type StreamedResponse, sendParts } from "#platform/listener/streamed-response";
+import { type StreamedResponse, sendResponseParts } from "#platform/listener/streamed-response";
 import { announcedLength } from "./announced-length.ts";
 import { BodyCollector, type BodyLimits } from "./body-collector.ts";
 import { expectsContinue, normalizeHeaderFields } from "./request-fields.ts";
@@ -133,7 +133,7 @@ export class NodeHttp2Server implements ConnectionServer {
 
   accept(socket: Socket, first: Buffer, connectionInfo: ConnectionInfo): void {
     this.#connectionInfo = connectionInfo;
-    this.#server.emit("connection", unread(socket, first));
+    this.#server.emit("connection", pushBackReadBytes(socket, first));
   }
 
   retire(): void {
@@ -264,7 +264,7 @@ class Http2Exchange implements ServerExchange {
     const client = new AbortController();
     stream.once("close", () => client.abort());
     try {
-      await sendParts(response, {
+      await sendResponseParts(response, {
         signal: client.signal,
         send: (part) => this.#sendPart(part),
       });

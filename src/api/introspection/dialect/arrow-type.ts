@@ -101,7 +101,7 @@ export function duration(unit: TimeUnit): ArrowType {
   return { name: `Duration(${unit})`, kind: "duration", engine: "INTERVAL", unit };
 }
 
-export function listOf(item: ArrowType): ArrowType {
+export function arrowListType(item: ArrowType): ArrowType {
   return { name: `List(${item.name})`, kind: "list", engine: `${item.engine}[]`, item };
 }
 
@@ -134,7 +134,7 @@ export function parseArrowType(name: string): ArrowType {
   const [, head = "", body = ""] = /^(\w+)\((.*)\)$/s.exec(name) ?? [];
   const [first = "", second = ""] = body.split(",").map((part) => part.trim());
   const unit = UNITS[first];
-  if (head === "List") return listOf(parseArrowType(body));
+  if (head === "List") return arrowListType(parseArrowType(body));
   if (head === "Duration" && unit !== undefined) return duration(unit);
   if (head === "Timestamp" && unit !== undefined) {
     const zone = /^(?:Some\()?"(.*)"\)?$/.exec(second)?.[1];
@@ -180,7 +180,7 @@ const TIMESTAMP_UNITS: Readonly<Record<string, TimeUnit>> = { 0: "s", 3: "ms", 6
 
 /** Parses a type name as it is written in CAST. */
 export function parseSqlType(text: string): ArrowType {
-  if (text.endsWith("[]")) return listOf(parseSqlType(text.slice(0, -2)));
+  if (text.endsWith("[]")) return arrowListType(parseSqlType(text.slice(0, -2)));
   const [, name = text, size = "", rest = ""] = /^([^(]+)\(([^)]*)\)(.*)$/.exec(text) ?? [];
   const [first = "", second = "0"] = size.split(",");
   if (size !== "" && (name === "decimal" || name === "numeric")) {

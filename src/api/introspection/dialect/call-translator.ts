@@ -5,7 +5,7 @@ import { findFunction } from "./functions/function-table.ts";
 import { SPECIAL_FUNCTIONS, translateCurrentTime } from "./functions/special-functions.ts";
 import type { NameScope } from "./scope.ts";
 import type { Expression, FunctionCall, SortKey, WindowSpec } from "./syntax.ts";
-import { exactSql, type TypedExpression } from "./typed.ts";
+import { sqlWithExactType, type TypedExpression } from "./typed.ts";
 
 type Translate = (expression: Expression, scope: NameScope) => TypedExpression;
 
@@ -145,7 +145,7 @@ class CallClauses {
     const open = template.indexOf("(", start);
     const close = closingOf(template, open);
     const { isDistinct, ignoresNulls, isWithinGroup } = this.#call;
-    const orders = isWithinGroup || this.#orders.length === 0 ? "" : ` ${orderSql(this.#orders)}`;
+    const orders = isWithinGroup || this.#orders.length === 0 ? "" : ` ${orderBySql(this.#orders)}`;
     return [
       template.slice(0, start),
       template.slice(start + 1, open + 1),
@@ -167,7 +167,7 @@ class CallClauses {
     if (this.#partitions.length > 0) {
       parts.push(`PARTITION BY ${this.#partitions.map(({ sql }) => sql).join(", ")}`);
     }
-    if (this.#windowOrders.length > 0) parts.push(orderSql(this.#windowOrders));
+    if (this.#windowOrders.length > 0) parts.push(orderBySql(this.#windowOrders));
     const { frame } = over;
     if (frame !== undefined) parts.push(`${frame.unit} BETWEEN ${frame.start} AND ${frame.end}`);
     return ` OVER (${parts.join(" ")})`;
@@ -227,11 +227,11 @@ function directionOf({ isDescending, isNullsFirst }: SortKey): string {
  * Returns an ORDER BY with explicit direction and null order, so that the engine's defaults do not
  * apply.
  */
-export function orderSql(
+export function orderBySql(
   orders: readonly (SortKey & { readonly value: TypedExpression })[],
 ): string {
   // A bare number would mean the position of a column.
   const sqlOf = ({ value }: { readonly value: TypedExpression }): string =>
-    value.isNumber === true ? exactSql(value) : value.sql;
+    value.isNumber === true ? sqlWithExactType(value) : value.sql;
   return `ORDER BY ${orders.map((order) => `${sqlOf(order)} ${directionOf(order)}`).join(", ")}`;
 }

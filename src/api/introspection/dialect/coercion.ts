@@ -1,6 +1,7 @@
 import { planningError } from "../query-error.ts";
 import {
   type ArrowType,
+  arrowListType,
   decimal,
   duration,
   FLOAT32,
@@ -8,7 +9,6 @@ import {
   INT64,
   INTERVAL,
   LARGE_UTF8,
-  listOf,
   NULL,
   parseArrowType,
   type TimeUnit,
@@ -17,7 +17,7 @@ import {
   UTF8_VIEW,
 } from "./arrow-type.ts";
 import { convert } from "./conversion.ts";
-import { exactSql, type TypedExpression } from "./typed.ts";
+import { sqlWithExactType, type TypedExpression } from "./typed.ts";
 
 const NUMBERS = new Set(["integer", "float", "decimal"]);
 const BITS_MAX = 64;
@@ -32,7 +32,7 @@ export function isNumeric({ kind }: ArrowType): boolean {
  * Returns the common type of two numeric types: a type that holds both, or else the type that
  * Restate chooses.
  */
-export function commonNumber(left: ArrowType, right: ArrowType): ArrowType {
+export function commonNumericType(left: ArrowType, right: ArrowType): ArrowType {
   if (left.name === right.name) return left;
   const floats = [left, right].filter(({ kind }) => kind === "float");
   if (floats.length > 0) {
@@ -40,7 +40,7 @@ export function commonNumber(left: ArrowType, right: ArrowType): ArrowType {
     return isLong || left.kind === "decimal" || right.kind === "decimal" ? FLOAT64 : FLOAT32;
   }
   if (left.kind === "decimal" || right.kind === "decimal") {
-    const [a, b] = [asDecimal(left), asDecimal(right)];
+    const [a, b] = [decimalTypeFor(left), decimalTypeFor(right)];
     const scale = Math.max(a.scale ?? 0, b.scale ?? 0);
     return decimal(Math.max(wholeDigits(a), wholeDigits(b)) + scale, scale);
   }
@@ -56,7 +56,7 @@ export function commonNumber(left: ArrowType, right: ArrowType): ArrowType {
  * Returns the decimal type in which Restate calculates with integers that have no common integer
  * type.
  */
-export function asDecimal(type: ArrowType): ArrowType {
+export function decimalTypeFor(type: ArrowType): ArrowType {
   return type.kind === "decimal" ? type : decimal(DIGITS_OF_64_BITS, 0);
 }
 
@@ -72,7 +72,7 @@ function finerUnit(left: ArrowType, right: ArrowType): TimeUnit {
 }
 
 /** Returns the string type to which all the given string types are converted. */
-export function commonText(types: readonly ArrowType[]): ArrowType {
+export function commonTextType(types: readonly ArrowType[]): ArrowType {
   const names = new Set(types.map(({ name }) => name));
   if (names.has(UTF8_VIEW.name)) return UTF8_VIEW;
   return names.has(LARGE_UTF8.name) ? LARGE_UTF8 : UTF8;
@@ -91,11 +91,11 @@ export function commonType(
 ): ArrowType | undefined {
   if (left.name === right.name || right.kind === "null") return left;
   if (left.kind === "null") return right;
-  if (isNumeric(left) && isNumeric(right)) return commonNumber(left, right);
-  if (left.kind === "text" && right.kind === "text") return commonText([left, right]);
+  if (isNumeric(left) && isNumeric(right)) return commonNumericType(left, right);
+  if (left.kind === "text" && right.kind === "text") return commonTextType([left, right]);
   if (left.kind === "list" && right.kind === "list") {
     const item = commonType(left.item ?? NULL, right.item ?? NULL, textWins);
-    return item === undefined ? undefined : listOf(item);
+    return item === undefined ? undefined : arrowListType(item);
   }
   return commonTime(left, right) ?? commonWithText(left, right, textWins);
 }
@@ -132,7 +132,7 @@ function commonWithText(
  * @param what the expression, for the error message
  * @throws QueryError if they have no common type
  */
-export function unify(
+export function convertToCommonType(
   values: readonly TypedExpression[],
   what: string,
   textWins = false,
@@ -152,7 +152,7 @@ export function unify(
 
 function convertedTo(value: TypedExpression, type: ArrowType): TypedExpression {
   const converted = convert(value, type);
-  return { ...converted, sql: exactSql(converted), isExact: true };
+  return { ...converted, sql: sqlWithExactType(converted), isExact: true };
 }
 
 /**
@@ -182,7 +182,7 @@ export function alignForComparison(
     );
   }
   const sqlOf = (value: TypedExpression): string => {
-    return isSameEngine(value.type, type) ? value.sql : exactSql(convert(value, type));
+    return isSameEngine(value.type, type) ? value.sql : sqlWithExactType(convert(value, type));
   };
   return [sqlOf(left), sqlOf(right)];
 }

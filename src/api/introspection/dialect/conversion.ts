@@ -1,7 +1,7 @@
 import { planningError, QueryError } from "../query-error.ts";
 import { type ArrowType, FLOAT64, type TimeUnit, type TypeKind, UTF8 } from "./arrow-type.ts";
-import { intervalSql, timestampText } from "./time-text.ts";
-import { exactSql, quoteText, type TypedExpression, withExactType } from "./typed.ts";
+import { intervalSql, normalizeTimestampLiteral } from "./time-text.ts";
+import { quoteText, sqlWithExactType, type TypedExpression, withExactType } from "./typed.ts";
 
 /** Units per second. */
 const PER_SECOND: Readonly<Record<TimeUnit, number>> = { s: 1, ms: 1e3, µs: 1e6, ns: 1e9 };
@@ -61,7 +61,7 @@ type Conversion = (value: TypedExpression, type: ArrowType, options: ConversionO
 const asItIs: Conversion = ({ sql }) => sql;
 /** Uses the engine's own CAST. */
 const cast: Conversion = ({ sql }, type) => castTo(sql, type);
-const castExactly: Conversion = (value, type) => castTo(exactSql(value), type);
+const castExactly: Conversion = (value, type) => castTo(sqlWithExactType(value), type);
 
 /** The conversions between kinds of types, keyed by the target kind and then by the source kind. */
 const CONVERSIONS: Readonly<
@@ -76,19 +76,20 @@ const CONVERSIONS: Readonly<
     date: castExactly,
     time: castExactly,
     // The engine prints 1e+20 and 1e-07, where Restate prints 1e20 and 1e-7.
-    float: (value) => `regexp_replace(CAST(${exactSql(value)} AS VARCHAR), 'e\\+?(-?)0*', 'e\\1')`,
-    bytes: (value) => `decode(${exactSql(value)})`,
+    float: (value) =>
+      `regexp_replace(CAST(${sqlWithExactType(value)} AS VARCHAR), 'e\\+?(-?)0*', 'e\\1')`,
+    bytes: (value) => `decode(${sqlWithExactType(value)})`,
     timestamp: timestampAsText,
     duration: durationAsText,
-    json: (value) => `(${exactSql(value)} ->> '$')`,
+    json: (value) => `(${sqlWithExactType(value)} ->> '$')`,
     list: listAsText,
   },
   integer: {
     integer: cast,
     boolean: cast,
     json: cast,
-    float: (value, type) => castTo(`trunc(${exactSql(value)})`, type),
-    decimal: (value, type) => castTo(`trunc(${exactSql(value)})`, type),
+    float: (value, type) => castTo(`trunc(${sqlWithExactType(value)})`, type),
+    decimal: (value, type) => castTo(`trunc(${sqlWithExactType(value)})`, type),
     date: ({ sql }, type) => castTo(`(${sql} - DATE '1970-01-01')`, type),
     timestamp: (value, type) => castTo(countOf(value), type),
     duration: (value, type) => castTo(countOf(value), type),
@@ -110,13 +111,13 @@ const CONVERSIONS: Readonly<
   boolean: { integer: cast, float: cast, json: cast, text: booleanOfText },
   date: {
     text: dateOfText,
-    timestamp: (value, type) => castTo(`CAST(${exactSql(value)} AS TIMESTAMP)`, type),
+    timestamp: (value, type) => castTo(`CAST(${sqlWithExactType(value)} AS TIMESTAMP)`, type),
     integer: ({ sql }) => `(DATE '1970-01-01' + CAST(${sql} AS INTEGER))`,
   },
   time: { text: cast, timestamp: cast },
   timestamp: {
-    timestamp: cutToUnit(exactSql),
-    date: cutToUnit(exactSql),
+    timestamp: cutToUnit(sqlWithExactType),
+    date: cutToUnit(sqlWithExactType),
     integer: cutToUnit(({ sql }, { unit = "ns" }, { countsSeconds }) => {
       return `make_timestamp(CAST(${scaled(sql, countsSeconds ? "s" : unit)} AS BIGINT))`;
     }),
@@ -125,7 +126,7 @@ const CONVERSIONS: Readonly<
     text: cutToUnit(({ sql, constant }) =>
       constant === undefined
         ? `CAST(${sql} AS TIMESTAMPTZ)`
-        : `TIMESTAMPTZ '${timestampText(constant)}'`,
+        : `TIMESTAMPTZ '${normalizeTimestampLiteral(constant)}'`,
     ),
   },
   duration: {
@@ -150,13 +151,13 @@ function listAsText(value: TypedExpression, type: ArrowType): string {
   const item = value.type.item ?? UTF8;
   const variable: TypedExpression = { sql: "item", type: item, print: value.print, isExact: true };
   const text = convert(variable, type).sql;
-  const texts = `list_transform(${exactSql(value)}, lambda item: coalesce(${text}, ''))`;
+  const texts = `list_transform(${sqlWithExactType(value)}, lambda item: coalesce(${text}, ''))`;
   return `('[' || array_to_string(${texts}, ', ') || ']')`;
 }
 
 /** Formats a timestamp with as many fractional digits as it needs: zero, three or six. */
 function timestampAsText(value: TypedExpression): string {
-  const sql = `CAST(${exactSql(value)} AS TIMESTAMP)`;
+  const sql = `CAST(${sqlWithExactType(value)} AS TIMESTAMP)`;
   const zone = value.type.zone === undefined ? "" : "Z";
   return (
     `CASE WHEN epoch_us(${sql}) % 1000000 = 0 THEN strftime(${sql}, '${ISO}${zone}') ` +
@@ -166,7 +167,7 @@ function timestampAsText(value: TypedExpression): string {
 }
 
 function durationAsText(value: TypedExpression): string {
-  const micros = `epoch_us(${exactSql(value)})`;
+  const micros = `epoch_us(${sqlWithExactType(value)})`;
   const digits = Math.log10(PER_SECOND[value.type.unit ?? "ms"]);
   const seconds = `CAST(${micros} % 60000000 AS DOUBLE) / ${MICROS_PER_SECOND}`;
   return (
@@ -178,7 +179,7 @@ function durationAsText(value: TypedExpression): string {
 /** Returns the SQL for the number of time units since 1970, or in a duration. */
 function countOf(value: TypedExpression): string {
   const { unit = "ms" } = value.type;
-  const micros = `epoch_us(${exactSql(value)})`;
+  const micros = `epoch_us(${sqlWithExactType(value)})`;
   return unit === "ns"
     ? `(${micros} * 1000)`
     : `(${micros} // ${MICROS_PER_SECOND / PER_SECOND[unit]})`;
@@ -263,7 +264,10 @@ function listOfItems(value: TypedExpression, type: ArrowType): string | undefine
   if (from.kind === "null") return castTo(value.sql, type);
   if (from.engine === to.engine) return value.sql;
   const variable: TypedExpression = { sql: "item", type: from, print: value.print, isExact: true };
-  return `list_transform(${exactSql(value)}, lambda item: ${exactSql(convert(variable, to))})`;
+  return (
+    `list_transform(${sqlWithExactType(value)}, lambda ` +
+    `item: ${sqlWithExactType(convert(variable, to))})`
+  );
 }
 
 /** Converts a value to text, for `||` and `concat`. */

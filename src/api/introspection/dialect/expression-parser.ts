@@ -58,7 +58,7 @@ export function readExpression(reader: StatementReader, strength = 0): Expressio
 }
 
 /** Reads the sort keys that follow ORDER BY. */
-export function readOrders(reader: StatementReader): readonly SortKey[] {
+export function readSortKeys(reader: StatementReader): readonly SortKey[] {
   return reader.list(() => {
     const expression = readExpression(reader);
     const isDescending = reader.take("desc");
@@ -79,7 +79,7 @@ export function readWindow(reader: StatementReader): WindowSpec {
     const partitionBy = reader.take("partition", "by")
       ? reader.list(() => readExpression(reader))
       : [];
-    const orderBy = reader.take("order", "by") ? readOrders(reader) : [];
+    const orderBy = reader.take("order", "by") ? readSortKeys(reader) : [];
     return { name, partitionBy, orderBy, frame: readFrame(reader) };
   });
 }
@@ -237,7 +237,7 @@ function readParameters(reader: StatementReader, name: string): FunctionCall {
   if (reader.take(")")) return call;
   const isDistinct = reader.take("distinct");
   const parameters = reader.list(() => readExpression(reader));
-  const orderBy = reader.take("order", "by") ? readOrders(reader) : [];
+  const orderBy = reader.take("order", "by") ? readSortKeys(reader) : [];
   reader.expect(")");
   return { ...call, parameters, isDistinct, orderBy };
 }
@@ -248,7 +248,7 @@ function readBehindCall(reader: StatementReader, call: FunctionCall): Expression
     ? reader.within(() => {
         reader.expect("order");
         reader.expect("by");
-        return readOrders(reader);
+        return readSortKeys(reader);
       })
     : call.orderBy;
   const ignoresNulls = reader.take("ignore", "nulls");

@@ -9,7 +9,7 @@ import {
   timestamp,
 } from "./arrow-type.ts";
 import { translateCall } from "./call-translator.ts";
-import { alignForComparison, isNumeric, unify } from "./coercion.ts";
+import { alignForComparison, convertToCommonType, isNumeric } from "./coercion.ts";
 import { convert } from "./conversion.ts";
 import { matchPattern, translateOperator } from "./operators.ts";
 import type { NameScope, TranslatedQuery } from "./scope.ts";
@@ -22,12 +22,12 @@ import type {
   IsExpression,
   Query,
 } from "./syntax.ts";
-import { intervalName, intervalSql } from "./time-text.ts";
+import { intervalColumnName, intervalSql } from "./time-text.ts";
 import {
-  exactSql,
   NULL_VALUE,
   numberValue,
   quoteText,
+  sqlWithExactType,
   type TypedExpression,
   textValue,
   withExactType,
@@ -57,7 +57,7 @@ const TRANSLATORS: {
     return { sql: `unhex(${quoteText(value)})`, type: BINARY, print, isExact: true };
   },
   interval: ({ text }) => {
-    const print = (): string => intervalName(text);
+    const print = (): string => intervalColumnName(text);
     return { sql: intervalSql(text), type: INTERVAL, print, isExact: true, constant: text };
   },
   column: ({ names }, scope) => scope.resolve(names),
@@ -133,7 +133,7 @@ function negate(operand: TypedExpression): TypedExpression {
     );
   }
   const print: TypedExpression["print"] = (style) => `(- ${operand.print(style)})`;
-  return { sql: `(- ${exactSql(operand)})`, type, print };
+  return { sql: `(- ${sqlWithExactType(operand)})`, type, print };
 }
 
 /** @throws QueryError if the value is neither boolean nor null */
@@ -199,7 +199,7 @@ function translateIn({ operand, values, isNegated }: InList, scope: NameScope): 
   return truth(`(${left} ${words} (${list.join(", ")}))`, print);
 
   function unified(): readonly [string, readonly string[]] {
-    const [first, ...rest] = unify([subject, ...items], "IN").map(({ sql }) => sql);
+    const [first, ...rest] = convertToCommonType([subject, ...items], "IN").map(({ sql }) => sql);
     return [first ?? "", rest];
   }
 }
@@ -231,7 +231,11 @@ function translateCase(
   const conditions = branches.map(({ when }) => translateExpression(when, scope));
   const results = branches.map(({ result }) => translateExpression(result, scope));
   const last = otherwise === undefined ? undefined : translateExpression(otherwise, scope);
-  const values = unify(last === undefined ? results : [...results, last], "CASE WHEN", true);
+  const values = convertToCommonType(
+    last === undefined ? results : [...results, last],
+    "CASE WHEN",
+    true,
+  );
   const cases = conditions.map((value, index) => {
     const [left, right] =
       subject === undefined ? ["", whenSql(value)] : alignForComparison(subject, value, "=");

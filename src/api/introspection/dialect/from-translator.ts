@@ -1,5 +1,5 @@
 import { invalidStatement, planningError, sqlError } from "../query-error.ts";
-import { listOf, NULL } from "./arrow-type.ts";
+import { arrowListType, NULL } from "./arrow-type.ts";
 import { requireBoolean, translateExpression } from "./expression-translator.ts";
 import { findFunction } from "./functions/function-table.ts";
 import {
@@ -26,7 +26,7 @@ export interface TranslatedTables {
 }
 
 /** Gives each column a name that is unique in the engine, which ignores case. */
-export function engineNames<Column extends Pick<OutputColumn, "name">>(
+export function withUniqueEngineNames<Column extends Pick<OutputColumn, "name">>(
   columns: readonly Column[],
 ): readonly (Column & { readonly engineName: string })[] {
   const used = new Set<string>();
@@ -154,7 +154,7 @@ function tableOfFunction(
     throw planningError(`table function '${name}' not found`);
   }
   const column = isList ? `UNNEST(${values[0]?.print("name")})` : "value";
-  const type = list.type.item ?? listOf(NULL);
+  const type = list.type.item ?? arrowListType(NULL);
   const engineName = "value";
   // A series is generated row by row, so its length does not affect memory.
   const rows = isList

@@ -1,11 +1,11 @@
 import { planningError } from "../query-error.ts";
 import {
   type ArrowType,
+  arrowListType,
   BOOLEAN,
   FLOAT64,
   INT64,
   JSON_VALUE,
-  listOf,
   UINT64,
   UTF8,
 } from "./arrow-type.ts";
@@ -100,14 +100,14 @@ function lengthOf(document: TypedExpression, path: readonly TypedExpression[]): 
 function keysOf(document: TypedExpression, path: readonly TypedExpression[]): Value {
   const value = member(document, path, "->");
   const sql = `CASE json_type(${value}) WHEN 'OBJECT' THEN json_keys(${value}) END`;
-  return { sql, type: listOf(UTF8), isExact: true };
+  return { sql, type: arrowListType(UTF8), isExact: true };
 }
 
 function itemsOf(document: TypedExpression, path: readonly TypedExpression[]): Value {
   const value = member(document, path, "->");
   const items = `CAST(CAST(${value} AS JSON[]) AS VARCHAR[])`;
   const sql = `CASE json_type(${value}) WHEN 'ARRAY' THEN ${items} END`;
-  return { sql, type: listOf(UTF8), isExact: true };
+  return { sql, type: arrowListType(UTF8), isExact: true };
 }
 
 const NUMBERS = "'BIGINT', 'UBIGINT', 'HUGEINT'";

@@ -1,6 +1,7 @@
 import { notImplemented, planningError } from "../query-error.ts";
 import {
   type ArrowType,
+  arrowListType,
   BOOLEAN,
   DATE,
   decimal,
@@ -8,23 +9,22 @@ import {
   FLOAT64,
   INT64,
   INTERVAL,
-  listOf,
   NULL,
   timestamp,
 } from "./arrow-type.ts";
 import {
   alignForComparison,
-  asDecimal,
-  commonNumber,
-  commonText,
+  commonNumericType,
+  commonTextType,
   commonType,
+  convertToCommonType,
+  decimalTypeFor,
   isNumeric,
-  unify,
 } from "./coercion.ts";
 import { asFloat, asText, convert } from "./conversion.ts";
 import { hasJsonKey, jsonMember, jsonText } from "./json-path.ts";
 import { wholeDaysSql } from "./time-text.ts";
-import { exactSql, quoteText, type TypedExpression } from "./typed.ts";
+import { quoteText, sqlWithExactType, type TypedExpression } from "./typed.ts";
 
 const COMPARISONS = new Set(["=", "!=", "<", ">", "<=", ">="]);
 const DISTINCTIONS = new Set(["IS DISTINCT FROM", "IS NOT DISTINCT FROM"]);
@@ -88,7 +88,7 @@ function calculateNumbers(operator: string, left: TypedExpression, right: TypedE
     return { sql: `CAST(NULL AS ${type.engine})`, type, isExact: true };
   }
   if (type.kind === "decimal") return calculateDecimals(operator, left, right);
-  const [leftSql, rightSql] = [left, right].map((value) => exactSql(convert(value, type)));
+  const [leftSql, rightSql] = [left, right].map((value) => sqlWithExactType(convert(value, type)));
   const isDivision = operator === "/" || operator === "%";
   if (type.kind === "float" || !isDivision) {
     return { sql: `(${leftSql} ${operator} ${rightSql})`, type };
@@ -104,11 +104,11 @@ function notZero(sql: string): string {
 }
 
 function calculateDecimals(operator: string, left: TypedExpression, right: TypedExpression): Value {
-  const [a, b] = [asDecimal(left.type), asDecimal(right.type)];
+  const [a, b] = [decimalTypeFor(left.type), decimalTypeFor(right.type)];
   const [leftScale, rightScale] = [a.scale ?? 0, b.scale ?? 0];
   const [leftDigits, rightDigits] = [a.precision ?? 0, b.precision ?? 0];
   const [leftSql, rightSql] = [left, right].map(decimalSql);
-  const common = commonNumber(a, b);
+  const common = commonNumericType(a, b);
   switch (operator) {
     case "*": {
       const type = decimal(leftDigits + rightDigits + 1, leftScale + rightScale);
@@ -136,7 +136,7 @@ function calculateDecimals(operator: string, left: TypedExpression, right: Typed
 
 /** Casts an integer operand to the engine's 128-bit HUGEINT, which never overflows here. */
 function decimalSql(value: TypedExpression): string {
-  return value.type.kind === "decimal" ? exactSql(value) : `CAST(${value.sql} AS HUGEINT)`;
+  return value.type.kind === "decimal" ? sqlWithExactType(value) : `CAST(${value.sql} AS HUGEINT)`;
 }
 
 /**
@@ -151,7 +151,7 @@ function calculateTimes(
   if (operator !== "+" && operator !== "-") return undefined;
   const [one, other] = [left.type, right.type];
   const isLength = ({ kind }: ArrowType): boolean => kind === "interval" || kind === "duration";
-  const plain = `(${exactSql(left)} ${operator} ${exactSql(right)})`;
+  const plain = `(${sqlWithExactType(left)} ${operator} ${sqlWithExactType(right)})`;
   if (isLength(one) && isLength(other)) {
     const isSame = one.kind === "duration" && other.kind === "duration";
     return { sql: plain, type: isSame ? (commonType(one, other) ?? one) : INTERVAL };
@@ -177,7 +177,11 @@ function shiftDate(operator: string, date: TypedExpression, length: TypedExpress
     length.constant === undefined
       ? `to_days(CAST(epoch_us(${length.sql}) // 86400000000 AS INTEGER))`
       : wholeDaysSql(length.constant);
-  return { sql: `CAST(${exactSql(date)} ${operator} ${days} AS DATE)`, type: DATE, isExact: true };
+  return {
+    sql: `CAST(${sqlWithExactType(date)} ${operator} ${days} AS DATE)`,
+    type: DATE,
+    isExact: true,
+  };
 }
 
 function difference(left: TypedExpression, right: TypedExpression): Value | undefined {
@@ -186,7 +190,9 @@ function difference(left: TypedExpression, right: TypedExpression): Value | unde
   const isSame = left.type.name === right.type.name;
   const type = timestamp("ns", left.type.zone ?? right.type.zone);
   const [leftSql, rightSql] = [left, right].map((value) =>
-    value.type.engine === type.engine ? exactSql(value) : exactSql(convert(value, type)),
+    value.type.engine === type.engine
+      ? sqlWithExactType(value)
+      : sqlWithExactType(convert(value, type)),
   );
   const unit = isSame ? (left.type.unit ?? "ns") : "ns";
   // Subtract the timestamps as microseconds. DuckDB's own subtraction yields an interval with days,
@@ -216,7 +222,7 @@ function concatenate(
         `${left.type.name} || ${right.type.name}`,
     );
   }
-  const type = commonText(texts.map((text) => text.type));
+  const type = commonTextType(texts.map((text) => text.type));
   return { sql: `(${asText(left).sql} || ${asText(right).sql})`, type, print, isExact: true };
 }
 
@@ -230,9 +236,14 @@ function joinLists(left: TypedExpression, right: TypedExpression): TypedExpressi
   const lists = [left, right].map((value) =>
     value.type.kind === "list"
       ? value
-      : { ...value, sql: `[${exactSql(value)}]`, type: listOf(value.type), isExact: true },
+      : {
+          ...value,
+          sql: `[${sqlWithExactType(value)}]`,
+          type: arrowListType(value.type),
+          isExact: true,
+        },
   );
-  const [one, other] = unify(lists, `'${name}'`);
+  const [one, other] = convertToCommonType(lists, `'${name}'`);
   const print: TypedExpression["print"] = (style) =>
     `${name}(${left.print(style)},${right.print(style)})`;
   return { sql: `(${one?.sql} || ${other?.sql})`, type: one?.type ?? NULL, print, isExact: true };
@@ -311,7 +322,8 @@ function operateOnBits(
 ): TypedExpression | undefined {
   if (operator !== "#" && BITS[operator] === undefined) return undefined;
   const [leftSql, rightSql] = [left, right].map((value) => {
-    if (isNumeric(value.type) || value.type.kind === "null") return exactSql(convert(value, INT64));
+    if (isNumeric(value.type) || value.type.kind === "null")
+      return sqlWithExactType(convert(value, INT64));
     throw planningError(
       "Cannot infer common type for bitwise operation " +
         `${left.type.name} ${operator} ${right.type.name}`,
@@ -333,7 +345,7 @@ function operateOnParts(
   const isContained = operator === "<@";
   if (isContained || operator === "@>") {
     const [list, part] = isContained ? [right, left] : [left, right];
-    const [one, other] = unify([list, part], "'array_has_all'");
+    const [one, other] = convertToCommonType([list, part], "'array_has_all'");
     const print: TypedExpression["print"] = (style) =>
       `array_has_all(${list.print(style)},${part.print(style)})`;
     return { sql: `list_has_all(${one?.sql}, ${other?.sql})`, type: BOOLEAN, print, isExact: true };

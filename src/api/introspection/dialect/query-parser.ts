@@ -1,5 +1,5 @@
 import { notImplemented } from "../query-error.ts";
-import { readExpression, readOrders, readWindow } from "./expression-parser.ts";
+import { readExpression, readSortKeys, readWindow } from "./expression-parser.ts";
 import { StatementReader } from "./statement-reader.ts";
 import type {
   CommonTable,
@@ -36,7 +36,7 @@ function readQuery(reader: StatementReader): Query {
   const isRecursive = isWith && reader.take("recursive");
   const expressions = isWith ? reader.list(() => readCommonTable(reader)) : [];
   const body = readBody(reader);
-  const orderBy = reader.take("order", "by") ? readOrders(reader) : [];
+  const orderBy = reader.take("order", "by") ? readSortKeys(reader) : [];
   let limit: Expression | undefined;
   let offset: Expression | undefined;
   for (;;) {

@@ -1,10 +1,10 @@
 import { invalidStatement, planningError } from "../query-error.ts";
 import { NULL } from "./arrow-type.ts";
-import { orderSql } from "./call-translator.ts";
-import { commonType, unify } from "./coercion.ts";
+import { orderBySql } from "./call-translator.ts";
+import { commonType, convertToCommonType } from "./coercion.ts";
 import { convert } from "./conversion.ts";
 import { translateExpression } from "./expression-translator.ts";
-import { aliasColumns, engineNames } from "./from-translator.ts";
+import { aliasColumns, withUniqueEngineNames } from "./from-translator.ts";
 import {
   type KnownTable,
   NameScope,
@@ -14,7 +14,7 @@ import {
 } from "./scope.ts";
 import { columnAtPosition, translateSelect } from "./select-translator.ts";
 import type { CommonTable, Expression, Query, QueryBody, SortKey } from "./syntax.ts";
-import { exactSql, quoteName, type TypedExpression } from "./typed.ts";
+import { quoteName, sqlWithExactType, type TypedExpression } from "./typed.ts";
 
 /**
  * Translates a query into the engine's SQL.
@@ -87,7 +87,7 @@ function translateBody(
   const scope = new NameScope(context, columns, outer);
   const orders = orderBy.map((order) => ({ ...order, value: orderValue(order, columns, scope) }));
   return {
-    sql: `SELECT * FROM (${inner.sql}) AS ${name} ${orderSql(orders)}`,
+    sql: `SELECT * FROM (${inner.sql}) AS ${name} ${orderBySql(orders)}`,
     columns: inner.columns,
   };
 }
@@ -157,7 +157,7 @@ function withTypes(
       print: () => column.name,
       isExact: true,
     };
-    const converted = exactSql(convert(value, columns[index]?.type ?? column.type));
+    const converted = sqlWithExactType(convert(value, columns[index]?.type ?? column.type));
     return `${converted} AS ${quoteName(column.engineName)}`;
   });
   return `SELECT ${items.join(", ")} FROM (${query.sql}) AS ${name}`;
@@ -175,7 +175,7 @@ function translateValues(
     throw invalidStatement("Inconsistent data length across values list");
   }
   const columns = Array.from({ length: count }, (_none, index) =>
-    unify(
+    convertToCommonType(
       values.map((row) => row[index] ?? row[0]).filter((value) => value !== undefined),
       "values",
       true,
@@ -186,7 +186,7 @@ function translateValues(
   const head = `SELECT * FROM (VALUES ${sql.join(", ")})`;
   return {
     sql: `${head} AS ${quoteName(context.newName("rows"))}(${names.map(quoteName).join(", ")})`,
-    columns: engineNames(
+    columns: withUniqueEngineNames(
       columns.map((column, index) => ({ name: names[index] ?? "", type: column[0]?.type ?? NULL })),
     ),
   };

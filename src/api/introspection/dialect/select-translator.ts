@@ -1,7 +1,7 @@
 import { invalidStatement } from "../query-error.ts";
-import { orderSql } from "./call-translator.ts";
+import { orderBySql } from "./call-translator.ts";
 import { requireBoolean, translateExpression } from "./expression-translator.ts";
-import { engineNames, translateTable } from "./from-translator.ts";
+import { translateTable, withUniqueEngineNames } from "./from-translator.ts";
 import {
   columnValue,
   isSameTable,
@@ -9,9 +9,9 @@ import {
   type StatementContext,
   type TranslatedQuery,
 } from "./scope.ts";
-import { noteEqualities, rowsNeeded } from "./statement-reads.ts";
+import { recordPushdownFilters, scanRowLimitOf } from "./statement-reads.ts";
 import type { Expression, GroupBy, Query, Select, SelectItem, SortKey } from "./syntax.ts";
-import { exactSql, quoteName, type TypedExpression } from "./typed.ts";
+import { quoteName, sqlWithExactType, type TypedExpression } from "./typed.ts";
 
 interface Item {
   readonly name: string;
@@ -42,14 +42,14 @@ export function translateSelect(
     throw invalidStatement("SELECT needs something to select");
   }
   refuseSameNames(items);
-  const outputs = engineNames(
+  const outputs = withUniqueEngineNames(
     items.map(({ name, value, qualifier }) => ({ name, value, qualifier, type: value.type })),
   );
   const isTop = outer === undefined;
   const list = outputs.map(({ value, engineName }) => {
     // A number literal in the outermost select list needs no cast: the type that the client sees
     // does not depend on its type in DuckDB.
-    const sql = isTop && value.isNumber === true ? value.sql : exactSql(value);
+    const sql = isTop && value.isNumber === true ? value.sql : sqlWithExactType(value);
     return `${sql} AS ${quoteName(engineName)}`;
   });
   const values = new Map(items.flatMap((each) => (each.isAlias ? [[each.name, each.value]] : [])));
@@ -63,9 +63,9 @@ export function translateSelect(
     clause("QUALIFY", select.qualify, withColumns),
     ordersSql(query?.orderBy ?? [], items, scope.withAliases({ values, comeFirst: true })),
   ];
-  noteEqualities(select.where, scope);
+  recordPushdownFilters(select.where, scope);
   if (tables.length === 1 && query !== undefined && tables[0]?.reading !== undefined) {
-    tables[0].reading.rowsMax = rowsNeeded(select, query);
+    tables[0].reading.rowsMax = scanRowLimitOf(select, query);
   }
   return {
     sql: sql.join(""),
@@ -140,7 +140,7 @@ function groupSql({ form, sets }: GroupBy, items: readonly Item[], scope: NameSc
 function groupValue(expression: Expression, items: readonly Item[], scope: NameScope): string {
   const value =
     columnAtPosition(expression, items)?.value ?? translateExpression(expression, scope);
-  return value.isNumber === true ? exactSql(value) : value.sql;
+  return value.isNumber === true ? sqlWithExactType(value) : value.sql;
 }
 
 /**
@@ -165,7 +165,7 @@ function ordersSql(orderBy: readonly SortKey[], items: readonly Item[], scope: N
       columnAtPosition(order.expression, items)?.value ??
       translateExpression(order.expression, scope);
     // Use the same SQL as in the select list, so that the engine recognises the expression.
-    return { ...order, value: { ...value, sql: exactSql(value) } };
+    return { ...order, value: { ...value, sql: sqlWithExactType(value) } };
   });
-  return ` ${orderSql(orders)}`;
+  return ` ${orderBySql(orders)}`;
 }

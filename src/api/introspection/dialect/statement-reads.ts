@@ -42,7 +42,7 @@ export interface NumberRange {
  * Records the equalities and ranges of WHERE for pushdown to the scans. This is safe below any
  * join: a row that fails such a condition, or is absent, never passes WHERE.
  */
-export function noteEqualities(where: Expression | undefined, scope: NameScope): void {
+export function recordPushdownFilters(where: Expression | undefined, scope: NameScope): void {
   for (const condition of conjuncts(where)) {
     const [operand, values] = comparisonOf(condition);
     const column = ownColumn(operand, scope);
@@ -65,7 +65,7 @@ const RANGES = new Map<string, (value: number) => readonly [min: number, max: nu
 function noteRange(condition: Expression, scope: NameScope): void {
   if (condition.kind !== "binary") return;
   const column = ownColumn(condition.left, scope);
-  const value = wholeNumber(condition.right);
+  const value = integerLiteralValue(condition.right);
   if (column?.type.kind !== "integer" || value === undefined) return;
   const [min, max] = RANGES.get(condition.operator)?.(value) ?? [];
   if (min === undefined || max === undefined) return;
@@ -103,7 +103,7 @@ function isEquality(
 }
 
 /** Returns the value of a non-negative integer literal, or undefined for any other expression. */
-export function wholeNumber(expression: Expression | undefined): number | undefined {
+export function integerLiteralValue(expression: Expression | undefined): number | undefined {
   const isWhole = expression?.kind === "number" && /^\d{1,15}$/.test(expression.text);
   return isWhole ? Number(expression.text) : undefined;
 }
@@ -125,7 +125,7 @@ const ROW_WISE = new Set(["column", "number", "text"]);
  * Returns how many rows a plain `SELECT … FROM t LIMIT n` has to scan: LIMIT plus OFFSET. Returns
  * undefined for any other query.
  */
-export function rowsNeeded(select: Select, query: Query): number | undefined {
+export function scanRowLimitOf(select: Select, query: Query): number | undefined {
   const { orderBy, limit, offset } = query;
   const isRowWise = select.items.every(
     (item) => item.kind === "star" || ROW_WISE.has(item.expression.kind),
@@ -133,6 +133,9 @@ export function rowsNeeded(select: Select, query: Query): number | undefined {
   if (!isPlainSelect(select) || !isRowWise || select.where !== undefined || orderBy.length > 0) {
     return undefined;
   }
-  const [rows, skipped] = [wholeNumber(limit), offset === undefined ? 0 : wholeNumber(offset)];
+  const [rows, skipped] = [
+    integerLiteralValue(limit),
+    offset === undefined ? 0 : integerLiteralValue(offset),
+  ];
   return rows === undefined || skipped === undefined ? undefined : rows + skipped;
 }

@@ -8,7 +8,7 @@ const TIMESTAMP = new RegExp(String.raw`^(\d{4}-\d\d-\d\d)(?:[T ]${TIME})?$`, "i
  * Rewrites a timestamp literal for the engine. The default time is midnight, and the default zone
  * is UTC.
  */
-export function timestampText(text: string): string {
+export function normalizeTimestampLiteral(text: string): string {
   const [, day, time = "00:00:00", fraction = "0", zone = "Z"] = TIMESTAMP.exec(text.trim()) ?? [];
   if (day === undefined) {
     const detail = `Parser error: Error parsing timestamp from '${text}': write it as '2026-01-31'`;
@@ -95,7 +95,7 @@ export function intervalSql(text: string): string {
 }
 
 /** Prints an interval as it appears in the names of result columns. */
-export function intervalName(text: string): string {
+export function intervalColumnName(text: string): string {
   const { months, days, nanos } = lengthOf(text);
   const parts = `months: ${months}, days: ${days}, nanoseconds: ${nanos}`;
   return `IntervalMonthDayNano("IntervalMonthDayNano { ${parts} }")`;

@@ -35,12 +35,12 @@ export function quoteName(name: string): string {
 }
 
 /** Returns the expression's SQL, cast to its engine type if necessary. */
-export function exactSql({ sql, type, isExact }: TypedExpression): string {
+export function sqlWithExactType({ sql, type, isExact }: TypedExpression): string {
   return isExact === true ? sql : `CAST(${sql} AS ${type.engine})`;
 }
 
 export function withExactType(typed: TypedExpression): TypedExpression {
-  return typed.isExact === true ? typed : { ...typed, sql: exactSql(typed), isExact: true };
+  return typed.isExact === true ? typed : { ...typed, sql: sqlWithExactType(typed), isExact: true };
 }
 
 export const NULL_VALUE: TypedExpression = { sql: "NULL", type: NULL, print: () => "NULL" };

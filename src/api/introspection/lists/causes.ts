@@ -2,9 +2,16 @@ import { createHash } from "node:crypto";
 import type { ProblemCause, StateCounts } from "#core/api-types/lists";
 import { printWord, type State } from "#core/filter-words/index";
 import { quote } from "../engine/query-engine.ts";
-import { IS_RUN } from "./conditions.ts";
+import { HAS_OWN_RESULT_SQL } from "./conditions.ts";
 import { VARIABLE_PART_MARK } from "./problem.ts";
-import { type Row, type RowSource, readByState, textOrNull, timeAt, timeOf } from "./row-source.ts";
+import {
+  formatTimeOrNull,
+  type Row,
+  type RowSource,
+  readByState,
+  textOrNull,
+  timestampSql,
+} from "./row-source.ts";
 import { MINUTE_MS, sumByBucket, type TimeBuckets } from "./timeline.ts";
 
 const CAUSES_MAX = 200;
@@ -110,8 +117,9 @@ async function readFailed(
   sqlOf: (where: string) => string,
 ): Promise<readonly Row[]> {
   const nowMs = (hour.first + hour.length - 1) * MINUTE_MS;
-  const [from, fresh] = [timeAt(nowMs - DAY_MS), timeAt(nowMs - FRESH_MS)];
-  const since = (time: string) => `state = 'failed' AND ${IS_RUN} AND completed_at > ${time}`;
+  const [from, fresh] = [timestampSql(nowMs - DAY_MS), timestampSql(nowMs - FRESH_MS)];
+  const since = (time: string) =>
+    `state = 'failed' AND ${HAS_OWN_RESULT_SQL} AND completed_at > ${time}`;
   const earlier = sqlOf(`${since(from)} AND completed_at <= ${fresh}`);
   const rows = [
     ...(await source.readAfter("no longer failed", "failed earlier", earlier)),
@@ -221,13 +229,13 @@ function causeOf(row: Row, hour: TimeBuckets): ProblemCause {
     message: textOrNull(row["error"]) ?? problem,
     lost_deployment: deployment,
     held_by: textOrNull(row["holder"]),
-    since: timeOf(row["since"]) ?? "",
+    since: formatTimeOrNull(row["since"]) ?? "",
     history: historyOf(row, hour),
     // A placeholder. The admin API computes the real trend from the counts of earlier requests.
     trend: "steady",
-    first_at: timeOf(row["first"]) ?? "",
-    last_at: timeOf(row["last"]) ?? "",
-    next_try_at: timeOf(row["next_try"]),
+    first_at: formatTimeOrNull(row["first"]) ?? "",
+    last_at: formatTimeOrNull(row["last"]) ?? "",
+    next_try_at: formatTimeOrNull(row["next_try"]),
     ids: itemsOf(row["ids"]).map(String),
     show: [
       state,

@@ -5,14 +5,14 @@ import {
   type InvocationIdsQuery,
   type TextField,
   type TextPattern,
-  UNFINISHED,
+  UNFINISHED_STATES,
 } from "#core/filter-words/index";
 import { invocationIdToBytes, parseInvocationId } from "#core/model/index";
-import { AWAITED } from "#runtime/partition/sql-index-feed/sql-index-source";
+import { AWAIT_KIND_BITS } from "#runtime/partition/sql-index-feed/sql-index-source";
 import { quote } from "../engine/query-engine.ts";
 import { matchesPatternSql } from "../pattern-sql.ts";
 import { rowKeyOf } from "../sql-index/index-store.ts";
-import { type RowSource, timeBefore } from "./row-source.ts";
+import { type RowSource, timestampAgoSql } from "./row-source.ts";
 
 /** For each filter field, the index columns whose whole value has to match. */
 const EXACT: Readonly<Partial<Record<TextField, readonly string[]>>> = {
@@ -39,12 +39,12 @@ const PART_OF_ID = /^(?!\d+$)\w{7,}$/;
 const WAITS: Readonly<Record<FilterWaitKind, string>> = {
   lock: "status = 'pending'",
   time: "status = 'scheduled'",
-  signal: awaits(AWAITED.awakeable | AWAITED.namedSignal),
-  awakeable: awaits(AWAITED.awakeable),
-  step: awaits(AWAITED.step),
-  timer: awaits(AWAITED.timer),
-  call: awaits(AWAITED.call),
-  promise: awaits(AWAITED.promise),
+  signal: awaits(AWAIT_KIND_BITS.awakeable | AWAIT_KIND_BITS.namedSignal),
+  awakeable: awaits(AWAIT_KIND_BITS.awakeable),
+  step: awaits(AWAIT_KIND_BITS.step),
+  timer: awaits(AWAIT_KIND_BITS.timer),
+  call: awaits(AWAIT_KIND_BITS.call),
+  promise: awaits(AWAIT_KIND_BITS.promise),
   // Exclude invocations that have completed since they were found to wait for something that a
   // restore has lost.
   lost: `row_key IN (SELECT row_key FROM temp.lost_waits) AND completed_at IS NULL`,
@@ -57,23 +57,23 @@ export const LOST_WAITS_TABLE = "lost_waits";
 /** Milliseconds from the first attempt to the end, or until now. */
 export const DURATION_MS_SQL = `epoch_ms(coalesce(completed_at, now())) - epoch_ms(running_at)`;
 
-export const IS_UNFINISHED = `state IN (${UNFINISHED.map(quote).join(", ")})`;
+export const IS_UNFINISHED = `state IN (${UNFINISHED_STATES.map(quote).join(", ")})`;
 
 /**
  * SQL condition that excludes debounced, batched or singleton calls that only received the result
  * of another invocation. That invocation is counted already.
  */
-export const IS_RUN = "answered_by IS NULL";
+export const HAS_OWN_RESULT_SQL = "answered_by IS NULL";
 
 /** Returns the SQL condition that selects the invocations of a bulk operation. */
-export function conditionOfOperation(
+export function bulkOperationFilterSql(
   { terms, onlyRuns }: Pick<InvocationIdsQuery, "terms" | "onlyRuns">,
   { table, found }: Pick<RowSource, "table" | "found">,
 ): string {
   const matches = filterSql(terms, found);
   if (onlyRuns !== true) return matches;
   const matching = `SELECT id FROM ${table} WHERE ${matches}`;
-  return `${matches} AND (${IS_RUN} OR answered_by NOT IN (${matching}))`;
+  return `${matches} AND (${HAS_OWN_RESULT_SQL} OR answered_by NOT IN (${matching}))`;
 }
 
 /**
@@ -163,7 +163,7 @@ function containsSql(column: string, pattern: TextPattern): string {
 
 function timeOf(moment: FilterTime): string {
   if ("time" in moment) return `TIMESTAMPTZ ${quote(moment.time)}`;
-  return timeBefore(moment.agoMs);
+  return timestampAgoSql(moment.agoMs);
 }
 
 function any(conditions: readonly string[]): string {

@@ -1,8 +1,8 @@
 import type { InvocationGroups, ShortInvocation } from "#core/api-types/lists";
 import type { InvocationGroupsQuery } from "#core/filter-words/index";
 import { quote } from "../engine/query-engine.ts";
-import { conditionOfOperation } from "./conditions.ts";
-import { invocationLineOf, lineColumnsSql } from "./invocation-line.ts";
+import { bulkOperationFilterSql } from "./conditions.ts";
+import { listedInvocationColumnsSql, toListedInvocation } from "./invocation-line.ts";
 import type { RowSource } from "./row-source.ts";
 
 const EXAMPLES_MAX = 10;
@@ -21,7 +21,7 @@ export async function groupInvocations(
       coalesce(target_service_ty = 'workflow', false) AS is_workflow,
       coalesce(journal_size, 0) > 0 AS has_journal, count(*) AS count,
       array_to_string(min_by(id, created_at, ${EXAMPLES_MAX}), ',') AS ids
-    FROM ${source.table} WHERE ${conditionOfOperation(query, source)} GROUP BY 1, 2, 3`);
+    FROM ${source.table} WHERE ${bulkOperationFilterSql(query, source)} GROUP BY 1, 2, 3`);
   const groups = rows.map((row) => ({
     status: String(row["status"]),
     is_workflow: row["is_workflow"] === true,
@@ -48,7 +48,7 @@ async function readExamples(
 ): Promise<readonly ShortInvocation[]> {
   if (ids.length === 0) return [];
   const rows = await source.read(`
-    SELECT ${lineColumnsSql(SHORT)} FROM ${source.table}
+    SELECT ${listedInvocationColumnsSql(SHORT)} FROM ${source.table}
     WHERE id IN (${ids.map(quote).join()}) ORDER BY created_at, id`);
-  return rows.map((row) => invocationLineOf(row, SHORT));
+  return rows.map((row) => toListedInvocation(row, SHORT));
 }

@@ -1,10 +1,10 @@
 import type { IndexedInvocation } from "#core/api-types/lists";
 import type { State } from "#core/filter-words/index";
 import { DURATION_MS_SQL } from "./conditions.ts";
-import { type Row, textOrNull, timeOf } from "./row-source.ts";
+import { formatTimeOrNull, type Row, textOrNull } from "./row-source.ts";
 
 const numberOrNull = (value: unknown) => (value === null ? null : Number(value));
-const knownTime = (value: unknown) => timeOf(value) ?? "";
+const knownTime = (value: unknown) => formatTimeOrNull(value) ?? "";
 
 /**
  * The fields of an invocation in a list: the SQL that reads each from the index, and the function
@@ -27,14 +27,14 @@ const FIELDS: {
   // more detail.
   sentence: ["''", String],
   created_at: ["epoch_ms(created_at)", knownTime],
-  started_at: ["epoch_ms(running_at)", timeOf],
+  started_at: ["epoch_ms(running_at)", formatTimeOrNull],
   modified_at: ["epoch_ms(modified_at)", knownTime],
-  start_at: ["CASE state WHEN 'scheduled' THEN epoch_ms(scheduled_start_at) END", timeOf],
-  ended_at: ["epoch_ms(completed_at)", timeOf],
+  start_at: ["CASE state WHEN 'scheduled' THEN epoch_ms(scheduled_start_at) END", formatTimeOrNull],
+  ended_at: ["epoch_ms(completed_at)", formatTimeOrNull],
   took_ms: [DURATION_MS_SQL, numberOrNull],
   step_count: ["coalesce(journal_commands_size, 0)", Number],
   tries: ["retry_count", numberOrNull],
-  next_try_at: ["epoch_ms(next_retry_at)", timeOf],
+  next_try_at: ["epoch_ms(next_retry_at)", formatTimeOrNull],
   error: ["error", textOrNull],
   step: ["last_failure_related_command_name", textOrNull],
   deployment: ["coalesce(pinned_deployment_id, last_attempt_deployment_id)", textOrNull],
@@ -44,14 +44,14 @@ type FieldName = keyof IndexedInvocation;
 const ALL = Object.keys(FIELDS) as readonly FieldName[];
 
 /**
- * Returns the select list for `invocationLineOf`. Its column names have a prefix, so that they
+ * Returns the select list for `toListedInvocation`. Its column names have a prefix, so that they
  * clash with no other columns.
  */
-export function lineColumnsSql(names: readonly FieldName[] = ALL): string {
+export function listedInvocationColumnsSql(names: readonly FieldName[] = ALL): string {
   return names.map((name) => `${FIELDS[name][0]} AS line_${name}`).join(", ");
 }
 
-export function invocationLineOf<Name extends FieldName = FieldName>(
+export function toListedInvocation<Name extends FieldName = FieldName>(
   row: Row,
   names: readonly Name[] = ALL as readonly Name[],
 ): Pick<IndexedInvocation, Name> {

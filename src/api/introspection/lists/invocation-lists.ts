@@ -1,25 +1,33 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { IndexProgress } from "#core/api-types/lists";
-import type { FilterTerm, IndexQuery, UsualRunQuery } from "#core/filter-words/index";
+import type { FilterTerm, HandlerStatsQuery, IndexQuery } from "#core/filter-words/index";
 import { formatTime } from "#core/model/index";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import type { QueryEngine } from "../engine/query-engine.ts";
 import { RequestSlots } from "../process/request-slots.ts";
 import type { Watchdog } from "../process/watchdog.ts";
-import { type LostInvocations, machineMs } from "../queries/worker-protocol.ts";
+import { type LostInvocations, machineMonotonicMs } from "../queries/worker-protocol.ts";
 import { restrictionsSql } from "../restrictions-sql.ts";
-import { fillKeys, fillTable, SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
+import {
+  fillTempInvocationTable,
+  fillTempRowKeyTable,
+  SQL_INDEX_TABLE,
+} from "../sql-index/index-store.ts";
 import type { SqlIndex } from "../sql-index/sql-index.ts";
 import type { TableContext } from "../table.ts";
 import { LOST_WAITS_TABLE } from "./conditions.ts";
 import { groupInvocations } from "./group-invocations.ts";
 import { listIds, listInvocations } from "./list-invocations.ts";
-import { type NoPayloadSearchReason, payloadSearchInfo, refuseUnsearched } from "./not-searched.ts";
+import {
+  type NoPayloadSearchReason,
+  payloadSearchInfo,
+  refuseUnindexedPayloadTerms,
+} from "./not-searched.ts";
 import { PayloadSearch } from "./payload-search.ts";
 import { RowCache } from "./row-cache.ts";
 import type { RowSource } from "./row-source.ts";
-import { summarize } from "./summarize.ts";
+import { summarizeInvocations } from "./summarize.ts";
 import { findTraffic } from "./traffic.ts";
 import { UsualRuns } from "./usual-runs.ts";
 
@@ -65,7 +73,7 @@ export interface ListQueryContext {
   readonly limits?: TokenRestrictions | undefined;
   /** Identifies the client, for its share of the query slots. */
   readonly client: string;
-  /** The time of the request, on the `machineMs` clock. */
+  /** The time of the request, on the `machineMonotonicMs` clock. */
   readonly askedAtMs: number;
   /**
    * The invocations that are stuck because a restore has lost what they wait for. Set if the query
@@ -87,7 +95,7 @@ interface PooledConnection {
 }
 
 /** The queries that run on a pooled connection. */
-type PooledQuery = Exclude<IndexQuery, UsualRunQuery>;
+type PooledQuery = Exclude<IndexQuery, HandlerStatsQuery>;
 
 /**
  * Answers the list queries of the console and the CLI from the SQL index, a few at a time. It runs
@@ -125,7 +133,7 @@ export class InvocationLists {
       return this.#encode(await unlessAborted(this.#usualRuns.answer(query), signal));
     }
     const terms = "terms" in query ? query.terms : [];
-    refuseUnsearched(terms, this.#options.notSearched);
+    refuseUnindexedPayloadTerms(terms, this.#options.notSearched);
     // Concurrent queries share one refresh of the index.
     const isFresh = unlessAborted(this.#catchUp(), signal);
     isFresh.catch(() => undefined);
@@ -174,7 +182,7 @@ export class InvocationLists {
     const { isFresh, askedAtMs: requestedAtMs, lost, limits } = running;
     const { sqlIndex, watchdog } = this.#options;
     const { connection } = running.pooled;
-    if (lost !== undefined) await fillKeys(connection, LOST_WAITS_TABLE, lost.ids);
+    if (lost !== undefined) await fillTempRowKeyTable(connection, LOST_WAITS_TABLE, lost.ids);
     const isRenewable = "isRenewal" in query || "patienceMs" in query;
     const { patienceMs: timeoutMs } = isRenewable ? query : {};
     const isCaughtUp = await this.#isCaughtUp(isFresh, leftOf(timeoutMs, requestedAtMs));
@@ -195,7 +203,7 @@ export class InvocationLists {
   ): Promise<Answer> {
     const { sqlIndex } = this.#options;
     const isRenewal = "isRenewal" in query && query.isRenewal === true;
-    const waited_ms = machineMs() - requestedAtMs;
+    const waited_ms = machineMonotonicMs() - requestedAtMs;
     const age = !isCaughtUp && { behind_since: formatTime(this.#caughtUpAtMs) };
     const payloadPosition = sqlIndex.payloads;
     const terms = "terms" in query ? query.terms : [];
@@ -236,7 +244,7 @@ export class InvocationLists {
     limits: TokenRestrictions | undefined,
   ): Promise<Answer> {
     const { sqlIndex, tableContext: context } = this.#options;
-    await fillTable(connection, {
+    await fillTempInvocationTable(connection, {
       name: IN_FLIGHT,
       bytes: await sqlIndex.readInFlight(),
       tableContext: context,
@@ -297,7 +305,7 @@ function tableWithin(table: string, limits: TokenRestrictions | undefined): stri
  */
 function leftOf(timeoutMs: number | undefined, requestedAtMs: number): number {
   if (timeoutMs === undefined) return INDEX_WAIT_MS;
-  const waitedMs = machineMs() - requestedAtMs;
+  const waitedMs = machineMonotonicMs() - requestedAtMs;
   const least = Math.min(timeoutMs, INDEX_WAIT_MS_MIN);
   return Math.max(least, Math.min(timeoutMs, INDEX_WAIT_MS) - waitedMs);
 }
@@ -305,7 +313,7 @@ function leftOf(timeoutMs: number | undefined, requestedAtMs: number): number {
 function find(source: RowSource, query: PooledQuery): Promise<object> {
   switch (query.kind) {
     case "summary":
-      return summarize(source, query.removed);
+      return summarizeInvocations(source, query.removed);
     case "traffic":
       return findTraffic(source);
     case "list":

@@ -1,18 +1,18 @@
-import type { CountSeries, IdPage, InvocationList } from "#core/api-types/lists";
+import type { CountSeries, InvocationList, SelectedInvocationIdPage } from "#core/api-types/lists";
 import type {
   FilterTerm,
   InvocationIdsQuery,
   InvocationListQuery,
-  Sort,
+  InvocationSortOrder,
 } from "#core/filter-words/index";
 import { QueryError } from "../query-error.ts";
-import { conditionOfOperation, filterSql } from "./conditions.ts";
-import { invocationLineOf, lineColumnsSql } from "./invocation-line.ts";
-import { type Row, type RowSource, timeAt, timeOf } from "./row-source.ts";
+import { bulkOperationFilterSql, filterSql } from "./conditions.ts";
+import { listedInvocationColumnsSql, toListedInvocation } from "./invocation-line.ts";
+import { formatTimeOrNull, type Row, type RowSource, timestampSql } from "./row-source.ts";
 
 type Order = readonly [value: string, order: "ASC" | "DESC"];
 /** The sort expression and direction for each sort order. */
-const ORDERS: Readonly<Record<Exclude<Sort, "longest">, Order>> = {
+const ORDERS: Readonly<Record<Exclude<InvocationSortOrder, "longest">, Order>> = {
   newest: ["epoch_us(created_at)", "DESC"],
   oldest: ["epoch_us(created_at)", "ASC"],
   changed: ["epoch_us(modified_at)", "DESC"],
@@ -22,7 +22,7 @@ const ORDERS: Readonly<Record<Exclude<Sort, "longest">, Order>> = {
  * The timestamp column behind each sort order by time. A condition on the plain column lets DuckDB
  * skip blocks outside the range.
  */
-const TIMES: Readonly<Partial<Record<Sort, string>>> = {
+const TIMES: Readonly<Partial<Record<InvocationSortOrder, string>>> = {
   newest: "created_at",
   oldest: "created_at",
   changed: "modified_at",
@@ -54,7 +54,7 @@ export async function listInvocations(
   const last = rows.length > limit ? shown.at(-1) : undefined;
   const [all = {}] = await source.read(`SELECT count(*) AS total FROM ${source.table}`);
   return {
-    invocations: shown.map((row) => invocationLineOf(row)),
+    invocations: shown.map((row) => toListedInvocation(row)),
     next_page: last === undefined ? null : nextPage(last, sort === "longest" ? atMs : undefined),
     count,
     total: Number(all["total"]),
@@ -83,7 +83,7 @@ function readPage(
   const narrowed = first(`payload_key IN (SELECT payload_key ${matching})`);
   const rows = hasSearch(source) ? narrowed : matching;
   return source.read(
-    `SELECT ${lineColumnsSql()}, ${value} AS place, row_key::VARCHAR AS name ${rows}`,
+    `SELECT ${listedInvocationColumnsSql()}, ${value} AS place, row_key::VARCHAR AS name ${rows}`,
   );
 }
 
@@ -99,7 +99,7 @@ function boundOfNewest(bars: CountSeries | null, count: number): string | undefi
     return sum >= count;
   });
   if (bar < 0) return undefined;
-  return `created_at >= ${timeAt(Date.parse(bars.from) + bar * bars.step_ms)}`;
+  return `created_at >= ${timestampSql(Date.parse(bars.from) + bar * bars.step_ms)}`;
 }
 
 /**
@@ -136,7 +136,7 @@ async function countMatches(
   }
   const counts = Array.from(bars, (count) => count ?? 0);
   const [{ first, step_ms } = {}] = rows;
-  const over_time = { from: timeOf(first) ?? "", step_ms: Number(step_ms), counts };
+  const over_time = { from: formatTimeOrNull(first) ?? "", step_ms: Number(step_ms), counts };
   const count = counts.reduce((sum, each) => sum + each, 0);
   return { count, states, over_time: count === 0 ? null : over_time };
 }
@@ -148,11 +148,11 @@ async function countMatches(
 export async function listIds(
   source: RowSource,
   { after, limit, ...query }: InvocationIdsQuery,
-): Promise<IdPage> {
+): Promise<SelectedInvocationIdPage> {
   const behind = after === undefined ? "true" : conditionBehind("oldest", after);
   const rows = await source.read(`
     SELECT id, ${ORDERS.oldest[0]} AS place, row_key::VARCHAR AS name
-    FROM ${source.table} WHERE ${conditionOfOperation(query, source)} AND ${behind}
+    FROM ${source.table} WHERE ${bulkOperationFilterSql(query, source)} AND ${behind}
     ORDER BY created_at ASC NULLS LAST, row_key LIMIT ${limit + 1}`);
   const last = rows.length > limit ? rows[limit - 1] : undefined;
   return {
@@ -165,7 +165,7 @@ export async function listIds(
  * Returns the sort expression and direction. Running invocations get longer between pages, so all
  * pages of `longest` use the duration at the time of the first page.
  */
-function orderOf(sort: Sort, atMs: number): Order {
+function orderOf(sort: InvocationSortOrder, atMs: number): Order {
   if (sort !== "longest") return ORDERS[sort];
   const until = `least(coalesce(epoch_ms(completed_at), ${atMs}), ${atMs})`;
   return [`coalesce(${until} - epoch_ms(running_at), -1)`, "DESC"];
@@ -179,7 +179,7 @@ function momentOf(after = ""): number {
   return Number(CURSOR.exec(after)?.[3] ?? Date.now());
 }
 
-function conditionBehind(sort: Sort, after: string): string {
+function conditionBehind(sort: InvocationSortOrder, after: string): string {
   const [, sortValue, rowKey] = CURSOR.exec(after) ?? [];
   if (sortValue === undefined || rowKey === undefined) {
     throw new QueryError("QUERY_INVALID", "after: it is no next_page");

@@ -17,7 +17,7 @@ export type NoPayloadSearchReason = keyof typeof REASONS;
  *
  * @throws QueryError
  */
-export function refuseUnsearched(
+export function refuseUnindexedPayloadTerms(
   terms: readonly FilterTerm[],
   why: NoPayloadSearchReason | undefined,
 ): void {

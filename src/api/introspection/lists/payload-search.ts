@@ -7,7 +7,7 @@ import {
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import { foldCase, PAYLOAD_TABLE, type PayloadPosition } from "../sql-index/payload-table.ts";
-import { selectBlocksWithout } from "../sql-index/signatures.ts";
+import { nonMatchingBlocksSql } from "../sql-index/signatures.ts";
 import { containsCaseSensitiveSql, filterSql, type PayloadMatches } from "./conditions.ts";
 
 /** Maximum number of cached searches. A filter has at most this many terms. */
@@ -112,7 +112,7 @@ export class PayloadSearch {
 
   /** Returns a condition that skips the blocks whose Bloom filter rules out all patterns. */
   async #findCandidates({ patterns }: Wanted): Promise<string> {
-    const select = selectBlocksWithout(patterns.map(({ parts }) => parts));
+    const select = nonMatchingBlocksSql(patterns.map(({ parts }) => parts));
     const rows = select === undefined ? [] : await this.#connection.read(select);
     return isNoneOf(rows.map(([block]) => Number(block)));
   }

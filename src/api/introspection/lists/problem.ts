@@ -14,7 +14,7 @@ export const VARIABLE_PART_MARK = "…";
  * True if the invocation holds its key's lock, so that other exclusive calls for that key have to
  * wait.
  */
-export function holdsKey({ status, target }: InvocationRow): boolean {
+export function holdsKeyLock({ status, target }: InvocationRow): boolean {
   const hasBegun = status !== "pending" && status !== "scheduled" && status !== "completed";
   return hasBegun && isExclusive(target);
 }
@@ -31,7 +31,7 @@ export function errorOf(row: InvocationRow): string | undefined {
  * Returns the error without its variable parts, so that it is equal for all invocations with the
  * same problem.
  */
-export function problemOf(row: InvocationRow): string | undefined {
+export function normalizedErrorOf(row: InvocationRow): string | undefined {
   return errorOf(row)?.replaceAll(VARIABLE_PARTS, VARIABLE_PART_MARK);
 }
 

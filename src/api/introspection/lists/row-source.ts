@@ -55,16 +55,16 @@ export async function readByState(
  * Returns a past time as an SQL constant. With `now()`, the engine would not skip blocks outside
  * the range.
  */
-export function timeBefore(agoMs: number): string {
-  return timeAt(Math.floor(Date.now() - agoMs));
+export function timestampAgoSql(agoMs: number): string {
+  return timestampSql(Math.floor(Date.now() - agoMs));
 }
 
-export function timeAt(timeMs: number): string {
+export function timestampSql(timeMs: number): string {
   return `TIMESTAMPTZ '${formatTime(timeMs)}'`;
 }
 
 /** Formats milliseconds since the Unix epoch as text. Null stays null. */
-export function timeOf(value: unknown): string | null {
+export function formatTimeOrNull(value: unknown): string | null {
   return value === null || value === undefined ? null : formatTime(Number(value));
 }
 

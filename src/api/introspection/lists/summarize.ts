@@ -6,16 +6,16 @@ import type {
   StateCounts,
   Summary,
 } from "#core/api-types/lists";
-import { STATES, type State, UNFINISHED } from "#core/filter-words/index";
+import { INVOCATION_STATES, type State, UNFINISHED_STATES } from "#core/filter-words/index";
 import { findCauses } from "./causes.ts";
-import { IS_RUN, IS_UNFINISHED } from "./conditions.ts";
-import { type Row, type RowSource, readByState, timeBefore } from "./row-source.ts";
+import { HAS_OWN_RESULT_SQL, IS_UNFINISHED } from "./conditions.ts";
+import { type Row, type RowSource, readByState, timestampAgoSql } from "./row-source.ts";
 import {
   bucketsUntil,
   MINUTE_MS,
-  readDue,
-  readEnded,
-  readMinutes,
+  readEndedHistograms,
+  readEndedPerMinute,
+  readUpcomingHistograms,
   sumByBucket,
 } from "./timeline.ts";
 
@@ -44,14 +44,14 @@ const NOTHING: CompletionStats = {
  * Builds the summary: the counts of all invocations, statistics per handler, and the causes of
  * problems.
  */
-export async function summarize(
+export async function summarizeInvocations(
   source: RowSource,
   removed: readonly string[] = [],
 ): Promise<Omit<Summary, "as_of" | "indexing">> {
   const handler = "target_service_name AS service, target_handler_name AS handler, state";
   const open = await readByState(
     source,
-    { name: "open", states: UNFINISHED },
+    { name: "open", states: UNFINISHED_STATES },
     (isInState) => `
     SELECT ${handler}, pinned_deployment_id AS deployment, count(*) AS count
     FROM ${source.table} WHERE ${isInState} GROUP BY ALL`,
@@ -60,14 +60,14 @@ export async function summarize(
     "ended",
     `
     SELECT ${handler}, count(*) AS count
-    FROM ${source.table} WHERE NOT ${IS_UNFINISHED} AND ${IS_RUN} GROUP BY ALL`,
+    FROM ${source.table} WHERE NOT ${IS_UNFINISHED} AND ${HAS_OWN_RESULT_SQL} GROUP BY ALL`,
   );
   const counted = [...open, ...ended];
-  const total = countsOf(counted);
+  const total = sumCountsByState(counted);
   const byHandler = Map.groupBy(counted, ({ service, handler }) => nameOf(service, handler));
   const nowMs = Date.now();
   const hour = bucketsUntil(nowMs);
-  const minutes = await readMinutes(source, hour);
+  const minutes = await readEndedPerMinute(source, hour);
   const lately = sumByBucket(minutes, hour).slice(-5);
   const paces = await readPaces(source, lately.reduce((sum, count) => sum + count) > BUSY_RUNS);
   const minutesOf = Map.groupBy(minutes, ({ service, handler }) => nameOf(service, handler));
@@ -75,7 +75,7 @@ export async function summarize(
     return {
       service: String(rows[0]?.["service"]),
       handler: String(rows[0]?.["handler"]),
-      counts: countsOf(rows),
+      counts: sumCountsByState(rows),
       last_5_minutes: paces.last_5_minutes.get(name) ?? NOTHING,
       last_hour: paces.last_hour.get(name) ?? NOTHING,
       last_day: paces.last_day.get(name) ?? NOTHING,
@@ -93,8 +93,12 @@ export async function summarize(
     has_more_handlers: handlers.length > HANDLERS_MAX,
     deployments: deploymentsOf(open),
     causes,
-    ended: await readEnded(source, minutes, hour),
-    due: await readDue(source, nowMs, (total.scheduled ?? 0) + (total.failing ?? 0) > 0),
+    ended: await readEndedHistograms(source, minutes, hour),
+    due: await readUpcomingHistograms(
+      source,
+      nowMs,
+      (total.scheduled ?? 0) + (total.failing ?? 0) > 0,
+    ),
   };
 }
 
@@ -103,14 +107,14 @@ function nameOf(service: unknown, handler: unknown): string {
 }
 
 /** Adds up rows with a `state` and a `count`. */
-export function countsOf(rows: readonly Row[]): StateCounts {
+export function sumCountsByState(rows: readonly Row[]): StateCounts {
   const counts = new Map<State, number>();
   for (const { state, count } of rows) {
     // The cast is safe: the SQL index stores only valid invocation states.
     const word = state as State;
     counts.set(word, (counts.get(word) ?? 0) + Number(count));
   }
-  const present = STATES.filter((state) => counts.has(state));
+  const present = INVOCATION_STATES.filter((state) => counts.has(state));
   return Object.fromEntries(present.map((state) => [state, counts.get(state)]));
 }
 
@@ -119,7 +123,7 @@ export function countsOf(rows: readonly Row[]): StateCounts {
  * last day.
  */
 function weightOf({ counts, last_day }: HandlerSummary): number {
-  const inFlight = UNFINISHED.reduce((sum, state) => sum + (counts[state] ?? 0), 0);
+  const inFlight = UNFINISHED_STATES.reduce((sum, state) => sum + (counts[state] ?? 0), 0);
   return inFlight * 1e9 + last_day.ended;
 }
 
@@ -135,7 +139,8 @@ async function readPaces(
       SELECT target_service_name AS service, target_handler_name AS handler, count(*) AS ended,
         count(*) FILTER (completion_result = 'failure') AS failed,
         reservoir_quantile(${took}, [0.5, 0.95], 2000) AS took
-      FROM ${source.table} WHERE completed_at > ${timeBefore(WINDOWS[window])} AND ${IS_RUN}
+      FROM ${source.table} WHERE completed_at > ${timestampAgoSql(WINDOWS[window])}
+        AND ${HAS_OWN_RESULT_SQL}
       GROUP BY ALL`;
     const isShort = window === "last_5_minutes" && !isBusy;
     const rows = await (isShort ? source.read(statement) : source.recall(window, statement));
@@ -166,7 +171,7 @@ function paceOf(row: Row, window: Window): CompletionStats {
 function deploymentsOf(open: readonly Row[]): readonly DeploymentUse[] {
   const pinned = open.filter(({ deployment }) => typeof deployment === "string");
   return [...Map.groupBy(pinned, ({ deployment }) => String(deployment))]
-    .map(([id, found]) => ({ id, counts: countsOf(found) }))
+    .map(([id, found]) => ({ id, counts: sumCountsByState(found) }))
     .slice(0, DEPLOYMENTS_MAX);
 }
 

@@ -3,15 +3,15 @@
  * bars do not shift.
  */
 
-import type { CountSeries, DueCounts, EndedCounts } from "#core/api-types/lists";
+import type { CountSeries, EndedInvocationCounts, UpcomingWorkCounts } from "#core/api-types/lists";
 import { formatTime } from "#core/model/index";
-import { SLICE_MS, sliceOf } from "../sql-index/state-marks.ts";
-import { IS_RUN } from "./conditions.ts";
-import { type Row, type RowSource, readByState, timeAt } from "./row-source.ts";
+import { TIME_SLICE_MS, timeSliceOf } from "../sql-index/state-marks.ts";
+import { HAS_OWN_RESULT_SQL } from "./conditions.ts";
+import { type Row, type RowSource, readByState, timestampSql } from "./row-source.ts";
 
 export const MINUTE_MS = 60_000;
 /** The number of past minutes in the histogram. */
-export const MINUTES = 60;
+export const HISTOGRAM_MINUTES = 60;
 const MINUTES_AHEAD = 30;
 /**
  * The latest minutes, which are counted again for every response. Earlier minutes no longer change.
@@ -36,7 +36,11 @@ export interface TimeBuckets {
 }
 
 /** Returns the buckets up to now. The last bucket is still in progress. */
-export function bucketsUntil(nowMs: number, length = MINUTES, stepMs = MINUTE_MS): TimeBuckets {
+export function bucketsUntil(
+  nowMs: number,
+  length = HISTOGRAM_MINUTES,
+  stepMs = MINUTE_MS,
+): TimeBuckets {
   return { first: Math.floor(nowMs / stepMs) - length + 1, length, stepMs };
 }
 
@@ -63,7 +67,7 @@ const COUNTS = "count(*) AS count, count(*) FILTER (completion_result = 'failure
  * Counts the invocations that ended in each minute, by service and handler. The `step` column
  * numbers the minute.
  */
-export async function readMinutes(
+export async function readEndedPerMinute(
   source: RowSource,
   { first, length }: TimeBuckets,
 ): Promise<Row[]> {
@@ -82,35 +86,45 @@ export async function readMinutes(
 async function readFresh(source: RowSource, startMs: number, isBusy: boolean): Promise<Row[]> {
   const parts: (readonly Row[])[] = [];
   let fromMs = startMs;
-  for (const nowMs = Date.now(); isBusy && fromMs + SLICE_MS <= nowMs; fromMs += SLICE_MS) {
+  for (
+    const nowMs = Date.now();
+    isBusy && fromMs + TIME_SLICE_MS <= nowMs;
+    fromMs += TIME_SLICE_MS
+  ) {
     const name = `ended from ${fromMs % (FRESH_MINUTES * MINUTE_MS)}`;
-    const sql = countEnded(source, fromMs, fromMs + SLICE_MS);
-    parts.push(await source.readAfter(sliceOf(fromMs), name, sql));
+    const sql = countEnded(source, fromMs, fromMs + TIME_SLICE_MS);
+    parts.push(await source.readAfter(timeSliceOf(fromMs), name, sql));
   }
   parts.push(await source.read(countEnded(source, fromMs)));
   return parts.flat();
 }
 
 function countEnded({ table }: RowSource, fromMs: number, untilMs?: number): string {
-  const isBefore = untilMs === undefined ? "true" : `completed_at < ${timeAt(untilMs)}`;
+  const isBefore = untilMs === undefined ? "true" : `completed_at < ${timestampSql(untilMs)}`;
   return `
     SELECT target_service_name AS service, target_handler_name AS handler, ${COUNTS},
       epoch_us(completed_at) // ${MINUTE_MS * 1_000} AS step
-    FROM ${table} WHERE completed_at >= ${timeAt(fromMs)} AND ${isBefore} AND ${IS_RUN}
+    FROM ${table} WHERE completed_at >= ${timestampSql(fromMs)} AND ${isBefore}
+      AND ${HAS_OWN_RESULT_SQL}
     GROUP BY ALL`;
 }
 
 /**
  * Returns the histograms of ended invocations for the last hour and the last day.
  *
- * @param minutes the result of `readMinutes` for `hour`
+ * @param minutes the result of `readEndedPerMinute` for `hour`
  */
-export async function readEnded(source: RowSource, minutes: readonly Row[], hour: TimeBuckets) {
+export async function readEndedHistograms(
+  source: RowSource,
+  minutes: readonly Row[],
+  hour: TimeBuckets,
+) {
   const day = bucketsUntil((hour.first + hour.length - 1) * MINUTE_MS, HALF_HOURS, HALF_HOUR_MS);
   const recalled = await source.recall(
     "half hours",
     `SELECT ${COUNTS}, epoch_us(completed_at) // ${HALF_HOUR_MS * 1_000} AS step
-    FROM ${source.table} WHERE completed_at >= ${timeAt(day.first * HALF_HOUR_MS)} AND ${IS_RUN}
+    FROM ${source.table} WHERE completed_at >= ${timestampSql(day.first * HALF_HOUR_MS)}
+      AND ${HAS_OWN_RESULT_SQL}
     GROUP BY ALL`,
   );
   // Compute the last two half-hour buckets from the per-minute counts, which are more up to date.
@@ -126,7 +140,7 @@ export async function readEnded(source: RowSource, minutes: readonly Row[], hour
   return { last_hour: endedOf(minutes, hour), last_day: endedOf(rows, day) };
 }
 
-function endedOf(rows: readonly Row[], steps: TimeBuckets): EndedCounts {
+function endedOf(rows: readonly Row[], steps: TimeBuckets): EndedInvocationCounts {
   return { ...overTime(rows, steps), failed: sumByBucket(rows, steps, "failed") };
 }
 
@@ -140,11 +154,11 @@ function overTime(rows: readonly Row[], steps: TimeBuckets): CountSeries {
  *
  * @param hasAny false if nothing is scheduled or failing, which skips the queries
  */
-export async function readDue(
+export async function readUpcomingHistograms(
   source: RowSource,
   nowMs: number,
   hasAny: boolean,
-): Promise<DueCounts> {
+): Promise<UpcomingWorkCounts> {
   const steps = { first: Math.floor(nowMs / MINUTE_MS), length: MINUTES_AHEAD, stepMs: MINUTE_MS };
   const at = "CASE state WHEN 'scheduled' THEN scheduled_start_at ELSE next_retry_at END";
   const rows = !hasAny
@@ -156,7 +170,7 @@ export async function readDue(
     SELECT state, target_service_name AS service, target_handler_name AS handler,
       count(*) AS count, epoch_ms(${at}) // ${MINUTE_MS} AS step
     FROM ${source.table} WHERE ${isInState}
-      AND ${at} < ${timeAt((steps.first + steps.length) * MINUTE_MS)}
+      AND ${at} < ${timestampSql((steps.first + steps.length) * MINUTE_MS)}
     GROUP BY ALL ORDER BY count DESC, step, service, handler`,
       );
   const { scheduled = [], failing = [] } = Object.groupBy(rows, ({ state }) => String(state));

@@ -1,7 +1,13 @@
 import type { Traffic, TrafficRoute } from "#core/api-types/overview";
-import { UNFINISHED } from "#core/filter-words/index";
-import { type Row, type RowSource, readByState, textOrNull, timeBefore } from "./row-source.ts";
-import { countsOf } from "./summarize.ts";
+import { UNFINISHED_STATES } from "#core/filter-words/index";
+import {
+  type Row,
+  type RowSource,
+  readByState,
+  textOrNull,
+  timestampAgoSql,
+} from "./row-source.ts";
+import { sumCountsByState } from "./summarize.ts";
 
 const ROUTES_MAX = 300;
 const MINUTE_MS = 60_000;
@@ -23,10 +29,10 @@ const ROUTE = `CASE invoked_by WHEN 'restart_as_new' THEN 'ingress' ELSE invoked
  * blocked.
  */
 export async function findTraffic(source: RowSource): Promise<Pick<Traffic, "routes">> {
-  const isOld = `modified_at < ${timeBefore(QUEUED_MS_MAX)}`;
+  const isOld = `modified_at < ${timestampAgoSql(QUEUED_MS_MAX)}`;
   const open = await readByState(
     source,
-    { name: "routes", states: UNFINISHED },
+    { name: "routes", states: UNFINISHED_STATES },
     (isInState, state) => `
     SELECT ${ROUTE}, state, count(*) AS count,
       count(*) FILTER (${state === "queued" ? isOld : "state IN ('failing', 'paused')"}) AS blocked
@@ -34,10 +40,10 @@ export async function findTraffic(source: RowSource): Promise<Pick<Traffic, "rou
   );
   const recent = await source.read(`
     SELECT ${ROUTE}, count(*) AS calls, count(*) FILTER (state = 'failed') AS failed
-    FROM ${source.table} WHERE created_at > ${timeBefore(MINUTE_MS)} GROUP BY ALL`);
+    FROM ${source.table} WHERE created_at > ${timestampAgoSql(MINUTE_MS)} GROUP BY ALL`);
   const earlier = await source.recall(
     "routes",
-    `SELECT DISTINCT ${ROUTE} FROM ${source.table} WHERE created_at > ${timeBefore(DAY_MS)}`,
+    `SELECT DISTINCT ${ROUTE} FROM ${source.table} WHERE created_at > ${timestampAgoSql(DAY_MS)}`,
   );
   const byRoute = Map.groupBy([...open, ...recent, ...earlier], ({ kind, caller, service }) =>
     JSON.stringify([service, kind, caller]),
@@ -58,7 +64,7 @@ function routeOf(rows: readonly Row[]): TrafficRoute {
     to: String(rows[0]?.["service"]),
     calls: sum("calls"),
     failed: sum("failed"),
-    counts: countsOf(rows.filter(({ state }) => state !== undefined)),
+    counts: sumCountsByState(rows.filter(({ state }) => state !== undefined)),
     blocked: sum("blocked"),
   };
 }

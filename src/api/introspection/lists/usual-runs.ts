@@ -1,11 +1,11 @@
 import { Semaphore } from "#async/semaphore";
-import type { UsualRun } from "#core/api-types/lists";
-import type { UsualRunQuery } from "#core/filter-words/index";
+import type { TypicalRunStats } from "#core/api-types/lists";
+import type { HandlerStatsQuery } from "#core/filter-words/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import type { QueryEngine } from "../engine/query-engine.ts";
 import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import type { SqlIndex } from "../sql-index/sql-index.ts";
-import { IS_RUN } from "./conditions.ts";
+import { HAS_OWN_RESULT_SQL } from "./conditions.ts";
 
 /** The latest successful runs of a handler. */
 interface LatestRuns {
@@ -30,7 +30,7 @@ const LATEST = `
     SELECT id, epoch_ms(completed_at) - epoch_ms(coalesce(running_at, created_at)) AS took
     FROM ${SQL_INDEX_TABLE}
     WHERE state = 'succeeded' AND target_service_name = $1 AND target_handler_name = $2
-      AND ${IS_RUN}
+      AND ${HAS_OWN_RESULT_SQL}
     ORDER BY completed_at DESC LIMIT 100)`;
 
 /**
@@ -53,7 +53,7 @@ export class UsualRuns {
    * Returns a handler's median duration and the id of its latest successful invocation. Returns an
    * empty object while the SQL index is being built.
    */
-  async answer(query: UsualRunQuery): Promise<{ readonly usual?: UsualRun | null }> {
+  async answer(query: HandlerStatsQuery): Promise<{ readonly usual?: TypicalRunStats | null }> {
     if (!this.#isReady()) return {};
     const runs = await this.#find(query);
     if (runs === undefined) return { usual: null };
@@ -65,7 +65,7 @@ export class UsualRuns {
     return this.#sqlIndex.progress.state === "ready";
   }
 
-  #find({ service, handler }: UsualRunQuery): Promise<LatestRuns | undefined> {
+  #find({ service, handler }: HandlerStatsQuery): Promise<LatestRuns | undefined> {
     const name = JSON.stringify([service, handler]);
     const found = this.#known.get(name);
     if (found !== undefined && performance.now() < found.untilMs) return found.runs;

@@ -13,9 +13,12 @@ export interface IndexingProgress {
   readonly rows: number | undefined;
 }
 
-export const CANCELLED = new QueryError("QUERY_FAILED", "The query was cancelled");
-export const UNAVAILABLE = new QueryError("QUERY_UNAVAILABLE", "Query service not available");
-export const STALLED = exhausted(
+export const QUERY_CANCELLED_ERROR = new QueryError("QUERY_FAILED", "The query was cancelled");
+export const QUERY_UNAVAILABLE_ERROR = new QueryError(
+  "QUERY_UNAVAILABLE",
+  "Query service not available",
+);
+export const QUERY_STALLED_ERROR = exhausted(
   "the query kept all others waiting, and was cancelled; ask for smaller values",
 );
 

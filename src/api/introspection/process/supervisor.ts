@@ -11,13 +11,13 @@ import type { FromSqlIndex } from "../sql-index/index-protocol.ts";
 import { ClientPauses } from "./pauses.ts";
 import type { ProcessEnd, QueryProcess, QueryProcessOptions } from "./query-process.ts";
 import {
-  CANCELLED,
   type IndexingProgress,
+  QUERY_CANCELLED_ERROR,
+  QUERY_STALLED_ERROR,
+  QUERY_UNAVAILABLE_ERROR,
   queryMemoryError,
   queryTimeoutError,
-  STALLED,
   stillIndexingError,
-  UNAVAILABLE,
 } from "./refusals.ts";
 
 /**
@@ -144,7 +144,7 @@ export class QuerySupervisor {
       gone: Promise.withResolvers(),
     };
     this.#jobs.add(job);
-    const leave = (): void => this.cancel(request, CANCELLED);
+    const leave = (): void => this.cancel(request, QUERY_CANCELLED_ERROR);
     signal?.addEventListener("abort", leave);
     void job.gone.promise.then(() => signal?.removeEventListener("abort", leave));
     void this.#start(job, () => this.#pauses.wait(pauseOf(request)));
@@ -189,7 +189,7 @@ export class QuerySupervisor {
     this.#mayResume = false;
     const stopping = this.#stopProcess();
     this.#noteRestarted();
-    for (const job of this.#jobs) this.#refuse(job, UNAVAILABLE);
+    for (const job of this.#jobs) this.#refuse(job, QUERY_UNAVAILABLE_ERROR);
     return stopping;
   }
 
@@ -209,7 +209,7 @@ export class QuerySupervisor {
     }
     if (!this.#jobs.has(job)) return;
     const process = this.#ensureProcess();
-    if (process === undefined) return this.#refuse(job, UNAVAILABLE);
+    if (process === undefined) return this.#refuse(job, QUERY_UNAVAILABLE_ERROR);
     const queryId = ++this.#lastId;
     Object.assign(job, { queryId, attempts: job.attempts + 1, startedAtMs: performance.now() });
     job.timer = setTimeout(() => this.#timeOut(job), this.#options.timeoutMs);
@@ -289,7 +289,7 @@ export class QuerySupervisor {
     );
     for (const job of jobs) {
       if (mayRepeat(job)) void this.#start(job);
-      else this.#refuse(job, UNAVAILABLE);
+      else this.#refuse(job, QUERY_UNAVAILABLE_ERROR);
     }
   }
 
@@ -303,8 +303,8 @@ export class QuerySupervisor {
     else logger.warn("A query has exceeded a bound; restarting the query process", { cause });
     const failure = {
       memory: queryMemoryError(memoryBytesMax),
-      stalled: STALLED,
-      failure: UNAVAILABLE,
+      stalled: QUERY_STALLED_ERROR,
+      failure: QUERY_UNAVAILABLE_ERROR,
     }[cause];
     const slow = [...this.#byId.values()].filter((job) => job === this.#onTrial || isSlow(job));
     const { jobs, restarted } = this.#restart();

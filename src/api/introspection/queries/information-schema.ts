@@ -1,6 +1,6 @@
-import { queueNumberIn } from "#core/model/index";
+import { parseQueueNumber } from "#core/model/index";
 import { CATALOG_NAME, SCHEMA_NAME, SQL_TYPES, TABLES } from "../catalogue.ts";
-import { type AnyTable, type Cell, type ColumnLine, columnsOf, table } from "../table.ts";
+import { type AnyTable, type Cell, type ColumnShorthand, defineColumns, table } from "../table.ts";
 import { limitSlots } from "../tables/sys-limits.ts";
 
 const PREFIX = "stet_information_schema_";
@@ -11,14 +11,14 @@ export function informationTableName(name: string): string {
 }
 
 type Line = readonly Cell[];
-type Head = ColumnLine<Line>[0];
+type Head = ColumnShorthand<Line>[0];
 
 /** Defines a table with fixed rows. */
 function informationTable(name: string, heads: readonly Head[], rows: readonly Line[]): AnyTable {
   return table<Line>({
     name: informationTableName(name),
     description: `The ${name} that SQL knows`,
-    columns: columnsOf(heads.map((head, at) => [head, "", (row: Line) => row[at]])),
+    columns: defineColumns(heads.map((head, at) => [head, "", (row: Line) => row[at]])),
     pushed: {},
     scan: () => [rows],
   });
@@ -71,7 +71,7 @@ const schemata = informationTable(
 export const pausedQueues = table<string>({
   name: "stet_paused_queues",
   description: "Queues that are paused",
-  columns: columnsOf([["uint64 number", "", queueNumberIn]]),
+  columns: defineColumns([["uint64 number", "", parseQueueNumber]]),
   pushed: {},
   scan: ({ rules }) => [rules().pausedQueues],
 });

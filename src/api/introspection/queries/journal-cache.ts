@@ -9,7 +9,7 @@ import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import { type TableScan, tableNamed } from "./scan-plan.ts";
 
 /** Appends the rows of a scan to a table. */
-export type ReadInto = (table: string, scan: TableScan) => Promise<void>;
+export type ScanIntoTable = (table: string, scan: TableScan) => Promise<void>;
 
 /** Reading one journal by its id takes as long as reading this many journals in a scan. */
 const ID_COST = 20;
@@ -59,7 +59,7 @@ export class JournalCache {
    * @returns the name of the cached table, or undefined if it is much faster to read only the
    *   requested entries
    */
-  async update(requested: TableScan, readInto: ReadInto): Promise<string | undefined> {
+  async update(requested: TableScan, readInto: ScanIntoTable): Promise<string | undefined> {
     const kept = this.#columns.get(requested.table) ?? [];
     const wanted = new Set(["id", ...kept, ...requested.columns]);
     const scan: TableScan = {

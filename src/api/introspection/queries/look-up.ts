@@ -14,14 +14,14 @@ import { encodeRows } from "../results/encode-rows.ts";
 import type { RowChunk } from "../results/row-chunk.ts";
 import type { Cell, TableContext, TableSources } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
-import { pagesOf, valuesOf } from "./pages.ts";
+import { scanTablePages, toColumnValues } from "./pages.ts";
 import { planPointRead, selectRows } from "./point-read.ts";
 import type { TableScan } from "./scan-plan.ts";
 import { type PreparedStatement, prepareStatement } from "./statement.ts";
 import type { QueryFormat } from "./worker-protocol.ts";
 
-/** The sources and the context from which `lookUp` builds rows. */
-export interface LookUpOptions {
+/** The sources and the context from which `tryPointQuery` builds rows. */
+export interface PointQueryOptions {
   readonly sources: TableSources;
   readonly tableContext: TableContext;
   /** Defines what the caller's access token may see. `sources` already filter rows accordingly. */
@@ -29,7 +29,7 @@ export interface LookUpOptions {
 }
 
 /** The result of trying to answer a statement on the node's event loop. */
-export interface LookUpResult {
+export interface PointQueryResult {
   /** The statement as text, or already prepared. The query process continues from this form. */
   readonly statement: string | PreparedStatement;
   /** The encoded response. Undefined if the query process has to run the statement. */
@@ -62,11 +62,11 @@ const JOURNAL_BYTES_MAX = BYTES_MAX / 4;
  * round trip to the query process would cost the event loop more time.
  * @throws QueryError if such a statement is invalid
  */
-export async function lookUp(
+export async function tryPointQuery(
   sql: string,
   format: QueryFormat,
-  { sources, tableContext, view }: LookUpOptions,
-): Promise<LookUpResult> {
+  { sources, tableContext, view }: PointQueryOptions,
+): Promise<PointQueryResult> {
   if (
     sql.length > STATEMENT_LENGTH_MAX ||
     !NAMES.test(sql) ||
@@ -82,7 +82,7 @@ export async function lookUp(
   const pages =
     table === sysJournal
       ? await readShortJournals(read.scan, sources)
-      : pagesOf(table, sources, read.scan.filters);
+      : scanTablePages(table, sources, read.scan.filters);
   if (pages === undefined) return { statement };
   const columns = table.columns.filter(({ name }) => read.scan.columns.includes(name));
   const chunks: RowChunk[] = [];
@@ -94,7 +94,7 @@ export async function lookUp(
     // scans belong in the query process, which has a deadline.
     count += Math.max(1, rows.length);
     if (count > ROWS_MAX) return { statement };
-    const cells = valuesOf(columns, rows, tableContext);
+    const cells = toColumnValues(columns, rows, tableContext);
     size += sizeOf(cells);
     if (size > BYTES_MAX) return { statement };
     const chunk = selectRows(read, cells, left);

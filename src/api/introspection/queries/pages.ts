@@ -16,7 +16,7 @@ const POINT_READS_AT_ONCE = 100;
 const SCANS_AT_ONCE = 8;
 
 /** Yields, page by page, the rows of a table that pass any of the filters. */
-export async function* pagesOf(
+export async function* scanTablePages(
   table: AnyTable,
   sources: TableSources,
   filters: readonly ScanFilter[],
@@ -31,7 +31,7 @@ export async function* pagesOf(
   const atOnce = arePoints ? POINT_READS_AT_ONCE : SCANS_AT_ONCE;
   for (let start = 0; start < filters.length; start += atOnce) {
     const some = filters.slice(start, start + atOnce);
-    yield* inTurn(some.map((filter) => pagesOf(table, sources, [filter])));
+    yield* inTurn(some.map((filter) => scanTablePages(table, sources, [filter])));
   }
 }
 
@@ -59,7 +59,7 @@ async function* inTurn<Row>(
 }
 
 /** The values of rows, by column. */
-export function valuesOf(
+export function toColumnValues(
   columns: readonly Column<never>[],
   rows: readonly never[],
   tableContext: TableContext,

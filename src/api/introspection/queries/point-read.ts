@@ -3,16 +3,16 @@ import { TABLES } from "../catalogue.ts";
 import {
   type ColumnEquality,
   conjuncts,
+  integerLiteralValue,
   isPlainSelect,
   type Query,
   type Select,
   type SelectItem,
-  wholeNumber,
 } from "../dialect/index.ts";
 import { toEngineValue } from "../results/engine-value.ts";
 import type { ResultValue, RowChunk } from "../results/row-chunk.ts";
 import { utf8OrAbsent } from "../results/utf8-text.ts";
-import { type AnyTable, type Cell, type ColumnType, isWholeKey } from "../table.ts";
+import { type AnyTable, type Cell, type ColumnType, hasServiceAndKey } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
 import type { TableScan } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
@@ -47,7 +47,7 @@ export function planPointRead({
   if (isExplained || scan === undefined || others.length > 0) return undefined;
   if (expressions.length > 0 || offset !== undefined) return undefined;
   if (body.kind !== "select" || !isPlainSelect(body)) return undefined;
-  const rowsMax = limit === undefined ? Number.POSITIVE_INFINITY : wholeNumber(limit);
+  const rowsMax = limit === undefined ? Number.POSITIVE_INFINITY : integerLiteralValue(limit);
   const [from] = body.from;
   const isAlone = body.from.length === 1 && from?.kind === "table" && !from.alias?.columns.length;
   if (rowsMax === undefined || !isAlone) return undefined;
@@ -127,7 +127,8 @@ function readOf(
 function areNamed(filters: readonly ScanFilter[], table: AnyTable): boolean {
   return filters.every(
     (filter) =>
-      filter.invocationId !== undefined || (table.indexed === undefined && isWholeKey(filter)),
+      filter.invocationId !== undefined ||
+      (table.indexed === undefined && hasServiceAndKey(filter)),
   );
 }
 

@@ -5,8 +5,8 @@ import { toEngineValue } from "../results/engine-value.ts";
 import type { BufferedColumn } from "../sql-index/column-buffer.ts";
 import { RowAppender } from "../sql-index/row-appender.ts";
 import type { Cell, ColumnType } from "../table.ts";
-import { JournalCache, type ReadInto } from "./journal-cache.ts";
-import { columnsOf, type TableScan } from "./scan-plan.ts";
+import { JournalCache, type ScanIntoTable } from "./journal-cache.ts";
+import { scannedColumnsOf, type TableScan } from "./scan-plan.ts";
 
 const ENGINE_TYPES: Readonly<Record<ColumnType, string>> = {
   text: "VARCHAR",
@@ -137,7 +137,7 @@ export class QueryDatabase {
     this.#connection = connection;
     this.#name = name;
     this.#journals = new JournalCache(connection, (table, scan) =>
-      this.#create(table, columnsOf(scan)),
+      this.#create(table, scannedColumnsOf(scan)),
     );
   }
 
@@ -180,7 +180,7 @@ export class QueryDatabase {
    * Creates the table that a scan reads as an SQL view of the cached journals. Returns false if
    * caching does not pay off.
    */
-  async keepJournals(scan: TableScan, readInto: ReadInto): Promise<boolean> {
+  async keepJournals(scan: TableScan, readInto: ScanIntoTable): Promise<boolean> {
     const kept = await this.#journals.update(scan, readInto);
     if (kept === undefined) return false;
     this.keptSinceMs ??= performance.now();

@@ -8,7 +8,7 @@ import type { AnyTable, TableContext, TableSources } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
 import { packJournal } from "./journal-page.ts";
 import type { PageGate } from "./page-gate.ts";
-import { pagesOf, valuesOf } from "./pages.ts";
+import { scanTablePages, toColumnValues } from "./pages.ts";
 import { type TableScan, tableNamed } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
 import type { QueryFormat, RequestUpdate, ToQueryProcess } from "./worker-protocol.ts";
@@ -195,14 +195,14 @@ export class QueryHandle implements SupervisedRequest {
     const toMessage = (rows: readonly never[]): ToQueryProcess => {
       if (!isJournal) {
         rowCount += rows.length;
-        return { kind: "page", queryId, columns: valuesOf(columns, rows, tableContext) };
+        return { kind: "page", queryId, columns: toColumnValues(columns, rows, tableContext) };
       }
       const runs: readonly StoredJournalRun[] = rows;
       const callTargets = rowCount === 0 ? callTargetsOf(sources.schema()) : undefined;
       for (const { count } of runs) rowCount += count;
       return { kind: "journal-page", queryId, page: packJournal(runs), callTargets };
     };
-    const pages = pagesOf(table, sources, scan.filters);
+    const pages = scanTablePages(table, sources, scan.filters);
     try {
       for (;;) {
         const taken = await gate.run(async () => {

@@ -1,5 +1,5 @@
 import type { DuckDBResult } from "@duckdb/node-api";
-import { isWithinRestrictions, scopesWithin } from "#security/permissions/token-restrictions";
+import { allowedScopes, isWithinRestrictions } from "#security/permissions/token-restrictions";
 import type { ClientView } from "#security/permissions/view";
 import type { ResultColumn } from "../dialect/index.ts";
 import { JournalDecoder, type JournalRow } from "../journal-decoder.ts";
@@ -7,18 +7,18 @@ import { isMemoryFull, queryMemoryError } from "../process/refusals.ts";
 import type { Watchdog } from "../process/watchdog.ts";
 import { QueryError, toQueryFailure } from "../query-error.ts";
 import { encodeRows } from "../results/encode-rows.ts";
-import { chunksIn, type RowChunk } from "../results/row-chunk.ts";
+import { type RowChunk, splitEngineChunk } from "../results/row-chunk.ts";
 import { selectFromSqlIndex } from "../sql-index/index-columns.ts";
 import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import type { SqlIndex, SqlIndexProgress } from "../sql-index/sql-index.ts";
-import { type Cell, isWholeKey } from "../table.ts";
+import { type Cell, hasServiceAndKey } from "../table.ts";
 import { isWorthCaching } from "./journal-cache.ts";
 import { unpackJournal } from "./journal-page.ts";
-import { valuesOf } from "./pages.ts";
+import { toColumnValues } from "./pages.ts";
 import { type PointRead, planPointRead, selectRows } from "./point-read.ts";
 import type { QueryDatabase, QueryDatabases } from "./query-database.ts";
 import { readStatement } from "./read-statement.ts";
-import { columnsOf, sourceTableOf, type TableScan, tableNamed } from "./scan-plan.ts";
+import { scannedColumnsOf, sourceTableOf, type TableScan, tableNamed } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
 import {
   CONTENT_TYPES,
@@ -58,12 +58,12 @@ export interface QuerySessionOptions {
 }
 
 /** Messages from the node to a running query. */
-export type ToSession = Exclude<
+export type QuerySessionMessage = Exclude<
   Extract<ToQueryProcess, { readonly queryId: number }>,
   { readonly kind: "query" | "question" | "cancel" }
 >;
 
-type ScanMessage = Exclude<ToSession, { readonly kind: "chunk-taken" }>;
+type ScanMessage = Exclude<QuerySessionMessage, { readonly kind: "chunk-taken" }>;
 
 /**
  * Runs one query in the query process. It plans the statement, fills the tables that it reads (from
@@ -100,7 +100,7 @@ export class QuerySession {
   }
 
   /** Handles a message from the node. */
-  accept(message: ToSession): void {
+  accept(message: QuerySessionMessage): void {
     if (message.kind === "chunk-taken") this.#wakeChunk();
     else {
       this.#inbox.push(message);
@@ -283,7 +283,7 @@ export class QuerySession {
   async #fill(database: QueryDatabase, scan: TableScan, read?: Pages): Promise<void> {
     const { derived } = tableNamed(scan.table);
     const name = derived === undefined ? scan.table : `source of ${scan.table}`;
-    await database.createTable(name, columnsOf(scan));
+    await database.createTable(name, scannedColumnsOf(scan));
     await this.#readInto(database, name, scan, read);
     if (derived !== undefined) {
       await database.createView(scan.table, derived.select(`"${name}"`));
@@ -296,7 +296,7 @@ export class QuerySession {
     scan: TableScan,
     read?: Pages,
   ): Promise<void> {
-    const filler = await database.appendTo(name, columnsOf(scan));
+    const filler = await database.appendTo(name, scannedColumnsOf(scan));
     for await (const cells of read ?? this.#cellsOf(scan, "kept")) filler.append(cells);
     filler.finish();
   }
@@ -309,11 +309,11 @@ export class QuerySession {
     const queryId = this.#queryId;
     const tableContext = { serverVersion: this.#settings.serverVersion };
     const decoder = scan.entries && new JournalDecoder(scan.entries);
-    const columns = columnsOf(scan);
+    const columns = scannedColumnsOf(scan);
     function* decoded(pages: Iterable<readonly JournalRow[]> = []): Iterable<readonly Cell[][]> {
       for (const rows of pages) {
         if (use === "once") decoder?.writer.rewind();
-        yield valuesOf(columns, rows as readonly never[], tableContext);
+        yield toColumnValues(columns, rows as readonly never[], tableContext);
       }
     }
     this.#send({ kind: "scan", queryId, scan });
@@ -375,7 +375,8 @@ export class QuerySession {
 function isIndexed(scan: TableScan): boolean {
   const { indexed, isReadByKey } = sourceTableOf(scan);
   const isNamed = scan.filters.every(
-    (filter) => filter.invocationId !== undefined || (isReadByKey === true && isWholeKey(filter)),
+    (filter) =>
+      filter.invocationId !== undefined || (isReadByKey === true && hasServiceAndKey(filter)),
   );
   return indexed !== undefined && !isNamed;
 }
@@ -392,7 +393,7 @@ function scopeFiltersOf(scan: TableScan, limits: ClientView["limits"]) {
   if (sourceTableOf(scan).indexed?.where !== undefined) return undefined;
   if ((limits?.services ?? limits?.keys ?? limits?.anyOf) !== undefined) return undefined;
   const named = filters.flatMap(({ scope }) => scope ?? []);
-  const scopes = named.length === filters.length ? named : scopesWithin(limits);
+  const scopes = named.length === filters.length ? named : allowedScopes(limits);
   const within = scopes?.filter((scope) =>
     isWithinRestrictions({ scopes: limits?.scopes }, { service: "", scope }),
   );
@@ -403,7 +404,7 @@ async function* chunksOf(database: QueryDatabase, result: DuckDBResult): AsyncGe
   for (;;) {
     const chunk = await database.fetch(result);
     if (chunk === undefined) return;
-    yield* chunksIn(chunk);
+    yield* splitEngineChunk(chunk);
   }
 }
 

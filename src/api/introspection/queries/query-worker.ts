@@ -13,10 +13,10 @@ import { tuneV8, withDefaultV8Flags } from "#platform/v8-flags";
 import { QueryEngine } from "../engine/query-engine.ts";
 import { InvocationLists } from "../lists/invocation-lists.ts";
 import { Channel } from "../process/channel.ts";
-import { CANCELLED, isMemoryFull, queryMemoryError } from "../process/refusals.ts";
+import { isMemoryFull, QUERY_CANCELLED_ERROR, queryMemoryError } from "../process/refusals.ts";
 import { Watchdog } from "../process/watchdog.ts";
 import { toQueryFailure } from "../query-error.ts";
-import { sqlIndexPaths, withCompanions } from "../sql-index/index-paths.ts";
+import { databaseAndWalPaths, sqlIndexPaths } from "../sql-index/index-paths.ts";
 import { SqlIndex } from "../sql-index/sql-index.ts";
 import { QueryDatabases } from "./query-database.ts";
 import { QuerySession } from "./query-session.ts";
@@ -124,7 +124,7 @@ async function openIn(directory: string | undefined): Promise<QueryEngine> {
   return QueryEngine.open({
     memoryBytesMax,
     spillFolder: isSecret ? undefined : directory && join(directory, "spill"),
-    databasePaths: paths.flatMap(withCompanions),
+    databasePaths: paths.flatMap(databaseAndWalPaths),
   });
 }
 
@@ -182,7 +182,7 @@ function accept(message: ToQueryProcess): void {
   else if (message.kind === "query") void run(message);
   else if (message.kind !== "cancel") sessions.get(message.queryId)?.accept(message);
   else {
-    listQueries.get(message.queryId)?.abort(CANCELLED);
-    void sessions.get(message.queryId)?.cancel(CANCELLED);
+    listQueries.get(message.queryId)?.abort(QUERY_CANCELLED_ERROR);
+    void sessions.get(message.queryId)?.cancel(QUERY_CANCELLED_ERROR);
   }
 }

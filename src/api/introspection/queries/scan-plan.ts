@@ -1,10 +1,10 @@
 import { assertPresent } from "#base/assert";
-import { parseInvocationId, queueNumberIn } from "#core/model/index";
+import { parseInvocationId, parseQueueNumber } from "#core/model/index";
 import type { ScanFilter } from "#runtime/partition/index";
 import { TABLES } from "../catalogue.ts";
 import type { ColumnEquality, TableReads } from "../dialect/index.ts";
 import type { WantedEntries } from "../journal-decoder.ts";
-import type { AnyTable, PushedColumns } from "../table.ts";
+import type { AnyTable, PushdownColumns } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
 import { limitSlots } from "../tables/sys-limits.ts";
 import { sysRules } from "../tables/sys-rules.ts";
@@ -41,7 +41,7 @@ export function sourceTableOf(scan: TableScan): AnyTable {
   return table.derived?.source ?? table;
 }
 
-export function columnsOf(scan: TableScan): AnyTable["columns"] {
+export function scannedColumnsOf(scan: TableScan): AnyTable["columns"] {
   return sourceTableOf(scan).columns.filter(({ name }) => scan.columns.includes(name));
 }
 
@@ -98,16 +98,16 @@ function entriesOf({ equalities, ranges }: Omit<TableReads, "table" | "columns">
 
 /** Returns the numbers of the queues to which the conditions restrict the rows, if any. */
 function queueNumbersOf(
-  { queueId }: PushedColumns,
+  { queueId }: PushdownColumns,
   equalities: readonly ColumnEquality[],
 ): readonly bigint[] | undefined {
   const ids = equalities.find(({ column }) => column === queueId)?.values;
-  return ids?.map(queueNumberIn).filter((number) => number !== undefined);
+  return ids?.map(parseQueueNumber).filter((number) => number !== undefined);
 }
 
 /** Returns scan filters that together cover every row that meets all the equalities. */
 function filtersOf(
-  pushed: PushedColumns,
+  pushed: PushdownColumns,
   equalities: readonly ColumnEquality[],
   common: ScanFilter,
 ): readonly ScanFilter[] {

@@ -1,4 +1,4 @@
-import { type ClientView, WHOLE_VIEW } from "#security/permissions/view";
+import { type ClientView, UNRESTRICTED_VIEW } from "#security/permissions/view";
 import {
   parseArrowType,
   type ResultColumn,
@@ -51,7 +51,7 @@ const REFUSED: readonly (readonly [pattern: RegExp, why: string])[] = [
 export function prepareStatement(
   text: string,
   nowMs: number,
-  view: ClientView = WHOLE_VIEW,
+  view: ClientView = UNRESTRICTED_VIEW,
 ): PreparedStatement {
   const sql = stripComments(text)
     .trim()
@@ -121,7 +121,7 @@ function describeStatement(sql: string): string | undefined {
 /** @throws QueryError if there is no such table */
 function columnsOf(name: string): string {
   const names = name.toLowerCase().split(".");
-  findKnownTable(names, WHOLE_VIEW);
+  findKnownTable(names, UNRESTRICTED_VIEW);
   return (
     `FROM information_schema.columns WHERE table_name = '${names.at(-1)}' ` +
     "ORDER BY ordinal_position"

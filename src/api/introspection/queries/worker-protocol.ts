@@ -49,8 +49,8 @@ export type ToQueryProcess =
       /** The restrictions of the client's access token. */
       readonly limits?: TokenRestrictions | undefined;
       /**
-       * The time of the request by `machineMs`. The process may receive it much later if it is
-       * still starting.
+       * The time of the request by `machineMonotonicMs`. The process may receive it much later if
+       * it is still starting.
        */
       readonly askedAtMs: number;
       /**
@@ -143,6 +143,6 @@ export interface QueryProcessSettings extends MemoryBudget {
 }
 
 /** Returns a monotonic time that all processes of a machine share. */
-export function machineMs(): number {
+export function machineMonotonicMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }

@@ -33,7 +33,7 @@ export interface JsonLiteral {
   readonly length: number;
 }
 
-export function literalOf(text: string): JsonLiteral {
+export function toJsonLiteral(text: string): JsonLiteral {
   const bytes = Buffer.from(`${text}\0\0\0`);
   const words = Array.from({ length: bytes.length >> 2 }, (_none, at) => bytes.readInt32LE(4 * at));
   return { words, length: bytes.length - 3 };

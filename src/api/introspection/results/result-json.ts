@@ -8,8 +8,8 @@ import type {
 } from "@duckdb/node-api";
 import { shortestFloat } from "#base/shortest-float";
 import type { ArrowType, ResultColumn } from "../dialect/index.ts";
-import { type JsonLiteral, JsonWriter, literalOf } from "./json-writer.ts";
-import { bytesIn, isNull, type ResultValue, type RowChunk } from "./row-chunk.ts";
+import { type JsonLiteral, JsonWriter, toJsonLiteral } from "./json-writer.ts";
+import { blobBytesOf, isNull, type ResultValue, type RowChunk } from "./row-chunk.ts";
 
 const MICROS_PER_SECOND = 1_000_000n;
 const MICROS_PER_MINUTE = 60n * MICROS_PER_SECOND;
@@ -80,7 +80,7 @@ class Field {
   #to = 0;
 
   constructor({ name, type }: ResultColumn) {
-    this.#key = literalOf(`${JSON.stringify(name)}:`);
+    this.#key = toJsonLiteral(`${JSON.stringify(name)}:`);
     this.#write = writerOf(type);
   }
 
@@ -115,7 +115,7 @@ function writerOf(type: ArrowType): ValueWriter {
       return (writer, text: string | Uint8Array) =>
         text instanceof Uint8Array ? writer.utf8(text) : writer.value(text);
     case "bytes":
-      return (writer, value: DuckDBBlobValue | Uint8Array) => writer.hex(bytesIn(value));
+      return (writer, value: DuckDBBlobValue | Uint8Array) => writer.hex(blobBytesOf(value));
     case "list": {
       const write = writerOf(type.item ?? { ...type, kind: "null" });
       return (writer, { items }: DuckDBListValue) => {

@@ -17,7 +17,7 @@ const ITEM_SIZE = 8;
 /**
  * Splits a chunk of the engine into smaller ones, since it may hold 2,000 rows of a megabyte each.
  */
-export function* chunksIn(rows: DuckDBDataChunk): Iterable<RowChunk> {
+export function* splitEngineChunk(rows: DuckDBDataChunk): Iterable<RowChunk> {
   const { rowCount, columnCount } = rows;
   const vectors = Array.from({ length: columnCount }, (_none, at) => rows.getColumnVector(at));
   for (let row = 0; row < rowCount; ) {
@@ -36,7 +36,7 @@ export function* chunksIn(rows: DuckDBDataChunk): Iterable<RowChunk> {
 function sizeOf(value: ResultValue): number {
   if (typeof value === "string") return value.length;
   if (typeof value !== "object" || value === null) return 1;
-  if (isBinary(value)) return bytesIn(value).length;
+  if (isBinary(value)) return blobBytesOf(value).length;
   const items: readonly ResultValue[] = "items" in value ? value.items : [];
   return items.reduce((sum: number, item) => sum + ITEM_SIZE + sizeOf(item), 1);
 }
@@ -46,7 +46,7 @@ export function isBinary(value: ResultValue): value is Uint8Array | DuckDBBlobVa
   return value instanceof Uint8Array || "bytes" in value;
 }
 
-export function bytesIn(value: Uint8Array | DuckDBBlobValue): Uint8Array {
+export function blobBytesOf(value: Uint8Array | DuckDBBlobValue): Uint8Array {
   return value instanceof Uint8Array ? value : value.bytes;
 }
 

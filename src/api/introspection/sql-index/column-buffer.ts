@@ -1,6 +1,6 @@
 import duckdb, { type Vector } from "@duckdb/node-bindings";
 import type { Cell } from "../table.ts";
-import type { SqlIndexColumn, StoredForm } from "./index-columns.ts";
+import type { ColumnStorageType, SqlIndexColumn } from "./index-columns.ts";
 import { TextBuffer } from "./text-buffer.ts";
 
 /** Rows that the engine takes at a time. */
@@ -11,7 +11,7 @@ export const CHUNK_ROWS = 2_048;
  * query, not in the SQL index.
  */
 export interface BufferedColumn extends Pick<SqlIndexColumn, "words"> {
-  readonly form: StoredForm | "bytes" | "interval";
+  readonly form: ColumnStorageType | "bytes" | "interval";
 }
 
 /** The size of a value in bytes. Values without a fixed size are in a `TextBuffer`. */

@@ -10,7 +10,7 @@ import { restrictionsSql } from "../restrictions-sql.ts";
 import type { AnyTable, ColumnType } from "../table.ts";
 
 /** The form in which the index stores the values of a column. */
-export type StoredForm =
+export type ColumnStorageType =
   | "text"
   /** An enum: one of a few words, stored by number. */
   | "word"
@@ -22,7 +22,7 @@ export type StoredForm =
 
 export interface SqlIndexColumn {
   readonly name: string;
-  readonly form: StoredForm;
+  readonly form: ColumnStorageType;
   /** Type in the engine. */
   readonly sqlType: string;
   /** The values of an enum column, in alphabetical order, since the engine sorts them by number. */
@@ -30,7 +30,7 @@ export interface SqlIndexColumn {
   readonly value: InvocationColumn[2];
 }
 
-const FORMS: Readonly<Record<ColumnType, StoredForm>> = {
+const FORMS: Readonly<Record<ColumnType, ColumnStorageType>> = {
   text: "text",
   uint32: "uint32",
   uint64: "uint64",
@@ -73,7 +73,7 @@ const ALL_ROWS = 2n ** 63n - 1n;
  * clause makes DuckDB apply the restrictions before the statement's own conditions, whose errors
  * could otherwise reveal values of other rows.
  */
-export function sqlIndexWithin(limits: TokenRestrictions | undefined, from: string): string {
+export function visibleIndexRowsSql(limits: TokenRestrictions | undefined, from: string): string {
   const within = restrictionsSql(limits);
   return within === undefined ? from : `(SELECT * FROM ${from} WHERE ${within} LIMIT ${ALL_ROWS})`;
 }
@@ -104,7 +104,7 @@ export function selectFromSqlIndex(
     ...(queueNumbers === undefined ? [] : [`queue_number IN (${numbers})`]),
   ];
   const where = conditions.length === 0 ? "" : ` WHERE ${conditions.join(" AND ")}`;
-  return `SELECT ${expressions.join(", ")} FROM ${sqlIndexWithin(limits, from)}${where}`;
+  return `SELECT ${expressions.join(", ")} FROM ${visibleIndexRowsSql(limits, from)}${where}`;
 }
 
 function expressionOf(source: string, version: string): string {

@@ -2,7 +2,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 
 /** Name of the database that has the index. */
-export const SQL_INDEX = "mirror";
+export const SQL_INDEX_DATABASE = "mirror";
 
 const FILES = ["invocations-1.db", "invocations-2.db"];
 /** Suffixes of the database file and of the files that the engine writes beside it. */
@@ -17,10 +17,10 @@ export function sqlIndexPaths(folder: string): readonly string[] {
 }
 
 /** Returns the paths of a database file and its write-ahead log files. */
-export function withCompanions(path: string): readonly string[] {
+export function databaseAndWalPaths(path: string): readonly string[] {
   return COMPANIONS.map((end) => `${path}${end}`);
 }
 
 export function removeDatabase(path: string): void {
-  for (const each of withCompanions(path)) rmSync(each, { force: true });
+  for (const each of databaseAndWalPaths(path)) rmSync(each, { force: true });
 }

@@ -1,30 +1,30 @@
 import type { State } from "#core/filter-words/index";
 import {
-  inputIn,
-  type NotedState,
+  type ChangeNotePosition,
   type RowChange,
   readChanges,
   readIndexRow,
-  readInvocation,
+  readIndexRowInput,
+  toInvocationRow,
 } from "#runtime/partition/sql-index-feed/sql-index-source";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { quote } from "../engine/query-engine.ts";
 import type { TableContext } from "../table.ts";
 import { CHUNK_ROWS } from "./column-buffer.ts";
 import { SQL_INDEX_COLUMNS } from "./index-columns.ts";
-import { SQL_INDEX } from "./index-paths.ts";
+import { SQL_INDEX_DATABASE } from "./index-paths.ts";
 import { PAYLOAD_COLUMNS, PayloadTable, type PayloadWriter, payloadKey } from "./payload-table.ts";
 import type { PendingRow, TakenChanges } from "./pending-changes.ts";
 import { RowAppender } from "./row-appender.ts";
-import { withShownErrors } from "./shown-errors.ts";
+import { mapRowErrors } from "./shown-errors.ts";
 import { insertSorted, type SortMemoryBudget } from "./sorted-insert.ts";
-import { SLICE_MS, StateMarks } from "./state-marks.ts";
+import { StateVersionMarkers, TIME_SLICE_MS } from "./state-marks.ts";
 
 /** The qualified name of the index table, valid in any statement. */
-export const SQL_INDEX_TABLE = `${SQL_INDEX}.invocation`;
+export const SQL_INDEX_TABLE = `${SQL_INDEX_DATABASE}.invocation`;
 
 /** Holds the log positions that the index has reached; the largest of each partition counts. */
-const STATES = `${SQL_INDEX}.states`;
+const STATES = `${SQL_INDEX_DATABASE}.states`;
 
 /**
  * Internal columns of the SQL index: a key derived from the invocation's id, its partition, a bit
@@ -81,7 +81,7 @@ export class SqlIndexStore {
   readonly #tableContext: TableContext;
   readonly #keepsPayloads: boolean;
   readonly payloads: PayloadTable;
-  readonly marks = new StateMarks();
+  readonly marks = new StateVersionMarkers();
   /**
    * The number of the last payload batch from before the current scan of partitions. Undefined
    * while no scan runs.
@@ -107,7 +107,7 @@ export class SqlIndexStore {
   async create(): Promise<void> {
     await this.#connection.run(`CREATE TABLE ${SQL_INDEX_TABLE} (${DESCRIBED})`);
     await this.#connection.run(
-      `CREATE TABLE ${SQL_INDEX}.format AS SELECT ${this.#format()} AS name`,
+      `CREATE TABLE ${SQL_INDEX_DATABASE}.format AS SELECT ${this.#format()} AS name`,
     );
     await this.#connection.run(
       `CREATE TABLE ${STATES} (id UINTEGER, place UBIGINT, session VARCHAR)`,
@@ -120,8 +120,8 @@ export class SqlIndexStore {
    * Returns the log position that the database has reached for each partition. The map is empty if
    * another version or format wrote the database.
    */
-  async resume(): Promise<ReadonlyMap<number, NotedState>> {
-    const made = `SELECT name = ${this.#format()} FROM ${SQL_INDEX}.format`;
+  async resume(): Promise<ReadonlyMap<number, ChangeNotePosition>> {
+    const made = `SELECT name = ${this.#format()} FROM ${SQL_INDEX_DATABASE}.format`;
     const isOwn = (await this.#connection.read(made))[0]?.[0] === true;
     if (!isOwn) return new Map();
     await this.payloads.resume();
@@ -160,10 +160,18 @@ export class SqlIndexStore {
     // again.
     await this.payloads.sweep();
     this.#beforeReading = this.payloads.position.batch;
-    await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.found (${DESCRIBED})`);
-    await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.recent (${DESCRIBED})`);
-    await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.touched (row_key UBIGINT)`);
-    await this.#connection.run(`CREATE OR REPLACE TABLE ${SQL_INDEX}.stale (row_key UBIGINT)`);
+    await this.#connection.run(
+      `CREATE OR REPLACE TABLE ${SQL_INDEX_DATABASE}.found (${DESCRIBED})`,
+    );
+    await this.#connection.run(
+      `CREATE OR REPLACE TABLE ${SQL_INDEX_DATABASE}.recent (${DESCRIBED})`,
+    );
+    await this.#connection.run(
+      `CREATE OR REPLACE TABLE ${SQL_INDEX_DATABASE}.touched (row_key UBIGINT)`,
+    );
+    await this.#connection.run(
+      `CREATE OR REPLACE TABLE ${SQL_INDEX_DATABASE}.stale (row_key UBIGINT)`,
+    );
   }
 
   /**
@@ -171,7 +179,10 @@ export class SqlIndexStore {
    * again if they still exist.
    */
   async addStale(ids: readonly Uint8Array[]): Promise<void> {
-    const stale = new RowAppender(await this.#connection.appendTo("stale", SQL_INDEX), KEYS);
+    const stale = new RowAppender(
+      await this.#connection.appendTo("stale", SQL_INDEX_DATABASE),
+      KEYS,
+    );
     for (const id of ids) {
       stale.set(0, rowKeyOf(id));
       stale.endRow();
@@ -204,8 +215,10 @@ export class SqlIndexStore {
   async mergeRecent(rows: readonly PendingRow[]): Promise<void> {
     if (rows.length === 0) return;
     await this.#transact(async () => {
-      await this.#remove(`${SQL_INDEX}.recent`, rows, false);
-      await this.#connection.run(`INSERT INTO ${SQL_INDEX}.touched SELECT row_key FROM gone`);
+      await this.#remove(`${SQL_INDEX_DATABASE}.recent`, rows, false);
+      await this.#connection.run(
+        `INSERT INTO ${SQL_INDEX_DATABASE}.touched SELECT row_key FROM gone`,
+      );
       await this.#append("recent", rows);
     });
   }
@@ -224,7 +237,7 @@ export class SqlIndexStore {
       states,
     }: {
       readonly keptIds: ReadonlySet<number>;
-      readonly states: ReadonlyMap<number, NotedState>;
+      readonly states: ReadonlyMap<number, ChangeNotePosition>;
     },
     memory: SortMemoryBudget,
   ): Promise<void> {
@@ -235,7 +248,7 @@ export class SqlIndexStore {
         this.#beforeReading ?? 0,
         `SELECT payload_key FROM ${SQL_INDEX_TABLE}
          WHERE row_partition IN (${replaced})
-           OR row_key IN (SELECT row_key FROM ${SQL_INDEX}.stale)`,
+           OR row_key IN (SELECT row_key FROM ${SQL_INDEX_DATABASE}.stale)`,
       );
       await this.#connection.run(
         `DELETE FROM ${SQL_INDEX_TABLE} WHERE row_partition IN (${replaced})`,
@@ -243,21 +256,22 @@ export class SqlIndexStore {
       if (keptIds.size > 0) {
         await this.#connection.run(
           `DELETE FROM ${SQL_INDEX_TABLE} WHERE row_key IN (
-             SELECT row_key FROM ${SQL_INDEX}.stale
-             UNION ALL SELECT row_key FROM ${SQL_INDEX}.touched)`,
+             SELECT row_key FROM ${SQL_INDEX_DATABASE}.stale
+             UNION ALL SELECT row_key FROM ${SQL_INDEX_DATABASE}.touched)`,
         );
       }
       await this.#connection.run(`DELETE FROM ${STATES} WHERE id IN (${read})`);
       await this.#noteStates(states);
-      const rows = `FROM ${SQL_INDEX}.found ANTI JOIN ${SQL_INDEX}.touched USING (row_key)
-        UNION ALL FROM ${SQL_INDEX}.recent`;
+      const rows = `FROM ${SQL_INDEX_DATABASE}.found
+        ANTI JOIN ${SQL_INDEX_DATABASE}.touched USING (row_key)
+        UNION ALL FROM ${SQL_INDEX_DATABASE}.recent`;
       await insertSorted(this.#connection, { table: SQL_INDEX_TABLE, rows }, memory);
     });
     this.#beforeReading = undefined;
     this.payloads.publish(Symbol());
     this.marks.publishAll();
     for (const name of ["found", "recent", "touched", "stale"]) {
-      await this.#connection.run(`DROP TABLE ${SQL_INDEX}.${name}`);
+      await this.#connection.run(`DROP TABLE ${SQL_INDEX_DATABASE}.${name}`);
     }
   }
 
@@ -280,7 +294,7 @@ export class SqlIndexStore {
       // invocations that were removed meanwhile.
       if (this.#beforeReading === undefined) await this.payloads.sweep();
     });
-    await this.#connection.run(`CHECKPOINT ${SQL_INDEX}`);
+    await this.#connection.run(`CHECKPOINT ${SQL_INDEX_DATABASE}`);
     return positions;
   }
 
@@ -309,7 +323,7 @@ export class SqlIndexStore {
    * Records the log position of each partition. Runs in the same transaction as the row changes, so
    * the saved positions are never ahead of the rows.
    */
-  async #noteStates(states: ReadonlyMap<number, NotedState>): Promise<void> {
+  async #noteStates(states: ReadonlyMap<number, ChangeNotePosition>): Promise<void> {
     if (states.size === 0) return;
     const rows = [...states].map(
       ([id, { index, session }]) => `(${id}, ${index}, ${quote(session)})`,
@@ -344,7 +358,7 @@ export class SqlIndexStore {
     const time = isKnown ? " AND old.created_at = gone.created_at" : "";
     const isGone = `old.row_key = gone.row_key${time}`;
     const removed = await this.#connection.read(
-      `SELECT DISTINCT state::VARCHAR, epoch_ms(completed_at) // ${SLICE_MS} * ${SLICE_MS}
+      `SELECT DISTINCT state::VARCHAR, epoch_ms(completed_at) // ${TIME_SLICE_MS} * ${TIME_SLICE_MS}
        FROM ${table} AS old JOIN gone ON ${isGone}`,
     );
     for (const [state, endMs] of removed) {
@@ -367,7 +381,7 @@ export class SqlIndexStore {
       const added = change.kind === "removed" ? undefined : this.#addRow(appender, change);
       if (added !== undefined) this.marks.noteAdded(added.state, added.completedAtMs);
       const input = added?.keepsInput
-        ? (added.input ?? (withInput && inputIn(withInput.status)))
+        ? (added.input ?? (withInput && readIndexRowInput(withInput.status)))
         : undefined;
       if (added !== undefined) payloads?.add(added.key, input, added.result);
       const isSame = added?.createdAtMs === beforeMs;
@@ -392,7 +406,7 @@ export class SqlIndexStore {
   }
 
   async #openAppender(table: string): Promise<RowAppender> {
-    return new RowAppender(await this.#connection.appendTo(table, SQL_INDEX), COLUMNS);
+    return new RowAppender(await this.#connection.appendTo(table, SQL_INDEX_DATABASE), COLUMNS);
   }
 }
 
@@ -400,7 +414,7 @@ export class SqlIndexStore {
  * Creates a temporary table with the columns of the index, and fills it with rows that the node has
  * sent.
  */
-export async function fillTable(
+export async function fillTempInvocationTable(
   connection: EngineConnection,
   rows: { readonly name: string; readonly bytes: Uint8Array; readonly tableContext: TableContext },
 ): Promise<void> {
@@ -411,7 +425,7 @@ export async function fillTable(
 }
 
 /** Fills a temporary table with the row keys of invocation ids. `ids` has 24 bytes for each. */
-export async function fillKeys(
+export async function fillTempRowKeyTable(
   connection: EngineConnection,
   name: string,
   ids: Uint8Array,
@@ -435,12 +449,12 @@ function addRow(
 ) {
   const { id, partitionId, attempt, awaits } = change;
   const { status, input, result, keepsInput } = readIndexRow(change.status, wantsInput);
-  const known = readInvocation({ id, partitionId, attempt, awaits }, status);
+  const known = toInvocationRow({ id, partitionId, attempt, awaits }, status);
   const { createdAtMs, completedAtMs, state } = known;
   const rowKey = rowKeyOf(id);
   const key = payloadKey(rowKey, createdAtMs, keepsInput);
   const row =
-    tableContext.showError === undefined ? known : withShownErrors(known, tableContext.showError);
+    tableContext.showError === undefined ? known : mapRowErrors(known, tableContext.showError);
   appender.set(0, rowKey);
   appender.set(1, partitionId);
   appender.set(2, awaits);

@@ -1,22 +1,22 @@
-import { encryptedKindOf, searchedText } from "#core/model/index";
+import { encryptedKindOf, toSearchableText } from "#core/model/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
-import { SQL_INDEX } from "./index-paths.ts";
+import { SQL_INDEX_DATABASE } from "./index-paths.ts";
 import { lowerPlainText } from "./plain-text.ts";
 import { RowAppender } from "./row-appender.ts";
 import {
+  createBloomFilterAppender,
   OpenPayloadBlock,
   SIGNATURE_COLUMNS,
   SIGNATURE_TABLE,
-  signatureRows,
 } from "./signatures.ts";
 
 /**
  * The table for text search, with the beginnings of inputs and results in lower case. It joins the
  * invocations by `payload_key`.
  */
-export const PAYLOAD_TABLE = `${SQL_INDEX}.payload`;
+export const PAYLOAD_TABLE = `${SQL_INDEX_DATABASE}.payload`;
 /** The table of obsolete payload keys, whose rows are deleted before the next checkpoint. */
-const DROPPED = `${SQL_INDEX}.dropped`;
+const DROPPED = `${SQL_INDEX_DATABASE}.dropped`;
 
 /**
  * The column type for payload text. It names FSST compression, which DuckDB would also choose, but
@@ -115,8 +115,11 @@ export class PayloadTable {
   /** Begins a batch. */
   async open(): Promise<PayloadWriter> {
     const batch = ++this.#lastBatch;
-    const rows = new RowAppender(await this.#connection.appendTo("payload", SQL_INDEX), COLUMNS);
-    const signatures = await this.#connection.appendTo("signature", SQL_INDEX);
+    const rows = new RowAppender(
+      await this.#connection.appendTo("payload", SQL_INDEX_DATABASE),
+      COLUMNS,
+    );
+    const signatures = await this.#connection.appendTo("signature", SQL_INDEX_DATABASE);
     const block = this.#block;
     let signed: RowAppender | undefined;
     let unflushed = 0;
@@ -134,7 +137,7 @@ export class PayloadTable {
         rows.endRow();
         block.add(input, result);
         if (block.isFull) {
-          signed ??= signatureRows(signatures);
+          signed ??= createBloomFilterAppender(signatures);
           block.seal(signed);
         }
         this.characterCount += length;
@@ -155,7 +158,7 @@ export class PayloadTable {
   /** Records keys that no invocation refers to any more, for the next `sweep`. */
   async drop(keys: readonly bigint[]): Promise<void> {
     if (keys.length === 0) return;
-    const appender = await this.#connection.appendTo("dropped", SQL_INDEX);
+    const appender = await this.#connection.appendTo("dropped", SQL_INDEX_DATABASE);
     const rows = new RowAppender(appender, COLUMNS.slice(0, 1));
     for (const key of keys) {
       rows.set(0, key);
@@ -195,5 +198,5 @@ export class PayloadTable {
 /** Returns the text to search in. For plain ASCII, which most payloads are, it makes no string. */
 function textOf(payload: Uint8Array | undefined): string | Uint8Array {
   if (payload === undefined || encryptedKindOf(payload) !== undefined) return "";
-  return lowerPlainText(payload) ?? foldCase(searchedText(payload));
+  return lowerPlainText(payload) ?? foldCase(toSearchableText(payload));
 }

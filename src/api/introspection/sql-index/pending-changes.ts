@@ -1,7 +1,7 @@
 import {
   type BufferedChange,
+  type ChangeNotePosition,
   hasInput,
-  type NotedState,
   type RowChange,
   readChanges,
 } from "#runtime/partition/sql-index-feed/sql-index-source";
@@ -26,7 +26,7 @@ export interface TakenChanges {
    * The log position that each partition reaches with these changes. Includes only partitions that
    * the node has reported as complete up to a position.
    */
-  readonly reached: ReadonlyMap<number, NotedState>;
+  readonly reached: ReadonlyMap<number, ChangeNotePosition>;
 }
 
 /** Buffers changes until they are merged into the index, and keeps only the newest of each row. */
@@ -34,7 +34,7 @@ export class PendingChanges {
   /** The pending rows in the order of their arrival, keyed by the id hash from `#slotOf`. */
   #rows = new Map<number, PendingRow>();
   #buffers: Uint8Array[] = [];
-  #reached = new Map<number, NotedState>();
+  #reached = new Map<number, ChangeNotePosition>();
   #resets = new Set<number>();
   /** Bytes of all buffers since the last `take`. */
   byteCount = 0;
@@ -90,7 +90,7 @@ export class PendingChanges {
    * pending until it is scanned again, since that scan discards all changes taken before it.
    */
   take(isWanted: (partitionId: number) => boolean): TakenChanges {
-    const reached = new Map<number, NotedState>();
+    const reached = new Map<number, ChangeNotePosition>();
     for (const [partitionId, state] of this.#reached) {
       if (!isWanted(partitionId) || this.#resets.has(partitionId)) continue;
       this.#reached.delete(partitionId);

@@ -5,7 +5,7 @@ import type { InvocationRow } from "#runtime/partition/index";
  * Converts an invocation's error for display in a cluster with encryption. `isStored` marks an
  * error from storage; only those are encrypted.
  */
-export type ShowError = (failure: Failure, isStored: boolean) => Failure;
+export type ErrorDisplayMapper = (failure: Failure, isStored: boolean) => Failure;
 
 /** Replaces error messages that would otherwise reach the disk in plain text. */
 const HIDDEN = "(encrypted: look at the invocation to read it)";
@@ -19,7 +19,7 @@ export function hideError(failure: Failure): Failure {
 }
 
 /** Returns the row with `show` applied to its errors. */
-export function withShownErrors(row: InvocationRow, show: ShowError): InvocationRow {
+export function mapRowErrors(row: InvocationRow, show: ErrorDisplayMapper): InvocationRow {
   const { completionFailure, attempt } = row;
   const last = attempt?.lastFailure;
   const shown = attempt &&

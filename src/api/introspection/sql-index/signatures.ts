@@ -4,10 +4,10 @@
  * signatures have all the bits of its text.
  */
 import type { DuckDBAppender } from "@duckdb/node-api";
-import { SQL_INDEX } from "./index-paths.ts";
+import { SQL_INDEX_DATABASE } from "./index-paths.ts";
 import { RowAppender } from "./row-appender.ts";
 
-export const SIGNATURE_TABLE = `${SQL_INDEX}.signature`;
+export const SIGNATURE_TABLE = `${SQL_INDEX_DATABASE}.signature`;
 /** A block holds about 2,000 typical payloads, since the engine decompresses no fewer at a time. */
 const BLOCK_CHARACTERS = 768 * 1024;
 /**
@@ -44,7 +44,7 @@ export const SIGNATURE_COLUMNS = NAMES.map((name) =>
 ).join(", ");
 
 /** Creates the appender that `OpenPayloadBlock.seal` writes to. */
-export function signatureRows(appender: DuckDBAppender): RowAppender {
+export function createBloomFilterAppender(appender: DuckDBAppender): RowAppender {
   return new RowAppender(appender, COLUMNS);
 }
 
@@ -93,7 +93,7 @@ export class OpenPayloadBlock {
  * @param alternatives a payload matches if it contains all texts of one alternative
  * @returns undefined if an alternative is too short to rule out any block
  */
-export function selectBlocksWithout(
+export function nonMatchingBlocksSql(
   alternatives: readonly (readonly string[])[],
 ): string | undefined {
   const bits = alternatives.map(testedBits);

@@ -2,7 +2,7 @@ import { existsSync } from "node:fs";
 import { Semaphore } from "#async/semaphore";
 import { type Failure, type InvocationId, invocationIdToBytes } from "#core/model/index";
 import {
-  type NotedState,
+  type ChangeNotePosition,
   openStoredInvocations,
   type StoredInvocations,
   type StoredRow,
@@ -11,7 +11,7 @@ import type { EngineConnection } from "../engine/engine-connection.ts";
 import { type QueryEngine, quote } from "../engine/query-engine.ts";
 import { isMemoryFull } from "../process/refusals.ts";
 import type { TableContext } from "../table.ts";
-import { removeDatabase, SQL_INDEX } from "./index-paths.ts";
+import { removeDatabase, SQL_INDEX_DATABASE } from "./index-paths.ts";
 import {
   type FromSqlIndex,
   INDEX_WORK_SLICE_MS,
@@ -22,7 +22,7 @@ import {
 import { SqlIndexStore } from "./index-store.ts";
 import type { PayloadPosition } from "./payload-table.ts";
 import { PendingChanges, type TakenChanges } from "./pending-changes.ts";
-import { hideError, type ShowError } from "./shown-errors.ts";
+import { type ErrorDisplayMapper, hideError } from "./shown-errors.ts";
 import type { StateChange } from "./state-marks.ts";
 
 /** The settings and dependencies of a `SqlIndex`. */
@@ -61,7 +61,7 @@ export interface SqlIndexProgress {
  */
 interface SavedCopy {
   readonly store: SqlIndexStore;
-  readonly states: ReadonlyMap<number, NotedState>;
+  readonly states: ReadonlyMap<number, ChangeNotePosition>;
 }
 
 /** The outcome of reading partitions, apart from their rows. */
@@ -71,7 +71,7 @@ interface ReadResult {
   /** Partitions of which only the changed rows were read, since the index had the rest. */
   readonly keptIds: Set<number>;
   /** The log position that the index reaches for each partition. */
-  readonly states: Map<number, NotedState>;
+  readonly states: Map<number, ChangeNotePosition>;
 }
 
 type FoundRows = Awaited<ReturnType<SqlIndexStore["openFound"]>>;
@@ -117,7 +117,7 @@ const BACKOFF_MS = 30_000;
 /** The number of rows that are read before the build yields to other work. */
 const TURN_ROWS = 200;
 const NO_PARTITIONS: ReadonlySet<number> = new Set();
-const NO_STATES: ReadonlyMap<number, NotedState> = new Map();
+const NO_STATES: ReadonlyMap<number, ChangeNotePosition> = new Map();
 const NO_CHANGES: TakenChanges = { rows: [], reached: NO_STATES };
 const EMPTY = new Uint8Array(0);
 const TOO_LARGE = new Error("There are too many invocations for an SQL index in memory");
@@ -304,8 +304,8 @@ export class SqlIndex {
   async #create(connection: EngineConnection): Promise<SqlIndexStore> {
     const { paths, tableContext } = this.#options;
     if (!this.#isFile) {
-      await connection.run(`ATTACH ':memory:' AS ${SQL_INDEX} (COMPRESS)`);
-      const showError: ShowError = (failure, isStored) =>
+      await connection.run(`ATTACH ':memory:' AS ${SQL_INDEX_DATABASE} (COMPRESS)`);
+      const showError: ErrorDisplayMapper = (failure, isStored) =>
         (isStored && this.#openError?.(failure)) || failure;
       const store = new SqlIndexStore(connection, { ...tableContext, showError }, false);
       await store.create();
@@ -322,7 +322,7 @@ export class SqlIndex {
     // The file is a cache and needs no write-ahead log: merges since the last checkpoint may be
     // lost.
     const options = `RECOVERY_MODE no_wal_writes, ${FILE_LAYOUT}`;
-    await connection.run(`ATTACH ${quote(path)} AS ${SQL_INDEX} (${options})`);
+    await connection.run(`ATTACH ${quote(path)} AS ${SQL_INDEX_DATABASE} (${options})`);
     const { tableContext, memoryRowsMax, keepsPayloads } = this.#options;
     return new SqlIndexStore(
       connection,
@@ -347,7 +347,7 @@ export class SqlIndex {
       } catch {
         // The file is incomplete, or this engine cannot read it.
       }
-      await connection.run(`DETACH DATABASE IF EXISTS ${SQL_INDEX}`);
+      await connection.run(`DETACH DATABASE IF EXISTS ${SQL_INDEX_DATABASE}`);
       removeDatabase(path);
     }
     return undefined;
@@ -563,7 +563,7 @@ export class SqlIndex {
     this.#options.send({ kind: "index-ended", reason });
     if (store === undefined) return;
     store.close();
-    await (await this.#options.engine()).drop(SQL_INDEX).catch(() => undefined);
+    await (await this.#options.engine()).drop(SQL_INDEX_DATABASE).catch(() => undefined);
     for (const path of this.#options.paths) removeDatabase(path);
   }
 
@@ -580,7 +580,7 @@ export class SqlIndex {
  * Records the log positions that merged changes have reached. It keeps the higher position of each
  * partition, since changes may be older than the scanned rows.
  */
-function reach({ states }: ReadResult, reached: ReadonlyMap<number, NotedState>): void {
+function reach({ states }: ReadResult, reached: ReadonlyMap<number, ChangeNotePosition>): void {
   for (const [partitionId, state] of reached) {
     if (state.index >= (states.get(partitionId)?.index ?? 0)) states.set(partitionId, state);
   }

@@ -3,27 +3,27 @@ import type { State } from "#core/filter-words/index";
 /**
  * A kind of change to the SQL index that invalidates cached results: any change among the
  * invocations in a state, only invocations leaving a state, or any change at all. A number is a
- * time slice from `sliceOf`, and means a change among the invocations that ended in that slice.
+ * time slice from `timeSliceOf`, and means a change among the invocations that ended in that slice.
  */
 export type StateChange = State | `no longer ${State}` | "any" | number;
 
 /** The length of a slice of time; it divides a minute. */
-export const SLICE_MS = 15_000;
+export const TIME_SLICE_MS = 15_000;
 /**
  * Time slice numbers wrap around at this count, which bounds the number of version markers. A
  * collision only invalidates a cached result needlessly.
  */
 const SLICES = 1_009;
 
-export function sliceOf(timeMs: number): number {
-  return Math.floor(timeMs / SLICE_MS) % SLICES;
+export function timeSliceOf(timeMs: number): number {
+  return Math.floor(timeMs / TIME_SLICE_MS) % SLICES;
 }
 
 /**
  * Tracks which invocation states have changed, so that readers can tell whether their cached
  * results are still valid.
  */
-export class StateMarks {
+export class StateVersionMarkers {
   #all = Symbol();
   readonly #marks = new Map<StateChange, symbol>();
   readonly #noted = new Set<StateChange>();
@@ -37,7 +37,7 @@ export class StateMarks {
   }
 
   noteAdded(state: State, completedAtMs: number | undefined): void {
-    if (completedAtMs !== undefined) this.#noted.add(sliceOf(completedAtMs));
+    if (completedAtMs !== undefined) this.#noted.add(timeSliceOf(completedAtMs));
     if (!this.#noted.has(state)) this.#noted.add("any").add(state);
   }
 

@@ -3,10 +3,10 @@ import { invocationColumns } from "../invocation-columns.ts";
 import {
   type AnyTable,
   type ColumnType,
-  columnsOf,
-  isWholeKey,
+  defineColumns,
+  hasServiceAndKey,
   PARTITION_KEY,
-  type PushedColumns,
+  type PushdownColumns,
   table,
 } from "../table.ts";
 import { limitSlots } from "./sys-limits.ts";
@@ -35,7 +35,7 @@ const holders: AnyTable = {
   name: "lock_holders",
   isReadByKey: true,
   scan: ({ scanner }, filter) =>
-    isWholeKey(filter) ? holdersOf(scanner, filter) : scanner.invocations(filter),
+    hasServiceAndKey(filter) ? holdersOf(scanner, filter) : scanner.invocations(filter),
 } as AnyTable;
 
 async function* holdersOf(
@@ -55,7 +55,7 @@ type QueueColumn = readonly [column: `${ColumnType} ${string}`, description: str
 interface QueueTable {
   readonly name: string;
   readonly description: string;
-  readonly pushed: PushedColumns;
+  readonly pushed: PushdownColumns;
   readonly columns: readonly QueueColumn[];
   /**
    * `before` is SQL that precedes SELECT, and `from` follows FROM. In both, `@` stands for the
@@ -75,7 +75,7 @@ function queueTable(definition: QueueTable): AnyTable {
     name,
     description,
     pushed,
-    columns: columnsOf<never>(columns.map(([head, about]) => [head, about])),
+    columns: defineColumns<never>(columns.map(([head, about]) => [head, about])),
     derived: {
       source: definition.source ?? entries,
       needsRules: needsRules === true,

@@ -1,11 +1,11 @@
 import type { StateRow } from "#runtime/partition/index";
 import { utf8OrAbsent } from "../results/utf8-text.ts";
-import { columnsOf, PARTITION_KEY, table } from "../table.ts";
+import { defineColumns, PARTITION_KEY, table } from "../table.ts";
 
 export const state = table<StateRow>({
   name: "state",
   description: "One row for each key of the state of objects and workflows",
-  columns: columnsOf([
+  columns: defineColumns([
     [...PARTITION_KEY, "partitionKey"],
     ["text scope", "Scope of the object or workflow", "scope"],
     ["text service_name", "Service that has the state", "service"],

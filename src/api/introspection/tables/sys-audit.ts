@@ -1,10 +1,10 @@
 import type { AuditRow } from "#core/api-types/audit";
-import { columnsOf, table } from "../table.ts";
+import { defineColumns, table } from "../table.ts";
 
 export const sysAudit = table<AuditRow>({
   name: "sys_audit",
   description: "Who has changed what, has seen payloads, or was refused; only for admins",
-  columns: columnsOf([
+  columns: defineColumns([
     ["uint64 number", "Number of the entry, without gaps", "number"],
     ["timestamp time", "When the request began", ({ time }) => Date.parse(time)],
     ["text identity", "Who asked: the name of a token, for example", "identity"],

@@ -1,10 +1,10 @@
 import { revealUri, type StoredDeployment } from "#runtime/schema/index";
-import { columnsOf, table } from "../table.ts";
+import { defineColumns, table } from "../table.ts";
 
 export const sysDeployment = table<StoredDeployment>({
   name: "sys_deployment",
   description: "Registered deployments",
-  columns: columnsOf([
+  columns: defineColumns([
     ["text id", "Id of the deployment", "id"],
     ["text ty", "http or lambda", (row) => (row.lambda === undefined ? "http" : "lambda")],
     ["text endpoint", "Address: a URL, or the ARN of a function", "uri"],

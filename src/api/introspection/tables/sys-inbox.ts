@@ -1,10 +1,10 @@
 import type { InboxRow } from "#runtime/partition/index";
-import { columnsOf, PARTITION_KEY, table } from "../table.ts";
+import { defineColumns, PARTITION_KEY, table } from "../table.ts";
 
 export const sysInbox = table<InboxRow>({
   name: "sys_inbox",
   description: "One row for each invocation that waits for the invocation that holds its key",
-  columns: columnsOf([
+  columns: defineColumns([
     [...PARTITION_KEY, "partitionKey"],
     ["text service_name", "Service of the object", "service"],
     ["text service_key", "Key of the object", "serviceKey"],

@@ -1,10 +1,10 @@
 import type { LockRow } from "#runtime/partition/index";
-import { columnsOf, PARTITION_KEY, table } from "../table.ts";
+import { defineColumns, PARTITION_KEY, table } from "../table.ts";
 
 export const sysKeyedServiceStatus = table<LockRow>({
   name: "sys_keyed_service_status",
   description: "One row for each key that an invocation holds while others wait",
-  columns: columnsOf([
+  columns: defineColumns([
     [...PARTITION_KEY, "partitionKey"],
     ["text service_name", "Service of the object", "service"],
     ["text service_key", "Key of the object", "serviceKey"],

@@ -1,23 +1,23 @@
 /** Tables that show the usage of limits, the holders of their slots, and the calls that wait. */
-import type { LevelUse, QuotaUsage } from "#core/api-types/limit-usage";
+import type { LimitPathUsage, QuotaUsage } from "#core/api-types/limit-usage";
 import type { LimitHolderRow, LimitWaitRow } from "#runtime/partition/index";
-import { type ColumnLine, columnsOf, table } from "../table.ts";
+import { type ColumnShorthand, defineColumns, table } from "../table.ts";
 
 function timeOf(text: string | null | undefined): number | undefined {
   return text ? Date.parse(text) : undefined;
 }
 
-type Named = Pick<LevelUse, "path" | "rule">;
+type Named = Pick<LimitPathUsage, "path" | "rule">;
 
-const LEVEL: readonly ColumnLine<Named>[] = [
+const LEVEL: readonly ColumnShorthand<Named>[] = [
   ["text level", "Limit, or scope and limit key, such as openai/acme", "path"],
   ["text rule", "Pattern of the rule that applies to it", ({ rule }) => rule ?? undefined],
 ];
 
-export const sysLimitLevels = table<LevelUse>({
+export const sysLimitLevels = table<LimitPathUsage>({
   name: "sys_limit_levels",
   description: "One row for each level of a limit that is in use; empty while there is no rule",
-  columns: columnsOf<LevelUse>([
+  columns: defineColumns<LimitPathUsage>([
     ...LEVEL,
     ["uint32 concurrency", "Its slots; null for any number", (row) => row.concurrency ?? undefined],
     ["uint64 running", "Slots in use", "running"],
@@ -42,7 +42,7 @@ export const sysLimitLevels = table<LevelUse>({
 export const sysLimitAmounts = table<Named & QuotaUsage>({
   name: "sys_limit_amounts",
   description: "One row for each rate and each budget of a level that is in use",
-  columns: columnsOf<Named & QuotaUsage>([
+  columns: defineColumns<Named & QuotaUsage>([
     ...LEVEL,
     ["text kind", "rate or budget", "kind"],
     ["text name", "As the rule has it, such as 500/1m", "name"],
@@ -63,7 +63,7 @@ export const sysLimitAmounts = table<Named & QuotaUsage>({
 export const sysLimitWaits = table<LimitWaitRow>({
   name: "sys_limit_waits",
   description: "One row for each call, retry and permit that waits for a limit",
-  columns: columnsOf<LimitWaitRow>([
+  columns: defineColumns<LimitWaitRow>([
     ["text id", "Id of the invocation", "invocationId"],
     ["text path", "Limit that it has asked, such as openai/acme", "limit"],
     ["uint32 priority", "From 1 (urgent) to 5", "priority"],
@@ -95,7 +95,7 @@ export const sysLimitWaits = table<LimitWaitRow>({
 export const sysLimitHolders = table<LimitHolderRow>({
   name: "sys_limit_holders",
   description: "One row for each slot that a call or permit holds, on each level of its limit",
-  columns: columnsOf<LimitHolderRow>([
+  columns: defineColumns<LimitHolderRow>([
     ["text level", "Limit, or scope and limit key, such as openai/acme", "level"],
     ["text rule", "Pattern of the rule that applies to it", "rule"],
     ["text id", "Id of the invocation", "id"],
@@ -116,7 +116,7 @@ export const sysLimitHolders = table<LimitHolderRow>({
   scan: ({ scanner }) => scanner.limitHolders(),
 });
 
-type Slots = Pick<LevelUse, "path" | "running" | "cause" | "rule">;
+type Slots = Pick<LimitPathUsage, "path" | "running" | "cause" | "rule">;
 
 /**
  * An internal table with the used slots of each limit, from which the queue tables read. If
@@ -125,7 +125,7 @@ type Slots = Pick<LevelUse, "path" | "running" | "cause" | "rule">;
 export const limitSlots = table<Slots>({
   name: "stet_limit_slots",
   description: "Slots in use, as the homes of limits count them",
-  columns: columnsOf<Slots>([
+  columns: defineColumns<Slots>([
     ["text path", "", "path"],
     ["uint64 running", "", "running"],
     ["text blocking_rule", "", ({ cause, rule }) => (cause && rule) ?? undefined],

@@ -1,12 +1,12 @@
 import type { PromiseRow } from "#runtime/partition/index";
 import { formatNamedFailure } from "../failure-text.ts";
 import { utf8OrAbsent } from "../results/utf8-text.ts";
-import { columnsOf, PARTITION_KEY, table } from "../table.ts";
+import { defineColumns, PARTITION_KEY, table } from "../table.ts";
 
 export const sysPromise = table<PromiseRow>({
   name: "sys_promise",
   description: "One row for each durable promise of a workflow",
-  columns: columnsOf([
+  columns: defineColumns([
     [...PARTITION_KEY, "partitionKey"],
     ["text scope", "Scope of the workflow", "scope"],
     ["text service_name", "Service of the workflow", "service"],

@@ -1,11 +1,11 @@
 import type { FlowRule } from "#runtime/schema/index";
-import { type Column, columnsOf, table } from "../table.ts";
+import { type Column, defineColumns, table } from "../table.ts";
 
 export const sysRules = table<FlowRule>({
   name: "sys_rules",
   description:
     "Rules for how many calls run at a time; `sys_rule_limits` also has their other limits",
-  columns: columnsOf([
+  columns: defineColumns([
     ["text pattern", "Scopes and limit keys to which it applies", "pattern"],
     ["uint32 concurrency", "Calls that may run at a time; null for any number", "concurrency"],
     ["text description", "Description by its author", "description"],
@@ -23,7 +23,7 @@ export const sysRuleLimits = table<FlowRule>({
   description: "One row for each rule, with everything that it sets; null where it sets nothing",
   columns: [
     ...(sysRules.columns as readonly Column<FlowRule>[]),
-    ...columnsOf<FlowRule>([
+    ...defineColumns<FlowRule>([
       ["text-list rates", "Starts in any period, such as 500/1m", ({ flow }) => flow?.rates],
       ["text-list burst", "How much of a rate may start at once", ({ flow }) => flow?.burst],
       ["text-list budgets", "Use in a calendar hour, day or month", ({ flow }) => flow?.budgets],

@@ -1,11 +1,11 @@
 import { formatTarget, type ScheduleStatus } from "#core/model/index";
 import { describeSchedule, describeTiming, stateOf } from "#core/schedules/index";
-import { columnsOf, table } from "../table.ts";
+import { defineColumns, table } from "../table.ts";
 
 export const sysSchedule = table<ScheduleStatus>({
   name: "sys_schedule",
   description: "One row for each schedule, with its next time and its last results",
-  columns: columnsOf([
+  columns: defineColumns([
     ["text name", "Name of the schedule", ({ definition }) => definition.name],
     ["text set", "Set with which it is declared", ({ definition }) => definition.set],
     [

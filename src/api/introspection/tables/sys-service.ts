@@ -1,11 +1,11 @@
 import type { ServiceRevision } from "#runtime/schema/index";
 import { SERVICE_TYPES } from "../invocation-columns.ts";
-import { columnsOf, table } from "../table.ts";
+import { defineColumns, table } from "../table.ts";
 
 export const sysService = table<ServiceRevision>({
   name: "sys_service",
   description: "The newest revision of each service",
-  columns: columnsOf([
+  columns: defineColumns([
     ["text name", "Name of the service", ({ service }) => service.name],
     ["uint64 revision", "Number of the revision", ({ service }) => service.revision],
     [

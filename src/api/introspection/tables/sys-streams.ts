@@ -2,9 +2,9 @@ import { formatOffset, formatStreamAddress, type StreamAddress } from "#core/mod
 import { expiryOf, stateOfStream } from "#core/state-machine/streams/stream-rows";
 import type { StreamMessageRow, StreamRow } from "#runtime/partition/index";
 import { utf8OrAbsent } from "../results/utf8-text.ts";
-import { type ColumnLine, columnsOf, table } from "../table.ts";
+import { type ColumnShorthand, defineColumns, table } from "../table.ts";
 
-const ADDRESS: readonly ColumnLine<StreamAddress>[] = [
+const ADDRESS: readonly ColumnShorthand<StreamAddress>[] = [
   ["text stream", "The stream, as name or @scope/name", formatStreamAddress],
   ["text scope", "Scope of the stream", "scope"],
   ["text name", "Name of the stream, without its scope", "name"],
@@ -14,7 +14,7 @@ const pushed = { stream: "stream", scope: "scope" };
 export const sysStreams = table<StreamRow>({
   name: "sys_streams",
   description: "One row for each stream",
-  columns: columnsOf<StreamRow>([
+  columns: defineColumns<StreamRow>([
     ...ADDRESS,
     ["text content_type", "Content type of its messages", "contentType"],
     ["text state", "open, writing (a step has an open writer) or closed", stateOfStream],
@@ -50,7 +50,7 @@ export const sysStreams = table<StreamRow>({
 export const sysStreamMessages = table<StreamMessageRow>({
   name: "sys_stream_messages",
   description: "One row for each message of a stream",
-  columns: columnsOf<StreamMessageRow>([
+  columns: defineColumns<StreamMessageRow>([
     ...ADDRESS,
     ["uint64 append", "Number of its append, from 0", ({ next }) => next.position - 1],
     ["uint32 part", "Its place in that append, from 0", "part"],

@@ -1,6 +1,11 @@
 import type { Command } from "commander";
 import { parseDurationMs } from "#base/duration";
-import { type AuditPage, type AuditRow, originOf, printDetails } from "#core/api-types/audit";
+import {
+  type AuditPage,
+  type AuditRow,
+  auditClientAddress,
+  formatAuditDetails,
+} from "#core/api-types/audit";
 import { parseDateMs } from "#platform/parse-date";
 import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
@@ -68,12 +73,12 @@ function print(run: CommandRun<ListOptions>, rows: readonly AuditRow[], hasHead:
   const cells = rows.map((row) => [
     times.at(row.time),
     row.identity ?? "unknown",
-    originOf(row),
+    auditClientAddress(row),
     row.dry_run ? `${row.operation} (dry run)` : row.operation,
     row.target,
     row.error ?? row.result,
     row.count ?? 1,
-    printDetails(row) || undefined,
+    formatAuditDetails(row) || undefined,
   ]);
   const table = run.table(HEADS, cells);
   run.terminal.print(hasHead ? table.slice(table.indexOf("\n") + 1) : table);

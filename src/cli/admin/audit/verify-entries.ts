@@ -3,7 +3,7 @@ import process from "node:process";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
 import type { Command } from "commander";
-import { encodingOf } from "#base/decode-text";
+import { detectTextEncoding } from "#base/decode-text";
 import { errorMessage } from "#base/error-message";
 import type { AuditHead, AuditPosition, AuditRow } from "#core/api-types/audit";
 import { AuditChainVerifier, type KnownAuditPosition } from "#security/audit/verify-chain";
@@ -122,7 +122,7 @@ async function checkFile(
 async function* decoded(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   for await (const chunk of chunks) {
-    decoder ??= new TextDecoder(encodingOf(chunk));
+    decoder ??= new TextDecoder(detectTextEncoding(chunk));
     yield decoder.decode(chunk, { stream: true });
   }
   if (decoder !== undefined) yield decoder.decode();

@@ -7,13 +7,13 @@ import type { CallAcceptedReply, CallBody, InvocationOutcome } from "#core/api-t
 import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import {
   describeFailure,
-  isTemporary,
+  isTemporaryFailure,
   OperatorError,
   usageError,
 } from "../../operator/operator-error.ts";
 import { readService } from "../registry.ts";
 import { readInputArgument } from "./given-payloads.ts";
-import { payloadFields, printPayload, readOutcome, resultOf } from "./payloads.ts";
+import { outcomeBytesOf, payloadFields, printPayload, readOutcome } from "./payloads.ts";
 
 interface CallOptions {
   readonly file?: string;
@@ -63,7 +63,7 @@ export function callCommand(): Command {
         advice,
       });
     }
-    const value = resultOf(outcome);
+    const value = outcomeBytesOf(outcome);
     if (output === "-") return void process.stdout.write(value);
     if (output !== undefined) {
       await writeFile(output, value).catch(({ message }: Error) => {
@@ -115,7 +115,7 @@ async function whenEnded(run: CommandRun, id: string): Promise<InvocationOutcome
       respondedAtMs = environment.monotonicMs();
       return outcome;
     } catch (error) {
-      if (isTemporary(error) && environment.monotonicMs() - respondedAtMs < SILENCE_MS_MAX)
+      if (isTemporaryFailure(error) && environment.monotonicMs() - respondedAtMs < SILENCE_MS_MAX)
         return {};
       const { message, exitCode } = describeFailure(error);
       const advice = `The call was accepted: "stet invocations describe ${id} --payloads" shows it`;

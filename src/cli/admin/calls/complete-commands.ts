@@ -5,7 +5,7 @@
 
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { CompleteBody, CompleteReply, InvocationView } from "#core/api-types/views";
+import type { CompleteStepBody, CompleteStepReply, InvocationView } from "#core/api-types/views";
 import { parseAwakeableId } from "#core/model/index";
 import { type CommandRun, changingCommand, withAction } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
@@ -13,12 +13,12 @@ import { conditionOfQuery } from "../invocations/invocation-filter.ts";
 import { printTarget } from "../invocations/print-about.ts";
 import {
   adviceOnScopes,
-  andScope,
+  andScopeCondition,
+  appendScopeToName,
   findScopes,
-  inScope,
   type ScopeOptions,
   scopeChoiceOf,
-  withScope,
+  withScopeOptions,
 } from "../scope-option.ts";
 import { sqlLiteral, sqlOneOf } from "../sql-text.ts";
 import { readValueArgument } from "./given-payloads.ts";
@@ -53,7 +53,7 @@ export function rejectCommand(): Command {
 }
 
 function completingCommand(name: string, description: string): Command {
-  return withScope(changingCommand(name, description), { mayRepeat: true })
+  return withScopeOptions(changingCommand(name, description), { mayRepeat: true })
     .argument("<what>", WHAT)
     .option(
       "--step <step>",
@@ -61,7 +61,11 @@ function completingCommand(name: string, description: string): Command {
     );
 }
 
-async function complete(run: CompleteRun, verb: string, result: CompleteBody): Promise<undefined> {
+async function complete(
+  run: CompleteRun,
+  verb: string,
+  result: CompleteStepBody,
+): Promise<undefined> {
   const [what = ""] = run.parameters;
   const { id, ...named } = await find(run, what);
   const body = { ...named, ...result };
@@ -77,18 +81,18 @@ async function complete(run: CompleteRun, verb: string, result: CompleteBody): P
     run.note(`The workflow does not wait for "${promise}" at the moment: check the name`);
   }
   const plan = () =>
-    `${inScope(printTarget(view), view.scope)} (${id}): ` +
+    `${appendScopeToName(printTarget(view), view.scope)} (${id}): ` +
     view.sentence.map(({ text }) => text).join("");
   const prompt = `${verb} ${nameOf(named)}? This cannot be undone.`;
   if (!(await run.agreeTo({ id, ...body }, plan, prompt))) return;
   const path = urlPath`/stet/invocations/${id}/complete`;
-  const { completed } = await run.client.call<CompleteReply>(path, { method: "POST", body });
+  const { completed } = await run.client.call<CompleteStepReply>(path, { method: "POST", body });
   const [kind, name] = Object.entries(completed)[0] ?? [];
   const done = result.failure === undefined ? "resolved" : "rejected";
-  run.report({ id, completed }, inScope(`The ${kind} ${name} is ${done}`, view.scope));
+  run.report({ id, completed }, appendScopeToName(`The ${kind} ${name} is ${done}`, view.scope));
 }
 
-function nameOf({ step, promise, awakeable }: CompleteBody): string {
+function nameOf({ step, promise, awakeable }: CompleteStepBody): string {
   if (step !== undefined) return `the step ${JSON.stringify(step)}`;
   if (promise !== undefined) return `the promise "${promise}"`;
   return awakeable === undefined ? "what it waits for" : `the awakeable ${awakeable}`;
@@ -100,12 +104,12 @@ async function findOnly(run: CompleteRun, target: string): Promise<string> {
   const choice = scopeChoiceOf(run);
   const condition = `${conditionOfQuery(target)} AND status <> 'completed'`;
   const [only, other] = await client.rows<{ readonly id: string }>(
-    `SELECT id FROM sys_invocation WHERE ${condition}${andScope(choice)} LIMIT 2`,
+    `SELECT id FROM sys_invocation WHERE ${condition}${andScopeCondition(choice)} LIMIT 2`,
   );
   if (only !== undefined && other === undefined) return only.id;
   const scopes = await findScopes(client, "sys_invocation_status", condition);
   if (only === undefined) {
-    const text = `Nothing of ${inScope(target, choice)} is under way`;
+    const text = `Nothing of ${appendScopeToName(target, choice)} is under way`;
     throw notFound(text, adviceOnScopes(scopes), "INVOCATION_NOT_FOUND");
   }
   const advice =
@@ -115,7 +119,7 @@ async function findOnly(run: CompleteRun, target: string): Promise<string> {
   throw new OperatorError("USAGE", text, { exitCode: 2, advice });
 }
 
-async function find(run: CompleteRun, what: string): Promise<CompleteBody & { id: string }> {
+async function find(run: CompleteRun, what: string): Promise<CompleteStepBody & { id: string }> {
   const { step } = run.options;
   const scope = scopeChoiceOf(run) ?? false;
   const [service = "", ...parts] = what.split("/");
@@ -134,11 +138,12 @@ async function find(run: CompleteRun, what: string): Promise<CompleteBody & { id
     `AND ${sqlOneOf("target_service_key", keys)} AND status <> 'completed'`;
   const [row] = await run.client.rows<{ readonly id: string; readonly key: string }>(
     "SELECT id, target_service_key AS key FROM sys_invocation " +
-      `WHERE ${condition}${andScope(scope)} ORDER BY target_service_key DESC, created_at LIMIT 1`,
+      `WHERE ${condition}${andScopeCondition(scope)} ` +
+      "ORDER BY target_service_key DESC, created_at LIMIT 1",
   );
   if (row !== undefined) return { id: row.id, promise: parts.join("/").slice(row.key.length + 1) };
   const scopes = await findScopes(run.client, "sys_invocation_status", condition);
-  const name = inScope(`${service}/${keys.at(-1)}`, scope);
+  const name = appendScopeToName(`${service}/${keys.at(-1)}`, scope);
   const where = scope === false && scopes.length > 0 ? " outside scopes" : "";
   const text = `The workflow ${name} has not started${where}, or has ended`;
   throw notFound(

@@ -44,6 +44,6 @@ export function readOutcome(client: AdminClient, id: string): Promise<Invocation
   return client.call(urlPath`/stet/invocations/${id}/result`);
 }
 
-export function resultOf({ value_base64: encoded = "" }: InvocationOutcome): Buffer {
+export function outcomeBytesOf({ value_base64: encoded = "" }: InvocationOutcome): Buffer {
   return Buffer.from(encoded, "base64");
 }

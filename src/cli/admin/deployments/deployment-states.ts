@@ -1,7 +1,7 @@
 /** Finds out whether deployments are still needed. */
 
 import type { DeploymentReply } from "#core/api-types/registry";
-import type { DeploymentState, NeedsReport } from "#core/api-types/replay-check";
+import type { CodeDependentsReport, DeploymentState } from "#core/api-types/replay-check";
 import type { CommandRun } from "../../command.ts";
 import { readServices } from "../registry.ts";
 
@@ -11,7 +11,7 @@ type RequestContext = Pick<CommandRun, "client" | "note">;
  * The warning that a node of an earlier version counts only started calls when it checks whether a
  * deployment is needed.
  */
-export const STARTED_CALLS_ONLY =
+export const OLD_NODE_USAGE_WARNING =
   "This node is not upgraded: it overlooks queued and delayed calls, schedules and subscriptions";
 
 /**
@@ -19,13 +19,13 @@ export const STARTED_CALLS_ONLY =
  * deployment. Returns undefined if the node is too old to provide it.
  * @param ids restricts the report to these invocations
  */
-export async function readNeeds(
+export async function readDeploymentUsage(
   { client, note }: RequestContext,
   ids?: readonly string[],
-): Promise<NeedsReport | undefined> {
+): Promise<CodeDependentsReport | undefined> {
   const query = ids === undefined ? "" : `?${new URLSearchParams({ ids: ids.join(",") })}`;
-  const report = await client.find<NeedsReport>(`/stet/deployments/needs${query}`);
-  if (report === undefined) note(STARTED_CALLS_ONLY);
+  const report = await client.find<CodeDependentsReport>(`/stet/deployments/needs${query}`);
+  if (report === undefined) note(OLD_NODE_USAGE_WARNING);
   return report;
 }
 
@@ -34,7 +34,8 @@ export async function readDeploymentStates(
   run: RequestContext,
   deployments: readonly DeploymentReply[],
 ): Promise<ReadonlyMap<string, DeploymentState>> {
-  const states = (await readNeeds(run))?.deployments ?? (await countStarted(run, deployments));
+  const states =
+    (await readDeploymentUsage(run))?.deployments ?? (await countStarted(run, deployments));
   return new Map(states.map((state) => [state.id, state]));
 }
 

@@ -4,7 +4,7 @@ import type { DeploymentState } from "#core/api-types/replay-check";
 import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
 import {
   deploymentAddressOf,
-  handlerRows,
+  handlerTableRows,
   readDeployment,
   readDeployments,
   readServices,
@@ -64,7 +64,7 @@ export function describeDeploymentCommand(): Command {
       const parts = deployment.services.map((service) => {
         const title =
           `${service.name}, ${serviceKindOf(service)}, ` + `${describeRevision(service, services)}`;
-        const rows = handlerRows({ handlers: service.handlers ?? [] });
+        const rows = handlerTableRows({ handlers: service.handlers ?? [] });
         return `${title}\n${run.table(["HANDLER", "INPUT", "OUTPUT"], rows)}`;
       });
       return [run.table(["FIELD", "VALUE"], fieldsOf(known, run)), ...parts].join("\n\n");

@@ -1,21 +1,21 @@
 import { type Command, Option } from "commander";
 import {
   type DeploymentReply,
-  printReports,
+  formatMetadataReports,
   type RegisteredDeployment,
   type ServiceReply,
   scopeMetadataOf,
 } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
-import { countedAs } from "#core/api-types/replay-check";
+import { formatDependentCount } from "#core/api-types/replay-check";
 import { type CommandRun, changingCommand, withAction } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { readDeployments, readServices, serviceKindOf } from "../registry.ts";
 import { newReleaseOf, type ReleaseFlags, withReleaseFlags } from "../releases/release-flags.ts";
 import { describeState } from "../releases/release-words.ts";
 import { describeReplay, hasReplayPassed, replayOnNode } from "../replay-calls.ts";
-import { forecastExpiry, noteLastingSettings } from "../services/service-expiry.ts";
-import { readNeeds } from "./deployment-states.ts";
+import { forecastExpiry, noteOverridingSettings } from "../services/service-expiry.ts";
+import { readDeploymentUsage } from "./deployment-states.ts";
 
 interface RegisterOptions extends ReleaseFlags {
   readonly breaking?: true;
@@ -99,8 +99,8 @@ async function register(run: CommandRun<RegisterOptions>): Promise<0 | 1> {
   if (options.requireReplay === true && !(await passesReplay(run, body))) return 1;
   const list = () => [printChanges(changes, run), ...printInForce(plan)].join("\n");
   await warnOfRemovedHandlers(run, changes);
-  for (const service of plan.services) noteLastingSettings(run, service);
-  for (const warning of printReports(plan.services).warnings) run.note(warning);
+  for (const service of plan.services) noteOverridingSettings(run, service);
+  for (const warning of formatMetadataReports(plan.services).warnings) run.note(warning);
   if (!isGradual) noteUnconfined(run, plan.services, services);
   for (const note of plan.release?.notes ?? []) run.note(note);
   const superseded = isGradual ? [] : known.filter((each) => isSupersededBy(plan, each));
@@ -157,7 +157,7 @@ function reportAlreadyRegistered(
     throw new OperatorError("RELEASE_INCOMPATIBLE", text, { advice });
   }
   run.report({ ...known, changes: [] }, `${id} is registered already: nothing changes`);
-  for (const warning of printReports(known.services).warnings) run.note(warning);
+  for (const warning of formatMetadataReports(known.services).warnings) run.note(warning);
   if (release?.state === "running") {
     run.note(`Its release is running: ${describeState(release)}`);
     run.note(`To change that: stet releases set ${id}`);
@@ -206,13 +206,15 @@ async function warnOfRemovedHandlers(
   );
   if (gone.size === 0) return;
   // This check is only advisory, so its failure does not stop the registration.
-  const report = await readNeeds(run).catch((error: Error) => {
+  const report = await readDeploymentUsage(run).catch((error: Error) => {
     run.note(`It is not known what needs the handlers that are gone then: ${error.message}`);
   });
   for (const { kind, service, handler, count, example } of report?.needs ?? []) {
     const name = `${service}/${handler}`;
     if (!gone.has(name)) continue;
-    run.note(`${name} is gone then, but needed by ${countedAs(kind, count)} such as ${example}`);
+    run.note(
+      `${name} is gone then, but needed by ${formatDependentCount(kind, count)} such as ${example}`,
+    );
   }
 }
 
@@ -283,7 +285,7 @@ function compare(service: ServiceReply, services: readonly ServiceReply[]): Serv
  * release, the old deployment's metadata applies to both deployments until the promotion.
  */
 function printInForce({ services, release }: RegisteredDeployment): readonly string[] {
-  const { inForce } = printReports(services);
+  const { inForce } = formatMetadataReports(services);
   const heading = release?.state === "running" ? ["From the promotion on:"] : [];
   return inForce.length === 0 ? [] : ["", ...heading, ...inForce, ""];
 }

@@ -3,7 +3,7 @@ import { urlPath } from "#base/url-path";
 import { changingCommand, withAction } from "../../command.ts";
 import { OperatorError } from "../../operator/operator-error.ts";
 import { deploymentAddressOf, readDeployment, readServices } from "../registry.ts";
-import { configuresExpiry, noteLastingSettings } from "../services/service-expiry.ts";
+import { configuresExpiry, noteOverridingSettings } from "../services/service-expiry.ts";
 import { readDeploymentStates } from "./deployment-states.ts";
 
 export function removeDeploymentsCommand(): Command {
@@ -65,6 +65,6 @@ export function removeDeploymentsCommand(): Command {
     const names = new Set(expiring.map(({ name }) => name));
     if (needed.length === 0 || names.size === 0) return;
     for (const each of await readServices(client))
-      if (names.has(each.name)) noteLastingSettings(run, each);
+      if (names.has(each.name)) noteOverridingSettings(run, each);
   });
 }

@@ -1,4 +1,4 @@
-import { adviceBesideError } from "#core/errors/index";
+import { adviceUnlessHandlerError } from "#core/errors/index";
 import type { InvocationRow } from "./invocation-row.ts";
 
 const FAILING = ["backing-off", "paused"];
@@ -11,7 +11,7 @@ export function adviceOnFailures(rows: readonly InvocationRow[]): readonly strin
   const failing = rows.filter(({ status }) => FAILING.includes(status));
   const codes = new Set(failing.map((row) => row.last_failure_error_code));
   return [...codes].flatMap((code) => {
-    const advice = adviceBesideError(code);
+    const advice = adviceUnlessHandlerError(code);
     return advice === undefined ? [] : [`What to do (${code}): ${advice}.`];
   });
 }

@@ -6,22 +6,22 @@ import { urlPath } from "#base/url-path";
 import type { InvocationView } from "#core/api-types/views";
 import { type CommandRun, changingCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
-import { type ScopeOptions, tableWithScopes, withScope } from "../scope-option.ts";
-import { changeMany } from "./change-many.ts";
+import { type ScopeOptions, tableWithScopes, withScopeOptions } from "../scope-option.ts";
+import { runBulkOperation } from "./change-many.ts";
 import { countByCause } from "./count-causes.ts";
 import {
-  CANCEL,
+  CANCEL_ACTION,
+  confirmationPromptFor,
   formatInvocationCount,
   INVOCATION_ACTIONS,
   type InvocationAction,
-  KILL,
-  promptFor,
+  KILL_ACTION,
 } from "./invocation-actions.ts";
 import {
   filtersOfSelection,
-  findSelected,
+  findSelectedInvocations,
   type InvocationSelection,
-  nothingFound,
+  noMatchError,
   parseSelection,
   type SelectedInvocation,
 } from "./select-invocations.ts";
@@ -48,13 +48,13 @@ export function changeInvocationsCommands(): Command[] {
       .option("--limit <count>", "at most this many instead of all")
       .option("--per-second <count>", `how fast more than ${FEW_MAX} are changed`, "1000");
     if (verb.alias !== undefined) command.alias(verb.alias);
-    if (verb === CANCEL)
+    if (verb === CANCEL_ACTION)
       command.option("--kill", "end them at once, without telling their handlers");
     if (verb.name === "resume") {
       command.option("--deployment <id>", "continue on this deployment; also latest, or keep");
     }
-    return withAction<ChangeInvocationsOptions>(withScope(command), (run) => {
-      return change(run, run.options.kill === true ? KILL : verb);
+    return withAction<ChangeInvocationsOptions>(withScopeOptions(command), (run) => {
+      return change(run, run.options.kill === true ? KILL_ACTION : verb);
     });
   });
 }
@@ -73,12 +73,12 @@ async function change(
     options.limit === undefined ? undefined : parseCount(options.limit, { min: 1, name: "limit" });
   const limit = given ?? FEW_MAX + 1;
   const choice = await parseSelection(run);
-  const chosen = await findSelected(run, { choice, verb, limit });
-  if (chosen.length === 0) throw nothingFound(run, verb);
+  const chosen = await findSelectedInvocations(run, { choice, verb, limit });
+  if (chosen.length === 0) throw noMatchError(run, verb);
   if (choice.kind === "query" && new Set(chosen.map(({ scope }) => scope)).size > 1) {
     run.note(`${choice.query} is in several scopes: --scope or --no-scope chooses one`);
   }
-  if (chosen.length > FEW_MAX && !given) return changeMany(run, verb, choice);
+  if (chosen.length > FEW_MAX && !given) return runBulkOperation(run, verb, choice);
   const found = verb.name === "restart-as-new" ? await withoutAnswered(run, chosen) : chosen;
   // Skip the counts by cause if --limit truncated the list, since they would include invocations
   // that are not changed.
@@ -86,7 +86,7 @@ async function change(
   const causes = isCounted ? await countByCause(run, wordsOf(choice, verb, found)) : "";
   const list = () =>
     tableWithScopes(run, ["ID", "TARGET"], found, (each) => [each.id, each.target]) + causes;
-  const prompt = promptFor(verb, found.length);
+  const prompt = confirmationPromptFor(verb, found.length);
   if (!(await run.agreeTo({ invocations: found }, list, prompt))) return 0;
   const outcomes = await applyToAll(run, verb, found);
   const failed = outcomes.filter((outcome) => outcome.error !== undefined);

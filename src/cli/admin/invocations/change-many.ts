@@ -6,13 +6,17 @@ import { tableWithScopes } from "../scope-option.ts";
 import type { ChangeInvocationsOptions } from "./change-invocations.ts";
 import { countByCause } from "./count-causes.ts";
 import { describeOperation, followOperation, OPERATIONS_PATH } from "./follow-operation.ts";
-import { formatInvocationCount, type InvocationAction, promptFor } from "./invocation-actions.ts";
-import { listPage } from "./list-page.ts";
+import {
+  confirmationPromptFor,
+  formatInvocationCount,
+  type InvocationAction,
+} from "./invocation-actions.ts";
+import { fetchInvocationPage } from "./list-page.ts";
 import { printTarget } from "./print-about.ts";
 import { bulkFilterFor, type InvocationSelection } from "./select-invocations.ts";
 
 /** Previews the operation, prompts for confirmation, starts it, and waits until it has finished. */
-export async function changeMany(
+export async function runBulkOperation(
   run: CommandRun<ChangeInvocationsOptions>,
   verb: InvocationAction,
   choice: InvocationSelection,
@@ -20,7 +24,7 @@ export async function changeMany(
   const { client, options } = run;
   const perSecond = parseCount(options.perSecond, { min: 1, name: "pace" });
   // Wait for the SQL index, which operations need in full.
-  await listPage(run, { limit: 1 });
+  await fetchInvocationPage(run, { limit: 1 });
   const preview = (show: string) => {
     const body = { verb: verb.name, show, dry_run: true } satisfies OperationBody;
     return client.call<OperationPreview>(OPERATIONS_PATH, { method: "POST", body });
@@ -30,7 +34,8 @@ export async function changeMany(
   const causes = await countByCause(run, show);
   const text = () => describePreview(run, previewed) + causes;
   const { matching } = previewed;
-  if (!(await run.agreeTo({ ...previewed, show }, text, promptFor(verb, matching)))) return 0;
+  if (!(await run.agreeTo({ ...previewed, show }, text, confirmationPromptFor(verb, matching))))
+    return 0;
   const body: OperationBody = {
     verb: verb.name,
     show,

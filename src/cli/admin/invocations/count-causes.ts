@@ -1,7 +1,7 @@
 /** Summarizes by cause the invocations that a command is about to change. */
 
 import type { InvocationList, ProblemCause, Summary } from "#core/api-types/lists";
-import { STATES } from "#core/filter-words/index";
+import { INVOCATION_STATES } from "#core/filter-words/index";
 import type { CommandRun } from "../../command.ts";
 
 /**
@@ -24,7 +24,7 @@ export async function countByCause(run: CommandRun, show: string): Promise<strin
     return (await client.call<InvocationList>("/stet/invocations", { query })).count;
   };
   const rows: (readonly [count: number, state: string, target: string, cause: string])[] = [];
-  for (const state of STATES.filter((each) => (summary.counts[each] ?? 0) > 0)) {
+  for (const state of INVOCATION_STATES.filter((each) => (summary.counts[each] ?? 0) > 0)) {
     terminal.status(`Counting those that are ${state}`);
     let rest = await count(state);
     for (const cause of summary.causes.filter((it) => it.state === state).slice(0, CAUSES_MAX)) {

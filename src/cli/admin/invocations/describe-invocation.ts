@@ -1,19 +1,19 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { HoldView, InvocationView } from "#core/api-types/views";
+import type { HeldResourceView, InvocationView } from "#core/api-types/views";
 import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
 import { notFound, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { payloadFields, printPayload } from "../calls/payloads.ts";
-import { printHolders } from "../rules/print-holders.ts";
+import { printSlotHolders } from "../rules/print-holders.ts";
 import {
   adviceOnScopes,
-  andScope,
+  andScopeCondition,
+  appendScopeToName,
   findScopes,
-  inScope,
   type ScopeOptions,
   scopeChoiceOf,
-  withScope,
+  withScopeOptions,
 } from "../scope-option.ts";
 import { sqlLiteral } from "../sql-text.ts";
 import { adviceOnFailures } from "./advice.ts";
@@ -41,7 +41,7 @@ export function describeInvocationCommand(): Command {
     .option("--payloads", "show its input and its result as well; --json has them anyway")
     .option("--no-payloads", "leave them out of --json");
   return withAction<ScopeOptions & { readonly payloads?: boolean }>(
-    withScope(command),
+    withScopeOptions(command),
     async (run) => {
       const found = await findInvocation(run);
       const view = await run.client.find<InvocationView>(urlPath`/stet/invocations/${found.id}`);
@@ -64,10 +64,10 @@ export function describeInvocationCommand(): Command {
       const [json] = run.options.payloads ? [described] : await withPayloads(run, [described]);
       run.report(json, () =>
         [
-          `${inScope(row.target, row.scope)} ${VERBS[state] ?? "is"} ${state}. ${reason}`,
+          `${appendScopeToName(row.target, row.scope)} ${VERBS[state] ?? "is"} ${state}. ${reason}`,
           "",
           run.table(["FIELD", "VALUE"], fieldsOf(row, holds, run)),
-          ...printHolders(holders, run),
+          ...printSlotHolders(holders, run),
           "",
           printSteps(steps, run),
           ...payloads.flatMap(([name, bytes]) => ["", `The ${name}:`, printPayload(bytes)]),
@@ -83,13 +83,16 @@ export function journalCommand(): Command {
   const command = watchedCommand("journal", "show the steps of an invocation")
     .argument("<id>", INVOCATION_ARGUMENT_HELP)
     .option("--limit <count>", "only this many, the last ones");
-  return withAction<ScopeOptions & { readonly limit?: string }>(withScope(command), async (run) => {
-    const { limit } = run.options;
-    const { id } = await findInvocation(run);
-    const max = limit === undefined ? undefined : parseCount(limit, { min: 1, name: "limit" });
-    const steps = await readJournal(run, id, max);
-    run.report({ journal: steps }, () => printSteps(steps, run));
-  });
+  return withAction<ScopeOptions & { readonly limit?: string }>(
+    withScopeOptions(command),
+    async (run) => {
+      const { limit } = run.options;
+      const { id } = await findInvocation(run);
+      const max = limit === undefined ? undefined : parseCount(limit, { min: 1, name: "limit" });
+      const steps = await readJournal(run, id, max);
+      run.report({ journal: steps }, () => printSteps(steps, run));
+    },
+  );
 }
 
 /**
@@ -111,11 +114,11 @@ export async function findInvocation(
     );
     return rows[0];
   };
-  const row = await newest(condition + andScope(choice));
+  const row = await newest(condition + andScopeCondition(choice));
   if (row === undefined) {
     const scopes =
       choice === undefined ? [] : await findScopes(client, "sys_invocation_status", condition);
-    const text = `There is no invocation ${inScope(query, choice)}`;
+    const text = `There is no invocation ${appendScopeToName(query, choice)}`;
     throw notFound(text, adviceOnScopes(scopes), "INVOCATION_NOT_FOUND");
   }
   if (choice !== undefined || row.id === query) return row;
@@ -158,7 +161,7 @@ function printSteps(steps: readonly JournalRow[], { table, times }: CommandRun):
 
 function fieldsOf(
   row: InvocationRow,
-  holds: readonly HoldView[],
+  holds: readonly HeldResourceView[],
   { times }: CommandRun,
 ): [string, string | number][] {
   const caller = row.invoked_by_target ?? row.invoked_by;
@@ -184,7 +187,7 @@ function fieldsOf(
 
 const HOLDS = { key: "key", slot: "slot of", "until-end": "slot of", permit: "permit of" } as const;
 
-function describeHold({ kind, name, lease_until }: HoldView): string {
+function describeHold({ kind, name, lease_until }: HeldResourceView): string {
   const term = lease_until
     ? ` (leased until ${lease_until})`
     : kind === "until-end"

@@ -21,14 +21,14 @@ export interface InvocationAction {
 const UNFINISHED = { statuses: "status <> 'completed'", words: "unfinished" } as const;
 const FINISHED = { statuses: "status = 'completed'", words: "ended" } as const;
 
-export const CANCEL: InvocationAction = {
+export const CANCEL_ACTION: InvocationAction = {
   name: "cancel",
   description: "ask invocations to end; their handlers may clean up first",
   ...UNFINISHED,
   done: "Cancelled",
   otherwise: "Only what has not ended can be cancelled; `stet invocations purge` forgets results",
 };
-export const KILL: InvocationAction = {
+export const KILL_ACTION: InvocationAction = {
   name: "kill",
   description: "end invocations at once, without telling their handlers",
   ...UNFINISHED,
@@ -36,8 +36,8 @@ export const KILL: InvocationAction = {
   otherwise: "Only what has not ended can be killed; `stet invocations purge` forgets results",
 };
 export const INVOCATION_ACTIONS: readonly InvocationAction[] = [
-  CANCEL,
-  KILL,
+  CANCEL_ACTION,
+  KILL_ACTION,
   {
     name: "purge",
     alias: "rm",
@@ -79,7 +79,7 @@ export function formatInvocationCount(count: number): string {
 }
 
 /** Builds the confirmation prompt for an action. */
-export function promptFor({ name }: InvocationAction, count: number): string {
+export function confirmationPromptFor({ name }: InvocationAction, count: number): string {
   const words = name.replaceAll("-", " ");
   return `${words.slice(0, 1).toUpperCase()}${words.slice(1)} ${formatInvocationCount(count)}?`;
 }

@@ -4,9 +4,14 @@ import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
 import { parseFilter, printWord } from "#core/filter-words/index";
 import type { CommandRun } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
-import { type ScopeOptions, scopeChoiceOf, scopeWords, tableWithScopes } from "../scope-option.ts";
+import {
+  type ScopeOptions,
+  scopeChoiceOf,
+  scopeFilterWords,
+  tableWithScopes,
+} from "../scope-option.ts";
 import { filtersOfQuery, joinFilterWords } from "./invocation-filter.ts";
-import { listPage } from "./list-page.ts";
+import { fetchInvocationPage } from "./list-page.ts";
 import { printTarget } from "./print-about.ts";
 import { withPayloads } from "./read-payloads.ts";
 
@@ -32,7 +37,10 @@ export const NONE_UNFINISHED_NOTE = "None is under way: --all also shows those t
 const FAILURES = ["failed", "cancelled", "killed"];
 
 /** Prints the invocations that match all filter words and options. */
-export async function listByWords(run: CommandRun<ListOptions>, limit: number): Promise<0> {
+export async function listInvocationsByFilter(
+  run: CommandRun<ListOptions>,
+  limit: number,
+): Promise<0> {
   const { options } = run;
   const sort = options.oldestFirst === true ? "oldest" : "newest";
   const invocations: ListedInvocation[] = [];
@@ -43,7 +51,7 @@ export async function listByWords(run: CommandRun<ListOptions>, limit: number): 
     do {
       const rest = Math.min(PAGE_MAX, limit - invocations.length);
       const after = page?.next_page ?? undefined;
-      page = await listPage(run, { show, sort, after, limit: rest });
+      page = await fetchInvocationPage(run, { show, sort, after, limit: rest });
       invocations.push(...page.invocations);
     } while (page.next_page !== null && invocations.length < limit);
     if (invocations.length > 0) break;
@@ -94,7 +102,7 @@ function filterOf({ options }: CommandRun<ListOptions>, given: string): string {
     deployment: [...deployment, ...dp],
     state: completionResult === undefined ? status : results,
   };
-  const words = [given, ...scopeWords(scopeChoiceOf({ options }))];
+  const words = [given, ...scopeFilterWords(scopeChoiceOf({ options }))];
   for (const [name, values = []] of Object.entries(named)) {
     if (values.length > 0) words.push(printWord(name, values));
   }

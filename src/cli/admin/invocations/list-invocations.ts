@@ -1,13 +1,22 @@
 import { type Command, Option } from "commander";
-import { STATE_WORDS, STATES } from "#core/filter-words/index";
+import { INVOCATION_STATES, STATE_WORDS } from "#core/filter-words/index";
 import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
-import { scopeChoiceOf, scopeCondition, tableWithScopes, withScope } from "../scope-option.ts";
+import {
+  scopeChoiceOf,
+  scopeCondition,
+  tableWithScopes,
+  withScopeOptions,
+} from "../scope-option.ts";
 import { sqlOneOf, whereAll } from "../sql-text.ts";
 import { adviceOnFailures } from "./advice.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "./invocation-row.ts";
-import { type ListOptions, listByWords, NONE_UNFINISHED_NOTE } from "./list-by-words.ts";
+import {
+  type ListOptions,
+  listInvocationsByFilter,
+  NONE_UNFINISHED_NOTE,
+} from "./list-by-words.ts";
 import { withPayloads } from "./read-payloads.ts";
 import { explainInvocations } from "./reasons.ts";
 
@@ -28,7 +37,7 @@ export function listInvocationsCommand(): Command {
     .option("--key <keys>", "of these objects or workflows", addToList)
     .option("--deployment <ids>", "that run on these deployments", addToList)
     .addOption(new Option("--dp <ids>").argParser(addToList).hideHelp())
-    .addOption(new Option("--status <names>", STATES.join(", ")).argParser(addToList))
+    .addOption(new Option("--status <names>", INVOCATION_STATES.join(", ")).argParser(addToList))
     .addOption(
       new Option("--completion-result <result>", "that have ended so").choices([
         "success",
@@ -41,7 +50,7 @@ export function listInvocationsCommand(): Command {
     .option("--oldest-first", "the oldest first instead of the newest")
     .option("--limit <count>", "so many at most", "100")
     .option("--no-payloads", "leave inputs and results out of --json");
-  return withAction<ListOptions>(withScope(command), listInvocations);
+  return withAction<ListOptions>(withScopeOptions(command), listInvocations);
 }
 
 async function listInvocations(run: CommandRun<ListOptions>): Promise<0> {
@@ -50,10 +59,12 @@ async function listInvocations(run: CommandRun<ListOptions>): Promise<0> {
   const { status = [] } = options;
   const unknown = status.find((word) => !STATE_WORDS.has(word));
   if (unknown !== undefined) {
-    throw usageError(`There is no status "${unknown}": expected any of ${STATES.join(", ")}`);
+    throw usageError(
+      `There is no status "${unknown}": expected any of ${INVOCATION_STATES.join(", ")}`,
+    );
   }
   const hasWords = run.parameters.length > 0 || status.some((word) => !STATUSES.test(word));
-  if (hasWords) return listByWords(run, limit);
+  if (hasWords) return listInvocationsByFilter(run, limit);
   const order = options.oldestFirst === true ? "ASC" : "DESC";
   // Fetch one extra row to find out whether there are more.
   const found = await client.rows<InvocationRow>(

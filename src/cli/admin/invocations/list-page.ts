@@ -13,7 +13,7 @@ const noted = new WeakMap<CommandRun["client"], string>();
 type RequestContext = Pick<CommandRun, "client" | "environment" | "note">;
 type Query = NonNullable<AdminRequest["query"]>;
 
-export function listPage(run: RequestContext, query: Query): Promise<InvocationList> {
+export function fetchInvocationPage(run: RequestContext, query: Query): Promise<InvocationList> {
   return queryIndex(run, "/stet/invocations", query);
 }
 

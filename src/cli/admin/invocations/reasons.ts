@@ -7,7 +7,7 @@ import type { CommandRun } from "../../command.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { sqlOneOf, whereAll } from "../sql-text.ts";
 import type { InvocationRow } from "./invocation-row.ts";
-import { listPage } from "./list-page.ts";
+import { fetchInvocationPage } from "./list-page.ts";
 
 /** Maximum number of rows per page for which the server reads details from their partitions. */
 const PAGE = 100;
@@ -47,7 +47,7 @@ export async function explainInvocations(
       rows.map(({ id }) => id),
       run,
     ),
-    findHolders(keys, run.client),
+    findLockHolders(keys, run.client),
   ]);
   return new Map(
     rows.map(({ id, status, target_service_name: service, target_service_key: key, scope }) => {
@@ -66,7 +66,7 @@ export async function explainInvocations(
  * Fetches the states of lock holders, and returns a lookup function. It falls back on a holder's
  * SQL status.
  */
-export async function findHolderStates(
+export async function findLockHolderStates(
   run: Pick<CommandRun, "client" | "environment" | "note">,
   holders: readonly LockHolder[],
 ): Promise<(holder: LockHolder) => string> {
@@ -97,14 +97,14 @@ export async function findExplanations(
   const found = new Map<string, StateExplanation>();
   for (let start = 0; start < ids.length; start += PAGE) {
     const show = `id:${ids.slice(start, start + PAGE).join()}`;
-    const { invocations } = await listPage(run, { show, limit: PAGE });
+    const { invocations } = await fetchInvocationPage(run, { show, limit: PAGE });
     for (const { id, state, sentence: reason } of invocations) found.set(id, { state, reason });
   }
   return found;
 }
 
 /** Returns the holders of keys, indexed by `instanceOf`. Keys that are not locked are left out. */
-export async function findHolders(
+export async function findLockHolders(
   keys: readonly InstanceKey[],
   client: AdminClient,
 ): Promise<ReadonlyMap<string, LockHolder>> {

@@ -6,7 +6,7 @@ import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { readInputArgument } from "../calls/given-payloads.ts";
 import { parseJsonArgument, parseStepArgument } from "../calls/payloads.ts";
 import { readService } from "../registry.ts";
-import { inScope, type ScopeOptions, withScope } from "../scope-option.ts";
+import { appendScopeToName, type ScopeOptions, withScopeOptions } from "../scope-option.ts";
 import { findInvocation, INVOCATION_ARGUMENT_HELP } from "./describe-invocation.ts";
 
 interface RerunOptions {
@@ -34,7 +34,7 @@ export function rerunCommand(): Command {
     .option("--fail <message>", "that step does not run, but fails")
     .option("--deployment <id>", "where it runs: keep, latest or an id (default: latest)")
     .option("--force", "also if the state has changed since the kept steps used it");
-  return withAction<RerunOptions & ScopeOptions>(withScope(command), async (run) => {
+  return withAction<RerunOptions & ScopeOptions>(withScopeOptions(command), async (run) => {
     const { input: text, file, contentType } = run.options;
     const steps = bodyOf(run.options);
     const { id, target, status, ...names } = await findInvocation(run, "changes");
@@ -46,7 +46,7 @@ export function rerunCommand(): Command {
       file === undefined ? undefined : await readService(run.client, names.target_service_name);
     const handler = service?.handlers.find(({ name }) => name === names.target_handler_name);
     const body = { ...steps, ...(await readInputArgument({ text, file }, handler, contentType)) };
-    const name = inScope(target, names.scope);
+    const name = appendScopeToName(target, names.scope);
     const plan = () => `${name} runs again as a new invocation. ${describe(run.options)}`;
     if (!(await run.agreeTo({ id, ...body }, plan, `Run ${id} again?`))) return;
     const path = urlPath`/stet/invocations/${id}/rerun`;

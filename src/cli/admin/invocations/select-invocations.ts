@@ -5,16 +5,16 @@ import type { CommandRun } from "../../command.ts";
 import { notFound, type OperatorError, usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 import {
-  andScope,
-  inScope,
+  andScopeCondition,
+  appendScopeToName,
   type ScopeChoice,
   type ScopeOptions,
   scopeChoiceOf,
-  scopeWords,
+  scopeFilterWords,
 } from "../scope-option.ts";
 import type { InvocationAction } from "./invocation-actions.ts";
 import { conditionOfQuery, filtersOfQuery, joinFilterWords } from "./invocation-filter.ts";
-import { listPage } from "./list-page.ts";
+import { fetchInvocationPage } from "./list-page.ts";
 import { printTarget } from "./print-about.ts";
 
 /** The invocations that a command's arguments select. */
@@ -63,7 +63,7 @@ export async function parseSelection(run: CommandRun<ScopeOptions>): Promise<Inv
 }
 
 function within(show: string, scope: ScopeChoice): string {
-  return [show, ...scopeWords(scope)].join(" ");
+  return [show, ...scopeFilterWords(scope)].join(" ");
 }
 
 /**
@@ -84,7 +84,7 @@ async function isNoService(name: string, client: AdminClient): Promise<boolean> 
 /**
  * Returns up to `limit` selected invocations that the action, such as cancel or purge, applies to.
  */
-export async function findSelected(
+export async function findSelectedInvocations(
   run: Pick<CommandRun, "client" | "environment" | "note">,
   {
     choice,
@@ -99,7 +99,7 @@ export async function findSelected(
   if (choice.kind === "words") return findByWords(run, `${choice.show} ${verb.words}`, limit);
   return run.client.rows<SelectedInvocation>(
     `SELECT id, target, scope FROM sys_invocation_status ` +
-      `WHERE ${conditionOfQuery(choice.query)}${andScope(choice.scope)} ` +
+      `WHERE ${conditionOfQuery(choice.query)}${andScopeCondition(choice.scope)} ` +
       `AND ${verb.statuses} LIMIT ${limit}`,
   );
 }
@@ -114,7 +114,7 @@ async function findByWords(
   do {
     const rest = Math.min(PAGE_MAX, limit - found.length);
     const query = { show, sort: "oldest", after, limit: rest };
-    const page = await listPage(run, query);
+    const page = await fetchInvocationPage(run, query);
     for (const row of page.invocations) {
       found.push({ id: row.id, target: printTarget(row), scope: row.scope ?? undefined });
     }
@@ -144,10 +144,13 @@ export async function bulkFilterFor(
 }
 
 /** Builds the error for a selection that matches no invocation. */
-export function nothingFound(
+export function noMatchError(
   run: CommandRun<ScopeOptions>,
   { otherwise }: InvocationAction,
 ): OperatorError {
-  const text = inScope(`No invocation fits "${run.parameters.join(" ")}"`, run.options.scope);
+  const text = appendScopeToName(
+    `No invocation fits "${run.parameters.join(" ")}"`,
+    run.options.scope,
+  );
   return notFound(text, otherwise, "INVOCATION_NOT_FOUND");
 }

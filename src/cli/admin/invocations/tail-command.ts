@@ -6,17 +6,17 @@ import { urlPath } from "#base/url-path";
 import type { ListedInvocation } from "#core/api-types/lists";
 import { parseFilter } from "#core/filter-words/index";
 import { adminCommand, type CommandRun, withAction } from "../../command.ts";
-import { isTemporary, usageError } from "../../operator/operator-error.ts";
+import { isTemporaryFailure, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import {
-  inScope,
+  appendScopeToName,
   type ScopeOptions,
   scopeChoiceOf,
-  scopeWords,
-  withScope,
+  scopeFilterWords,
+  withScopeOptions,
 } from "../scope-option.ts";
 import { filtersOfQuery, joinFilterWords } from "./invocation-filter.ts";
-import { listPage } from "./list-page.ts";
+import { fetchInvocationPage } from "./list-page.ts";
 import { printInputSummary, printTarget, shorten, withoutPreviews } from "./print-about.ts";
 import { withPayloads } from "./read-payloads.ts";
 
@@ -48,7 +48,7 @@ export function tailCommand(): Command {
     .argument("[filter...]", "a target such as Orders/ship, or words such as failed contains:4711")
     .option("-n, --lines <count>", "begin with so many of the latest, up to 500", "10")
     .option("--no-payloads", "leave inputs and results out of --json");
-  return withAction<TailOptions & ScopeOptions>(withScope(command), async (run) => {
+  return withAction<TailOptions & ScopeOptions>(withScopeOptions(command), async (run) => {
     const lines = Math.min(PAGE, parseCount(run.options.lines, { min: 0, name: "lines" }));
     const tail = new Tail(run, await filterOf(run));
     await tail.begin(lines);
@@ -89,7 +89,7 @@ async function filterOf(run: CommandRun<ScopeOptions>): Promise<string> {
     target === undefined ? joinFilterWords(parameters) : `${target} ${joinFilterWords(rest)}`;
   const parsed = parseFilter(filter);
   if (!parsed.ok) throw usageError(parsed.problem);
-  return [filter.trim(), ...scopeWords(scopeChoiceOf(run))].join(" ").trim();
+  return [filter.trim(), ...scopeFilterWords(scopeChoiceOf(run))].join(" ").trim();
 }
 
 /**
@@ -132,7 +132,7 @@ class Tail {
       await this.#print(updates);
       return updates.length === 0 ? "quiet" : "news";
     } catch (error) {
-      if (!isTemporary(error)) throw error;
+      if (!isTemporaryFailure(error)) throw error;
       if (!this.#isCutOff) this.#run.note(`${(error as Error).message}. Trying again`);
       this.#isCutOff = true;
       return "failed";
@@ -163,11 +163,17 @@ class Tail {
    */
   async #failing(): Promise<readonly ListedInvocation[]> {
     const query = { show: `${this.#filter} failing`, sort: "changed", about: true, limit: PAGE };
-    return (await listPage(this.#run, query)).invocations.toReversed();
+    return (await fetchInvocationPage(this.#run, query)).invocations.toReversed();
   }
 
   #page(limit: number, after?: string) {
-    return listPage(this.#run, { show: this.#filter, sort: "changed", about: true, limit, after });
+    return fetchInvocationPage(this.#run, {
+      show: this.#filter,
+      sort: "changed",
+      about: true,
+      limit,
+      after,
+    });
   }
 
   #takeUpdates(rows: readonly ListedInvocation[]): readonly ListedInvocation[] {
@@ -199,7 +205,7 @@ function lineOf(row: ListedInvocation): string {
   const { id, state, modified_at, result, sentence } = row;
   const time = new Date(modified_at).toTimeString().slice(0, 8);
   const outcome = result ? `→ ${shorten(result)}` : sentence;
-  const target = inScope(printTarget(row), row.scope);
+  const target = appendScopeToName(printTarget(row), row.scope);
   const cells = [time, state.padEnd(STATE_WIDTH), id, target, printInputSummary(row), outcome];
   return cells
     .filter((cell) => cell !== "")

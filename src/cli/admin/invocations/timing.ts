@@ -3,10 +3,15 @@
 import type { Command } from "commander";
 import { formatElapsed } from "#base/elapsed";
 import { urlPath } from "#base/url-path";
-import type { HandlerSteps, InvocationView, TimeCategory, TimingView } from "#core/api-types/views";
+import type {
+  HandlerStepStats,
+  InvocationView,
+  TimeCategory,
+  TimingView,
+} from "#core/api-types/views";
 import { watchedCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
-import { withScope } from "../scope-option.ts";
+import { withScopeOptions } from "../scope-option.ts";
 import { findInvocation, INVOCATION_ARGUMENT_HELP } from "./describe-invocation.ts";
 
 const WORDS: Readonly<Partial<Record<TimeCategory, string>>> = {
@@ -25,7 +30,7 @@ export function invocationTimingCommand(): Command {
     "timing",
     "show why an invocation is slow: its critical path, and what is usual",
   ).argument("<id>", INVOCATION_ARGUMENT_HELP);
-  return withAction(withScope(command), async (run) => {
+  return withAction(withScopeOptions(command), async (run) => {
     const { id } = await findInvocation(run);
     const [view, timing] = await Promise.all([
       run.client.call<InvocationView>(urlPath`/stet/invocations/${id}`),
@@ -62,7 +67,7 @@ export function handlerTimingCommand(): Command {
       throw usageError(`"${target}" names no handler: write Service/handler, without a key`);
     }
     const path = urlPath`/stet/services/${service}/handlers/${handler}/steps`;
-    const found = await run.client.call<HandlerSteps>(path);
+    const found = await run.client.call<HandlerStepStats>(path);
     const { sampled, median_ms: medianMs, steps } = found;
     const headers = ["STEP", "OF THE TIME", "USUAL", "95 %", "PER RUN", "FAILED TRIES"];
     const rows = steps.map((step) => [

@@ -6,7 +6,11 @@ import type {
   MoveOutcome,
 } from "#core/api-types/releases";
 import { type CommandRun, changingCommand, withAction, withRequestTimeout } from "../../command.ts";
-import { describeFailure, isTemporary, OperatorError } from "../../operator/operator-error.ts";
+import {
+  describeFailure,
+  isTemporaryFailure,
+  OperatorError,
+} from "../../operator/operator-error.ts";
 import { formatInvocationCount } from "../invocations/invocation-actions.ts";
 import { chooseRelease, DEPLOYMENT_ARGUMENT, releasePath } from "./read-releases.ts";
 
@@ -93,7 +97,7 @@ function unfinished(error: unknown, id: string, done: readonly InvocationMove[])
     ". If the node has stopped, some invocations may be left paused: " +
     `\`stet releases move-back ${id} --dry-run\` lists them, and --resume-paused moves them`;
   const text = [message, ...countOutcomes(done)].join("\n");
-  const advice = `Repeat the command to go on${isTemporary(error) ? paused : ""}`;
+  const advice = `Repeat the command to go on${isTemporaryFailure(error) ? paused : ""}`;
   return new OperatorError(code as OperatorError["code"], text, { exitCode, advice });
 }
 

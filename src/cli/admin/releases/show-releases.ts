@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { ReleaseFigures, ReleaseReply } from "#core/api-types/releases";
+import type { ReleaseReply, ReleaseStats } from "#core/api-types/releases";
 import { listNames } from "#core/cluster-status/index";
 import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
 import { chooseAnyRelease, DEPLOYMENT_ARGUMENT, readReleases } from "./read-releases.ts";
@@ -71,7 +71,7 @@ export function printRelease(run: CommandRun, release: ReleaseReply): string {
  * prints the statistics that Stet based its decision on.
  */
 export function printReleaseStats(run: CommandRun, { figures, history }: ReleaseReply): string {
-  const all: readonly ReleaseFigures[] = figures ?? [history.at(-1)?.figures ?? []].flat();
+  const all: readonly ReleaseStats[] = figures ?? [history.at(-1)?.figures ?? []].flat();
   if (all.length === 0) return "";
   const rows = all.flatMap((each) =>
     (["new", "old"] as const).map((side) => {

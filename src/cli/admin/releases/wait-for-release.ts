@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { formatDuration } from "#base/duration";
 import type { ReleaseChangeReply, ReleaseReply } from "#core/api-types/releases";
 import { adminCommand, type CommandRun, withAction } from "../../command.ts";
-import { isTemporary, OperatorError, usageError } from "../../operator/operator-error.ts";
+import { isTemporaryFailure, OperatorError, usageError } from "../../operator/operator-error.ts";
 import { parseTimeoutMs } from "../../operator/operator-values.ts";
 import { adviceAfterRollback } from "./change-release.ts";
 import {
@@ -71,7 +71,7 @@ async function follow(run: CommandRun, timeoutMs: number): Promise<ReleaseReply>
       showProgress(state, `. Waits for: ${release.waits_for}`);
       if (isLastPoll) throw stillRunning(`${state} after ${formatDuration(timeoutMs)}`);
     } catch (error) {
-      if (isLastPoll || !isTemporary(error)) throw error;
+      if (isLastPoll || !isTemporaryFailure(error)) throw error;
       showProgress("The node does not answer, trying again", `: ${(error as Error).message}`);
     }
     await environment.pause(Math.min(POLL_MS, Math.max(endMs - environment.monotonicMs(), 0)));

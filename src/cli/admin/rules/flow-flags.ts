@@ -117,19 +117,19 @@ export function readFlowFlags(options: { readonly unset?: readonly string[] }): 
   for (const name of options.unset?.flatMap((names) => names.split(",")) ?? []) {
     const field = fieldNamed(name.trim());
     if (changes.get(field) != null) {
-      throw usageError(`${flagOf(field)} and --unset ${name} exclude each other`);
+      throw usageError(`${flowFlagNameOf(field)} and --unset ${name} exclude each other`);
     }
     changes.set(field, null);
   }
   return Object.fromEntries(changes);
 }
 
-export function flagOf(field: FlowField): string {
+export function flowFlagNameOf(field: FlowField): string {
   return `--${FLAGS[field].name}`;
 }
 
 /** Describes limits by their option names: `rate 500/1m and 10/1s, weight 3`. */
-export function describeFlow(settings: FlowSettings): string {
+export function describeFlowSettings(settings: FlowSettings): string {
   return FLOW_FIELDS.filter((field) => settings[field] !== undefined)
     .map((field) => `${FLAGS[field].name} ${[settings[field]].flat().join(" and ")}`)
     .join(", ");

@@ -2,13 +2,13 @@
 import type { Command } from "commander";
 import { stringify as printToml } from "smol-toml";
 import { urlPath } from "#base/url-path";
-import type { SetChange } from "#core/api-types/schedules";
+import type { DeclaredSetChange } from "#core/api-types/schedules";
 import { adminCommand, withAction } from "../../command.ts";
 import { notFound } from "../../operator/operator-error.ts";
 import {
   type ApplyOptions,
   applyFile,
-  applyingCommand,
+  createApplyCommand,
   type DeclaredSetKind,
 } from "../declared-sets.ts";
 import { flowSettingsOf, type RuleRow, readRules } from "./read-rules.ts";
@@ -16,12 +16,12 @@ import { flowSettingsOf, type RuleRow, readRules } from "./read-rules.ts";
 const RULES: DeclaredSetKind = { noun: "rule", key: "pattern" };
 
 interface AppliedRules {
-  readonly changes: readonly SetChange[];
+  readonly changes: readonly DeclaredSetChange[];
   readonly warnings?: readonly string[];
 }
 
 export function applyCommand(): Command {
-  return withAction<ApplyOptions>(applyingCommand(RULES), async (run) => {
+  return withAction<ApplyOptions>(createApplyCommand(RULES), async (run) => {
     let warnings: readonly string[] = [];
     await applyFile(run, RULES, async (set, body) => {
       const query = { dry_run: run.options.dryRun, replace: run.options.replace };

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
-import type { LevelUse, LimitUsage, QuotaUsage } from "#core/api-types/limit-usage";
+import type { LimitPathUsage, LimitUsage, QuotaUsage } from "#core/api-types/limit-usage";
 import { unhashPath } from "#core/model/flow/rule-pattern";
 import { watchedCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
-import { printHolders } from "./print-holders.ts";
+import { printSlotHolders } from "./print-holders.ts";
 
 const HOLDERS_SHOWN = 5;
 
@@ -43,7 +43,7 @@ export function usageCommand(): Command {
             level.amounts.map(describeAmount).join(", ") || undefined,
           ]),
         ),
-        ...printHolders(holders, run),
+        ...printSlotHolders(holders, run),
       ].join("\n"),
     );
     if (shown.some((level) => level.concurrency && level.running > (level.holders?.length ?? 0)))
@@ -57,7 +57,7 @@ export function usageCommand(): Command {
   });
 }
 
-function lackOf({ cause, back_off, resets_at }: LevelUse): string | undefined {
+function lackOf({ cause, back_off, resets_at }: LimitPathUsage): string | undefined {
   const lack = back_off === null ? (cause ?? undefined) : "back-off";
   return resets_at ? `${lack === "budget" ? "" : `${lack}, `}budget until ${resets_at}` : lack;
 }

@@ -16,7 +16,12 @@ import {
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import type { TableCell } from "../../operator/table.ts";
-import { describeFlow, flagOf, readFlowFlags, withFlowFlags } from "./flow-flags.ts";
+import {
+  describeFlowSettings,
+  flowFlagNameOf,
+  readFlowFlags,
+  withFlowFlags,
+} from "./flow-flags.ts";
 import { flowSettingsOf, type RuleDefinition, type RuleRow, readRules } from "./read-rules.ts";
 import { applyCommand, exportCommand } from "./rule-files.ts";
 import { usageCommand } from "./rule-usage.ts";
@@ -43,7 +48,7 @@ function listCommand(): Command {
   return withAction<{ readonly extra?: true }>(command, async (run) => {
     const { rules } = await readRules(run.client);
     const isExtra = run.options.extra === true;
-    const hasFlow = rules.some((rule) => describeFlow(rule) !== "");
+    const hasFlow = rules.some((rule) => describeFlowSettings(rule) !== "");
     const hasSets = rules.some(({ set }) => set !== undefined);
     const columns: readonly (readonly [string, boolean, (rule: RuleRow) => TableCell])[] = [
       ["PATTERN", true, (rule) => rule.pattern],
@@ -53,7 +58,7 @@ function listCommand(): Command {
       ["VERSION", isExtra, (rule) => rule.version],
       ["LAST MODIFIED", isExtra, (rule) => run.times.at(rule.last_modified)],
       ["SET", isExtra && hasSets, (rule) => rule.set],
-      ["OTHER LIMITS", hasFlow, (rule) => describeFlow(rule) || undefined],
+      ["OTHER LIMITS", hasFlow, (rule) => describeFlowSettings(rule) || undefined],
     ];
     const shown = columns.filter(([, isShown]) => isShown);
     run.report({ rules }, () =>
@@ -137,7 +142,7 @@ async function findLoss({ client }: CommandRun, rule: RuleDefinition): Promise<s
   if (replaced === undefined || rule.disabled) return undefined;
   const lost = Object.entries(flowSettingsOf(replaced)).filter(([field]) => !(field in rule));
   if (lost.length === 0) return undefined;
-  const what = describeFlow(Object.fromEntries(lost));
+  const what = describeFlowSettings(Object.fromEntries(lost));
   const rules = `For ${rule.pattern}, this rule replaces ${replaced.pattern}`;
   return `${rules}, and does not inherit: ${what}`;
 }
@@ -229,7 +234,7 @@ function withChanges(
     return { ...rule, ...checkFlowSettings(settings, rule) };
   } catch (error) {
     if (!(error instanceof FlowSettingError)) throw error;
-    throw usageError(`${flagOf(error.field)}: ${error.message}`);
+    throw usageError(`${flowFlagNameOf(error.field)}: ${error.message}`);
   }
 }
 
@@ -246,7 +251,7 @@ function limitOf({ concurrency }: RuleDefinition): string {
 }
 
 function sentenceOf(rule: RuleDefinition): string {
-  const flow = describeFlow(rule);
+  const flow = describeFlowSettings(rule);
   const unlimited = flow === "" ? "any number of calls" : "";
   const many = rule.concurrency === undefined ? unlimited : `${rule.concurrency} at a time`;
   const parts = [many, flow, rule.disabled ? "switched off" : ""];

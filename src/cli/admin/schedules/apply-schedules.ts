@@ -2,14 +2,14 @@
 
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { AppliedSet, SetChange } from "#core/api-types/schedules";
+import type { ApplyDeclaredSetReply, DeclaredSetChange } from "#core/api-types/schedules";
 import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
 import { type CommandRun, withAction } from "../../command.ts";
 import { EXIT_SERVER, OperatorError } from "../../operator/operator-error.ts";
 import {
   type ApplyOptions,
   applyFile,
-  applyingCommand,
+  createApplyCommand,
   type DeclaredSetKind,
   type SetDeclaration,
 } from "../declared-sets.ts";
@@ -27,7 +27,7 @@ const PROGRESS = /\{"done":(\d+),"of":(\d+)\}/;
 const LINES_TYPE = "application/x-ndjson, application/json";
 
 export function applyCommand(): Command {
-  const command = applyingCommand(SCHEDULES).option(
+  const command = createApplyCommand(SCHEDULES).option(
     "--force",
     "also if a handler is not registered yet",
   );
@@ -40,7 +40,7 @@ async function apply(
   { client, options, terminal }: CommandRun<Options>,
   set: string,
   body: SetDeclaration,
-): Promise<readonly SetChange[]> {
+): Promise<readonly DeclaredSetChange[]> {
   const { dryRun, force, replace } = options;
   const onPiece = (piece: Buffer): void => {
     const [, done, all] = PROGRESS.exec(piece.toString()) ?? [];
@@ -61,9 +61,9 @@ async function apply(
 }
 
 /** @throws OperatorError if the last line reports a failure, or is missing */
-function changesOf(answer: string): readonly SetChange[] {
+function changesOf(answer: string): readonly DeclaredSetChange[] {
   const last = answer.trim().split("\n").at(-1) ?? "";
-  const said = JSON.parse(last || "{}") as AppliedSet;
+  const said = JSON.parse(last || "{}") as ApplyDeclaredSetReply;
   if ("changes" in said) return said.changes;
   const { code, message } =
     "error" in said

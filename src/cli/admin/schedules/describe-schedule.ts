@@ -1,9 +1,9 @@
 /** Formats schedules for display. */
-import { layOutJson, printJson } from "#base/json-text";
+import { printJson, reformatJson } from "#base/json-text";
 import type { ScheduleReply } from "#core/api-types/schedules";
 import type { CommandRun } from "../../command.ts";
 import { renderTable } from "../../operator/table.ts";
-import { inScope } from "../scope-option.ts";
+import { appendScopeToName } from "../scope-option.ts";
 
 type Printer = Pick<CommandRun, "times" | "options">;
 
@@ -13,7 +13,7 @@ export function listSchedules(schedules: readonly ScheduleReply[], { times }: Pr
     ["NAME", "CALLS", "WHEN", "NEXT", "LAST", "STATE"],
     schedules.map(({ name, definition, when, next, results: [last], sentence, state }) => [
       name,
-      inScope(definition.call, definition.scope),
+      appendScopeToName(definition.call, definition.scope),
       when,
       times.at(next ?? undefined),
       last && `${last.outcome} ${times.at(last.at)}`,
@@ -79,5 +79,5 @@ function onClock(time: string, timeZone: string, hasWeekday = false): string {
 }
 
 function printed(value: unknown): string {
-  return typeof value === "string" ? value : layOutJson(printJson(value));
+  return typeof value === "string" ? value : reformatJson(printJson(value));
 }

@@ -7,7 +7,7 @@ const PAGE = 1_000;
 /**
  * Reads or changes one schedule. The schedule's input stays unparsed, so that it is not altered.
  */
-export function callSchedule(
+export function sendScheduleRequest(
   client: AdminClient,
   path: string,
   request: AdminRequest = {},

@@ -18,7 +18,7 @@ import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { applyCommand } from "./apply-schedules.ts";
 import { describeSchedule, describeTimes, listSchedules } from "./describe-schedule.ts";
-import { callSchedule, readSchedules, SCHEDULES_PATH } from "./read-schedules.ts";
+import { readSchedules, SCHEDULES_PATH, sendScheduleRequest } from "./read-schedules.ts";
 
 /** Maximum number of schedule names in a message. */
 const SHOWN_MAX = 10;
@@ -116,7 +116,7 @@ function putCommand(name: "create" | "change"): Command {
     const calls = requested["call"] === undefined ? "" : `, which calls ${requested["call"]}`;
     await run.confirmHere(`${isNew ? "Create" : "Change"} the schedule ${given}${calls}.`);
     const schedule = isNew
-      ? await callSchedule(run.client, SCHEDULES_PATH, {
+      ? await sendScheduleRequest(run.client, SCHEDULES_PATH, {
           method: "POST",
           query,
           body: { name: given, ...requested },
@@ -151,14 +151,14 @@ async function change(
 ): Promise<ScheduleReply> {
   const given = Object.entries(requested).filter(([, value]) => value !== "");
   const taken = Object.keys(requested).filter((field) => requested[field] === "");
-  const { definition, revision } = await callSchedule(client, pathOf(name));
+  const { definition, revision } = await sendScheduleRequest(client, pathOf(name));
   const replaced = EXCLUSIVE.filter((fields) => fields.some((field) => field in requested)).flat();
   // An offset applies only to `--every`, so drop it when the schedule changes to other times.
   if ("cron" in requested || "at" in requested) replaced.push("offset");
   const before = Object.entries(definition).filter(
     ([field]) => !taken.includes(field) && !replaced.includes(field),
   );
-  return callSchedule(client, pathOf(name), {
+  return sendScheduleRequest(client, pathOf(name), {
     method: "PUT",
     query: { revision, force: options.force },
     body: Object.fromEntries([...before, ...given]),
@@ -223,7 +223,7 @@ function listCommand(): Command {
 function showCommand(): Command {
   const command = adminCommand("show", "show a schedule with its last results").argument("<name>");
   return withAction(command, async (run) => {
-    const schedule = await callSchedule(run.client, pathOf(run.parameters[0] ?? ""));
+    const schedule = await sendScheduleRequest(run.client, pathOf(run.parameters[0] ?? ""));
     run.report(schedule, () => describeSchedule(schedule, run));
   });
 }
@@ -249,7 +249,7 @@ function pauseCommand(verb: "pause" | "resume", description: string): Command {
       await pauseMany(run, verb);
       return 0;
     }
-    const schedule = await callSchedule(run.client, `${pathOf(name)}/${verb}`, {
+    const schedule = await sendScheduleRequest(run.client, `${pathOf(name)}/${verb}`, {
       method: "POST",
     });
     run.report(schedule, () => `${schedule.name}: ${schedule.sentence}`);
@@ -302,7 +302,7 @@ function backfillCommand(): Command {
     const { start, end, every } = run.options;
     const [name = ""] = run.parameters;
     await run.confirmHere(`Call ${name} for each time from ${start} to ${end ?? "now"}.`);
-    const schedule = await callSchedule(run.client, `${pathOf(name)}/backfill`, {
+    const schedule = await sendScheduleRequest(run.client, `${pathOf(name)}/backfill`, {
       method: "POST",
       body: { start, end, every },
     });
@@ -316,7 +316,7 @@ function deleteCommand(): Command {
   );
   return withAction(command, async (run) => {
     const [name = ""] = run.parameters;
-    const schedule = await callSchedule(run.client, pathOf(name));
+    const schedule = await sendScheduleRequest(run.client, pathOf(name));
     await run.confirm(`${name} calls ${schedule.definition.call}, ${schedule.when}.`);
     await run.client.call(pathOf(name), { method: "DELETE" });
     run.report({ name }, `${name} is deleted`);

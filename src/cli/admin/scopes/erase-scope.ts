@@ -6,18 +6,22 @@ import type { Command } from "commander";
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
 import { type CommandRun, changingCommand, withAction } from "../../command.ts";
-import { EXIT_FORBIDDEN, isTemporary, OperatorError } from "../../operator/operator-error.ts";
+import {
+  EXIT_FORBIDDEN,
+  isTemporaryFailure,
+  OperatorError,
+} from "../../operator/operator-error.ts";
 import type { AdminRequest } from "../admin-client.ts";
 import { SCHEDULES_PATH } from "../schedules/read-schedules.ts";
 import { checkScope } from "../scope-option.ts";
 import {
   countScope,
-  fromScope,
-  hasLimitedToken,
+  fromScopeSql,
+  hasRestrictedToken,
   isScopeEmpty,
   printCounts,
   type ScopeCounts,
-  schedulesOf,
+  schedulesInScope,
 } from "./scope-data.ts";
 
 /**
@@ -56,7 +60,7 @@ export function eraseScopeCommand(): Command {
   return withAction(command, async (run) => {
     const { client } = run;
     const scope = checkScope(run.parameters[0] ?? "");
-    if (await hasLimitedToken(client)) {
+    if (await hasRestrictedToken(client)) {
       const text = "This token has limits, so it may not see all data of the scope";
       const advice = "Use a token with the role admin and without limits";
       throw new OperatorError("ROLE_INSUFFICIENT", text, { exitCode: EXIT_FORBIDDEN, advice });
@@ -116,7 +120,7 @@ class Erasure {
    * data.
    */
   async remove(counts: ScopeCounts): Promise<void> {
-    for await (const page of schedulesOf(this.#run.client, this.#scope)) {
+    for await (const page of schedulesInScope(this.#run.client, this.#scope)) {
       await forEachLimited(page, CONCURRENCY, ({ name }) =>
         this.#send(SCHEDULES_PATH + urlPath`/${name}`, { method: "DELETE" }),
       );
@@ -130,7 +134,7 @@ class Erasure {
     // without a run.
     await this.#clear("sys_promise", { clear_promises: true });
     if (counts.streams === 0) return;
-    const query = `SELECT stream ${fromScope("sys_streams", this.#scope)}`;
+    const query = `SELECT stream ${fromScopeSql("sys_streams", this.#scope)}`;
     await this.#drain<{ readonly stream: string }>("streams", query, (rows) =>
       forEachLimited(rows, CONCURRENCY, ({ stream }) =>
         this.#send(urlPath`/stet/streams/by-name/${stream}`, { method: "DELETE" }),
@@ -139,7 +143,8 @@ class Erasure {
   }
 
   #change(verb: "kill" | "purge", condition: string): Promise<void> {
-    const query = `SELECT id ${fromScope("sys_invocation_status", this.#scope)} AND ${condition}`;
+    const query =
+      `SELECT id ${fromScopeSql("sys_invocation_status", this.#scope)} ` + `AND ${condition}`;
     return this.#drain<{ readonly id: string }>(`invocations to ${verb}`, query, async (rows) => {
       const path = urlPath`/internal/invocations_batch_operations/${verb}`;
       const body = { invocation_ids: rows.map(({ id }) => id) };
@@ -149,7 +154,7 @@ class Erasure {
   }
 
   #clear(table: "state" | "sys_promise", more: object): Promise<void> {
-    const query = `SELECT service_name, service_key ${fromScope(table, this.#scope)}`;
+    const query = `SELECT service_name, service_key ${fromScopeSql(table, this.#scope)}`;
     const what = table === "state" ? "objects with state" : "workflows with promises";
     return this.#drain<ObjectRow>(what, query, (rows) =>
       forEachLimited(rows, CONCURRENCY, ({ service_name: service, service_key: key }) => {
@@ -190,7 +195,7 @@ class Erasure {
       await this.#run.client.call(path, request);
     } catch (error) {
       const { exitCode, message } = error as OperatorError;
-      if (exitCode === EXIT_FORBIDDEN || isTemporary(error)) throw error;
+      if (exitCode === EXIT_FORBIDDEN || isTemporaryFailure(error)) throw error;
       this.#noteRefusal(message);
     }
   }

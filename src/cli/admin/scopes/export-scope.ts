@@ -1,6 +1,6 @@
 /** `stet scopes export`: writes all data of a scope as JSON lines. */
 import type { Command } from "commander";
-import { layOutJson, printJson } from "#base/json-text";
+import { printJson, reformatJson } from "#base/json-text";
 import type { PayloadPage } from "#core/api-types/views";
 import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import { notFound, OperatorError } from "../../operator/operator-error.ts";
@@ -9,7 +9,13 @@ import { RowSplitter } from "../row-splitter.ts";
 import { checkScope } from "../scope-option.ts";
 import { sqlLiteral, sqlOneOf } from "../sql-text.ts";
 import { ExportFile } from "./export-file.ts";
-import { fromScope, hasLimitedToken, hasStreams, printCounts, schedulesOf } from "./scope-data.ts";
+import {
+  clusterSupportsStreams,
+  fromScopeSql,
+  hasRestrictedToken,
+  printCounts,
+  schedulesInScope,
+} from "./scope-data.ts";
 
 /** The admin API returns the payloads of at most this many invocations per request. */
 const INVOCATIONS_AT_ONCE = 100;
@@ -32,7 +38,7 @@ export function exportScopeCommand(): Command {
     // Fail early if the token's role may not read payloads: the node refuses this empty query for
     // such a role.
     await run.client.query("SELECT value FROM state LIMIT 0");
-    const isLimited = await hasLimitedToken(run.client);
+    const isLimited = await hasRestrictedToken(run.client);
     const file = new ExportFile(path, run.options.force === true);
     try {
       await new ScopeExport(run, scope, file).write();
@@ -63,18 +69,18 @@ class ScopeExport {
 
   async write(): Promise<void> {
     const { client } = this.#run;
-    const all = (table: string) => `SELECT * ${fromScope(table, this.#scope)}`;
+    const all = (table: string) => `SELECT * ${fromScopeSql(table, this.#scope)}`;
     await this.#copy("state", all("state"));
     await this.#copy("promise", all("sys_promise"));
-    if (await hasStreams(client, this.#scope)) {
+    if (await clusterSupportsStreams(client, this.#scope)) {
       await this.#copy("stream", all("sys_streams"));
       await this.#copy("stream_message", all("sys_stream_messages"));
     }
-    for await (const page of schedulesOf(client, this.#scope)) {
+    for await (const page of schedulesInScope(client, this.#scope)) {
       for (const schedule of page) this.#addValue("schedule", schedule);
     }
     for (let after: string | undefined = ""; after !== undefined; ) {
-      const from = fromScope("sys_invocation_status", this.#scope);
+      const from = fromScopeSql("sys_invocation_status", this.#scope);
       const rows: readonly { readonly id: string }[] = await client.rows(
         `SELECT id ${from} AND id > ${sqlLiteral(after)} ORDER BY id LIMIT ${IDS_AT_ONCE}`,
       );
@@ -115,7 +121,7 @@ class ScopeExport {
   }
 
   #addValue(kind: string, value: unknown): void {
-    this.#add(kind, Buffer.from(layOutJson(printJson(value))));
+    this.#add(kind, Buffer.from(reformatJson(printJson(value))));
   }
 
   #add(kind: string, row: Buffer): void {

@@ -15,24 +15,24 @@ export type ScopeCounts = Readonly<
 const SCHEDULES_AT_ONCE = 1_000;
 
 /** Returns the FROM and WHERE clauses that select a scope's rows in a table. */
-export function fromScope(table: string, scope: string): string {
+export function fromScopeSql(table: string, scope: string): string {
   return `FROM ${table} WHERE scope = ${sqlLiteral(scope)}`;
 }
 
 export async function countScope(client: AdminClient, scope: string): Promise<ScopeCounts> {
   const count = async (table: string): Promise<number> => {
-    const query = `SELECT count(*) AS count ${fromScope(table, scope)}`;
+    const query = `SELECT count(*) AS count ${fromScopeSql(table, scope)}`;
     const [row] = await client.rows<{ readonly count: number }>(query);
     return row?.count ?? 0;
   };
   let schedules = 0;
-  for await (const page of schedulesOf(client, scope)) schedules += page.length;
+  for await (const page of schedulesInScope(client, scope)) schedules += page.length;
   return {
     schedules,
     invocations: await count("sys_invocation_status"),
     state_values: await count("state"),
     promises: await count("sys_promise"),
-    streams: (await hasStreams(client, scope)) ? await count("sys_streams") : 0,
+    streams: (await clusterSupportsStreams(client, scope)) ? await count("sys_streams") : 0,
   };
 }
 
@@ -49,7 +49,7 @@ export function printCounts(
 }
 
 /** Yields the schedules whose calls have the scope, page by page. */
-export async function* schedulesOf(
+export async function* schedulesInScope(
   client: AdminClient,
   scope: string,
 ): AsyncIterable<readonly ScheduleReply[]> {
@@ -68,7 +68,7 @@ export async function* schedulesOf(
  * Whether the cluster supports streams. Returns false until the upgrade to a version with streams
  * has finished.
  */
-export async function hasStreams(client: AdminClient, scope: string): Promise<boolean> {
+export async function clusterSupportsStreams(client: AdminClient, scope: string): Promise<boolean> {
   try {
     await client.call("/stet/streams", { query: { scope, limit: 1 } });
     return true;
@@ -82,7 +82,7 @@ export async function hasStreams(client: AdminClient, scope: string): Promise<bo
  * Whether the access token is restricted. SQL silently omits the rows that such a token may not
  * see, so this requests the list of bulk operations, which the server refuses to restricted tokens.
  */
-export async function hasLimitedToken(client: AdminClient): Promise<boolean> {
+export async function hasRestrictedToken(client: AdminClient): Promise<boolean> {
   try {
     await client.call(OPERATIONS_PATH);
     return false;

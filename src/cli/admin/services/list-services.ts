@@ -1,9 +1,9 @@
 import type { Command } from "commander";
-import { printReports } from "#core/api-types/registry";
+import { formatMetadataReports } from "#core/api-types/registry";
 import { watchedCommand, withAction } from "../../command.ts";
 import {
   deploymentAddressOf,
-  handlerRows,
+  handlerTableRows,
   readDeployment,
   readDeployments,
   readService,
@@ -71,7 +71,7 @@ export function describeServiceCommand(): Command {
     const older = others.filter(({ own }) => own.revision <= service.revision);
     const newer = others.filter(({ own }) => own.revision > service.revision);
     const lists = { older_deployments: older, newer_deployments: newer };
-    const { inForce, warnings } = printReports([service]);
+    const { inForce, warnings } = formatMetadataReports([service]);
     run.report({ ...service, deployment, ...lists }, () => {
       const fields = [
         ["type", serviceKindOf(service)],
@@ -95,7 +95,7 @@ export function describeServiceCommand(): Command {
       return [
         run.table([service.name, ""], known),
         "",
-        run.table(["HANDLER", "INPUT", "OUTPUT"], handlerRows(service)),
+        run.table(["HANDLER", "INPUT", "OUTPUT"], handlerTableRows(service)),
         ...(inForce.length === 0 ? [] : ["", ...inForce]),
         ...(rows.length === 0 ? [] : ["", run.table(["REVISION", "OLDER DEPLOYMENT", ""], rows)]),
       ].join("\n");

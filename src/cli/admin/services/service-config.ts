@@ -2,7 +2,7 @@ import { Argument, type Command, Option } from "commander";
 import { parse as parseToml, stringify as printToml } from "smol-toml";
 import { urlPath } from "#base/url-path";
 import type { ExpiryForecast } from "#core/api-types/expiry";
-import { printReports, type ServiceReply } from "#core/api-types/registry";
+import { formatMetadataReports, type ServiceReply } from "#core/api-types/registry";
 import { POLICY_FIELDS } from "#core/model/flow/flow-metadata";
 import { SERVICE_SETTINGS } from "#core/model/index";
 import { PERSISTENT_SETTINGS } from "#core/model/services/object-settings";
@@ -17,7 +17,7 @@ import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { editText } from "../editor.ts";
 import { readService } from "../registry.ts";
-import { forecastExpiry, noteLastingSettings } from "./service-expiry.ts";
+import { forecastExpiry, noteOverridingSettings } from "./service-expiry.ts";
 
 /** Read-only settings, which only the deployment sets. */
 const SHOWN_ONLY: readonly (readonly [name: string, description: string])[] = [
@@ -55,7 +55,7 @@ export function serviceConfigCommands(): Command {
       run.report({ name: service.name, ...picked }, () =>
         run.table(["SETTING", "VALUE", "WHAT IT IS"], rows),
       );
-      noteLastingSettings(run, service);
+      noteOverridingSettings(run, service);
     }),
     withAction(edit, async (run) => {
       const service = await readService(run.client, run.parameters[0] ?? "");
@@ -130,9 +130,9 @@ async function applyChanges(
     throw new OperatorError("UPGRADE_UNFINISHED", text);
   }
   run.report(changed, `${service.name} is changed`);
-  const { inForce, warnings } = printReports([changed]);
+  const { inForce, warnings } = formatMetadataReports([changed]);
   for (const line of [...inForce, ...warnings]) run.note(line);
-  noteLastingSettings(run, changed);
+  noteOverridingSettings(run, changed);
   return 0;
 }
 

@@ -1,6 +1,6 @@
 /** Forecasts and notes that commands print about expiring objects. */
 import type { Command } from "commander";
-import { isSegment, urlPath } from "#base/url-path";
+import { isSafePathSegment, urlPath } from "#base/url-path";
 import { describeForecast, type ExpiryForecast, finishForecast } from "#core/api-types/expiry";
 import type { ServiceReply } from "#core/api-types/registry";
 import type { ObjectView } from "#core/api-types/views";
@@ -22,7 +22,7 @@ export function serviceExpiryCommand(): Command {
     const forecast = await countOn(run, first);
     run.report(forecast, () => describeForecast(forecast));
     if (forecast.is_walking) run.note(WALKING);
-    noteLastingSettings(run, service);
+    noteOverridingSettings(run, service);
   });
 }
 
@@ -66,7 +66,7 @@ export async function forecastExpiry(
  * Prints a note for each setting that overrides the service's metadata. The service reports only
  * those settings that an operator has set.
  */
-export function noteLastingSettings(run: CommandRun, service: ServiceReply): void {
+export function noteOverridingSettings(run: CommandRun, service: ServiceReply): void {
   for (const name of PERSISTENT_SETTINGS) {
     if (typeof service[name] !== "string") continue;
     run.note(
@@ -87,7 +87,7 @@ export async function noteExpiry(
   { service, key, scope }: Record<"service" | "key", string> & { scope?: string | undefined },
 ): Promise<void> {
   // Skip keys such as `..`, which cannot be part of the request's URL path.
-  if (!isSegment(key) || !configuresExpiry(await readService(run.client, service))) return;
+  if (!isSafePathSegment(key) || !configuresExpiry(await readService(run.client, service))) return;
   const query = { preview: 0, ...(scope !== undefined && { scope }) };
   const path = urlPath`/stet/objects/${service}/${key}`;
   const { expiry, as_of } = await run.client.call<ObjectView>(path, { query });

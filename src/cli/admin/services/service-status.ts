@@ -1,15 +1,15 @@
 import { type Command, Option } from "commander";
 import type { Summary } from "#core/api-types/lists";
 import type { ServiceReply } from "#core/api-types/registry";
-import { UNFINISHED } from "#core/filter-words/index";
+import { UNFINISHED_STATES } from "#core/filter-words/index";
 import { instanceOf } from "#core/model/index";
 import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "../invocations/invocation-row.ts";
 import {
   explainInvocations,
-  findHolderStates,
-  findHolders,
+  findLockHolderStates,
+  findLockHolders,
   stateOfStatus,
 } from "../invocations/reasons.ts";
 import { readService, readServices, serviceKindOf } from "../registry.ts";
@@ -64,7 +64,7 @@ async function showStatus(run: CommandRun<StatusOptions>): Promise<0> {
   ]);
   const [explained, holders] = await Promise.all([
     explainInvocations(recent, run),
-    findHolders(keys, client),
+    findLockHolders(keys, client),
   ]);
   const held = keys.map((row) => ({
     ...row,
@@ -74,7 +74,10 @@ async function showStatus(run: CommandRun<StatusOptions>): Promise<0> {
   // Take the counts for the printed table from the server's summary. SQL reports an invocation as
   // running until it is suspended, even while it only waits.
   const summary = options.json === true ? undefined : await client.find<Summary>("/stet/summary");
-  const stateOf = await findHolderStates(run, summary === undefined ? [] : [...holders.values()]);
+  const stateOf = await findLockHolderStates(
+    run,
+    summary === undefined ? [] : [...holders.values()],
+  );
   run.report({ services: withCounts(services, counts), keys: held, invocations }, () => {
     const parts = [printCounts(run, services, counts, summary)];
     if (keys.length > 0) {
@@ -150,13 +153,13 @@ function printCounts(
       return [
         `${service.name}/${handler}`,
         serviceKindOf(service),
-        ...UNFINISHED.map((state) => (known ? known.counts[state] : countOf(own, state))),
+        ...UNFINISHED_STATES.map((state) => (known ? known.counts[state] : countOf(own, state))),
         times.since(oldest?.since),
         oldest?.oldest,
       ];
     }),
   );
-  const headers = UNFINISHED.map((state) => state.toUpperCase());
+  const headers = UNFINISHED_STATES.map((state) => state.toUpperCase());
   return table(["HANDLER", "TYPE", ...headers, "FOR", "OLDEST"], rows);
 }
 

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import {
-  describeIncomplete,
+  explainIncompleteList,
   type ListedObject,
   type ObjectListWithFields,
 } from "#core/api-types/object-lists";
@@ -10,7 +10,7 @@ import { parseConditions } from "#core/model/services/object-filters";
 import { watchedCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
-import { type ScopeOptions, scopeChoiceOf, withScope } from "../scope-option.ts";
+import { type ScopeOptions, scopeChoiceOf, withScopeOptions } from "../scope-option.ts";
 
 interface ListOptions extends ScopeOptions {
   readonly where?: readonly string[];
@@ -33,7 +33,7 @@ export function listObjectsCommand(): Command {
     .option("--sort <field>", "a field or key; with - before it, descending")
     .option("--limit <count>", "objects at most", "50")
     .option("--cursor <cursor>", "continue where an earlier list has ended");
-  return withAction<ListOptions>(withScope(command), async (run) => {
+  return withAction<ListOptions>(withScopeOptions(command), async (run) => {
     const { sort, where: words = [] } = run.options;
     const choice = scopeChoiceOf(run);
     const scope = choice === false ? "" : choice;
@@ -59,7 +59,7 @@ export function listObjectsCommand(): Command {
       ...fields.map((name) => JSON.stringify(values[name] ?? null)),
     ]);
     run.report(list, () => run.table(["SCOPE", "KEY", ...fields], rows));
-    const reason = describeIncomplete(list);
+    const reason = explainIncompleteList(list);
     if (reason !== undefined) run.note(reason);
     else if (list.building) run.note("The index is still being built, but this list is complete");
     if (list.cursor !== null) run.note(`For more, raise --limit, or add --cursor ${list.cursor}`);

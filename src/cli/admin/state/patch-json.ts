@@ -1,5 +1,5 @@
 import { applyPatch, type Operation, Pointer } from "rfc6902";
-import { splitList, splitObject } from "#base/json-text";
+import { splitJsonArray, splitJsonObject } from "#base/json-text";
 
 /**
  * A JSON document that is parsed only as deep as a patch reaches. Everything else stays as unparsed
@@ -14,9 +14,9 @@ type Part = string | Part[] | { [name: string]: Part };
  */
 export function patchJson(json: string, patch: string): string {
   const document = open(json);
-  for (const each of splitList(patch)) {
+  for (const each of splitJsonArray(patch)) {
     if (!each.startsWith("{")) throw new Error(`${each} is no operation`);
-    const { op, path, from, value } = Object.fromEntries(splitObject(each));
+    const { op, path, from, value } = Object.fromEntries(splitJsonObject(each));
     const operation = { op: textOf("op", op), path: textOf("path", path), value };
     const pointers = [operation.path, ...(from === undefined ? [] : [textOf("from", from)])];
     for (const pointer of pointers) openParents(document, pointer);
@@ -59,9 +59,9 @@ function openParents(document: Part, pointer: string): void {
 }
 
 function open(json: string): Part {
-  if (json.startsWith("[")) return [...splitList(json)];
+  if (json.startsWith("[")) return [...splitJsonArray(json)];
   if (!json.startsWith("{")) return json;
-  const members = splitObject(json);
+  const members = splitJsonObject(json);
   const names = new Set<string>();
   for (const [name] of members) {
     if (names.has(name)) throw new Error(`"${name}" occurs twice beside what it changes`);
@@ -92,14 +92,14 @@ function requireSame(document: Part, path: string, expected: string | undefined)
 function isSame(left: string, right: string): boolean {
   const kind = left[0];
   if (kind === "{" && right.startsWith("{")) {
-    const [members, others] = [new Map(splitObject(left)), new Map(splitObject(right))];
+    const [members, others] = [new Map(splitJsonObject(left)), new Map(splitJsonObject(right))];
     const isSameMember = ([name, value]: [string, string]): boolean => {
       return isSame(value, others.get(name) ?? "");
     };
     return members.size === others.size && [...members].every(isSameMember);
   }
   if (kind === "[" && right.startsWith("[")) {
-    const [items, others] = [splitList(left), splitList(right)];
+    const [items, others] = [splitJsonArray(left), splitJsonArray(right)];
     return (
       items.length === others.length && items.every((item, i) => isSame(item, others[i] ?? ""))
     );

@@ -3,13 +3,13 @@
  * values.
  */
 import type { Command } from "commander";
-import { layOutJson } from "#base/json-text";
+import { reformatJson } from "#base/json-text";
 import { changingCommand, withAction } from "../../command.ts";
 import type { OperatorError } from "../../operator/operator-error.ts";
 import { readValueArgument } from "../calls/given-payloads.ts";
 import { printPayload } from "../calls/payloads.ts";
 import { shorten } from "../invocations/print-about.ts";
-import { type ScopeOptions, withScope } from "../scope-option.ts";
+import { type ScopeOptions, withScopeOptions } from "../scope-option.ts";
 import {
   objectNameOf,
   parseObjectArguments,
@@ -32,7 +32,7 @@ interface SetOptions extends ScopeOptions {
 }
 
 export function setValueCommand(): Command {
-  const command = withScope(changingCommand("set", "change one value of the state"))
+  const command = withScopeOptions(changingCommand("set", "change one value of the state"))
     .argument("<object>", "Object/key")
     .argument("<name>", "name of the value")
     .argument("[value]", "JSON")
@@ -45,7 +45,7 @@ export function setValueCommand(): Command {
     const target = parseObjectArguments(named);
     const object = objectNameOf(target);
     const value = await readValueArgument({ text, file: options.file });
-    const compact = layOutJson(value.text);
+    const compact = reformatJson(value.text);
     const printOld = (state: StoredState) => {
       const old = state.get(name);
       return old === undefined ? "not set" : printPayload(Buffer.from(old));

@@ -1,14 +1,14 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { PastValue, StateHistory } from "#core/api-types/views";
+import type { PastStateValue, StateHistory } from "#core/api-types/views";
 import { adminCommand, withAction } from "../../command.ts";
 import { findInvocation, INVOCATION_ARGUMENT_HELP } from "../invocations/describe-invocation.ts";
-import { listPage } from "../invocations/list-page.ts";
-import { withScope } from "../scope-option.ts";
+import { fetchInvocationPage } from "../invocations/list-page.ts";
+import { withScopeOptions } from "../scope-option.ts";
 
 /** Maximum bytes shown of each value, in tables and in JSON output. */
 const PREVIEW_BYTES = { table: 1_000, json: 1024 * 1024 } as const;
-const SOURCES: Readonly<Record<PastValue["source"], string>> = {
+const SOURCES: Readonly<Record<PastStateValue["source"], string>> = {
   read: "read by it",
   earlier: "left by",
   later: "read later by",
@@ -21,10 +21,10 @@ export function stateBeforeCommand(): Command {
     "before",
     "show the state of a key before an invocation, and what that made of it",
   ).argument("<id>", INVOCATION_ARGUMENT_HELP);
-  return withAction(withScope(command), async (run) => {
+  return withAction(withScopeOptions(command), async (run) => {
     const { id } = await findInvocation(run);
     // Wait for the SQL index, which the server needs to find the key's other invocations.
-    await listPage(run, { limit: 1 });
+    await fetchInvocationPage(run, { limit: 1 });
     const query = { preview: PREVIEW_BYTES[run.options.json === true ? "json" : "table"] };
     const history = await run.client.call<StateHistory>(urlPath`/stet/invocations/${id}/state`, {
       query,
@@ -51,7 +51,7 @@ export function stateBeforeCommand(): Command {
   });
 }
 
-function print(value: PastValue["value"]): string {
+function print(value: PastStateValue["value"]): string {
   if (value === null) return "(not set)";
   return `${value.is_text ? "" : "hex:"}${value.text}${value.is_whole ? "" : "…"}`;
 }

@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { isJson, layOutJson, printJson } from "#base/json-text";
+import { isJson, printJson, reformatJson } from "#base/json-text";
 import {
   type CommandRun,
   changingCommand,
@@ -12,11 +12,11 @@ import { parseJsonArgument, printPayload } from "../calls/payloads.ts";
 import { editText } from "../editor.ts";
 import {
   adviceOnScopes,
-  inScope,
-  nameScopes,
+  appendScopeToName,
+  formatScopeList,
   type ScopeOptions,
   scopeChoiceOf,
-  withScope,
+  withScopeOptions,
 } from "../scope-option.ts";
 import { noteExpiry } from "../services/service-expiry.ts";
 import { listObjectsCommand } from "./list-objects.ts";
@@ -65,7 +65,7 @@ export function stateCommands(): Command {
 }
 
 function withKey(command: Command): Command {
-  return withScope(command)
+  return withScopeOptions(command)
     .argument("<service>", "name of the object or workflow, or Object/key")
     .argument("[key]", "its key")
     .option("--binary", "show values in base64 instead of as JSON");
@@ -82,7 +82,7 @@ function getCommand(): Command {
     if (stored.size === 0) run.note(await explainEmpty(run));
     if (options.json === true || options.plain === true) {
       const state = stateToJson(stored, options);
-      return void run.report(state, () => layOutJson(printJson(state)));
+      return void run.report(state, () => reformatJson(printJson(state)));
     }
     // Format each value separately, so that a value that is not JSON does not hide the rest.
     const rows = [...stored].flatMap(([name, value]) => {
@@ -101,7 +101,7 @@ function getCommand(): Command {
 async function explainEmpty(run: CommandRun<StateOptions>): Promise<string> {
   const target = parseObjectArguments(run);
   const advice = adviceOnScopes(await findScopesWithState(run.client, target));
-  if (advice === undefined) return inScope("This key has no state", target.scope);
+  if (advice === undefined) return appendScopeToName("This key has no state", target.scope);
   const where = target.scope === undefined ? "outside scopes" : `in the scope ${target.scope}`;
   return `This key has no state ${where}. ${advice}`;
 }
@@ -110,7 +110,7 @@ function editCommand(): Command {
   const command = withForce(withKey(changingCommand("edit", "change the state in an editor")));
   return withAction<StateOptions>(command, async (run) => {
     const before = await readStateForUpdate(run);
-    const shown = layOutJson(printJson(stateToJson(before, run.options)), 2);
+    const shown = reformatJson(printJson(stateToJson(before, run.options)), 2);
     const use = async (text: string): Promise<0> => {
       return change(
         run,
@@ -165,7 +165,9 @@ async function change(
 
 function clearCommand(): Command {
   const command = withForce(
-    withScope(changingCommand("clear", "delete the state of a key, or of all keys of a service")),
+    withScopeOptions(
+      changingCommand("clear", "delete the state of a key, or of all keys of a service"),
+    ),
   ).argument("<query>", "Object or Object/key");
   return withAction<StateOptions>(command, async (run) => {
     const { client, options, parameters } = run;
@@ -180,7 +182,8 @@ function clearCommand(): Command {
       const name = scope === undefined ? parameters[0] : objectNameOf(owners);
       throw notFound(`${name} has no state${where}`, adviceOnScopes(scopes));
     }
-    if (scopes.length > 0) run.note(`Its state in ${nameScopes(scopes)} stays: that needs --scope`);
+    if (scopes.length > 0)
+      run.note(`Its state in ${formatScopeList(scopes)} stays: that needs --scope`);
     const cleared = [...states].map(([each, state]) => ({ key: each, names: [...state.keys()] }));
     const rows = cleared.map((each) => [
       objectNameOf({ ...owners, ...each }),
@@ -197,7 +200,7 @@ function clearCommand(): Command {
       gone.length > NAMED_MAX
         ? `${gone.length} keys of ${service}`
         : gone.map((each) => `${service}/${each.key}`).join(", ");
-    const text = names === "" ? "" : `${inScope(names, scope)}: the state is gone`;
+    const text = names === "" ? "" : `${appendScopeToName(names, scope)}: the state is gone`;
     run.report({ service, scope, cleared: gone }, text);
     return kept.size === 0 ? 0 : 1;
   });
@@ -227,5 +230,5 @@ async function writeMany(
 }
 
 function rowsOf(state: Readonly<Record<string, unknown>>): string[][] {
-  return Object.entries(state).map(([name, value]) => [name, layOutJson(printJson(value))]);
+  return Object.entries(state).map(([name, value]) => [name, reformatJson(printJson(value))]);
 }

@@ -3,7 +3,7 @@
 import { isUtf8 } from "node:buffer";
 import { setTimeout as sleep } from "node:timers/promises";
 import { decodeText } from "#base/decode-text";
-import { type JsonText, layOutJson, readJsonText, splitObject } from "#base/json-text";
+import { type JsonText, readJsonText, reformatJson, splitJsonObject } from "#base/json-text";
 import { urlPath } from "#base/url-path";
 import { stateVersion } from "#core/model/index";
 import type { CommandRun } from "../../command.ts";
@@ -11,10 +11,10 @@ import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { readService } from "../registry.ts";
 import {
-  andScope,
+  andScopeCondition,
+  appendScopeToName,
   findScopes,
-  inScope,
-  nameScopes,
+  formatScopeList,
   type ScopeOptions,
   scopeChoiceOf,
 } from "../scope-option.ts";
@@ -52,7 +52,7 @@ export function findScopesWithState(client: AdminClient, owners: ObjectSelector)
 
 /** Formats an object's name: `Basket/7`, or `Basket/7 in the scope acme`. */
 export function objectNameOf({ service, key, scope }: ObjectSelector): string {
-  return inScope(key === undefined ? service : `${service}/${key}`, scope);
+  return appendScopeToName(key === undefined ? service : `${service}/${key}`, scope);
 }
 
 /**
@@ -65,7 +65,7 @@ export async function readStates(
 ): Promise<ReadonlyMap<string, StoredState>> {
   const rows = await client.rows<StateRow>(
     "SELECT service_key, key, value, key_length FROM state " +
-      `WHERE ${conditionOf(owners)}${andScope(owners.scope ?? false)}`,
+      `WHERE ${conditionOf(owners)}${andScopeCondition(owners.scope ?? false)}`,
     "key",
   );
   const states = new Map<string, Map<string, Uint8Array>>();
@@ -116,7 +116,7 @@ export async function readStateForUpdate(run: StateRun): Promise<StoredState> {
   if (scopes.length === 0) return state;
   throw new OperatorError(
     "USAGE",
-    `${objectNameOf(target)} has state only in ${nameScopes(scopes)}`,
+    `${objectNameOf(target)} has state only in ${formatScopeList(scopes)}`,
     {
       exitCode: 2,
       advice: `Add --scope ${scopes[0]}, or --no-scope to create another object outside all scopes`,
@@ -166,7 +166,7 @@ export function stateFromJson(
     throw usageError("The state has to stay a JSON object: names and their values");
   }
   const state = new Map<string, Uint8Array>();
-  for (const [name, text] of splitObject(json)) {
+  for (const [name, text] of splitJsonObject(json)) {
     if (state.has(name)) throw usageError(`"${name}" occurs twice: leave one value of it`);
     state.set(name, binary === true ? fromBase64(name, text) : bytesOf(text, before.get(name)));
   }
@@ -186,8 +186,8 @@ function fromBase64(name: string, json: string): Uint8Array {
 }
 
 function bytesOf(json: string, before: Uint8Array | undefined): Uint8Array {
-  const text = layOutJson(json);
-  const isSame = before !== undefined && layOutJson(decodeText(before)) === text;
+  const text = reformatJson(json);
+  const isSame = before !== undefined && reformatJson(decodeText(before)) === text;
   return isSame ? before : Buffer.from(text);
 }
 

@@ -1,6 +1,6 @@
 /** `stet streams share`: creates a token that lets a browser read streams or append to them. */
 import type { Command } from "commander";
-import type { SharedStream } from "#core/api-types/access";
+import type { CreatedStreamToken } from "#core/api-types/access";
 import { adminCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 
@@ -30,7 +30,7 @@ export function shareStreamCommand(): Command {
       expires_in: expires,
     };
     const path = "/stet/streams/tokens";
-    const shared = await run.client.call<SharedStream>(path, { method: "POST", body });
+    const shared = await run.client.call<CreatedStreamToken>(path, { method: "POST", body });
     run.report(shared, () => shared.path ?? shared.token);
     const use = prefix ? "Send this token as ?token=" : "Put the address of the ingress in front";
     run.note(`${use}. It is valid until ${shared.expires_at}`);

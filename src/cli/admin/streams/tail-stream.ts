@@ -1,9 +1,9 @@
 /** `stet streams tail`: prints a line for each message, until the stream is closed. */
 import { type Command, Option } from "commander";
 import { plural } from "#base/plural";
-import type { ShownMessage, StreamMessagePage } from "#core/api-types/streams";
+import type { StreamMessagePage, StreamMessageView } from "#core/api-types/streams";
 import { adminCommand, type CommandRun, withAction } from "../../command.ts";
-import { isTemporary, usageError } from "../../operator/operator-error.ts";
+import { isTemporaryFailure, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { pathOfStream, STREAM_ARGUMENT } from "./view-streams.ts";
 
@@ -87,7 +87,7 @@ async function nextPage(run: CommandRun<TailOptions>, offset: string, { signal, 
       return page;
     } catch (error) {
       if (signal.aborted) break;
-      if (!isTemporary(error) || !run.options.follow) throw error;
+      if (!isTemporaryFailure(error) || !run.options.follow) throw error;
       if (failures === 0) run.note(`${(error as Error).message}. Trying again`);
       const pauseMs = Math.min(RETRY_MS.most, RETRY_MS.first * 2 ** failures);
       await Promise.race([happened, run.environment.pause(pauseMs)]);
@@ -108,7 +108,7 @@ function readPage(
   });
 }
 
-function printAsJson(message: ShownMessage, isJson: boolean): string {
+function printAsJson(message: StreamMessageView, isJson: boolean): string {
   return (isJson ? message.text : undefined) ?? JSON.stringify(message);
 }
 
@@ -116,7 +116,7 @@ function printAsJson(message: ShownMessage, isJson: boolean): string {
  * Formats a stream message, or a reset that retracts the last messages. The reset line cannot be
  * mistaken for a message: it is not valid JSON, and only JSON streams have resets.
  */
-function printForPeople({ text, base64, drop }: ShownMessage): string {
+function printForPeople({ text, base64, drop }: StreamMessageView): string {
   if (drop === undefined) return text?.replace(/\r?\n$/, "") ?? `base64:${base64}`;
   return `--- reset: forget the last ${drop} ${plural(drop, "message")} ---`;
 }

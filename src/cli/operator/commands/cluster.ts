@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { StatusNodeReply, StatusReply } from "#cluster";
-import type { PauseView } from "#core/api-types/server";
+import type { ClusterPauseView } from "#core/api-types/server";
 import {
   type ClusterProblems,
   type ClusterView,
@@ -16,7 +16,7 @@ import {
 import { describeBackupStatus, describeOrigin } from "../../backup/describe-backups.ts";
 import { readLocalTime } from "../../backup/point-in-time.ts";
 import { operatorCommand, withAction } from "../../command.ts";
-import { byMachine, renderMachines } from "../machine-rows.ts";
+import { renderMachines, sortNodesByMachine } from "../machine-rows.ts";
 import { formatAge, formatNode, formatNodes } from "../operator-values.ts";
 import { renderPartitions } from "../partition-rows.ts";
 import { renderTable, type TableCell } from "../table.ts";
@@ -86,7 +86,7 @@ function renderStatus(status: ClusterView, isExtra: boolean): string {
   ].join("\n\n");
 }
 
-function renderPause(pause: PauseView | undefined): string[] {
+function renderPause(pause: ClusterPauseView | undefined): string[] {
   return pause === undefined
     ? []
     : [["Paused since the restore:", ...describePause(pause)].join("\n  ")];
@@ -158,7 +158,7 @@ const REPLICA_HEADERS = ["LEADER", "FOLLOWER", "LEARNER"];
  * only the unhealthy nodes, unless `isExtra` is set.
  */
 function renderNodes(nodes: readonly StatusNodeReply[], isExtra: boolean): string[] {
-  const nodeRows = byMachine(nodes.map(nodeRowOf));
+  const nodeRows = sortNodesByMachine(nodes.map(nodeRowOf));
   const machines = renderMachines(nodeRows, REPLICA_HEADERS);
   const isShort = machines.length > 0 && !isExtra;
   const shown = isShort ? nodeRows.filter(({ status }) => status !== HEALTHY_STATUS) : nodeRows;

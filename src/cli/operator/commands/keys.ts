@@ -1,6 +1,6 @@
 import { writeFile } from "node:fs/promises";
 import type { Command } from "commander";
-import type { DestructionReport, EncryptReply, KeyReport } from "#core/api-types/operators";
+import type { EncryptReply, KeyDestructionReport, KeyReport } from "#core/api-types/operators";
 import { commandGroup, operatorCommand, withAction, withConfirmation } from "../../command.ts";
 import { renderTable } from "../table.ts";
 
@@ -118,20 +118,20 @@ function destroyCommand(): Command {
         "back.",
       scope,
     );
-    const reply = await run.cluster.call<DestructionReport>("keys.destroy", { scope });
+    const reply = await run.cluster.call<KeyDestructionReport>("keys.destroy", { scope });
     if (file !== undefined) await writeReceipt(file, reply);
     run.report(reply, () => describeDestroyed(reply, file));
   });
 }
 
-async function writeReceipt(file: string, reply: DestructionReport): Promise<void> {
+async function writeReceipt(file: string, reply: KeyDestructionReport): Promise<void> {
   await writeFile(file, reply.receipt);
   await writeFile(`${file}.sig`, Buffer.from(reply.signature, "base64"));
   await writeFile(`${file}.pem`, reply.publicKey);
 }
 
 function describeDestroyed(
-  { scope, receipt, pendingNodes }: DestructionReport,
+  { scope, receipt, pendingNodes }: KeyDestructionReport,
   file: string | undefined,
 ): string {
   const { not_reached: locations = [] } = JSON.parse(receipt) as {

@@ -1,12 +1,17 @@
 import type { Command } from "commander";
 import type { PartitionReply } from "#cluster";
 import { commandGroup, withAction } from "../../command.ts";
-import { leaderOf, matchOf, modeOf, statusOf } from "../cluster-replies.ts";
-import { withNames } from "../node-names.ts";
+import {
+  findLeaderMember,
+  matchIndexOf,
+  replicaRoleLabel,
+  replicaStatusLabel,
+} from "../cluster-replies.ts";
+import { appendNodeLegend } from "../node-names.ts";
 import { formatNode, formatNodes } from "../operator-values.ts";
-import { lagOf } from "../partition-rows.ts";
+import { replicaApplyLag } from "../partition-rows.ts";
 import { renderTable, type TableCell } from "../table.ts";
-import { namedPartitions, partitionsCommand } from "./partitions.ts";
+import { commandWithPartitionIds, fetchSelectedPartitions } from "./partitions.ts";
 
 /** `stet logs`: each partition has one replicated log. */
 export function logsCommands(): Command {
@@ -21,8 +26,8 @@ function renderLogs(partitions: readonly PartitionReply[]): string {
   return renderTable(
     ["ID", "LEADER", "TERM", "FIRST", "LAST", "COMMIT", "APPLIED", "LSN-LAG", "NODES"],
     partitions.map((partition): TableCell[] => {
-      const leader = leaderOf(partition);
-      const lags = partition.members.map((member) => lagOf(partition, member) ?? 0);
+      const leader = findLeaderMember(partition);
+      const lags = partition.members.map((member) => replicaApplyLag(partition, member) ?? 0);
       return [
         partition.partitionId,
         formatNode(partition.leaderNode),
@@ -40,7 +45,7 @@ function renderLogs(partitions: readonly PartitionReply[]): string {
 
 function renderLog(partition: PartitionReply): string {
   const { partitionId, startKey, endKey, leaderNode, term } = partition;
-  const leader = leaderOf(partition);
+  const leader = findLeaderMember(partition);
   const led =
     leaderNode === undefined ? "no leader" : `led by ${formatNode(leaderNode)} in term ${term}`;
   const isJoint = (leader?.votersOutgoing?.length ?? 0) > 0;
@@ -52,37 +57,41 @@ function renderLog(partition: PartitionReply): string {
       partition.members.map((member): TableCell[] => [
         formatNode(member.nodeId),
         member.replicaId,
-        modeOf(partition, member),
-        statusOf(partition, member),
+        replicaRoleLabel(partition, member),
+        replicaStatusLabel(partition, member),
         leader?.members?.find(({ replicaId }) => replicaId === member.replicaId)?.state,
         member.firstIndex,
         member.lastIndex,
         member.commit,
         member.applied,
-        matchOf(partition, member),
+        matchIndexOf(partition, member),
       ]),
     ),
   ].join("\n");
 }
 
 function listCommand(): Command {
-  const command = partitionsCommand("list", "show one line per log");
+  const command = commandWithPartitionIds("list", "show one line per log");
   return withAction(command, async (run) => {
-    const { partitions, nodes } = await namedPartitions(run);
-    run.report({ logs: partitions.map(logOf) }, () => withNames(renderLogs(partitions), nodes));
+    const { partitions, nodes } = await fetchSelectedPartitions(run);
+    run.report({ logs: partitions.map(logOf) }, () =>
+      appendNodeLegend(renderLogs(partitions), nodes),
+    );
   });
 }
 
 function describeCommand(): Command {
-  const command = partitionsCommand("describe", "show the replicas of logs");
+  const command = commandWithPartitionIds("describe", "show the replicas of logs");
   return withAction(command, async (run) => {
-    const { partitions, nodes } = await namedPartitions(run);
-    run.report({ partitions }, () => withNames(partitions.map(renderLog).join("\n\n"), nodes));
+    const { partitions, nodes } = await fetchSelectedPartitions(run);
+    run.report({ partitions }, () =>
+      appendNodeLegend(partitions.map(renderLog).join("\n\n"), nodes),
+    );
   });
 }
 
 function logOf(partition: PartitionReply): object {
   const { partitionId, leaderNode, term, commit } = partition;
-  const { firstIndex, lastIndex, applied } = leaderOf(partition) ?? {};
+  const { firstIndex, lastIndex, applied } = findLeaderMember(partition) ?? {};
   return { partitionId, leaderNode, term, firstIndex, lastIndex, commit, applied };
 }

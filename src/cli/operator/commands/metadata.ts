@@ -10,7 +10,7 @@ import {
   withConfirmation,
 } from "../../command.ts";
 import { readInput } from "../../read-input.ts";
-import { withNames } from "../node-names.ts";
+import { appendNodeLegend } from "../node-names.ts";
 import { OperatorError, usageError } from "../operator-error.ts";
 import { formatNode, formatNodes, parseCount } from "../operator-values.ts";
 import { renderTable, type TableCell } from "../table.ts";
@@ -146,7 +146,7 @@ function statusCommand(): Command {
   return withAction(command, async (run) => {
     const status = await run.cluster.call("cluster.status");
     const { metadata } = status;
-    run.report({ metadata }, () => withNames(renderMetadataMembers(status), status.nodes));
+    run.report({ metadata }, () => appendNodeLegend(renderMetadataMembers(status), status.nodes));
     return metadata === undefined ? 1 : 0;
   });
 }

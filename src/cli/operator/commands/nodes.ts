@@ -8,7 +8,7 @@ import {
   withConfirmation,
 } from "../../command.ts";
 import { resolveNodes } from "../cluster-replies.ts";
-import { byMachine, renderMachines } from "../machine-rows.ts";
+import { renderMachines, sortNodesByMachine } from "../machine-rows.ts";
 import { describeNodes } from "../node-names.ts";
 import { type ExitCode, usageError } from "../operator-error.ts";
 import { formatAge, formatNode, parseTimeoutMs } from "../operator-values.ts";
@@ -41,7 +41,7 @@ function listNodesCommand(): Command {
 
 /** Renders one row per node, preceded by a table of machines if any machine runs several nodes. */
 function renderNodes(listed: readonly ListedNodeReply[], isExtra: boolean): string {
-  const nodes = byMachine(
+  const nodes = sortNodesByMachine(
     listed.map((node) => ({
       ...node,
       status: nodeStatus(node),

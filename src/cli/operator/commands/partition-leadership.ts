@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import type { ListedNodeReply, PartitionReply } from "#cluster";
 import { type CommandRun, commandGroup, operatorCommand, withAction } from "../../command.ts";
 import { resolveNodes } from "../cluster-replies.ts";
-import { describeNodes, withNames } from "../node-names.ts";
+import { appendNodeLegend, describeNodes } from "../node-names.ts";
 import type { ExitCode } from "../operator-error.ts";
 import {
   formatNode,
@@ -11,7 +11,7 @@ import {
   parsePartitionIds,
 } from "../operator-values.ts";
 import { renderTable } from "../table.ts";
-import { namedPartitions, partitionsCommand } from "./partitions.ts";
+import { commandWithPartitionIds, fetchSelectedPartitions } from "./partitions.ts";
 
 /**
  * Timeout for a leadership transfer. A transfer takes at most one election timeout, so after twice
@@ -61,11 +61,11 @@ function renderLeadership(partitions: readonly PartitionReply[]): string {
 }
 
 function showCommand(): Command {
-  const command = partitionsCommand("show", "show the leader of each partition");
+  const command = commandWithPartitionIds("show", "show the leader of each partition");
   return withAction(command, async (run) => {
-    const { partitions, nodes } = await namedPartitions(run);
+    const { partitions, nodes } = await fetchSelectedPartitions(run);
     run.report({ partitions: partitions.map(leadershipOf) }, () =>
-      withNames(renderLeadership(partitions), nodes),
+      appendNodeLegend(renderLeadership(partitions), nodes),
     );
   });
 }

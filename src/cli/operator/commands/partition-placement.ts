@@ -2,10 +2,10 @@ import type { Command } from "commander";
 import type { PartitionReply } from "#cluster";
 import { commandGroup, operatorCommand, withAction, withConfirmation } from "../../command.ts";
 import { resolveNodes } from "../cluster-replies.ts";
-import { describeNodes, withNames } from "../node-names.ts";
+import { appendNodeLegend, describeNodes } from "../node-names.ts";
 import { formatNodes, parsePartitionId, parsePartitionIds } from "../operator-values.ts";
 import { renderTable } from "../table.ts";
-import { namedPartitions, partitionsCommand } from "./partitions.ts";
+import { commandWithPartitionIds, fetchSelectedPartitions } from "./partitions.ts";
 
 export function placementCommands(): Command {
   return commandGroup("placement", "where the replicas of partitions are", [
@@ -32,11 +32,11 @@ function renderPlacement(partitions: readonly PartitionReply[]): string {
 }
 
 function showCommand(): Command {
-  const command = partitionsCommand("show", "show the nodes of each partition");
+  const command = commandWithPartitionIds("show", "show the nodes of each partition");
   return withAction(command, async (run) => {
-    const { partitions, nodes } = await namedPartitions(run);
+    const { partitions, nodes } = await fetchSelectedPartitions(run);
     run.report({ partitions: partitions.map(placementOf) }, () =>
-      withNames(renderPlacement(partitions), nodes),
+      appendNodeLegend(renderPlacement(partitions), nodes),
     );
   });
 }

@@ -4,13 +4,17 @@ import type { VerifiedPartition, VerifyPartitionsReply } from "#core/api-types/o
 import { type CommandRun, operatorCommand, withAction, withRequestTimeout } from "../../command.ts";
 import type { ClusterClient } from "../cluster-client.ts";
 import { choosePartitions } from "../cluster-replies.ts";
-import { withNames } from "../node-names.ts";
+import { appendNodeLegend } from "../node-names.ts";
 import { formatNodes, parsePartitionIds } from "../operator-values.ts";
-import { PARTITION_ORDERS, type PartitionOrder, renderPartitions } from "../partition-rows.ts";
+import {
+  PARTITION_SORT_ORDERS,
+  type PartitionSortOrder,
+  renderPartitions,
+} from "../partition-rows.ts";
 import { renderTable } from "../table.ts";
 
 /** Creates a command that takes an optional list of partition ids. */
-export function partitionsCommand(name: string, description: string): Command {
+export function commandWithPartitionIds(name: string, description: string): Command {
   return operatorCommand(name, description).argument(
     "[ids...]",
     "partitions, such as 0,4 or 0-7; all when left out",
@@ -18,22 +22,25 @@ export function partitionsCommand(name: string, description: string): Command {
 }
 
 /** Fetches the partitions that the command names (all by default), and the names of the nodes. */
-export async function namedPartitions(run: CommandRun): Promise<PartitionsReply> {
+export async function fetchSelectedPartitions(run: CommandRun): Promise<PartitionsReply> {
   const ids = parsePartitionIds(run.parameters);
   const reply = await run.cluster.call("partitions.list");
   return { ...reply, partitions: choosePartitions(reply.partitions, ids) };
 }
 
 export function listPartitionsCommand(): Command {
-  const command = partitionsCommand("list", "show every replica of every partition").addOption(
+  const command = commandWithPartitionIds(
+    "list",
+    "show every replica of every partition",
+  ).addOption(
     new Option("--sort <order>", "order of the lines")
-      .choices(PARTITION_ORDERS)
+      .choices(PARTITION_SORT_ORDERS)
       .default("partition"),
   );
-  return withAction<{ readonly sort: PartitionOrder }>(command, async (run) => {
-    const { partitions, nodes } = await namedPartitions(run);
+  return withAction<{ readonly sort: PartitionSortOrder }>(command, async (run) => {
+    const { partitions, nodes } = await fetchSelectedPartitions(run);
     run.report({ partitions, nodes }, () =>
-      withNames(renderPartitions(partitions, run.options.sort), nodes),
+      appendNodeLegend(renderPartitions(partitions, run.options.sort), nodes),
     );
   });
 }
@@ -43,7 +50,7 @@ const VERIFY_TIMEOUT = "10m";
 
 export function verifyPartitionsCommand(): Command {
   const command = withRequestTimeout(
-    partitionsCommand(
+    commandWithPartitionIds(
       "verify",
       "compare the replicas of partitions now; one that differs is taken out of use and replaced",
     ),

@@ -30,7 +30,7 @@ after you resume, and cancel them; "stet invocations restart-as-new" then runs o
   stet invocations list waits:lost
   stet invocations cancel waits:lost`;
 
-export function releaseCommand(): Command {
+export function resumeClusterCommand(): Command {
   const command = withConfirmation(
     operatorCommand(
       "release",

@@ -10,7 +10,7 @@ import {
 import { OperatorError } from "../operator-error.ts";
 import { parseCount, parsePartitionIds } from "../operator-values.ts";
 import { renderTable } from "../table.ts";
-import { partitionsCommand } from "./partitions.ts";
+import { commandWithPartitionIds } from "./partitions.ts";
 
 /**
  * The timeout is long because the node responds only after it has written each partition to the
@@ -28,7 +28,7 @@ export function snapshotsCommands(): Command {
 
 function createCommand(): Command {
   const command = withRequestTimeout(
-    partitionsCommand("create", "export the present state of partitions"),
+    commandWithPartitionIds("create", "export the present state of partitions"),
     EXPORT_TIMEOUT,
   )
     .alias("create-snapshot")
@@ -42,7 +42,7 @@ function createCommand(): Command {
 }
 
 function listCommand(): Command {
-  const command = partitionsCommand(
+  const command = commandWithPartitionIds(
     "list",
     "show the snapshots that can be restored, the newest first",
   );

@@ -7,7 +7,7 @@ import type { PartitionFetchResponse } from "./fetch-response.ts";
  * Size at which a slice (the records returned in one step) ends, including a fixed overhead per
  * record. It bounds the time that reading a slice takes.
  */
-export const SLICE_BYTES = 1024 * 1024;
+export const RECORD_SLICE_BYTES = 1024 * 1024;
 /**
  * The fixed overhead, in bytes, that each batch, record and header adds to the size of a slice of
  * records.
@@ -109,7 +109,7 @@ export class BatchReader {
     const [opensBatches, from] = [!this.isInBatch, this.#nextOffset];
     let bytes = 0;
     try {
-      while (bytes < SLICE_BYTES) {
+      while (bytes < RECORD_SLICE_BYTES) {
         const batch = opensBatches && !this.isInBatch ? this.#peek() : undefined;
         if (batch !== undefined) {
           await this.#enter(batch);

@@ -3,8 +3,8 @@ import {
   type BrokerAddress,
   type BrokerTransport,
   type BrokerTransportSettings,
+  formatBrokerAddress,
   type KafkaEnvironment,
-  nameOf,
   type Request,
   type RequestName,
   type Response,
@@ -132,5 +132,5 @@ export function leaderOf({ name, leaders }: TopicMetadata, partition: number): B
 }
 
 function distinct(addresses: readonly BrokerAddress[]): BrokerAddress[] {
-  return [...new Map(addresses.map((address) => [nameOf(address), address])).values()];
+  return [...new Map(addresses.map((address) => [formatBrokerAddress(address), address])).values()];
 }

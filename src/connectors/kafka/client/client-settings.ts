@@ -4,19 +4,19 @@ import { readdir, readFile, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type ConnectionOptions, createSecureContext } from "node:tls";
 import type { SASLOptions } from "@platformatic/kafka";
-import type { AwsHost } from "#platform/aws/index";
+import type { CredentialDependencies } from "#platform/aws/index";
 import type { AddressRules, ProxyRules } from "#platform/outbound/index";
 import type { KafkaCluster } from "../cluster-registry.ts";
 import {
-  bootstrapOf,
-  choiceOf,
+  enumProperty,
   invalidProperty,
   type KafkaProperties,
-  numberOf,
-  textOf,
+  numberProperty,
+  parseBootstrapBrokers,
+  textProperty,
 } from "../properties.ts";
 import { Brokers } from "./brokers.ts";
-import { tokenSource } from "./oauth-token.ts";
+import { oauthTokenSource } from "./oauth-token.ts";
 import type { KafkaEnvironment } from "./wire.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
@@ -27,7 +27,7 @@ export interface KafkaOutbound {
   readonly addresses: AddressRules;
   readonly proxies: ProxyRules;
   readonly trustSystem: () => void;
-  readonly aws: AwsHost;
+  readonly aws: CredentialDependencies;
   readonly world: KafkaEnvironment;
 }
 
@@ -41,8 +41,8 @@ export async function openBrokers(
   { properties, isConfigured }: KafkaCluster,
   outbound: KafkaOutbound,
 ): Promise<Brokers> {
-  const protocol = choiceOf(properties, "security.protocol");
-  const bootstrap = bootstrapOf(properties);
+  const protocol = enumProperty(properties, "security.protocol");
+  const bootstrap = parseBootstrapBrokers(properties);
   // Kafka clusters from the node's configuration are exempt from its outbound address rules, since
   // the same operator writes both.
   const admit = async (host: string) => {
@@ -51,13 +51,13 @@ export async function openBrokers(
   const hasTls = protocol.endsWith("ssl");
   if (hasTls) outbound.trustSystem();
   return new Brokers({
-    clientId: textOf(properties, "client.id") ?? "restate",
+    clientId: textProperty(properties, "client.id") ?? "restate",
     bootstrap,
     world: outbound.world,
     admit,
     connection: {
       connectTimeout: CONNECT_TIMEOUT_MS,
-      requestTimeout: numberOf(properties, "socket.timeout.ms"),
+      requestTimeout: numberProperty(properties, "socket.timeout.ms"),
       ...(hasTls && { tls: await tlsOf(properties) }),
       ...(protocol.startsWith("sasl") && { sasl: saslOf(properties, { ...outbound, admit }) }),
     },
@@ -72,24 +72,24 @@ async function requireAllowed(host: string, { addresses }: KafkaOutbound): Promi
 
 function saslOf(
   properties: KafkaProperties,
-  outbound: Parameters<typeof tokenSource>[1],
+  outbound: Parameters<typeof oauthTokenSource>[1],
 ): SASLOptions {
-  const mechanism = choiceOf(
+  const mechanism = enumProperty(
     properties,
     "sasl.mechanism",
   ).toUpperCase() as SASLOptions["mechanism"];
   if (mechanism === "OAUTHBEARER") {
-    const pairs = (textOf(properties, "sasl.oauthbearer.extensions") ?? "").matchAll(
+    const pairs = (textProperty(properties, "sasl.oauthbearer.extensions") ?? "").matchAll(
       /([^\s,=]+)=([^,]*)/g,
     );
     const oauthBearerExtensions = Object.fromEntries([...pairs].map((pair) => pair.slice(1)));
-    return { mechanism, token: tokenSource(properties, outbound), oauthBearerExtensions };
+    return { mechanism, token: oauthTokenSource(properties, outbound), oauthBearerExtensions };
   }
   const credential = (name: "username" | "password"): string => {
     // Instructions for Java clients put the user name and the password into this one property.
-    const login = textOf(properties, "sasl.jaas.config") ?? "";
+    const login = textProperty(properties, "sasl.jaas.config") ?? "";
     const quoted = new RegExp(`\\b${name}\\s*=\\s*(["'])((?:\\\\.|.)*?)\\1`).exec(login)?.[2];
-    const value = textOf(properties, `sasl.${name}`) ?? quoted?.replace(/\\(.)/g, "$1");
+    const value = textProperty(properties, `sasl.${name}`) ?? quoted?.replace(/\\(.)/g, "$1");
     if (value === undefined) throw invalidProperty(`sasl.${name}`, `is needed for ${mechanism}`);
     return value;
   };
@@ -99,20 +99,21 @@ function saslOf(
 async function tlsOf(properties: KafkaProperties): Promise<ConnectionOptions> {
   const pem = async (what: "ca" | "certificate" | "key") =>
     // In a variable or on a command line, line breaks are often written as \n.
-    textOf(properties, `ssl.${what}.pem`)?.replaceAll("\\n", "\n") ??
+    textProperty(properties, `ssl.${what}.pem`)?.replaceAll("\\n", "\n") ??
     (await readNamed(properties, `ssl.${what}.location`));
   const parts = {
     ca: await pem("ca"),
     cert: await pem("certificate"),
     key: await pem("key"),
     pfx: await readNamed(properties, "ssl.keystore.location"),
-    passphrase: textOf(properties, "ssl.keystore.password") ?? properties["ssl.key.password"],
+    passphrase: textProperty(properties, "ssl.keystore.password") ?? properties["ssl.key.password"],
   };
-  const checksName = choiceOf(properties, "ssl.endpoint.identification.algorithm") === "https";
+  const checksName = enumProperty(properties, "ssl.endpoint.identification.algorithm") === "https";
   try {
     return {
       secureContext: createSecureContext(parts),
-      rejectUnauthorized: choiceOf(properties, "enable.ssl.certificate.verification") === "true",
+      rejectUnauthorized:
+        enumProperty(properties, "enable.ssl.certificate.verification") === "true",
       ...(!checksName && { checkServerIdentity: () => undefined }),
     };
   } catch (error) {

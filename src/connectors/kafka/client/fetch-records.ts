@@ -1,7 +1,7 @@
 /** Fetches records, which stay compressed until they are read. */
 import { BatchReader } from "./batch-reader.ts";
 import { type Brokers, errorName, leaderOf, type TopicMetadata } from "./brokers.ts";
-import { FETCH_SINCE } from "./fetch-response.ts";
+import { FETCH_FEATURE_VERSIONS } from "./fetch-response.ts";
 
 /**
  * Maximum compressed size of one response. A broker always sends at least one batch, even a larger
@@ -44,7 +44,7 @@ export async function fetchRecords(
 ): Promise<FetchedPartition[]> {
   const { positions, waitMs, partitionBytes = ANSWER_BYTES_MAX, readsUncommitted } = request;
   const leader = leaderOf(topic, positions[0]?.partition ?? 0);
-  const hasIds = (await brokers.versionOf(leader, "Fetch")) >= FETCH_SINCE.ids;
+  const hasIds = (await brokers.versionOf(leader, "Fetch")) >= FETCH_FEATURE_VERSIONS.ids;
   const partitions = positions.map(({ partition, offset }) => ({
     partition,
     fetchOffset: BigInt(offset),

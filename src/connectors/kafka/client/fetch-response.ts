@@ -6,7 +6,13 @@ import { createAPI, type fetchV17, type Reader } from "@platformatic/kafka";
 
 const FETCH_KEY = 1;
 /** The first version of the Fetch request that has each feature. */
-export const FETCH_SINCE = { logStart: 5, session: 7, replica: 11, compact: 12, ids: 13 };
+export const FETCH_FEATURE_VERSIONS = {
+  logStart: 5,
+  session: 7,
+  replica: 11,
+  compact: 12,
+  ids: 13,
+};
 
 export interface PartitionFetchResponse {
   readonly partition: number;
@@ -25,31 +31,31 @@ export interface FetchResponse {
 }
 
 export function fetchApi(version: number, createRequest: typeof fetchV17.createRequest) {
-  const isCompact = version >= FETCH_SINCE.compact;
+  const isCompact = version >= FETCH_FEATURE_VERSIONS.compact;
   const parse = (_id: number, _key: number, _version: number, reader: Reader) =>
     readResponse(reader, version);
   return createAPI(FETCH_KEY, version, createRequest, parse, isCompact, isCompact);
 }
 
 function readResponse(reader: Reader, version: number): FetchResponse {
-  const isCompact = version >= FETCH_SINCE.compact;
+  const isCompact = version >= FETCH_FEATURE_VERSIONS.compact;
   const list = <Item>(read: () => Item) => reader.readArray(read, isCompact, isCompact);
   const offset = () => Number(reader.readInt64());
   const readPart = (): PartitionFetchResponse => {
     const [partition, errorCode] = [reader.readInt32(), reader.readInt16()];
     const [highWatermark, lastStableOffset] = [offset(), offset()];
-    if (version >= FETCH_SINCE.logStart) reader.readInt64();
+    if (version >= FETCH_FEATURE_VERSIONS.logStart) reader.readInt64();
     const aborted = list(() => ({ producerId: reader.readInt64(), firstOffset: offset() }));
-    if (version >= FETCH_SINCE.replica) reader.readInt32();
+    if (version >= FETCH_FEATURE_VERSIONS.replica) reader.readInt32();
     const batches = reader.readBytes(isCompact);
     return { partition, errorCode, highWatermark, lastStableOffset, aborted, batches };
   };
   // Skip the throttle time.
   reader.readInt32();
   const [errorCode = 0] =
-    version >= FETCH_SINCE.session ? [reader.readInt16(), reader.readInt32()] : [];
+    version >= FETCH_FEATURE_VERSIONS.session ? [reader.readInt16(), reader.readInt32()] : [];
   const [parts = []] = list(() => {
-    if (version >= FETCH_SINCE.ids) reader.readUUID();
+    if (version >= FETCH_FEATURE_VERSIONS.ids) reader.readUUID();
     else reader.readString(isCompact);
     return list(readPart);
   });

@@ -1,31 +1,34 @@
 /** Creates tokens for Amazon MSK with IAM access control. A token is a presigned URL in base64. */
 import {
-  type AwsHost,
+  type CredentialDependencies,
   encodeQuery,
   findCredentials,
   findRegion,
   presignQuery,
 } from "#platform/aws/index";
 import {
-  bootstrapOf,
-  choiceOf,
+  enumProperty,
   invalidProperty,
   type KafkaProperties,
   oauthSettingOf,
+  parseBootstrapBrokers,
 } from "../properties.ts";
 
 const LIFETIME_S = 900;
 
 /** Signs with the node's own credentials. @throws ServerError `KAFKA_PROPERTIES_INVALID` */
-export function mskTokenSource(properties: KafkaProperties, aws: AwsHost): () => Promise<string> {
+export function mskTokenSource(
+  properties: KafkaProperties,
+  aws: CredentialDependencies,
+): () => Promise<string> {
   // Require TLS, because anyone who reads a token can act as this node for 15 minutes.
-  if (choiceOf(properties, "security.protocol") !== "sasl_ssl") {
+  if (enumProperty(properties, "security.protocol") !== "sasl_ssl") {
     throw invalidProperty("security.protocol", "has to be SASL_SSL for provider=msk-iam");
   }
   const profile = oauthSettingOf(properties, "profile");
   const region =
     oauthSettingOf(properties, "region") ??
-    /\.([a-z\d-]+)\.amazonaws\.com/.exec(bootstrapOf(properties)[0]?.host ?? "")?.[1] ??
+    /\.([a-z\d-]+)\.amazonaws\.com/.exec(parseBootstrapBrokers(properties)[0]?.host ?? "")?.[1] ??
     findRegion(profile, aws) ??
     "us-east-1";
   const provider = findCredentials({ profile, region }, aws);

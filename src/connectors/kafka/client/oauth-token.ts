@@ -1,12 +1,12 @@
 /** Tokens for SASL OAUTHBEARER. */
-import type { AwsHost } from "#platform/aws/index";
-import { type OutboundRules, sendBounded } from "#platform/outbound/bounded-request";
+import type { CredentialDependencies } from "#platform/aws/index";
+import { type OutboundRules, sendBoundedRequest } from "#platform/outbound/bounded-request";
 import {
-  choiceOf,
+  enumProperty,
   invalidProperty,
   type KafkaProperties,
   oauthSettingOf,
-  textOf,
+  textProperty,
 } from "../properties.ts";
 import { mskTokenSource } from "./msk-token.ts";
 
@@ -15,7 +15,7 @@ const ANSWER_BYTES_MAX = 256 * 1024;
 const UNSIGNED_LIFETIME_S = 3_600;
 
 interface TokenOutbound extends OutboundRules {
-  readonly aws: AwsHost;
+  readonly aws: CredentialDependencies;
   readonly admit: (host: string) => Promise<void>;
 }
 
@@ -25,21 +25,21 @@ interface TokenOutbound extends OutboundRules {
  *
  * @throws ServerError `KAFKA_PROPERTIES_INVALID`
  */
-export function tokenSource(
+export function oauthTokenSource(
   properties: KafkaProperties,
   outbound: TokenOutbound,
 ): () => Promise<string> {
   if (oauthSettingOf(properties, "provider") === "msk-iam") {
     return mskTokenSource(properties, outbound.aws);
   }
-  if (choiceOf(properties, "enable.sasl.oauthbearer.unsecure.jwt") === "true") {
+  if (enumProperty(properties, "enable.sasl.oauthbearer.unsecure.jwt") === "true") {
     return async () => unsignedToken(properties);
   }
   const [address = "", id = "", secret = ""] = (
     ["token.endpoint.url", "client.id", "client.secret"] as const
   ).map((part) => {
     const name = `sasl.oauthbearer.${part}` as const;
-    const value = textOf(properties, name);
+    const value = textProperty(properties, name);
     if (value === undefined) throw invalidProperty(name, "is needed for OAUTHBEARER");
     return value;
   });
@@ -47,7 +47,7 @@ export function tokenSource(
   if (url === null || !/^https?:$/.test(url.protocol)) {
     throw invalidProperty("sasl.oauthbearer.token.endpoint.url", "is not an HTTP address");
   }
-  const scope = textOf(properties, "sasl.oauthbearer.scope");
+  const scope = textProperty(properties, "sasl.oauthbearer.scope");
   const form = new URLSearchParams({ grant_type: "client_credentials", ...(scope && { scope }) });
   let kept = { token: "", untilMs: 0 };
   return async () => {
@@ -72,9 +72,11 @@ async function requestToken(
   };
   const bounds = { timeoutMs: TIMEOUT_MS, answerBytesMax: ANSWER_BYTES_MAX };
   const request = { method: "POST", url, headers, body: form.toString(), ...bounds };
-  const { status, body } = await sendBounded(request, outbound).catch(({ message }: Error) => {
-    throw new Error(`${url.origin} gives no token: ${message}`);
-  });
+  const { status, body } = await sendBoundedRequest(request, outbound).catch(
+    ({ message }: Error) => {
+      throw new Error(`${url.origin} gives no token: ${message}`);
+    },
+  );
   const { access_token: token, expires_in: lifetimeS } = parseAnswer(body.toString());
   if (typeof token === "string") return { token, lifetimeS: Number(lifetimeS) || 0 };
   throw new Error(`${url.origin} answers with status ${status} and no token`);

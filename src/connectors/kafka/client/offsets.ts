@@ -1,12 +1,12 @@
 import { type Brokers, leaderOf, type TopicMetadata } from "./brokers.ts";
-import { nameOf } from "./wire.ts";
+import { formatBrokerAddress } from "./wire.ts";
 
-export const EARLIEST = -2;
-export const LATEST = -1;
+export const EARLIEST_TIMESTAMP = -2;
+export const LATEST_TIMESTAMP = -1;
 
 interface OffsetQuery {
   readonly partitions: readonly number[];
-  /** `EARLIEST`, `LATEST`, or a time in milliseconds. */
+  /** `EARLIEST_TIMESTAMP`, `LATEST_TIMESTAMP`, or a time in milliseconds. */
   readonly at: number;
   readonly readsUncommitted?: boolean;
 }
@@ -26,8 +26,10 @@ export async function listOffsets(
   const offsets =
     at < 0
       ? new Map<number, number>()
-      : await listOffsets(brokers, topic, { ...query, at: LATEST });
-  const byLeader = Map.groupBy(partitions, (partition) => nameOf(leaderOf(topic, partition)));
+      : await listOffsets(brokers, topic, { ...query, at: LATEST_TIMESTAMP });
+  const byLeader = Map.groupBy(partitions, (partition) =>
+    formatBrokerAddress(leaderOf(topic, partition)),
+  );
   const requests = [...byLeader.values()].map(async (led) => {
     const wanted = led.map((partitionIndex) => {
       return { partitionIndex, currentLeaderEpoch: -1, timestamp: BigInt(at) };

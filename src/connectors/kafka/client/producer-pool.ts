@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { ScheduledCall } from "#base/clock";
 import { hasCode } from "#core/errors/index";
 import type { KafkaCluster } from "../cluster-registry.ts";
-import { choiceOf, type KafkaProperties } from "../properties.ts";
+import { enumProperty, type KafkaProperties } from "../properties.ts";
 import type { KafkaMessage } from "../sender-types.ts";
 import type { Brokers } from "./brokers.ts";
 import { type KafkaOutbound, openBrokers } from "./client-settings.ts";
@@ -61,7 +61,10 @@ export class ProducerPool {
     const known = this.#current.get(name);
     if (known !== undefined && isDeepStrictEqual(known.properties, properties)) return known;
     const opened = openBrokers(cluster, this.#outbound).then((brokers) => {
-      return { brokers, producer: new Producer(brokers, choiceOf(properties, "compression.type")) };
+      return {
+        brokers,
+        producer: new Producer(brokers, enumProperty(properties, "compression.type")),
+      };
     });
     const client = { properties, opened, users: 0 };
     this.#current.set(name, client);

@@ -128,10 +128,12 @@ export class SocketBrokerTransport implements BrokerTransport {
     const { minVersion = 0, maxVersion = -1 } = versions.find((each) => each.name === name) ?? {};
     const version = Math.min(highest, maxVersion);
     if (version >= Math.max(lowest, minVersion)) return { connection, version };
-    throw new Error(`The broker ${nameOf(address)} knows no version of ${name} that Stet knows`);
+    throw new Error(
+      `The broker ${formatBrokerAddress(address)} knows no version of ${name} that Stet knows`,
+    );
   }
 }
 
-export function nameOf({ host, port }: BrokerAddress): string {
+export function formatBrokerAddress({ host, port }: BrokerAddress): string {
   return `${host}:${port}`;
 }

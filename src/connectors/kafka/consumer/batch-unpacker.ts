@@ -1,7 +1,7 @@
 import { Semaphore } from "#async/semaphore";
 import { sleep } from "#async/sleep";
 import type { Scheduler } from "#base/clock";
-import { type BatchReader, type RecordSlice, SLICE_BYTES } from "../client/batch-reader.ts";
+import { type BatchReader, RECORD_SLICE_BYTES, type RecordSlice } from "../client/batch-reader.ts";
 
 /** No further batch is decompressed while the slices in use exceed this size. */
 const USED_BYTES_MAX = 16 * 1024 * 1024;
@@ -51,15 +51,15 @@ export class BatchUnpacker {
   }
 
   async #read(batches: BatchReader): Promise<RecordSlice> {
-    if (this.#busyBytes >= SLICE_BYTES) {
+    if (this.#busyBytes >= RECORD_SLICE_BYTES) {
       await sleep(this.#scheduler, 0);
       this.#busyBytes = 0;
     }
     // Count a full slice toward the next event-loop yield in advance, because a read that throws
     // takes time too.
-    this.#busyBytes += SLICE_BYTES;
+    this.#busyBytes += RECORD_SLICE_BYTES;
     const slice = await batches.next();
-    this.#busyBytes += slice.bytes - SLICE_BYTES;
+    this.#busyBytes += slice.bytes - RECORD_SLICE_BYTES;
     return slice;
   }
 }

@@ -5,13 +5,13 @@ import type { RunningSource, SourceContext, StreamStatus } from "#connectors/sub
 import { type TopicMetadata, UnknownTopicError } from "../client/brokers.ts";
 import { describeFailure } from "../client/failure.ts";
 import type { KafkaEnvironment } from "../client/wire.ts";
-import { type KafkaProperties, numberOf } from "../properties.ts";
+import { type KafkaProperties, numberProperty } from "../properties.ts";
 import { type Membership, needsRejoin } from "./group.ts";
-import { commitMetadataOf, hasPositionIn, streamOf } from "./identity.ts";
-import { positionBeforeTopic } from "./initial-position.ts";
-import { findHistory, locate } from "./locate.ts";
+import { commitMetadataOf, hasPositionInTopic, partitionStreamName } from "./identity.ts";
+import { positionForMissingTopic } from "./initial-position.ts";
+import { findSubscriptionHistory, locatePositionInTopic } from "./locate.ts";
 import { findPositions, type PartitionStart } from "./positions.ts";
-import { UNKNOWN_STREAM } from "./seek.ts";
+import { UNKNOWN_POSITION_STREAMS } from "./seek.ts";
 import type { SubscriptionClient } from "./subscription-client.ts";
 import { TopicReader } from "./topic-reader.ts";
 
@@ -106,13 +106,16 @@ export class Consumer implements RunningSource {
   async #stayInGroup(link: SubscriptionClient): Promise<void> {
     while (this.#shouldContinue(link)) {
       const topic = await this.#describe(link);
-      if (!hasPositionIn(link.subscription, topic)) {
+      if (!hasPositionInTopic(link.subscription, topic)) {
         await this.#establishPosition(link, topic);
         await this.#pause(RESTART_WAIT_MS);
         continue;
       }
       try {
-        const own = await link.group.join(topic, numberOf(link.properties, "session.timeout.ms"));
+        const own = await link.group.join(
+          topic,
+          numberProperty(link.properties, "session.timeout.ms"),
+        );
         // Another member has seen more partitions than this one. Wait, then fetch the metadata
         // again.
         if (own.some((partition) => partition >= topic.leaders.length)) await this.#pause(500);
@@ -135,7 +138,7 @@ export class Consumer implements RunningSource {
         hasNoPosition &&
         (await intake.streams())?.length === 0
       ) {
-        await intake.settle(positionBeforeTopic(error));
+        await intake.settle(positionForMissingTopic(error));
       }
       throw error;
     }
@@ -147,9 +150,9 @@ export class Consumer implements RunningSource {
    */
   async #establishPosition(link: SubscriptionClient, topic: TopicMetadata): Promise<void> {
     const { intake } = this.#options;
-    const history = await findHistory(link, topic);
+    const history = await findSubscriptionHistory(link, topic);
     const isAlone = history.former === undefined || (await this.#whenOthersHaveStopped());
-    const { unknown, note, ...placement } = await locate(link, topic, history);
+    const { unknown, note, ...placement } = await locatePositionInTopic(link, topic, history);
     if (!this.#shouldContinue(link)) return;
     if (!isAlone && placement.earlier === "void") {
       await intake.pause(
@@ -162,7 +165,7 @@ export class Consumer implements RunningSource {
       await intake.pause(
         `Stet does not know where to go on in ${partitions}. ` +
           `${note}. To choose the place, run "stet subscriptions seek ${link.subscription.id} ` +
-          `POSITION --stream ${UNKNOWN_STREAM}" with ` +
+          `POSITION --stream ${UNKNOWN_POSITION_STREAMS}" with ` +
           "group, earliest, latest or a time, then resume",
       );
     } else {
@@ -197,7 +200,7 @@ export class Consumer implements RunningSource {
     const reader = new TopicReader({ link, intake, topic, positions, deliveries });
     const reachedPositions = () =>
       [...reader.positions()].map(
-        ([each, position]) => [streamOf(subscription, each), position] as const,
+        ([each, position]) => [partitionStreamName(subscription, each), position] as const,
       );
     let committed = new Map<number, number>();
     const commit = async () => {
@@ -224,10 +227,10 @@ export class Consumer implements RunningSource {
         await commit();
         this.#failures = 0;
         intake.reportProblem("", undefined);
-        await this.#pause(numberOf(link.properties, "heartbeat.interval.ms"));
+        await this.#pause(numberProperty(link.properties, "heartbeat.interval.ms"));
         if (!reader.isStale && world.clock.monotonicMs() - describedMs < TOPIC_AGE_MAX_MS) continue;
         const present = await brokers.describe(topic.name);
-        const isSame = present.id === topic.id && hasPositionIn(subscription, present);
+        const isSame = present.id === topic.id && hasPositionInTopic(subscription, present);
         if (!isSame || present.leaders.length > topic.leaders.length) return;
         reader.refresh(present);
         describedMs = world.clock.monotonicMs();

@@ -6,8 +6,8 @@ import type { KafkaRecord, UnreadableBatchError } from "../client/batch-reader.t
 import type { TopicMetadata } from "../client/brokers.ts";
 import { describeFailure } from "../client/failure.ts";
 import { Producer } from "../client/producer.ts";
-import { choiceOf, textOf } from "../properties.ts";
-import { streamOf } from "./identity.ts";
+import { enumProperty, textProperty } from "../properties.ts";
+import { partitionStreamName } from "./identity.ts";
 import { streamRecordOf } from "./stream-record.ts";
 import type { SubscriptionClient } from "./subscription-client.ts";
 
@@ -29,7 +29,7 @@ export class RecordDelivery {
   constructor(link: SubscriptionClient, intake: SourceContext) {
     this.#link = link;
     this.#intake = intake;
-    this.#producer = new Producer(link.brokers, choiceOf(link.properties, "compression.type"));
+    this.#producer = new Producer(link.brokers, enumProperty(link.properties, "compression.type"));
   }
 
   /**
@@ -40,7 +40,7 @@ export class RecordDelivery {
     const { subscription, properties } = this.#link;
     const skip = `stet subscriptions seek ${subscription.id} ${nextOffset} --stream ${partition}`;
     const problem = `Partition ${partition} cannot be read: ${message}. "${skip}" skips it`;
-    if (choiceOf(properties, "stet.poison") === "stop") await this.#intake.pause(problem);
+    if (enumProperty(properties, "stet.poison") === "stop") await this.#intake.pause(problem);
     return problem;
   }
 
@@ -60,7 +60,7 @@ export class RecordDelivery {
       const part = records.slice(index, index + RECORDS_MAX);
       const calls = part.map((record) => streamRecordOf(record, origin));
       const poison = await this.#intake.deliver(
-        streamOf(this.#link.subscription, partition),
+        partitionStreamName(this.#link.subscription, partition),
         calls,
       );
       const done = part.findLastIndex(({ offset }) => offset <= (poison?.offset ?? offset));
@@ -90,7 +90,7 @@ export class RecordDelivery {
     const { properties, subscription } = this.#link;
     const subject = `The record at offset ${record.offset} of partition ${partition}`;
     const problem = `${subject} cannot become a call: ${message}`;
-    const policy = choiceOf(properties, "stet.poison");
+    const policy = enumProperty(properties, "stet.poison");
     if (policy === "stop") await this.#intake.pause(problem);
     if (policy !== "dead-letter") return problem;
     const headers = {
@@ -104,7 +104,7 @@ export class RecordDelivery {
     };
     const letter = { key: record.key ?? undefined, value: record.value, headers };
     try {
-      await this.#producer.send(textOf(properties, "stet.dead.letter.topic") ?? "", [letter]);
+      await this.#producer.send(textProperty(properties, "stet.dead.letter.topic") ?? "", [letter]);
     } catch (error) {
       return `${problem}. Its dead letter cannot be written: ${describeFailure(error)}`;
     }

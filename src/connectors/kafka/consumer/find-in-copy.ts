@@ -38,7 +38,7 @@ export interface PartitionComparison {
  * that is unknown. It searches the copy for the last record that was read. Failing that, it accepts
  * the group's offset only if the copy has kept the former offsets.
  */
-export async function findInCopy(
+export async function findOffsetInTopicCopy(
   link: SubscriptionClient,
   topic: TopicMetadata,
   compared: PartitionComparison,

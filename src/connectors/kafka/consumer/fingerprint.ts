@@ -25,7 +25,11 @@ export function matchesFingerprint(fingerprint: RecordFingerprint, record: Kafka
 }
 
 /** Encodes a fingerprint in the form that Stet's partitions store. */
-export function printFingerprint({ offset, timestampMs, checksum }: RecordFingerprint): string {
+export function encodeRecordFingerprint({
+  offset,
+  timestampMs,
+  checksum,
+}: RecordFingerprint): string {
   return `${offset} ${timestampMs} ${checksum}`;
 }
 

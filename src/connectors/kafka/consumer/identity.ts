@@ -23,17 +23,20 @@ export type TopicIdentity = {
 
 type Identified = Pick<Subscription, "identity">;
 
-export function identityOf({ identity }: Identified): TopicIdentity | undefined {
+export function storedTopicIdentity({ identity }: Identified): TopicIdentity | undefined {
   return identity as TopicIdentity | undefined;
 }
 
-export function identify({ clusterId, id }: TopicMetadata): TopicIdentity {
+export function toTopicIdentity({ clusterId, id }: TopicMetadata): TopicIdentity {
   return { cluster: clusterId, topic: id };
 }
 
 /** Returns whether the subscription's stored position belongs to exactly this topic. */
-export function hasPositionIn(subscription: Identified, { id, clusterId }: TopicMetadata): boolean {
-  const { cluster, topic = "" } = identityOf(subscription) ?? {};
+export function hasPositionInTopic(
+  subscription: Identified,
+  { id, clusterId }: TopicMetadata,
+): boolean {
+  const { cluster, topic = "" } = storedTopicIdentity(subscription) ?? {};
   // While brokers are being upgraded, some report a topic's id and others do not.
   return topic !== "" && (id === NO_TOPIC_ID ? clusterId === cluster : id === topic);
 }
@@ -42,8 +45,8 @@ export function hasPositionIn(subscription: Identified, { id, clusterId }: Topic
  * Returns the topic id that the subscription uses in its stream names, which have the form
  * `partition@id`.
  */
-export function streamIdOf(subscription: Identified): string {
-  const { topic = "", streams = topic } = identityOf(subscription) ?? {};
+export function streamTopicIdOf(subscription: Identified): string {
+  const { topic = "", streams = topic } = storedTopicIdentity(subscription) ?? {};
   return streams;
 }
 
@@ -51,30 +54,32 @@ export function streamIdOf(subscription: Identified): string {
  * Returns the stream name under which a partition's offsets are deduplicated. It contains the topic
  * id, because a recreated topic starts at offset 0 again.
  */
-export function streamOf(subscription: Identified, partition: number): string {
-  return `${partition}@${streamIdOf(subscription)}`;
+export function partitionStreamName(subscription: Identified, partition: number): string {
+  return `${partition}@${streamTopicIdOf(subscription)}`;
 }
 
-export function idOfStream(stream: string): string {
+export function topicIdOfStreamName(stream: string): string {
   return stream.slice(stream.indexOf("@") + 1);
 }
 
 export function startOffsetsOf(subscription: Identified, offsets: ReadonlyMap<number, number>) {
   const entries = [...offsets].sort(([a], [b]) => a - b);
-  return Object.fromEntries(entries.map(([each, at]) => [streamOf(subscription, each), at]));
+  return Object.fromEntries(
+    entries.map(([each, at]) => [partitionStreamName(subscription, each), at]),
+  );
 }
 
 /** Returns the metadata that Stet attaches to its offset commits. */
 export function commitMetadataOf(subscription: Subscription): string {
   const { id, generation, restoredIn } = subscription;
   const cluster = restoredIn === undefined ? "" : `${restoredIn} `;
-  return `stet ${id} ${generation} ${cluster}${streamIdOf(subscription)}`;
+  return `stet ${id} ${generation} ${cluster}${streamTopicIdOf(subscription)}`;
 }
 
 /**
  * Returns the topic id that Stet wrote into an offset commit's metadata, or undefined if this
  * subscription did not make the commit.
  */
-export function streamIdOfCommit({ id }: Subscription, metadata: string): string | undefined {
+export function topicIdOfCommit({ id }: Subscription, metadata: string): string | undefined {
   return metadata.startsWith(`stet ${id} `) ? metadata.split(" ").at(-1) : undefined;
 }

@@ -4,9 +4,9 @@ import { sleep } from "#async/sleep";
 import type { SubscriptionPosition } from "#connectors/subscriptions/source";
 import { UnreadableBatchError } from "../client/batch-reader.ts";
 import { type TopicMetadata, UnknownTopicError } from "../client/brokers.ts";
-import { LATEST } from "../client/offsets.ts";
-import { choiceOf } from "../properties.ts";
-import { identify, startOffsetsOf } from "./identity.ts";
+import { LATEST_TIMESTAMP } from "../client/offsets.ts";
+import { enumProperty } from "../properties.ts";
+import { startOffsetsOf, toTopicIdentity } from "./identity.ts";
 import {
   type KafkaConnections,
   offsetsAt,
@@ -24,13 +24,15 @@ const CHECKED_RECORDS_MAX = 10_000;
 const RETRY_DELAYS_MS = [100, 200, 400];
 
 export function startsEarliest({ properties }: Pick<KafkaConnections, "properties">): boolean {
-  return ["earliest", "smallest", "beginning"].includes(choiceOf(properties, "auto.offset.reset"));
+  return ["earliest", "smallest", "beginning"].includes(
+    enumProperty(properties, "auto.offset.reset"),
+  );
 }
 
 /**
  * Returns the position for a topic that does not exist yet: all its future records count as new.
  */
-export function positionBeforeTopic({ clusterId }: UnknownTopicError): SubscriptionPosition {
+export function positionForMissingTopic({ clusterId }: UnknownTopicError): SubscriptionPosition {
   return { identity: { cluster: clusterId, topic: "" }, startOffsets: {}, earlier: "kept" };
 }
 
@@ -45,17 +47,17 @@ export async function positionAtEnd(
   try {
     const topic = await link.brokers.describe(name);
     const offsets = await retried(link, async () => {
-      return offsetsAt(link, await link.brokers.describe(name), LATEST);
+      return offsetsAt(link, await link.brokers.describe(name), LATEST_TIMESTAMP);
     });
     // Store the group's committed offsets as the start offsets. Readers query them too, but older
     // nodes (format 4) would prefer stored end offsets.
     const commits = await retried(link, () => link.group.committed(topic)).catch(() => []);
     for (const [partition, { offset }] of commits) offsets.set(partition, offset);
-    const identity = identify(topic);
+    const identity = toTopicIdentity(topic);
     const starts = new Map([...offsets].filter(([, offset]) => offset > 0));
     return { identity, startOffsets: startOffsetsOf({ identity }, starts), earlier: "kept" };
   } catch (error) {
-    if (error instanceof UnknownTopicError) return positionBeforeTopic(error);
+    if (error instanceof UnknownTopicError) return positionForMissingTopic(error);
     throw error;
   }
 }
@@ -76,7 +78,7 @@ async function retried<Result>({ brokers }: KafkaConnections, ask: () => Promise
  * unreachable then. This relies on record timestamps, and returns undefined if they are
  * inconsistent.
  */
-export async function findEndAtCreation(
+export async function findOffsetAtSubscribeTime(
   link: SubscriptionClient,
   topic: TopicMetadata,
   partition: number,

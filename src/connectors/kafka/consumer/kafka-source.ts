@@ -1,5 +1,5 @@
 import { withTimeout } from "#async/sleep";
-import { maskSecrets, revealOptions } from "#base/secret-options";
+import { maskSecrets, revealSecretOptions } from "#base/secret-options";
 import { invalidSubscription } from "#connectors/subscriptions/sink";
 import type {
   NewSubscription,
@@ -19,7 +19,7 @@ import { kafkaUnavailableError } from "../client/failure.ts";
 import type { KafkaCluster, KafkaClusters } from "../cluster-registry.ts";
 import {
   checkProperties,
-  choiceOf,
+  enumProperty,
   findIneffectiveProperties,
   invalidProperty,
   type KafkaProperties,
@@ -161,7 +161,7 @@ export class KafkaSource implements SourceKind {
       const text = `Kafka cluster '${name}' not found. Available clusters: [${known.join(", ")}]`;
       throw new ServerError("INVALID_ARGUMENT", text);
     }
-    const properties = mergeProperties(cluster.properties, revealOptions(options));
+    const properties = mergeProperties(cluster.properties, revealSecretOptions(options));
     const taken =
       Object.keys(options).find(
         (key) =>
@@ -174,7 +174,7 @@ export class KafkaSource implements SourceKind {
 }
 
 function usesTls(properties: KafkaProperties): boolean {
-  return choiceOf(properties, "security.protocol").endsWith("ssl");
+  return enumProperty(properties, "security.protocol").endsWith("ssl");
 }
 
 /**
@@ -185,7 +185,7 @@ function weakened(cluster: KafkaProperties, own: KafkaProperties): string | unde
   if (usesTls(own)) return undefined;
   if (usesTls(cluster)) return "security.protocol";
   const isPlain = (properties: KafkaProperties) =>
-    choiceOf(properties, "sasl.mechanism") === "plain";
+    enumProperty(properties, "sasl.mechanism") === "plain";
   const isShared = own["sasl.password"] === cluster["sasl.password"];
   return isShared && isPlain(own) && !isPlain(cluster) ? "sasl.mechanism" : undefined;
 }
@@ -199,7 +199,7 @@ function partsOf(source: string): { readonly cluster: string; readonly topic: st
 }
 
 function checkPoisonPolicy(properties: KafkaProperties, topic: string): void {
-  if (choiceOf(properties, "stet.poison") !== "dead-letter") return;
+  if (enumProperty(properties, "stet.poison") !== "dead-letter") return;
   const target = properties["stet.dead.letter.topic"] ?? "";
   if (TOPIC.test(target) && target !== topic) return;
   throw invalidProperty("stet.dead.letter.topic", "has to name a topic other than the source");

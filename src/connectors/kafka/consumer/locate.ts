@@ -4,22 +4,26 @@
  */
 import { isDeepStrictEqual } from "node:util";
 import type { SubscriptionPosition } from "#connectors/subscriptions/source";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { NO_TOPIC_ID, type TopicMetadata } from "../client/brokers.ts";
-import { EARLIEST, LATEST } from "../client/offsets.ts";
-import { describeComparison, findInCopy, type PartitionComparison } from "./find-in-copy.ts";
+import { EARLIEST_TIMESTAMP, LATEST_TIMESTAMP } from "../client/offsets.ts";
+import {
+  describeComparison,
+  findOffsetInTopicCopy,
+  type PartitionComparison,
+} from "./find-in-copy.ts";
 import type { OffsetCommit } from "./group.ts";
 import {
-  identify,
-  identityOf,
-  idOfStream,
+  partitionStreamName,
   startOffsetsOf,
-  streamIdOf,
-  streamIdOfCommit,
-  streamOf,
+  storedTopicIdentity,
+  streamTopicIdOf,
   type TopicIdentity,
+  topicIdOfCommit,
+  topicIdOfStreamName,
+  toTopicIdentity,
 } from "./identity.ts";
-import { findEndAtCreation, startsEarliest } from "./initial-position.ts";
+import { findOffsetAtSubscribeTime, startsEarliest } from "./initial-position.ts";
 import { findStreamProgress, positionOf } from "./positions.ts";
 import { offsetsAt, partitionsOf, type SubscriptionClient } from "./subscription-client.ts";
 
@@ -47,24 +51,24 @@ export interface SubscriptionHistory {
   readonly former: TopicIdentity | undefined;
 }
 
-export async function findHistory(
+export async function findSubscriptionHistory(
   link: SubscriptionClient,
   topic: TopicMetadata,
 ): Promise<SubscriptionHistory> {
   const { subscription, group, progress } = link;
   const commits = await group.committed(topic);
   const committed = [...commits].flatMap(([partition, { metadata }]) => {
-    const id = streamIdOfCommit(subscription, metadata);
+    const id = topicIdOfCommit(subscription, metadata);
     return id === undefined ? [] : `${partition}@${id}`;
   });
   const read = (await progress.streams()) ?? committed;
   const streams = [...Object.keys(subscription.startOffsets), ...read];
-  const ids = streams.map(idOfStream);
-  const identity = identityOf(subscription);
+  const ids = streams.map(topicIdOfStreamName);
+  const identity = storedTopicIdentity(subscription);
   // Check the stream names too, since older nodes (format 4) read a topic without storing its
   // identity.
   const isRead = ids.includes(topic.id) && (topic.id !== NO_TOPIC_ID || !identity?.topic);
-  const last = committed.map(idOfStream).find((id) => ids.includes(id)) ?? ids.at(-1);
+  const last = committed.map(topicIdOfStreamName).find((id) => ids.includes(id)) ?? ids.at(-1);
   const before = identity?.topic ? identity : last && { cluster: "", topic: last };
   return { commits, streams, former: isRead || !before ? undefined : before };
 }
@@ -75,18 +79,18 @@ export async function findHistory(
  * broker upgrade, the offsets stay valid. Otherwise the topic was recreated or is a copy, and
  * `move` compares it with the former one.
  */
-export async function locate(
+export async function locatePositionInTopic(
   link: SubscriptionClient,
   topic: TopicMetadata,
   history: SubscriptionHistory,
 ): Promise<LocatedPosition> {
   const { former } = history;
   if (former === undefined) return adopt(link, topic, history);
-  if (!hasGotId(former, topic) || !allows(link.progress.format(), "kept-stream-names")) {
+  if (!hasGotId(former, topic) || !formatAllows(link.progress.format(), "kept-stream-names")) {
     return move(link, topic, { ...history, former });
   }
   const { startOffsets } = link.subscription;
-  const identity = { ...identify(topic), streams: NO_TOPIC_ID };
+  const identity = { ...toTopicIdentity(topic), streams: NO_TOPIC_ID };
   const note = "The topic has got an id, and is read on at the same offsets";
   return { identity, startOffsets, earlier: "kept", unknown: [], note };
 }
@@ -101,17 +105,17 @@ async function adopt(
   topic: TopicMetadata,
   { commits, streams }: SubscriptionHistory,
 ): Promise<LocatedPosition> {
-  const identity = identify(topic);
+  const identity = toTopicIdentity(topic);
   const subscription = { ...link.subscription, identity };
-  const before = identityOf(link.subscription);
+  const before = storedTopicIdentity(link.subscription);
   const kept = Object.entries(subscription.startOffsets).filter(
-    ([stream]) => idOfStream(stream) === topic.id,
+    ([stream]) => topicIdOfStreamName(stream) === topic.id,
   );
   // If the subscription already knew this Kafka cluster or has start offsets in this topic, all
   // records were written after its creation or its last seek.
   const isAllNew = before?.cluster === topic.clusterId || kept.length > 0;
   const isFresh = streams.length === 0 && subscription.restoredIn === undefined;
-  const firsts = await offsetsAt(link, topic, EARLIEST);
+  const firsts = await offsetsAt(link, topic, EARLIEST_TIMESTAMP);
   const standings = await findStreamProgress(link.progress, subscription, partitionsOf(topic));
   const starts = new Map<number, number>();
   const unknown: number[] = [];
@@ -123,7 +127,7 @@ async function adopt(
     if (known) starts.set(partition, known.offset);
     if (known || isAllNew || startsEarliest(link)) continue;
     note = "The ends of partitions at the creation of the subscription were found by record times";
-    const offset = await findEndAtCreation(link, topic, partition);
+    const offset = await findOffsetAtSubscribeTime(link, topic, partition);
     // If other Kafka partitions were already read, this partition may have been added since, so its
     // record timestamps cannot locate the start.
     if (offset === undefined || (streams.length > 0 && offset !== firsts.get(partition))) {
@@ -139,31 +143,31 @@ async function adopt(
 
 /**
  * Finds the position in a topic that was recreated, or that is a copy of the former one. Each
- * partition that was read is looked up with `findInCopy`, and one match marks the topic as a copy.
- * A recreated topic in the same cluster is read from its start. Partitions whose position stays
- * uncertain are returned as unknown.
+ * partition that was read is looked up with `findOffsetInTopicCopy`, and one match marks the topic
+ * as a copy. A recreated topic in the same cluster is read from its start. Partitions whose
+ * position stays uncertain are returned as unknown.
  */
 async function move(
   link: SubscriptionClient,
   topic: TopicMetadata,
   { commits, streams, former }: SubscriptionHistory & { readonly former: TopicIdentity },
 ): Promise<LocatedPosition> {
-  const identity = identify(topic);
+  const identity = toTopicIdentity(topic);
   const before = { ...link.subscription, identity: former };
   const isReplaced = former.cluster === topic.clusterId && former.topic !== NO_TOPIC_ID;
   const ask = () => findStreamProgress(link.progress, before, partitionsOf(topic));
   const standings = await ask();
   const [firsts, ends] = [
-    await offsetsAt(link, topic, EARLIEST),
-    await offsetsAt(link, topic, LATEST),
+    await offsetsAt(link, topic, EARLIEST_TIMESTAMP),
+    await offsetsAt(link, topic, LATEST_TIMESTAMP),
   ];
   const all = [...standings].map(([partition, standing]): PartitionComparison => {
     const { highestOffset = -1, resumeOffset } = standing;
-    const start = resumeOffset ?? before.startOffsets[streamOf(before, partition)] ?? 0;
+    const start = resumeOffset ?? before.startOffsets[partitionStreamName(before, partition)] ?? 0;
     const { offset, metadata = "" } = commits.get(partition) ?? {};
     // Kafka deletes a topic's committed offsets with the topic, but Stet's last commit may have
     // arrived after that.
-    const isLate = isReplaced && streamIdOfCommit(before, metadata) !== undefined;
+    const isLate = isReplaced && topicIdOfCommit(before, metadata) !== undefined;
     return {
       ...{ partition, standing, formerOffset: Math.max(start, highestOffset + 1) },
       ...{ first: firsts.get(partition) ?? 0, end: ends.get(partition) ?? 0 },
@@ -174,7 +178,7 @@ async function move(
   for (const each of all.filter(({ formerOffset }) => formerOffset > 0)) {
     const isAtRest = each.formerOffset === each.standing.resumeOffset;
     const isKnown = isAtRest && hasGotId(former, topic);
-    const offset = isKnown ? each.formerOffset : await findInCopy(link, topic, each);
+    const offset = isKnown ? each.formerOffset : await findOffsetInTopicCopy(link, topic, each);
     if (offset !== undefined) starts.set(each.partition, offset);
   }
   const isCopy = starts.size > 0;
@@ -184,7 +188,7 @@ async function move(
     return { identity, startOffsets, earlier: "superseded", unknown: [], note };
   }
   if (!isDeepStrictEqual(await ask(), standings)) throw new Error("The former topic is still read");
-  const read = streams.filter((stream) => idOfStream(stream) === streamIdOf(before));
+  const read = streams.filter((stream) => topicIdOfStreamName(stream) === streamTopicIdOf(before));
   const count = Math.max(0, ...read.map((stream) => Number.parseInt(stream, 10) + 1));
   for (const { partition, formerOffset, first, end, groupOffset } of all) {
     // In a copied topic, read an unread partition from its start only if the former topic had it

@@ -5,10 +5,15 @@ import type {
   Subscription,
 } from "#connectors/subscriptions/source";
 import type { TopicMetadata } from "../client/brokers.ts";
-import { EARLIEST } from "../client/offsets.ts";
+import { EARLIEST_TIMESTAMP } from "../client/offsets.ts";
 import { finalFingerprint, latestFingerprint, type RecordFingerprint } from "./fingerprint.ts";
 import type { OffsetCommit } from "./group.ts";
-import { commitMetadataOf, streamIdOf, streamIdOfCommit, streamOf } from "./identity.ts";
+import {
+  commitMetadataOf,
+  partitionStreamName,
+  streamTopicIdOf,
+  topicIdOfCommit,
+} from "./identity.ts";
 import { offsetsAt, partitionsOf, type SubscriptionClient } from "./subscription-client.ts";
 
 /** Limits concurrent queries, because each one adds a record to the log of every Stet partition. */
@@ -39,7 +44,10 @@ export async function findStreamProgress(
   const standings = new Map<number, StreamProgress>();
   for (let at = 0; at < partitions.length; at += CONCURRENT_QUERIES_MAX) {
     const queries = partitions.slice(at, at + CONCURRENT_QUERIES_MAX).map(async (partition) => {
-      return [partition, await progress.standing(streamOf(subscription, partition))] as const;
+      return [
+        partition,
+        await progress.standing(partitionStreamName(subscription, partition)),
+      ] as const;
     });
     for (const [partition, standing] of await Promise.all(queries))
       standings.set(partition, standing);
@@ -72,7 +80,7 @@ export async function findPositions(
   // Kafka partitions without a known position start at their earliest offset. Their start offset
   // was 0, or they were added after the subscription's position was stored.
   const others = partitions.filter((partition) => !positions.has(partition));
-  for (const [partition, offset] of await offsetsAt(link, topic, EARLIEST, others)) {
+  for (const [partition, offset] of await offsetsAt(link, topic, EARLIEST_TIMESTAMP, others)) {
     positions.set(partition, { offset });
   }
   return positions;
@@ -92,7 +100,8 @@ export function positionOf(
   const own = commit?.metadata === commitMetadataOf(subscription) ? commit.offset : undefined;
   const others = own === undefined && follows(subscription, commit) ? commit?.offset : undefined;
   if (resumeOffset === undefined) {
-    const offset = own ?? others ?? subscription.startOffsets[streamOf(subscription, partition)];
+    const offset =
+      own ?? others ?? subscription.startOffsets[partitionStreamName(subscription, partition)];
     return offset === undefined ? undefined : { offset };
   }
   // Ignore Stet's own Kafka commit if it is beyond the calls that Stet has stored. Stet has then
@@ -114,6 +123,6 @@ export function positionOf(
  */
 function follows(subscription: Subscription, commit: OffsetCommit | undefined): boolean {
   if (subscription.generation > 1 || subscription.restoredIn !== undefined) return false;
-  const streamId = streamIdOf(subscription);
-  return (streamIdOfCommit(subscription, commit?.metadata ?? "") ?? streamId) === streamId;
+  const streamId = streamTopicIdOf(subscription);
+  return (topicIdOfCommit(subscription, commit?.metadata ?? "") ?? streamId) === streamId;
 }

@@ -7,9 +7,14 @@ import type {
 } from "#connectors/subscriptions/source";
 import { ServerError } from "#core/errors/index";
 import type { TopicMetadata } from "../client/brokers.ts";
-import { EARLIEST, LATEST } from "../client/offsets.ts";
-import { hasPositionIn, identify, startOffsetsOf, streamOf } from "./identity.ts";
-import { findHistory, type LocatedPosition, locate } from "./locate.ts";
+import { EARLIEST_TIMESTAMP, LATEST_TIMESTAMP } from "../client/offsets.ts";
+import {
+  hasPositionInTopic,
+  partitionStreamName,
+  startOffsetsOf,
+  toTopicIdentity,
+} from "./identity.ts";
+import { findSubscriptionHistory, type LocatedPosition, locatePositionInTopic } from "./locate.ts";
 import { findPositions } from "./positions.ts";
 import { offsetsAt, partitionsOf, type SubscriptionClient } from "./subscription-client.ts";
 
@@ -17,7 +22,7 @@ import { offsetsAt, partitionsOf, type SubscriptionClient } from "./subscription
  * A special stream name in a seek request. It selects all Kafka partitions in which the
  * subscription's position is unknown.
  */
-export const UNKNOWN_STREAM = "unknown";
+export const UNKNOWN_POSITION_STREAMS = "unknown";
 
 export async function seek(
   link: SubscriptionClient,
@@ -28,20 +33,22 @@ export async function seek(
   // A seek of all Kafka partitions does not query Stet's partitions, so that it works even while
   // they refuse the subscription.
   if (stream === undefined) {
-    const identity = identify(topic);
+    const identity = toTopicIdentity(topic);
     const offsets = await resolveTarget(link, topic, to, all);
     return { identity, startOffsets: startOffsetsOf({ identity }, offsets), earlier: "void" };
   }
   const finding = await findPosition(link, topic);
   const { identity, earlier, unknown } = finding;
-  const moved = stream === UNKNOWN_STREAM ? unknown : all.filter((each) => stream === `${each}`);
+  const moved =
+    stream === UNKNOWN_POSITION_STREAMS ? unknown : all.filter((each) => stream === `${each}`);
   if (moved.length === 0) {
-    if (stream === UNKNOWN_STREAM) throw badSeek("Stet knows its place in every partition");
+    if (stream === UNKNOWN_POSITION_STREAMS)
+      throw badSeek("Stet knows its place in every partition");
     throw badSeek(`The topic '${topic.name}' has the partitions 0 to ${all.length - 1}`);
   }
   if (unknown.some((partition) => !moved.includes(partition))) {
     throw badSeek(
-      `Other partitions have no place either: seek the stream "${UNKNOWN_STREAM}" first`,
+      `Other partitions have no place either: seek the stream "${UNKNOWN_POSITION_STREAMS}" first`,
     );
   }
   const others = all.filter((partition) => !moved.includes(partition));
@@ -60,12 +67,12 @@ export async function measureLag(
   // If the subscription last read a different topic, leave its position unknown. Searching for it
   // is too expensive for a status request.
   const isElsewhere =
-    !hasPositionIn(link.subscription, topic) &&
-    (await findHistory(link, topic)).former !== undefined;
+    !hasPositionInTopic(link.subscription, topic) &&
+    (await findSubscriptionHistory(link, topic)).former !== undefined;
   const finding = isElsewhere ? undefined : await findPosition(link, topic);
   const known = all.filter((partition) => !finding?.unknown.includes(partition));
   const offsets = finding && (await offsetsBy(finding, link, topic, known));
-  const ends = await offsetsAt(link, topic, LATEST);
+  const ends = await offsetsAt(link, topic, LATEST_TIMESTAMP);
   return all.map((partition) => {
     const offset = offsets?.get(partition);
     const lag = offset === undefined ? undefined : Math.max(0, (ends.get(partition) ?? 0) - offset);
@@ -78,8 +85,8 @@ async function findPosition(
   topic: TopicMetadata,
 ): Promise<LocatedPosition> {
   const { identity = {}, startOffsets } = link.subscription;
-  if (!hasPositionIn({ identity }, topic))
-    return locate(link, topic, await findHistory(link, topic));
+  if (!hasPositionInTopic({ identity }, topic))
+    return locatePositionInTopic(link, topic, await findSubscriptionHistory(link, topic));
   return { identity, startOffsets, earlier: "kept", unknown: [], note: undefined };
 }
 
@@ -92,7 +99,9 @@ async function offsetsBy(
 ) {
   const { identity, startOffsets, earlier } = position;
   if (earlier !== "kept") {
-    return new Map(partitions.map((each) => [each, startOffsets[streamOf(position, each)] ?? 0]));
+    return new Map(
+      partitions.map((each) => [each, startOffsets[partitionStreamName(position, each)] ?? 0]),
+    );
   }
   const subscription = { ...link.subscription, identity, startOffsets };
   const positions = await findPositions({ ...link, subscription }, topic, partitions);
@@ -106,10 +115,11 @@ async function resolveTarget(
   partitions: readonly number[],
 ): Promise<Map<number, number>> {
   const at = (time: number) => offsetsAt(link, topic, time, partitions);
-  if (to === "earliest" || to === "latest") return at(to === "earliest" ? EARLIEST : LATEST);
+  if (to === "earliest" || to === "latest")
+    return at(to === "earliest" ? EARLIEST_TIMESTAMP : LATEST_TIMESTAMP);
   if (to !== "group" && "timeMs" in to) return at(Math.max(0, Math.floor(to.timeMs)));
   const commits = to === "group" ? await link.group.committed(topic) : undefined;
-  const [firsts, ends] = [await at(EARLIEST), await at(LATEST)];
+  const [firsts, ends] = [await at(EARLIEST_TIMESTAMP), await at(LATEST_TIMESTAMP)];
   const offsets = partitions.map((partition) => {
     const [first = 0, end = 0] = [firsts.get(partition), ends.get(partition)];
     const given = to === "group" ? commits?.get(partition)?.offset : to.offset;

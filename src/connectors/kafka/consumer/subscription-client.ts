@@ -4,7 +4,7 @@ import type { KafkaRecord } from "../client/batch-reader.ts";
 import type { Brokers, TopicMetadata } from "../client/brokers.ts";
 import { type FetchedPartition, fetchRecords } from "../client/fetch-records.ts";
 import { listOffsets } from "../client/offsets.ts";
-import { choiceOf, type KafkaProperties, numberOf } from "../properties.ts";
+import { enumProperty, type KafkaProperties, numberProperty } from "../properties.ts";
 import { BatchUnpacker } from "./batch-unpacker.ts";
 import type { ConsumerGroup } from "./group.ts";
 
@@ -26,7 +26,7 @@ export function partitionsOf({ leaders }: TopicMetadata): number[] {
 }
 
 function readsUncommitted({ properties }: KafkaConnections): boolean {
-  return choiceOf(properties, "isolation.level") === "read_uncommitted";
+  return enumProperty(properties, "isolation.level") === "read_uncommitted";
 }
 
 /**
@@ -46,7 +46,7 @@ export function offsetsAt(
  * Fetches records with the subscription's settings.
  * @param positions the offsets to fetch from, in partitions that have the same leader
  */
-export function fetchAt(
+export function fetchAtOffsets(
   link: KafkaConnections,
   topic: TopicMetadata,
   positions: readonly { readonly partition: number; readonly offset: number }[],
@@ -54,8 +54,8 @@ export function fetchAt(
 ): Promise<FetchedPartition[]> {
   return fetchRecords(link.brokers, topic, {
     ...{ positions, waitMs, readsUncommitted: readsUncommitted(link) },
-    partitionBytes: numberOf(link.properties, "max.partition.fetch.bytes"),
-    batchBytesMax: numberOf(link.properties, "stet.max.batch.bytes"),
+    partitionBytes: numberProperty(link.properties, "max.partition.fetch.bytes"),
+    batchBytesMax: numberProperty(link.properties, "stet.max.batch.bytes"),
   });
 }
 
@@ -67,7 +67,7 @@ export async function* scanPartition(
 ): AsyncGenerator<KafkaRecord> {
   const unpacking = new BatchUnpacker(link.brokers.world.scheduler);
   for (let { offset } = start, end = Number.POSITIVE_INFINITY; offset < end; ) {
-    const [fetched] = await fetchAt(link, topic, [{ ...start, offset }], 0);
+    const [fetched] = await fetchAtOffsets(link, topic, [{ ...start, offset }], 0);
     if (fetched === undefined || fetched.error !== undefined) {
       throw new Error(`The broker answers ${fetched?.error ?? "with no records"}`);
     }

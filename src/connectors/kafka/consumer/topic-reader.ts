@@ -13,18 +13,18 @@ import {
 import type { TopicMetadata } from "../client/brokers.ts";
 import { describeFailure } from "../client/failure.ts";
 import type { FetchedPartition } from "../client/fetch-records.ts";
-import { EARLIEST, LATEST } from "../client/offsets.ts";
-import { nameOf } from "../client/wire.ts";
+import { EARLIEST_TIMESTAMP, LATEST_TIMESTAMP } from "../client/offsets.ts";
+import { formatBrokerAddress } from "../client/wire.ts";
 import { BatchUnpacker } from "./batch-unpacker.ts";
 import { RecordDelivery } from "./delivery.ts";
 import {
+  encodeRecordFingerprint,
   fingerprintOf,
   matchesFingerprint,
-  printFingerprint,
   type RecordFingerprint,
 } from "./fingerprint.ts";
 import type { PartitionStart } from "./positions.ts";
-import { fetchAt, offsetsAt, type SubscriptionClient } from "./subscription-client.ts";
+import { fetchAtOffsets, offsetsAt, type SubscriptionClient } from "./subscription-client.ts";
 
 /**
  * No fetch starts while more than this many fetched (compressed) bytes are waiting to become
@@ -144,7 +144,7 @@ export class TopicReader {
     );
     return new Map(
       checked.map(({ partition, offset, last }) => {
-        return [partition, { offset, fingerprint: last && printFingerprint(last) }];
+        return [partition, { offset, fingerprint: last && encodeRecordFingerprint(last) }];
       }),
     );
   }
@@ -166,7 +166,7 @@ export class TopicReader {
     this.isStale = false;
     const behind = [...this.#cursors.values()].filter(({ offset, end }) => offset !== end);
     const partitions = behind.map(({ partition }) => partition);
-    offsetsAt(this.#options.link, topic, LATEST, partitions).then(
+    offsetsAt(this.#options.link, topic, LATEST_TIMESTAMP, partitions).then(
       (ends) => {
         for (const cursor of behind) cursor.end = ends.get(cursor.partition) ?? cursor.end;
       },
@@ -186,7 +186,7 @@ export class TopicReader {
     const free = [...this.#cursors.values()].filter(({ isTaken }) => !isTaken);
     const byLeader = Map.groupBy(free, ({ partition }) => {
       const leader = this.#topic.leaders[partition];
-      return leader === undefined ? "" : nameOf(leader);
+      return leader === undefined ? "" : formatBrokerAddress(leader);
     });
     for (const [leader, cursors] of byLeader) {
       if (!this.#fetching.has(leader)) void this.#fetch(leader, cursors);
@@ -201,7 +201,9 @@ export class TopicReader {
       return { partition, offset: probes[0] ?? offset };
     });
     const waitMs = this.#heldBytes > 0 ? BUSY_WAIT_MS : IDLE_WAIT_MS;
-    const answer = await fetchAt(link, this.#topic, positions, waitMs).catch(describeFailure);
+    const answer = await fetchAtOffsets(link, this.#topic, positions, waitMs).catch(
+      describeFailure,
+    );
     this.#fetching.delete(leader);
     if (this.#isStopped) return;
     const parts = new Map(typeof answer === "string" ? [] : answer.map((it) => [it.partition, it]));
@@ -371,7 +373,7 @@ export class TopicReader {
       return (await offsetsAt(uncommitted, this.#topic, at, [partition])).get(partition) ?? offset;
     };
     try {
-      const [first, end] = [await ask(EARLIEST), await ask(LATEST)];
+      const [first, end] = [await ask(EARLIEST_TIMESTAMP), await ask(LATEST_TIMESTAMP)];
       if (offset < first && (await this.#isSameTopic())) {
         const fields = { topic: this.#topic.name, partition, from: offset, to: first };
         intake.logger.warn("Kafka has deleted records before they were read", fields);

@@ -1,4 +1,4 @@
-import { type AuditRow, originOf, printDetails } from "#core/api-types/audit";
+import { type AuditRow, auditClientAddress, formatAuditDetails } from "#core/api-types/audit";
 import { oneLine, shortenIds } from "../../model/format.ts";
 import { StateIcon } from "../../parts/state-icon.tsx";
 import { Time } from "../../parts/time.tsx";
@@ -20,12 +20,12 @@ export function AuditLine(row: AuditRow) {
         <b class="users">{oneLine(callerOf(row), 80)}</b>
       </span>
       <span class="says users">
-        {nameOf(row)} <span class="soft">{oneLine(shortenIds(target), 120)}</span>
+        {auditOperationLabel(row)} <span class="soft">{oneLine(shortenIds(target), 120)}</span>
         {error !== undefined && <span class="tone-failed"> {error}</span>}
         {count !== undefined && ` ${count} times`}
-        <span class="soft"> {oneLine(shortenIds(printDetails(row)), 160)}</span>
+        <span class="soft"> {oneLine(shortenIds(formatAuditDetails(row)), 160)}</span>
       </span>
-      <span class="from soft users">{oneLine(originOf(row) ?? "", 60)}</span>
+      <span class="from soft users">{oneLine(auditClientAddress(row) ?? "", 60)}</span>
       <span class="took number">
         <Time at={time} />
       </span>
@@ -39,6 +39,6 @@ export function callerOf({ identity, proof }: AuditRow): string {
 }
 
 /** Returns the operation in words, such as `cancel invocation`. */
-export function nameOf({ operation, dry_run }: AuditRow): string {
+export function auditOperationLabel({ operation, dry_run }: AuditRow): string {
   return `${operation.replaceAll("_", " ")}${dry_run ? " (dry run)" : ""}`;
 }

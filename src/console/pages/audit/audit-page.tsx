@@ -12,7 +12,7 @@ import { SaveView } from "../../parts/save-view.tsx";
 import { isNarrow } from "../../parts/screen.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { AuditFilter } from "./audit-filter.tsx";
-import { AuditLine, callerOf, nameOf } from "./audit-line.tsx";
+import { AuditLine, auditOperationLabel, callerOf } from "./audit-line.tsx";
 import { EntryPanel } from "./entry-panel.tsx";
 
 const EVERY_MS = 5_000;
@@ -114,6 +114,6 @@ function describe(
   }
   const what = said === refused ? "refusal" : "change";
   const target = said.target === undefined ? "" : ` ${oneLine(shortenIds(said.target), 80)}`;
-  const strong = `Last ${what}: ${nameOf(said)}`;
+  const strong = `Last ${what}: ${auditOperationLabel(said)}`;
   return { strong, rest: `${target}, by ${oneLine(callerOf(said), 60)}.`, tone: "plain" };
 }

@@ -1,8 +1,8 @@
 import { Fragment } from "preact";
-import { type AuditRow, originOf } from "#core/api-types/audit";
+import { type AuditRow, auditClientAddress } from "#core/api-types/audit";
 import { linkTo, setQuery } from "../../frame/router.ts";
 import { escapeInvisible, oneLine } from "../../model/format.ts";
-import { nameOf } from "./audit-line.tsx";
+import { auditOperationLabel } from "./audit-line.tsx";
 
 const INVOCATION = /^inv_1\w{33}$/;
 
@@ -17,7 +17,7 @@ export function EntryPanel(row: AuditRow) {
     ["who", row.identity],
     ["proved by", row.proof],
     ["roles", row.roles],
-    ["from", row.address ?? (originOf(row) && "socket in the data directory")],
+    ["from", row.address ?? (auditClientAddress(row) && "socket in the data directory")],
     ["time", row.time],
     ["asked", `node N${row.node}, ${row.port} port`],
     ["request id", row.request_id],
@@ -26,7 +26,7 @@ export function EntryPanel(row: AuditRow) {
   return (
     <aside class="sheet detail" aria-label="Chosen entry">
       <h2>
-        {nameOf(row)} <span class="soft small">entry {number}</span>
+        {auditOperationLabel(row)} <span class="soft small">entry {number}</span>
       </h2>
       {target !== undefined && (
         <p class="mono small users">

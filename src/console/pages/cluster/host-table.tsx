@@ -1,6 +1,6 @@
 import type { ClusterNode, ClusterOverview, Partition } from "#core/api-types/server";
 import { formatDuration } from "../../model/format.ts";
-import { describeLoss, lossOf } from "../../model/node-loss.ts";
+import { describeLoss, predictNodeLoss } from "../../model/node-loss.ts";
 import { type Column, Table } from "../../parts/table.tsx";
 
 /** A machine with its nodes, or one node. */
@@ -39,7 +39,8 @@ export function HostTable({ kind, hosts, partitions, answeredBy }: HostTableProp
         [
           "If it stops",
           ({ nodes }) =>
-            nodes.some(({ isAlive }) => isAlive) && describeLoss(lossOf(idsOf(nodes), partitions)),
+            nodes.some(({ isAlive }) => isAlive) &&
+            describeLoss(predictNodeLoss(idsOf(nodes), partitions)),
           "wraps",
         ],
       ]}

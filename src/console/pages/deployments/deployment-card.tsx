@@ -9,12 +9,12 @@ import { Time } from "../../parts/time.tsx";
 import {
   type DeploymentStatus,
   deploymentStatusOf,
-  isNewest,
+  isNewestDeployment,
   type RegistryUsage,
-  replacesOthers,
-  successorsOf,
+  replacesOlderDeployment,
+  servicesByNewestDeployment,
 } from "./deployment-use.ts";
-import { MoveBack } from "./move-back.tsx";
+import { MoveRunsAfterRollback } from "./move-back.tsx";
 import { MoveRuns } from "./move-runs.tsx";
 import { EndedRelease, RunningRelease } from "./release.tsx";
 import { ReplayCheck } from "./replay-check.tsx";
@@ -74,7 +74,7 @@ function Details({ deployment, known, hold }: CardProps & { readonly hold: Deplo
         {services.map(({ name, revision }) => (
           <a key={name} class="tag users" href={linkTo(["services", name])}>
             {escapeInvisible(name)}
-            {!isNewest(name, id, known) && (
+            {!isNewestDeployment(name, id, known) && (
               <span class="soft">
                 {" "}
                 {age} revision {revision}
@@ -115,7 +115,7 @@ function Actions({
   const { id } = deployment;
   const { isFree, isOld, isReleasing, isRolledBack, runs } = hold;
   const { may_change: mayChange, may_move_back: mayMoveBack } = known.rights;
-  const successors = successorsOf(deployment, known);
+  const successors = servicesByNewestDeployment(deployment, known);
   const isSide = isReleasing || hold.challengers.length > 0;
   return (
     <div class="buttons">
@@ -125,12 +125,12 @@ function Actions({
         </a>
       )}
       {isRolledBack && mayMoveBack && release !== undefined && (
-        <MoveBack from={id} count={runs} onChange={onChange} />
+        <MoveRunsAfterRollback from={id} count={runs} onChange={onChange} />
       )}
       {isOld && !isRolledBack && runs > 0 && successors.size > 0 && (
         <MoveRuns from={id} count={runs} successors={successors} />
       )}
-      {replacesOthers(deployment, known) && (
+      {replacesOlderDeployment(deployment, known) && (
         <ReplayCheck name="Could older runs move here?" code={{ deployment: id }} />
       )}
       {mayChange && !isSide && (

@@ -2,7 +2,7 @@
 import type { DeploymentUse } from "#core/api-types/lists";
 import type { DeploymentRights } from "#core/api-types/overview";
 import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
-import type { NeedsReport } from "#core/api-types/replay-check";
+import type { CodeDependentsReport } from "#core/api-types/replay-check";
 import { counted } from "../../model/format.ts";
 
 export interface RegistryData {
@@ -15,10 +15,10 @@ export interface RegistryUsage extends RegistryData {
   /** The run counts of each deployment, or undefined while they are unknown. */
   readonly uses: readonly DeploymentUse[] | undefined;
   /** Tells which deployments are still needed. Undefined until the report has loaded. */
-  readonly needs: NeedsReport | undefined;
+  readonly needs: CodeDependentsReport | undefined;
 }
 
-export function successorsOf(
+export function servicesByNewestDeployment(
   { services }: DeploymentReply,
   known: RegistryData,
 ): ReadonlyMap<string, string[]> {
@@ -27,7 +27,7 @@ export function successorsOf(
   return new Map(groups.map(([id, some]) => [id, some.map(({ name }) => name)]));
 }
 
-export function isNewest(name: string, id: string, { services }: RegistryData): boolean {
+export function isNewestDeployment(name: string, id: string, { services }: RegistryData): boolean {
   return services.some((service) => service.name === name && service.deployment_id === id);
 }
 
@@ -39,14 +39,16 @@ function rivalsOf(
   { id, services }: DeploymentReply,
   known: RegistryData,
 ): readonly DeploymentReply[] {
-  const newest = services.map(({ name }) => name).filter((name) => isNewest(name, id, known));
+  const newest = services
+    .map(({ name }) => name)
+    .filter((name) => isNewestDeployment(name, id, known));
   return known.deployments.filter(
     (other) => other.id !== id && other.services.some(({ name }) => newest.includes(name)),
   );
 }
 
 /** Whether the deployment has taken over a service from an older deployment. */
-export function replacesOthers(deployment: DeploymentReply, known: RegistryData): boolean {
+export function replacesOlderDeployment(deployment: DeploymentReply, known: RegistryData): boolean {
   return rivalsOf(deployment, known).some(
     ({ release }) => release?.state !== "running" && release?.state !== "rolled-back",
   );
@@ -57,7 +59,7 @@ export function deploymentStatusOf(deployment: DeploymentReply, known: RegistryU
   const { id, services, release } = deployment;
   const counts = known.uses?.find((use) => use.id === id)?.counts;
   const runs = Object.values(counts ?? {}).reduce((sum, count) => sum + count, 0);
-  const newest = services.filter(({ name }) => isNewest(name, id, known)).length;
+  const newest = services.filter(({ name }) => isNewestDeployment(name, id, known)).length;
   const use = known.needs?.deployments.find((each) => each.id === id);
   const isReleasing = release?.state === "running";
   const isRolledBack = release?.state === "rolled-back";

@@ -2,9 +2,9 @@ import { useEffect } from "preact/hooks";
 import type { DeploymentReply } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
 import { getDeploymentRights, listReleases } from "../../api/releases.ts";
-import { getDeploymentNeeds, listDeployments, listServices } from "../../api/services.ts";
+import { getNeededDeployments, listDeployments, listServices } from "../../api/services.ts";
 import { getSummary } from "../../api/summary.ts";
-import { livePause } from "../../frame/other-tabs.ts";
+import { livePollPauseMs } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo } from "../../frame/router.ts";
 import { counted, escapeInvisible } from "../../model/format.ts";
@@ -46,10 +46,10 @@ export function DeploymentsPage() {
   const { state, refresh: reload } = useResource("deployments", load, () => EVERY_MS);
   const { state: needs, refresh: recount } = useResource(
     "needs",
-    getDeploymentNeeds,
+    getNeededDeployments,
     () => EVERY_MS,
   );
-  const { state: summary } = useResource("summary", getSummary, livePause);
+  const { state: summary } = useResource("summary", getSummary, livePollPauseMs);
   const { value: loaded, problem } = state.value;
   const releases = useReleases(loaded, () => refresh());
   const refresh = (): void => {

@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { InvocationMove, MoveBackRequest, MoveOutcome } from "#core/api-types/releases";
-import { moveBack } from "../../api/releases.ts";
+import { moveRunsAfterRollback } from "../../api/releases.ts";
 import { linkTo } from "../../frame/router.ts";
 import { counted, formatCount, oneLine } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
@@ -40,7 +40,7 @@ interface MoveBackProps {
  * Moves the runs of a rolled-back deployment to the old code, page by page, for as long as this
  * component is mounted.
  */
-export function MoveBack({ from, count, onChange }: MoveBackProps) {
+export function MoveRunsAfterRollback({ from, count, onChange }: MoveBackProps) {
   const progress = useSignal<Progress | undefined>(undefined);
   const state = useSignal<"idle" | "busy" | "stopping">("idle");
   const stop = (): void => {
@@ -53,7 +53,10 @@ export function MoveBack({ from, count, onChange }: MoveBackProps) {
     try {
       let after: string | undefined;
       do {
-        const { invocations, remaining, next } = await moveBack(from, { ...options, after });
+        const { invocations, remaining, next } = await moveRunsAfterRollback(from, {
+          ...options,
+          after,
+        });
         progress.value = { groups: grouped(progress.peek(), invocations), remaining };
         after = next ?? undefined;
       } while (after !== undefined && state.peek() === "busy");

@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { ReleaseReply } from "#core/api-types/releases";
 import type { GradualReleaseOptions } from "../../api/services.ts";
-import { Notes, planOf } from "./release.tsx";
+import { describeReleasePlan, ReleaseDifferences } from "./release.tsx";
 
 /** The fields of the registration form that set a new deployment's initial share of calls. */
 export function ReleaseFields() {
@@ -100,9 +100,9 @@ export function ReleasePreview({ release }: { readonly release: ReleaseReply | u
   return (
     <>
       <p>
-        <b>It gets {release.percent} % of new calls.</b> {planOf(release)}
+        <b>It gets {release.percent} % of new calls.</b> {describeReleasePlan(release)}
       </p>
-      <Notes notes={release.notes} />
+      <ReleaseDifferences notes={release.notes} />
     </>
   );
 }

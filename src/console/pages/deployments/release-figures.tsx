@@ -1,4 +1,4 @@
-import type { ReleaseFigures, SideFigures } from "#core/api-types/releases";
+import type { ReleaseSideStats, ReleaseStats } from "#core/api-types/releases";
 import { escapeInvisible, formatCount, formatDuration, formatShare } from "../../model/format.ts";
 
 /** With more handlers than this, the figures of each handler are collapsed. */
@@ -8,7 +8,7 @@ const OPEN_MAX = 4;
  * Compares the call statistics of the new and the old code in a gradual release: first for all
  * handlers together, then for each handler.
  */
-export function ReleaseComparison({ figures }: { readonly figures: readonly ReleaseFigures[] }) {
+export function ReleaseComparison({ figures }: { readonly figures: readonly ReleaseStats[] }) {
   const [first, ...handlers] = figures;
   if (first === undefined) return null;
   if (first.new.calls + first.old.calls === 0)
@@ -32,7 +32,7 @@ export function ReleaseComparison({ figures }: { readonly figures: readonly Rele
   );
 }
 
-function Sides({ figures }: { readonly figures: readonly ReleaseFigures[] }) {
+function Sides({ figures }: { readonly figures: readonly ReleaseStats[] }) {
   return (
     <table class="release-sides" aria-label="Both sides">
       <thead>
@@ -60,7 +60,7 @@ function Sides({ figures }: { readonly figures: readonly ReleaseFigures[] }) {
   );
 }
 
-function Side({ name, side }: { readonly name: string; readonly side: SideFigures }) {
+function Side({ name, side }: { readonly name: string; readonly side: ReleaseSideStats }) {
   const { calls, failed, terminal, succeeded, typical_ms: ms } = side;
   const part = (count: number) =>
     count === 0 ? (

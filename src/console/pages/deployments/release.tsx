@@ -1,7 +1,12 @@
 import { useSignal } from "@preact/signals";
 import { describeForecast } from "#core/api-types/expiry";
 import type { ReleaseChangeReply, ReleaseReply } from "#core/api-types/releases";
-import { changeShare, changeSteps, endRelease, forecastPromotion } from "../../api/releases.ts";
+import {
+  endRelease,
+  forecastPromotionExpiry,
+  setReleaseSteps,
+  setReleaseTrafficShare,
+} from "../../api/releases.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo } from "../../frame/router.ts";
 import { counted, escapeInvisible, shortId } from "../../model/format.ts";
@@ -41,7 +46,7 @@ export function RunningRelease({ release, mayChange, onChange }: RunningProps) {
           ))}
         </dd>
         <dt>Plan</dt>
-        <dd>{planOf(release)}</dd>
+        <dd>{describeReleasePlan(release)}</dd>
         <dt>Waits for</dt>
         <dd class="users">{escapeInvisible(waits_for ?? "")}.</dd>
       </dl>
@@ -52,7 +57,7 @@ export function RunningRelease({ release, mayChange, onChange }: RunningProps) {
         </p>
       )}
       <ReleaseComparison figures={figures} />
-      <Notes notes={notes} />
+      <ReleaseDifferences notes={notes} />
       {mayChange && <Controls release={release} onChange={onChange} />}
       <History history={release.history} />
     </section>
@@ -79,7 +84,7 @@ export function EndedRelease({ release: { state, history } }: { readonly release
   );
 }
 
-export function planOf(release: ReleaseReply): string {
+export function describeReleasePlan(release: ReleaseReply): string {
   const { steps, step_time, min_calls, auto_rollback, max_slowdown } = release;
   const way =
     steps.length === 0
@@ -92,7 +97,7 @@ export function planOf(release: ReleaseReply): string {
   return `${way} ${guard}`;
 }
 
-export function Notes({ notes }: { readonly notes: readonly string[] }) {
+export function ReleaseDifferences({ notes }: { readonly notes: readonly string[] }) {
   if (notes.length === 0) return null;
   return (
     <ul class="release-notes users" aria-label="What differs">
@@ -138,7 +143,7 @@ function Controls({ release, onChange }: Omit<RunningProps, "mayChange">) {
         obstacle={wanted >= 0 && wanted <= 100 ? undefined : "Enter a share from 0 to 100"}
         warning={consequences.join(" ")}
         run={then(async () => {
-          await changeShare(id, wanted);
+          await setReleaseTrafficShare(id, wanted);
           written.value = "";
         })}
       />
@@ -146,7 +151,7 @@ function Controls({ release, onChange }: Omit<RunningProps, "mayChange">) {
         <ActionButton
           name="Next step"
           warning={`${later[0]} % of new calls go here, and Stet goes on from there.`}
-          run={then(() => changeSteps(id, later))}
+          run={then(() => setReleaseSteps(id, later))}
         />
       )}
       <ActionButton
@@ -169,7 +174,7 @@ function Controls({ release, onChange }: Omit<RunningProps, "mayChange">) {
  * confirm.
  */
 function Promotion({ id }: { readonly id: string }) {
-  const { value, problem } = useResource(id, () => forecastPromotion(id)).state.value;
+  const { value, problem } = useResource(id, () => forecastPromotionExpiry(id)).state.value;
   const expiry = problem ?? value?.map(describeForecast).join(" ") ?? "Checking what would expire…";
   return (
     <span class="users">

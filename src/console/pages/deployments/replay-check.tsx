@@ -1,12 +1,12 @@
 import { useSignal } from "@preact/signals";
 import {
-  countedAs,
+  formatDependentCount,
   type ReplayedStep,
   type ReplayProblem,
   type ReplayReport,
 } from "#core/api-types/replay-check";
 import { traitsOfStepKind } from "#core/journal/step-kinds";
-import { type ReplayedCode, replayCalls } from "../../api/services.ts";
+import { type ReplayCheckTarget, replayCalls } from "../../api/services.ts";
 import { linkTo } from "../../frame/router.ts";
 import { counted, escapeInvisible, shortId } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
@@ -19,7 +19,7 @@ export function ReplayCheck({
   code,
 }: {
   readonly name: string;
-  readonly code: ReplayedCode;
+  readonly code: ReplayCheckTarget;
 }) {
   const report = useSignal<ReplayReport | undefined>(undefined);
   const run = async (): Promise<void> => {
@@ -91,7 +91,8 @@ export function ReplayProblemNotice({ handler, found }: BreakageProps) {
         {handler !== undefined && (
           <>
             <span class="users">{escapeInvisible(handler)}</span>:{" "}
-            {kind === undefined ? counted(count, "run") : countedAs(kind, count)}, such as{" "}
+            {kind === undefined ? counted(count, "run") : formatDependentCount(kind, count)}, such
+            as{" "}
             <a class="mono" href={linkTo(pathOf(found))}>
               {isSource ? escapeInvisible(example) : shortId(example)}
             </a>

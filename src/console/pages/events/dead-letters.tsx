@@ -6,7 +6,7 @@ import { counted, oneLine, shortenIds } from "../../model/format.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Ago } from "../../parts/time.tsx";
-import type { Deliveries } from "./deliveries.ts";
+import type { DestinationStats } from "./deliveries.ts";
 
 const EVERY_MS = 5_000;
 
@@ -24,7 +24,7 @@ const COLUMNS: readonly Column<DeadLetter>[] = [
 ];
 
 /** Lists the oldest events that could not be delivered to a destination. */
-export function DeadLetters({ name, service, dead }: Deliveries) {
+export function DeadLetters({ name, service, dead }: DestinationStats) {
   const load = (signal: AbortSignal) => listDeadLetters(name, signal);
   const { value, problem } = useResource(name, load, () => EVERY_MS).state.value;
   const all = linkTo(["invocations"], { show: `failed,cancelled,killed service:${service}` });

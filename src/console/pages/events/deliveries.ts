@@ -1,11 +1,11 @@
 import type { DestinationReply } from "#core/api-types/events";
 import type { Summary } from "#core/api-types/lists";
-import { UNFINISHED } from "#core/filter-words/index";
+import { UNFINISHED_STATES } from "#core/filter-words/index";
 import { counted } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 
 /** An event destination with its delivery statistics. */
-export interface Deliveries extends DestinationReply {
+export interface DestinationStats extends DestinationReply {
   readonly state: "failed" | "failing" | "succeeded";
   readonly backlog: number;
   readonly failing: number;
@@ -20,7 +20,10 @@ export interface Deliveries extends DestinationReply {
  * Derives delivery statistics from run counts, since each event is a run of the destination's
  * object.
  */
-export function deliveriesOf(destination: DestinationReply, summary: Summary): Deliveries {
+export function destinationStatsOf(
+  destination: DestinationReply,
+  summary: Summary,
+): DestinationStats {
   const isOwn = ({ service }: { readonly service: string }) => service === destination.service;
   const { counts = {}, last_hour: hour } = summary.handlers.find(isOwn) ?? {};
   const { failing = 0, failed = 0, cancelled = 0, killed = 0 } = counts;
@@ -29,7 +32,7 @@ export function deliveriesOf(destination: DestinationReply, summary: Summary): D
   return {
     ...destination,
     state: dead > 0 ? "failed" : failing > 0 ? "failing" : "succeeded",
-    backlog: UNFINISHED.reduce((sum, state) => sum + (counts[state] ?? 0), 0),
+    backlog: UNFINISHED_STATES.reduce((sum, state) => sum + (counts[state] ?? 0), 0),
     failing,
     dead,
     delivered: hour === undefined ? 0 : hour.ended - hour.failed,
@@ -37,12 +40,12 @@ export function deliveriesOf(destination: DestinationReply, summary: Summary): D
   };
 }
 
-export function describeDeliveries(all: readonly Deliveries[]): Sentence {
+export function describeDeliveries(all: readonly DestinationStats[]): Sentence {
   if (all.length === 0)
     return { strong: "No destination for events yet", rest: ".", tone: "plain" };
-  const sum = (some: readonly Deliveries[], name: "dead" | "backlog") =>
+  const sum = (some: readonly DestinationStats[], name: "dead" | "backlog") =>
     some.reduce((total, each) => total + each[name], 0);
-  const names = (some: readonly Deliveries[]) =>
+  const names = (some: readonly DestinationStats[]) =>
     some.length === 1 ? some[0]?.name : counted(some.length, "destination");
   const failing = all.filter((each) => each.failing > 0);
   const waits = counted(sum(failing, "backlog"), "event waits", "events wait");

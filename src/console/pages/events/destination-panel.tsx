@@ -5,10 +5,12 @@ import { linkTo, navigate } from "../../frame/router.ts";
 import { describeTriggers } from "../../model/event-rule.ts";
 import { counted, escapeInvisible, formatCount } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
-import { type Deliveries, destinationAddressOf } from "./deliveries.ts";
+import { type DestinationStats, destinationAddressOf } from "./deliveries.ts";
 
 /** Shows one destination: its current error, its senders and its dead letters. */
-export function DestinationPanel(props: Deliveries & { readonly rules: readonly EventRule[] }) {
+export function DestinationPanel(
+  props: DestinationStats & { readonly rules: readonly EventRule[] },
+) {
   const { name, service, error, backlog, failing, dead, rules } = props;
   const runs = (states: string) =>
     linkTo(["invocations"], { show: `${states} service:${service}` });

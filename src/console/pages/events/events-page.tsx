@@ -1,6 +1,6 @@
 import { getEventSettings } from "../../api/events.ts";
 import { getSummary } from "../../api/summary.ts";
-import { livePause } from "../../frame/other-tabs.ts";
+import { livePollPauseMs } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo, navigate } from "../../frame/router.ts";
 import { formatCount } from "../../model/format.ts";
@@ -11,16 +11,16 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { IndexingNotice } from "../now/indexing.tsx";
 import { DeadLetters } from "./dead-letters.tsx";
 import {
-  type Deliveries,
-  deliveriesOf,
+  type DestinationStats,
   describeDeliveries,
   destinationAddressOf,
+  destinationStatsOf,
 } from "./deliveries.ts";
 import { DestinationPanel } from "./destination-panel.tsx";
 
 const EVERY_MS = 10_000;
 
-const COLUMNS: readonly Column<Deliveries>[] = [
+const COLUMNS: readonly Column<DestinationStats>[] = [
   [
     "Destination",
     (each) => (
@@ -48,7 +48,7 @@ const COLUMNS: readonly Column<Deliveries>[] = [
  */
 export function EventsPage() {
   const { value, problem } = useResource("events", getEventSettings, () => EVERY_MS).state.value;
-  const counts = useResource("summary", getSummary, livePause).state.value;
+  const counts = useResource("summary", getSummary, livePollPauseMs).state.value;
   const summary = counts.value;
   if (value === undefined || summary === undefined) {
     return <LoadStatus problem={problem ?? counts.problem} waitsFor="destinations" isPage />;
@@ -56,7 +56,7 @@ export function EventsPage() {
   // Wait for the invocation index: until it is built, dead letters are not counted, and the page
   // would wrongly report that all is well.
   if (summary.indexing !== null) return <IndexingNotice indexing={summary.indexing} />;
-  const all = value.destinations.map((each) => deliveriesOf(each, summary));
+  const all = value.destinations.map((each) => destinationStatsOf(each, summary));
   const chosen =
     all.find(({ name }) => name === currentView.value.path[1]) ??
     all.find(({ state }) => state !== "succeeded") ??

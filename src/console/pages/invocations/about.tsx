@@ -3,7 +3,7 @@ import type { PayloadSummary as AboutRow } from "#core/api-types/lists";
 import { findText, printWord, type TextPattern } from "#core/filter-words/index";
 import { linkTo } from "../../frame/router.ts";
 import { oneLine } from "../../model/format.ts";
-import { type PayloadPair, pairsOf } from "../../model/payload-pairs.ts";
+import { type PayloadPair, parsePayloadPairs } from "../../model/payload-pairs.ts";
 
 /** Props with the search patterns to highlight. */
 export interface SearchProps {
@@ -24,7 +24,7 @@ export function HighlightedText({ text, searched = [] }: { readonly text: string
 }
 
 /** Shows names and values on one line. */
-export function Pairs({
+export function NameValuePairs({
   pairs,
   searched,
 }: { readonly pairs: readonly PayloadPair[] } & SearchProps) {
@@ -52,13 +52,13 @@ export function BusinessFields({
   searched = [],
 }: { readonly of: Partial<AboutRow> } & SearchProps) {
   const { about = [], input, found } = of;
-  const own = about.length > 0 ? about : input ? pairsOf(input) : [];
+  const own = about.length > 0 ? about : input ? parsePayloadPairs(input) : [];
   const has = ({ name, value }: PayloadPair) => findText(`${name} ${value}`, searched).length > 0;
-  const hits = found?.in === "input" ? [...own, ...pairsOf(found.text)] : [];
+  const hits = found?.in === "input" ? [...own, ...parsePayloadPairs(found.text)] : [];
   const hit = hits.find(has);
   const others = own.filter((pair) => pair !== hit);
   const pairs = hit === undefined || hit === own[0] ? own : others.toSpliced(1, 0, hit);
-  return <Pairs pairs={pairs} searched={searched} />;
+  return <NameValuePairs pairs={pairs} searched={searched} />;
 }
 
 /** Shows business fields as tags. Each tag links to a search for its value. */

@@ -26,7 +26,7 @@ interface ChangeManyProps {
  * The form for bulk operations. It previews the effect, and the user then confirms the number of
  * runs.
  */
-export function ChangeMany({ selection, onClose }: ChangeManyProps) {
+export function BulkOperationForm({ selection, onClose }: ChangeManyProps) {
   const verb = useSignal<OperationVerb>("resume");
   const preview = useSignal<OperationPreview | undefined>(undefined);
   const problem = useSignal<string | undefined>(undefined);

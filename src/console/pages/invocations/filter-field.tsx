@@ -4,17 +4,21 @@ import { useRef } from "preact/hooks";
 import { useShortcuts } from "../../frame/keys.ts";
 import { setQuery } from "../../frame/router.ts";
 import { oneLine } from "../../model/format.ts";
-import { asTyped, type ListWord, normalizeFilter } from "../../model/list-words.ts";
+import {
+  normalizeFilter,
+  type RunFilterWord,
+  restoreRelativeTimes,
+} from "../../model/list-words.ts";
 import { formatTime } from "../../parts/time.tsx";
-import { WordHelp } from "./word-help.tsx";
+import { FilterSuggestions } from "./word-help.tsx";
 
 /** Navigates to the list of runs that match these filter words. */
-export function showWords(words: string): void {
+export function applyRunFilter(words: string): void {
   setQuery({ show: normalizeFilter(words, Date.now()), at: undefined }, false);
 }
 
 interface FilterFieldProps {
-  readonly words: readonly ListWord[];
+  readonly words: readonly RunFilterWord[];
   /** Content shown at the right end of the field. */
   readonly children: ComponentChildren;
 }
@@ -27,14 +31,15 @@ export function FilterField({ words, children }: FilterFieldProps) {
   /** The text of the chip that the user is editing in the field. */
   const edited = useSignal<string | undefined>(undefined);
   const kept = words.filter(({ text }) => text !== edited.value);
-  const without = (word?: ListWord) =>
+  const without = (word?: RunFilterWord) =>
     kept.flatMap((each) => (each === word ? [] : each.text)).join(" ");
   const write = (text: string, chip?: string): void => {
     typed.value = text;
     edited.value = chip;
     field.current?.focus();
   };
-  const edit = (word: ListWord | undefined) => word && write(asTyped(word.text), word.text);
+  const edit = (word: RunFilterWord | undefined) =>
+    word && write(restoreRelativeTimes(word.text), word.text);
   const leave = (): void => {
     write("");
     field.current?.blur();
@@ -48,7 +53,7 @@ export function FilterField({ words, children }: FilterFieldProps) {
       role="search"
       onSubmit={(event) => {
         event.preventDefault();
-        showWords(`${without()} ${typed.value}`);
+        applyRunFilter(`${without()} ${typed.value}`);
         leave();
       }}
     >
@@ -60,7 +65,7 @@ export function FilterField({ words, children }: FilterFieldProps) {
           <button
             type="button"
             aria-label={`Remove ${word.text}`}
-            onClick={() => showWords(without(word))}
+            onClick={() => applyRunFilter(without(word))}
           >
             ×
           </button>
@@ -97,7 +102,7 @@ export function FilterField({ words, children }: FilterFieldProps) {
       />
       {children}
       {isOpen.value && (
-        <WordHelp
+        <FilterSuggestions
           typed={typed.value}
           onPick={(word) => write(typed.value.replace(/\S*$/, word), edited.value)}
         />
@@ -107,7 +112,7 @@ export function FilterField({ words, children }: FilterFieldProps) {
 }
 
 /** Renders a filter word, such as `since 15:07:36` or `not service Payments`. */
-function Word({ text, term }: ListWord) {
+function Word({ text, term }: RunFilterWord) {
   const [, not, name, value = ""] = /^(-?)(?:((?:ended-)?[a-z]+):)?(.*)$/is.exec(text) ?? [];
   const time = term && "moment" in term && "time" in term.moment && term.moment.time;
   // Times without a zone are in UTC.

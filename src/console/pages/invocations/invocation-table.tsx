@@ -4,13 +4,13 @@ import type { ListedInvocation } from "#core/api-types/lists";
 import { useShortcuts } from "../../frame/keys.ts";
 import { currentView, linkTo, navigate, setQuery } from "../../frame/router.ts";
 import { formatAge, formatDuration, oneLine, shortenIds } from "../../model/format.ts";
-import { pairsOf } from "../../model/payload-pairs.ts";
+import { parsePayloadPairs } from "../../model/payload-pairs.ts";
 import { VirtualRows } from "../../parts/rows.tsx";
 import { isNarrow } from "../../parts/screen.ts";
 import { StateIcon } from "../../parts/state-icon.tsx";
 import { Target } from "../../parts/target.tsx";
 import { formatTime, now } from "../../parts/time.tsx";
-import { BusinessFields, HighlightedText, Pairs, type SearchProps } from "./about.tsx";
+import { BusinessFields, HighlightedText, NameValuePairs, type SearchProps } from "./about.tsx";
 
 interface InvocationTableProps extends SearchProps {
   readonly rows: readonly ListedInvocation[];
@@ -124,7 +124,10 @@ function Says({ row, searched }: RowProps) {
   const { state, sentence, step, error, result, found } = row;
   if (state === "succeeded" && result && result !== "null") {
     return (
-      <Pairs pairs={pairsOf(found?.in === "result" ? found.text : result)} searched={searched} />
+      <NameValuePairs
+        pairs={parsePayloadPairs(found?.in === "result" ? found.text : result)}
+        searched={searched}
+      />
     );
   }
   // Show the error only if the server's status sentence begins with the failure. Otherwise the

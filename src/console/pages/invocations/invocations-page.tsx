@@ -6,11 +6,11 @@ import { currentView, linkTo, setQuery } from "../../frame/router.ts";
 import { toggle } from "../../frame/toggle.ts";
 import { counted, formatCount } from "../../model/format.ts";
 import {
-  asTyped,
-  type ListWord,
   normalizeFilter,
+  parseFilterWords,
+  type RunFilterWord,
+  restoreRelativeTimes,
   searchPatternsOf,
-  wordsOf,
 } from "../../model/list-words.ts";
 import { SaveView } from "../../parts/save-view.tsx";
 import { isNarrow } from "../../parts/screen.ts";
@@ -18,7 +18,7 @@ import { LoadStatus } from "../../parts/sentence.tsx";
 import { Sparkline } from "../../parts/sparkline.tsx";
 import { IndexingNotice } from "../now/indexing.tsx";
 import { RunPage } from "../run/run-page.tsx";
-import { ChangeMany } from "./change-many.tsx";
+import { BulkOperationForm } from "./change-many.tsx";
 import { FilterField } from "./filter-field.tsx";
 import { InvocationTable } from "./invocation-table.tsx";
 import { ListTitle, SortSelect, StateBar } from "./list-head.tsx";
@@ -51,7 +51,7 @@ function useFilter(): string {
 function InvocationListPage() {
   const { query } = currentView.value;
   const [filter, sort, at] = [useFilter(), query.get("sort") ?? undefined, query.get("at")];
-  const words = useMemo(() => wordsOf(filter), [filter]);
+  const words = useMemo(() => parseFilterWords(filter), [filter]);
   const searched = searchPatternsOf(words);
   const picked = useSignal<ReadonlySet<string>>(new Set());
   const isChanging = useSignal(false);
@@ -102,7 +102,7 @@ function InvocationListPage() {
                 : "Change these…"}
             </button>
           )}
-          {filter !== "" && <SaveView changes={{ show: asTyped(filter) }} />}
+          {filter !== "" && <SaveView changes={{ show: restoreRelativeTimes(filter) }} />}
         </span>
       </div>
       <FilterField words={words}>
@@ -118,7 +118,7 @@ function InvocationListPage() {
         )}
       {operation !== null && <OperationLine key={operation} id={operation} />}
       {isChanging.value && (
-        <ChangeMany
+        <BulkOperationForm
           key={`${filter} ${ids.length}`}
           selection={ids.length > 0 ? { ids } : { show: filter || "unfinished" }}
           onClose={() => toggle(isChanging)}
@@ -160,7 +160,7 @@ function Nothing({
   words,
   answer,
 }: {
-  readonly words: readonly ListWord[];
+  readonly words: readonly RunFilterWord[];
   readonly answer: InvocationList;
 }) {
   if (answer.total === 0) {

@@ -1,13 +1,23 @@
 import { plural } from "#base/plural";
 import type { InvocationList } from "#core/api-types/lists";
-import { SORTS, type Sort, STATES, type State } from "#core/filter-words/index";
+import {
+  INVOCATION_SORT_ORDERS,
+  INVOCATION_STATES,
+  type InvocationSortOrder,
+  type State,
+} from "#core/filter-words/index";
 import { setQuery } from "../../frame/router.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
-import { allowsState, type ListWord, searchPatternsOf, withState } from "../../model/list-words.ts";
-import { showWords } from "./filter-field.tsx";
+import {
+  allowsState,
+  type RunFilterWord,
+  searchPatternsOf,
+  withStateFilter,
+} from "../../model/list-words.ts";
+import { applyRunFilter } from "./filter-field.tsx";
 
 interface HeadProps {
-  readonly words: readonly ListWord[];
+  readonly words: readonly RunFilterWord[];
   readonly answer: InvocationList | undefined;
 }
 
@@ -15,7 +25,7 @@ interface HeadProps {
 export function ListTitle({ words, answer }: HeadProps) {
   if (answer === undefined) return <h1 class="soft">Runs</h1>;
   const { count, total } = answer;
-  const [state, ...others] = STATES.filter((each) => allowsState(words, each));
+  const [state, ...others] = INVOCATION_STATES.filter((each) => allowsState(words, each));
   const [text, ...more] = searchPatternsOf(words);
   const hasOthers = words.some(({ term }) => term?.field !== "state" || others.length > 0);
   const verb = text === undefined || more.length > 0 ? hasOthers && "match" : "contain";
@@ -74,7 +84,7 @@ export function StateBar({ words, answer }: HeadProps) {
           aria-pressed={isOnly(state)}
           // The square root keeps a few failures visible beside a million successes.
           style={{ flexGrow: 10 * Math.sqrt((counts[state] ?? 0) / most) }}
-          onClick={() => showWords(withState(words, isOnly(state) ? undefined : state))}
+          onClick={() => applyRunFilter(withStateFilter(words, isOnly(state) ? undefined : state))}
         >
           <b>{formatCount(counts[state] ?? 0)}</b> {state}
         </button>
@@ -83,7 +93,7 @@ export function StateBar({ words, answer }: HeadProps) {
   );
 }
 
-const SORT_NAMES: Readonly<Record<Sort, string>> = {
+const SORT_NAMES: Readonly<Record<InvocationSortOrder, string>> = {
   newest: "newest first",
   oldest: "oldest first",
   changed: "changed last",
@@ -96,13 +106,13 @@ export function SortSelect({ sort }: { readonly sort: string | undefined }) {
     <select
       class="order"
       aria-label="Order"
-      value={sort ?? SORTS[0]}
+      value={sort ?? INVOCATION_SORT_ORDERS[0]}
       onChange={(event) => {
         const { value } = event.currentTarget;
-        setQuery({ sort: value === SORTS[0] ? undefined : value, at: undefined });
+        setQuery({ sort: value === INVOCATION_SORT_ORDERS[0] ? undefined : value, at: undefined });
       }}
     >
-      {SORTS.map((each) => (
+      {INVOCATION_SORT_ORDERS.map((each) => (
         <option key={each} value={each}>
           {SORT_NAMES[each]}
         </option>

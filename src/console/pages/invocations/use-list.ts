@@ -2,7 +2,7 @@ import { type Signal, useSignal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
 import { listInvocations } from "../../api/invocations.ts";
-import { livePause } from "../../frame/other-tabs.ts";
+import { livePollPauseMs } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
 
 interface ListOptions {
@@ -18,7 +18,7 @@ export function useList({ words, sort, isRead }: ListOptions) {
     `${words}\n${sort}`,
     (signal, known: InvocationList | undefined) =>
       listInvocations({ show: words, sort, about: true }, signal, known),
-    livePause,
+    livePollPauseMs,
   );
   const older = useSignal<readonly ListedInvocation[]>([]);
   const nextPage = useSignal<string | null | undefined>(undefined);

@@ -20,7 +20,7 @@ interface WordHelpProps {
 }
 
 /** Suggests filter words that begin with the word that the user is typing. */
-export function WordHelp({ typed, onPick }: WordHelpProps) {
+export function FilterSuggestions({ typed, onPick }: WordHelpProps) {
   const last = typed.split(" ").at(-1) ?? "";
   return (
     <div class="sheet words small">

@@ -16,7 +16,7 @@ import { type Column, Table } from "../../parts/table.tsx";
 import { Warnings } from "../../parts/warnings.tsx";
 import { QueueTable } from "./queue-table.tsx";
 import { RulePanel, UsageMeter } from "./rule-panel.tsx";
-import { AmountMeter, RuleUsage } from "./rule-usage.tsx";
+import { QuotaUsageMeter, RuleUsage } from "./rule-usage.tsx";
 
 const EVERY_MS = 2_000;
 /** The pause between polls is at least this many times the duration of the last query. */
@@ -134,7 +134,7 @@ function InUse({
         const { used = 0, count = 1 } = amounts?.find((each) => each.name === name) ?? {};
         return (
           <div key={name}>
-            <AmountMeter used={used} count={count} of={name} />
+            <QuotaUsageMeter used={used} count={count} of={name} />
           </div>
         );
       })}

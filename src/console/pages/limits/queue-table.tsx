@@ -1,5 +1,5 @@
 import { printWord } from "#core/filter-words/index";
-import { type QueueRow, switchQueue } from "../../api/flow-control.ts";
+import { pauseOrResumeQueue, type QueueRow } from "../../api/flow-control.ts";
 import { linkTo } from "../../frame/router.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
@@ -58,7 +58,7 @@ export function QueueTable({ queues, isLimited, onChange }: QueueTableProps) {
             queue_count === 1 && (
               <ActionButton
                 name={isPaused ? "Resume" : "Pause"}
-                run={() => switchQueue(id, isPaused ? "resume" : "pause").then(onChange)}
+                run={() => pauseOrResumeQueue(id, isPaused ? "resume" : "pause").then(onChange)}
               />
             ),
           "number",

@@ -1,5 +1,5 @@
 import { deleteRule, type FlowRule, putRule, type RuleUsageRow } from "../../api/flow-control.ts";
-import { takeFocus } from "../../frame/focus.ts";
+import { focusOnMount } from "../../frame/focus.ts";
 import { setQuery } from "../../frame/router.ts";
 import { escapeInvisible, formatCount } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
@@ -59,7 +59,7 @@ export function RulePanel({ rule, usages, onChange }: RulePanelProps) {
         {rule === undefined && (
           <label>
             Scope, or scope/limit-key
-            <input name="pattern" required placeholder="tenants/*" ref={takeFocus} />
+            <input name="pattern" required placeholder="tenants/*" ref={focusOnMount} />
           </label>
         )}
         <label>

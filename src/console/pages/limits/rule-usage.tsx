@@ -1,4 +1,4 @@
-import type { LevelUse, LimitUsage, QuotaUsage } from "#core/api-types/limit-usage";
+import type { LimitPathUsage, LimitUsage, QuotaUsage } from "#core/api-types/limit-usage";
 import { unhashPath } from "#core/model/flow/rule-pattern";
 import type { FlowRule } from "../../api/flow-control.ts";
 import { linkTo } from "../../frame/router.ts";
@@ -38,7 +38,7 @@ export function RuleUsage({ usage, rule: { pattern, written } }: UsageProps) {
                 {nameOf(amount)} {isMany && <span class="soft">(busiest key)</span>}
               </dt>
               <dd>
-                <AmountMeter {...amount} />
+                <QuotaUsageMeter {...amount} />
                 {counts && <Sparkline counts={counts} label={nameOf(amount)} of={amount.count} />}
               </dd>
             </div>
@@ -90,7 +90,7 @@ const LACKS = {
   "back-off": "backing off",
 } as const;
 
-function LevelName({ path, cause, back_off, resets_at, running, holders = [] }: LevelUse) {
+function LevelName({ path, cause, back_off, resets_at, running, holders = [] }: LimitPathUsage) {
   const lack = back_off === null ? cause : "back-off";
   return (
     <>
@@ -113,10 +113,10 @@ function LevelName({ path, cause, back_off, resets_at, running, holders = [] }: 
   );
 }
 
-function amountColumn(shown: QuotaUsage): Column<LevelUse> {
-  const cell = ({ amounts }: LevelUse) => {
+function amountColumn(shown: QuotaUsage): Column<LimitPathUsage> {
+  const cell = ({ amounts }: LimitPathUsage) => {
     const own = amounts.find(({ kind, name }) => kind === shown.kind && name === shown.name);
-    return own && <AmountMeter {...own} />;
+    return own && <QuotaUsageMeter {...own} />;
   };
   return [nameOf(shown), cell, "extra"];
 }
@@ -129,7 +129,7 @@ function nameOf({ kind, name }: QuotaUsage): string {
  * A gauge that shows how much of a rate or budget is used.
  * @param of the name of the rate or budget, if no heading shows it
  */
-export function AmountMeter({
+export function QuotaUsageMeter({
   used,
   count,
   of,

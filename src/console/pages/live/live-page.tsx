@@ -4,7 +4,7 @@ import { printWord } from "#core/filter-words/index";
 import { listInvocations } from "../../api/invocations.ts";
 import { getTraffic } from "../../api/summary.ts";
 import { useShortcuts } from "../../frame/keys.ts";
-import { livePause } from "../../frame/other-tabs.ts";
+import { livePollPauseMs } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo, setQuery } from "../../frame/router.ts";
 import { counted, formatDuration, oneLine } from "../../model/format.ts";
@@ -21,7 +21,7 @@ const ARRIVALS_SHOWN = 40;
 
 /** The live page: shows calls as they arrive, and a map of the traffic between services. */
 export function LivePage() {
-  const { value, problem } = useResource("traffic", getTraffic, livePause).state.value;
+  const { value, problem } = useResource("traffic", getTraffic, livePollPauseMs).state.value;
   if (value === undefined) return <LoadStatus problem={problem} waitsFor="the traffic" isPage />;
   const { routes, indexing } = value;
   const calls = sum(routes.map((route) => route.calls));
@@ -61,7 +61,7 @@ function Arrivals({ service }: { readonly service: string | null }) {
     words,
     (signal, known) =>
       listInvocations({ show: words, limit: ARRIVALS_SHOWN, about: true }, signal, known),
-    livePause,
+    livePollPauseMs,
   ).state.value;
   const held = useSignal<InvocationList | undefined>(undefined);
   const hold = (): void => {

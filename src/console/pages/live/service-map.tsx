@@ -3,10 +3,10 @@ import { linkTo } from "../../frame/router.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
 import { sum } from "../../model/issues.ts";
 import {
+  callerNodeIdOf,
   layOutMap,
   type MapNode,
   type MapPosition,
-  sourceOf,
   waypointsBetween,
 } from "../../model/service-map.ts";
 import { isNarrow } from "../../parts/screen.ts";
@@ -47,7 +47,7 @@ export function ServiceMap({ routes, chosen }: ServiceMapProps) {
       >
         <svg viewBox="0 0 100 100" preserveAspectRatio="none" aria-hidden="true">
           {routes.toSorted(byUrgency).map((route) => {
-            const [from, end] = [nodes.get(sourceOf(route)), nodes.get(route.to)];
+            const [from, end] = [nodes.get(callerNodeIdOf(route)), nodes.get(route.to)];
             if (from === undefined || end === undefined || from === end) return null;
             const d = pathOf(waypointsBetween(from, end, nodes), width);
             const way = `${nameOf(from)} → ${nameOf(end)}`;
@@ -100,7 +100,7 @@ function nameOf({ id }: MapNode): string {
 function Box({ node, width, routes, chosen }: ServiceMapProps & { node: MapNode; width: number }) {
   const { id, column, height } = node;
   const isSource = id.startsWith("/");
-  const own = routes.filter((route) => (isSource ? sourceOf(route) : route.to) === id);
+  const own = routes.filter((route) => (isSource ? callerNodeIdOf(route) : route.to) === id);
   const total = (name: "calls" | "failed" | "blocked") => sum(own.map((route) => route[name]));
   const [blocked, failed] = isSource ? [0, 0] : [total("blocked"), total("failed")];
   return (

@@ -1,5 +1,5 @@
 import type { CountSeries, Summary } from "#core/api-types/lists";
-import type { Outlook } from "#core/api-types/overview";
+import type { StartPageOutlook } from "#core/api-types/overview";
 import { currentView, linkTo, setQuery } from "../../frame/router.ts";
 import { counted, formatCount, formatShare, oneLine } from "../../model/format.ts";
 import { sum } from "../../model/issues.ts";
@@ -8,7 +8,7 @@ import { formatMinute } from "../../parts/time.tsx";
 
 interface ActivityChartProps {
   readonly summary: Summary;
-  readonly outlook: Outlook | undefined;
+  readonly outlook: StartPageOutlook | undefined;
 }
 
 /** The states of runs in progress, in display order from top to bottom. */
@@ -22,7 +22,7 @@ export const runsLink = (words: string): string => linkTo(["invocations"], { sho
  * Whether the page shows the last day instead of the last hour: by the user's choice, or because
  * runs have ended in the last day but none in the last hour.
  */
-export function showsDay({ ended }: Summary): boolean {
+export function isLastDayRangeShown({ ended }: Summary): boolean {
   const chosen = currentView.value.query.get("past");
   const isIdle = sum(ended.last_hour.counts) === 0 && sum(ended.last_day.counts) > 0;
   return chosen === null ? isIdle : chosen === "day";
@@ -58,7 +58,7 @@ function Part({ state, share }: { readonly state: string; readonly share: number
 }
 
 function Past({ summary }: Pick<ActivityChartProps, "summary">) {
-  const isDay = showsDay(summary);
+  const isDay = isLastDayRangeShown(summary);
   const ended = summary.ended[isDay ? "last_day" : "last_hour"];
   const top = Math.max(TOP_MIN, ...ended.counts);
   const [all, failed] = [sum(ended.counts), sum(ended.failed)];

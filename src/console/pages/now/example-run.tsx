@@ -1,5 +1,5 @@
 import { useRef } from "preact/hooks";
-import { ApiRefusal } from "../../api/client.ts";
+import { AdminApiError } from "../../api/client.ts";
 import { getInvocation, getLastSteps } from "../../api/run.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo } from "../../frame/router.ts";
@@ -26,7 +26,7 @@ async function stepsOf(id: string, signal: AbortSignal): ReturnType<typeof getLa
   try {
     return mayReadSteps ? await getLastSteps(id, signal) : [];
   } catch (error) {
-    if (!(error instanceof ApiRefusal) || error.status !== FORBIDDEN) throw error;
+    if (!(error instanceof AdminApiError) || error.status !== FORBIDDEN) throw error;
     mayReadSteps = false;
     return [];
   }

@@ -19,7 +19,7 @@ const REGISTER = "stet deployments register http://localhost:9080";
  * The start page of a node without runs: guides the user to the first call, and ticks off each
  * step.
  */
-export function FirstStart({ children }: { readonly children?: ComponentChildren }) {
+export function GettingStartedGuide({ children }: { readonly children?: ComponentChildren }) {
   const services = useResource("services", listServices, () => EVERY_MS).state.value.value;
   const ingress = useResource("ingress", getIngress).state.value.value;
   const call = services && firstCallOf(services);

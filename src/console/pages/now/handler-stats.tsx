@@ -1,23 +1,24 @@
 import type { ComponentChildren } from "preact";
 import type { HandlerSummary, Summary } from "#core/api-types/lists";
-import { printWord, UNFINISHED } from "#core/filter-words/index";
+import { printWord, UNFINISHED_STATES } from "#core/filter-words/index";
 import { linkTo } from "../../frame/router.ts";
 import { formatCount, formatDuration, formatShare, oneLine } from "../../model/format.ts";
 import { sum } from "../../model/issues.ts";
-import { runsLink, showsDay } from "./activity-chart.tsx";
+import { isLastDayRangeShown, runsLink } from "./activity-chart.tsx";
 import { TrendLine } from "./trend-line.tsx";
 
 const SHOWN = 20;
 /** The width of the logarithmic duration scale in powers of ten, from 1 ms to 1 minute. */
 const POWERS = Math.log10(60_000);
 
-const openOf = ({ counts }: HandlerSummary) => sum(UNFINISHED.map((state) => counts[state] ?? 0));
+const openOf = ({ counts }: HandlerSummary) =>
+  sum(UNFINISHED_STATES.map((state) => counts[state] ?? 0));
 const positionOf = (ms: number) => Math.min(1, Math.log10(Math.max(1, ms)) / POWERS) * 100;
 
 /** Compares handlers in a table: runs in progress, throughput, failures and typical duration. */
 export function HandlerStats({ summary }: { readonly summary: Summary }) {
   const { handlers } = summary;
-  const isDay = showsDay(summary);
+  const isDay = isLastDayRangeShown(summary);
   // Sort by name, because rows that reorder every second are unreadable.
   const shown = handlers
     .slice(0, SHOWN)
@@ -95,7 +96,7 @@ export function HandlerStatsRow({ of, top, isDay, isChosen, children }: HandlerS
   const { ended, failed, median_ms, p95_ms } = isDay ? of.last_day : of.last_hour;
   const words = `${printWord("service", [service])} ${printWord("handler", [handler])}`;
   const open = openOf(of);
-  const states = UNFINISHED.filter((state) => (counts[state] ?? 0) > 0);
+  const states = UNFINISHED_STATES.filter((state) => (counts[state] ?? 0) > 0);
   const said = states.map((state) => `${formatCount(counts[state] ?? 0)} ${state}`).join(", ");
   // The current minute is incomplete. Draw it at least as high as the previous minute, so that it
   // does not look like a drop.

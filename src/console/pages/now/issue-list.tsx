@@ -3,7 +3,12 @@ import { useShortcuts } from "../../frame/keys.ts";
 import { linkTo, navigate, setQuery } from "../../frame/router.ts";
 import { toggle } from "../../frame/toggle.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
-import { describeTrend, type HealthIssue, isCause, isQuiet } from "../../model/issues.ts";
+import {
+  describeTrend,
+  type HealthIssue,
+  isIssueKnownOrOver,
+  isProblemCause,
+} from "../../model/issues.ts";
 import { StateIcon } from "../../parts/state-icon.tsx";
 import { runsLink } from "./activity-chart.tsx";
 import { Remedy } from "./remedies.tsx";
@@ -16,21 +21,21 @@ interface IssueListProps {
 
 const SHOWN = 8;
 
-export function linkOf(issue: HealthIssue): string {
-  return isCause(issue) ? runsLink(issue.show) : linkTo(["schedules", issue.name]);
+export function linkToIssue(issue: HealthIssue): string {
+  return isProblemCause(issue) ? runsLink(issue.show) : linkTo(["schedules", issue.name]);
 }
 
-export function stateOf(issue: HealthIssue): string {
-  return isCause(issue) ? issue.state : "failed";
+export function issueStateOf(issue: HealthIssue): string {
+  return isProblemCause(issue) ? issue.state : "failed";
 }
 
 export function IssueTitle({ of }: { readonly of: HealthIssue }) {
   return (
     <>
-      <b>{oneLine(isCause(of) ? of.service : of.name)}</b>{" "}
+      <b>{oneLine(isProblemCause(of) ? of.service : of.name)}</b>{" "}
       <span class="soft">
-        {isCause(of) ? `/ ${oneLine(of.key ?? of.handler ?? "")}` : "schedule"}
-        {isCause(of) && of.scope && ` in ${of.scope}`}
+        {isProblemCause(of) ? `/ ${oneLine(of.key ?? of.handler ?? "")}` : "schedule"}
+        {isProblemCause(of) && of.scope && ` in ${of.scope}`}
       </span>
     </>
   );
@@ -48,12 +53,14 @@ export function IssueList({ issues, chosen }: IssueListProps) {
   useShortcuts([
     { key: "j", or: "ArrowDown", does: "next cause", run: () => move(1) },
     { key: "k", or: "ArrowUp", does: "previous cause", run: () => move(-1) },
-    { key: "Enter", does: "show its runs", run: () => navigate(linkOf(chosen)) },
+    { key: "Enter", does: "show its runs", run: () => navigate(linkToIssue(chosen)) },
   ]);
   const shown = isWhole.value ? issues : issues.slice(0, Math.max(SHOWN, at + 2));
   return (
     <section>
-      <h2 class="caption">{issues.every(isQuiet) ? "Known or over" : "Needs attention"}</h2>
+      <h2 class="caption">
+        {issues.every(isIssueKnownOrOver) ? "Known or over" : "Needs attention"}
+      </h2>
       <ul class="sheet causes" aria-label="What is wrong or stuck">
         {shown.map((each) => (
           <Row key={each.fingerprint} issue={each} isChosen={each === chosen} />
@@ -70,10 +77,10 @@ export function IssueList({ issues, chosen }: IssueListProps) {
 
 function Row({ issue, isChosen }: { readonly issue: HealthIssue; readonly isChosen: boolean }) {
   const { fingerprint, known } = issue;
-  const state = stateOf(issue);
+  const state = issueStateOf(issue);
   return (
     <li
-      data-state={isQuiet(issue) ? "quiet" : state}
+      data-state={isIssueKnownOrOver(issue) ? "quiet" : state}
       aria-current={isChosen}
       onClick={({ target }) => {
         if ((target as Element).closest("a, button") !== null) return;
@@ -82,9 +89,11 @@ function Row({ issue, isChosen }: { readonly issue: HealthIssue; readonly isChos
       }}
     >
       <StateIcon state={state} />
-      <b class="count">{formatCount(isCause(issue) ? issue.count : issue.failures_in_row)}</b>
+      <b class="count">
+        {formatCount(isProblemCause(issue) ? issue.count : issue.failures_in_row)}
+      </b>
       <span class="what users">
-        <a id={fingerprint} href={linkOf(issue)}>
+        <a id={fingerprint} href={linkToIssue(issue)}>
           <IssueTitle of={issue} />
         </a>
       </span>
@@ -92,16 +101,16 @@ function Row({ issue, isChosen }: { readonly issue: HealthIssue; readonly isChos
         {known !== undefined && <span class="tag">known: {oneLine(known.note, 40)}</span>}{" "}
         <Why issue={issue} />
       </span>
-      {isCause(issue) && !issue.stalled && (
+      {isProblemCause(issue) && !issue.stalled && (
         <TrendLine counts={issue.history} label={describeTrend(issue)} />
       )}
-      <span class="remedy">{!isQuiet(issue) && <Remedy issue={issue} />}</span>
+      <span class="remedy">{!isIssueKnownOrOver(issue) && <Remedy issue={issue} />}</span>
     </li>
   );
 }
 
 function Why({ issue }: { readonly issue: HealthIssue }) {
-  if (!isCause(issue)) {
+  if (!isProblemCause(issue)) {
     const { is_stopped, reason } = issue;
     return (
       <>

@@ -2,19 +2,24 @@ import { useSignal } from "@preact/signals";
 import type { ProblemCause } from "#core/api-types/lists";
 import type { RecentChange } from "#core/api-types/overview";
 import { listInvocations } from "../../api/invocations.ts";
-import { markKnown } from "../../api/summary.ts";
-import { takeFocus } from "../../frame/focus.ts";
+import { markFailureCauseKnown } from "../../api/summary.ts";
+import { focusOnMount } from "../../frame/focus.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo, setQuery } from "../../frame/router.ts";
 import { toggle } from "../../frame/toggle.ts";
 import { counted, escapeInvisible, formatAge, formatCount, oneLine } from "../../model/format.ts";
-import { changeBefore, describeTrend, type HealthIssue, isCause } from "../../model/issues.ts";
+import {
+  describeTrend,
+  type HealthIssue,
+  isProblemCause,
+  lastChangeBeforeIssue,
+} from "../../model/issues.ts";
 import { nameOfRun } from "../../model/payload-pairs.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 import { ActionError } from "../../parts/action-error.tsx";
 import { Ago, now, Time } from "../../parts/time.tsx";
 import { ExampleRun } from "./example-run.tsx";
-import { IssueTitle, linkOf, stateOf } from "./issue-list.tsx";
+import { IssueTitle, issueStateOf, linkToIssue } from "./issue-list.tsx";
 import { Remedies } from "./remedies.tsx";
 
 interface IssuePanelProps {
@@ -44,21 +49,21 @@ function doingOf({ stalled, state, count }: ProblemCause) {
  * possible actions.
  */
 export function IssuePanel({ issue, changes, onMark }: IssuePanelProps) {
-  const cause = isCause(issue) ? issue : undefined;
-  const [error, next, example] = isCause(issue)
+  const cause = isProblemCause(issue) ? issue : undefined;
+  const [error, next, example] = isProblemCause(issue)
     ? [issue.message, issue.next_try_at, issue.held_by ?? issue.ids[0] ?? null]
     : [issue.reason, issue.next_at, issue.invocation];
   const { since, known } = issue;
-  const change = changeBefore(issue, changes);
+  const change = lastChangeBeforeIssue(issue, changes);
   return (
-    <aside aria-label="Selected cause" data-state={stateOf(issue)}>
+    <aside aria-label="Selected cause" data-state={issueStateOf(issue)}>
       <h2 class="caption">Cause</h2>
       <div class="sheet detail">
         <h3 class="title users">
           <IssueTitle of={issue} />
         </h3>
         <p class="soft users">
-          {isCause(issue)
+          {isProblemCause(issue)
             ? `${counted(issue.count, "run")} ${doingOf(issue)}`
             : `${counted(issue.failures_in_row, "call")} failed in a row`}
           {typeof cause?.step === "string" && (
@@ -119,7 +124,7 @@ export function IssuePanel({ issue, changes, onMark }: IssuePanelProps) {
         )}
         <div class="buttons">
           {cause !== undefined && <Remedies cause={cause} />}
-          <a class="button" href={linkOf(issue)}>
+          <a class="button" href={linkToIssue(issue)}>
             {cause === undefined ? "Open schedule" : "Show the runs"}
           </a>
           <Note issue={issue} onMark={onMark} />
@@ -155,7 +160,7 @@ function Note({ issue: { fingerprint, known }, onMark }: Omit<IssuePanelProps, "
     // Marking a problem as known moves it in the list. Put the problem in the URL, so that it stays
     // selected.
     setQuery({ cause: fingerprint });
-    await markKnown(fingerprint, note);
+    await markFailureCauseKnown(fingerprint, note);
     isOpen.value = false;
     onMark();
   };
@@ -190,7 +195,7 @@ function Note({ issue: { fingerprint, known }, onMark }: Omit<IssuePanelProps, "
         placeholder="A note for everyone, kept for 30 days"
         required
         maxLength={NOTE_LENGTH_MAX}
-        ref={takeFocus}
+        ref={focusOnMount}
       />
       <button type="submit" class="main">
         Mark as known

@@ -1,9 +1,9 @@
 import { useRef } from "preact/hooks";
-import type { Outlook } from "#core/api-types/overview";
+import type { StartPageOutlook } from "#core/api-types/overview";
 import type { ClusterOverview } from "#core/api-types/server";
 import { getCluster } from "../../api/cluster.ts";
-import { getOutlook, getSummary } from "../../api/summary.ts";
-import { livePause } from "../../frame/other-tabs.ts";
+import { getStartPageOutlook, getSummary } from "../../api/summary.ts";
+import { livePollPauseMs } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo } from "../../frame/router.ts";
 import { oneLine, shortenIds } from "../../model/format.ts";
@@ -13,7 +13,7 @@ import { formatMinute } from "../../parts/time.tsx";
 import { describeCluster, PauseNotice } from "../cluster/cluster-page.tsx";
 import { OperationLine } from "../invocations/operation-line.tsx";
 import { ActivityChart } from "./activity-chart.tsx";
-import { FirstStart } from "./first-start.tsx";
+import { GettingStartedGuide } from "./first-start.tsx";
 import { HandlerStats } from "./handler-stats.tsx";
 import { IndexingNotice } from "./indexing.tsx";
 import { IssueList } from "./issue-list.tsx";
@@ -27,9 +27,9 @@ const CHANGES_SHOWN = 6;
  * The start page: shows recent, current and upcoming runs, and the problems that need attention.
  */
 export function NowPage() {
-  const { value, problem } = useResource("summary", getSummary, livePause).state.value;
+  const { value, problem } = useResource("summary", getSummary, livePollPauseMs).state.value;
   const cluster = useResource("cluster", getCluster, () => EVERY_MS).state.value.value;
-  const { state, refresh } = useResource("outlook", getOutlook, () => EVERY_MS);
+  const { state, refresh } = useResource("outlook", getStartPageOutlook, () => EVERY_MS);
   const outlook = state.value.value;
   const as_of = useNodeTime([value?.as_of, outlook?.as_of]);
   if (value === undefined) return <LoadStatus problem={problem} waitsFor="the summary" isPage />;
@@ -49,7 +49,7 @@ export function NowPage() {
     </>
   );
   if (handlers.length + issues.length === 0 && indexing === null) {
-    return <FirstStart>{notices}</FirstStart>;
+    return <GettingStartedGuide>{notices}</GettingStartedGuide>;
   }
   const isRestWell =
     outlook !== undefined && cluster !== undefined && describeCluster(cluster).tone === "plain";
@@ -111,7 +111,7 @@ function ClusterLine({ cluster }: { readonly cluster: ClusterOverview }) {
   );
 }
 
-function Changes({ outlook }: { readonly outlook: Outlook | undefined }) {
+function Changes({ outlook }: { readonly outlook: StartPageOutlook | undefined }) {
   if (outlook === undefined || outlook.changes.length === 0) return null;
   return (
     <section>

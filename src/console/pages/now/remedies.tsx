@@ -6,7 +6,7 @@ import { changeInvocation } from "../../api/calls.ts";
 import { startOperation } from "../../api/operations.ts";
 import { linkTo, setQuery } from "../../frame/router.ts";
 import { formatCount } from "../../model/format.ts";
-import { type HealthIssue, isCause } from "../../model/issues.ts";
+import { type HealthIssue, isProblemCause } from "../../model/issues.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 
 function onAll(cause: ProblemCause, body: OperationBody): () => Promise<void> {
@@ -16,7 +16,7 @@ function onAll(cause: ProblemCause, body: OperationBody): () => Promise<void> {
 
 /** Shows the single most useful action for a problem, in its row of the list. */
 export function Remedy({ issue }: { readonly issue: HealthIssue }) {
-  if (!isCause(issue)) {
+  if (!isProblemCause(issue)) {
     return (
       <a class="button" href={linkTo(["schedules", issue.name])}>
         Open schedule

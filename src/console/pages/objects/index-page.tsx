@@ -3,12 +3,12 @@
  * paging.
  */
 import {
-  describeIncomplete,
+  explainIncompleteList,
   type ListedObject,
   type ObjectListWithFields,
 } from "#core/api-types/object-lists";
 import { parseConditions } from "#core/model/services/object-filters";
-import { ApiRefusal, isForbidden } from "../../api/client.ts";
+import { AdminApiError, isForbidden } from "../../api/client.ts";
 import { findObjects } from "../../api/object-lists.ts";
 import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo, linkToObject, navigate, setQuery } from "../../frame/router.ts";
@@ -26,7 +26,7 @@ const WORD = /(?:"(?:\\.|[^"\\])*"|\S)+/g;
 /** The list of objects, or a message that explains why there is none if a retry would not help. */
 type Answer = ObjectListWithFields | string;
 
-export function IndexPage() {
+export function StateIndexPage() {
   const { path, query } = currentView.value;
   const [, service = ""] = path;
   const { state } = useResource<Answer>(
@@ -58,7 +58,9 @@ export function IndexPage() {
       />
       {list && (list.building || !list.complete) && (
         <p class="notice" role="status">
-          {describeIncomplete(list) ?? "The index is still being built, but this list is complete"}.
+          {explainIncompleteList(list) ??
+            "The index is still being built, but this list is complete"}
+          .
         </p>
       )}
       {list && <Found service={service} list={list} sort={query.get("sort") ?? ""} />}
@@ -73,7 +75,7 @@ async function ask(service: string, query: URLSearchParams, signal: AbortSignal)
   try {
     return await findObjects(service, { ...Object.fromEntries(given), where }, signal);
   } catch (error) {
-    if (!(error instanceof ApiRefusal)) throw error;
+    if (!(error instanceof AdminApiError)) throw error;
     if (error.code === "INDEX_MISSING") return `${error.message}. ${ADVICE}`;
     if (isForbidden(error)) return error.message;
     throw error;

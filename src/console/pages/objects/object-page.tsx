@@ -3,7 +3,7 @@ import type { ObjectView } from "#core/api-types/views";
 import { listInvocations } from "../../api/invocations.ts";
 import { getObject, type ObjectName } from "../../api/objects.ts";
 import { useShortcuts } from "../../frame/keys.ts";
-import { livePause } from "../../frame/other-tabs.ts";
+import { livePollPauseMs } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
 import { goBack, linkTo, linkToObject } from "../../frame/router.ts";
 import { counted, escapeInvisible, oneLine, truncateMiddle } from "../../model/format.ts";
@@ -193,7 +193,7 @@ function LastRuns({ words }: { readonly words: string }) {
     words,
     (signal, known: InvocationList | undefined) =>
       listInvocations({ show: words, limit: RUNS_SHOWN, about: true }, signal, known),
-    livePause,
+    livePollPauseMs,
   );
   const { value, problem } = state.value;
   const rows = value?.invocations ?? [];

@@ -5,8 +5,8 @@ import { type KeyList, readKeys } from "../../api/objects.ts";
 import { listServices } from "../../api/services.ts";
 import { moveFocus } from "../../frame/focus.ts";
 import { useShortcuts } from "../../frame/keys.ts";
-import { onDemand } from "../../frame/on-demand.tsx";
-import { livePause } from "../../frame/other-tabs.ts";
+import { lazyLoadedPage } from "../../frame/on-demand.tsx";
+import { livePollPauseMs } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo, linkToObject, navigate, setQuery } from "../../frame/router.ts";
 import { counted, formatBytes, formatCount, oneLine } from "../../model/format.ts";
@@ -22,7 +22,7 @@ const ROW = 34;
 const KEYS = 100;
 const MS_PER_PAGE = 2_000;
 
-const IndexPage = onDemand("IndexPage");
+const IndexPage = lazyLoadedPage("IndexPage");
 
 export function ObjectsPage() {
   const { path, query } = currentView.value;
@@ -193,7 +193,7 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
 
 function pauseAfter({ isPartial, pageCount }: KeyList): number {
   if (isPartial) return 0;
-  return pageCount === 1 ? livePause() : pageCount * MS_PER_PAGE;
+  return pageCount === 1 ? livePollPauseMs() : pageCount * MS_PER_PAGE;
 }
 
 /**

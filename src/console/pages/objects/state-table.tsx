@@ -1,8 +1,8 @@
 import { useSignal } from "@preact/signals";
-import { isJson, layOutJson, splitObject } from "#base/json-text";
-import { isSegment } from "#base/url-path";
+import { isJson, reformatJson, splitJsonObject } from "#base/json-text";
+import { isSafePathSegment } from "#base/url-path";
 import type { ObjectView, StateValue } from "#core/api-types/views";
-import { addressOf } from "../../api/client.ts";
+import { adminApiUrl } from "../../api/client.ts";
 import { changeState } from "../../api/objects.ts";
 import { toggle } from "../../frame/toggle.ts";
 import { counted, escapeInvisible, formatBytes } from "../../model/format.ts";
@@ -46,7 +46,7 @@ export function StateTable({ object, onChange }: StateTableProps) {
           value={{ name: "value" }}
           action="Add"
           save={async (value) => {
-            const [first, ...others] = splitObject(value.text);
+            const [first, ...others] = splitJsonObject(value.text);
             if (first === undefined || others.length > 0) {
               throw new Error("Add one value at a time");
             }
@@ -54,7 +54,7 @@ export function StateTable({ object, onChange }: StateTableProps) {
             if (state.some((each) => each.name === name)) {
               throw new Error(`There is a value called ${name}: change that one`);
             }
-            const isWritten = await changeState(object, name, layOutJson(added));
+            const isWritten = await changeState(object, name, reformatJson(added));
             adds.value = false;
             hear(isWritten);
           }}
@@ -89,8 +89,8 @@ function Value({ value, object, hear }: ValueProps) {
    */
   const edited = useSignal<ObjectView | undefined>(undefined);
   const path = ["stet", "objects", object.service, object.key, "state", name];
-  const file = path.every(isSegment)
-    ? { href: addressOf(path, { scope: object.scope ?? undefined }), name: "state" }
+  const file = path.every(isSafePathSegment)
+    ? { href: adminApiUrl(path, { scope: object.scope ?? undefined }), name: "state" }
     : undefined;
   const canChange = is_text && is_whole && isJson(text);
   const seen = edited.value;

@@ -1,9 +1,9 @@
 import { useSignal } from "@preact/signals";
-import { layOutJson, readJsonText } from "#base/json-text";
+import { readJsonText, reformatJson } from "#base/json-text";
 import type { ObjectView } from "#core/api-types/views";
-import { ApiRefusal } from "../../api/client.ts";
-import { changeState, getWholeObject } from "../../api/objects.ts";
-import { takeFocus } from "../../frame/focus.ts";
+import { AdminApiError } from "../../api/client.ts";
+import { changeState, getObjectWithFullValues } from "../../api/objects.ts";
+import { focusOnMount } from "../../frame/focus.ts";
 import { toggle } from "../../frame/toggle.ts";
 import { Form } from "../../parts/form.tsx";
 import { SideBySide } from "../../parts/side-by-side.tsx";
@@ -33,17 +33,17 @@ export function ValueEditor({ object, name, onSaved }: ValueEditorProps) {
   const hasChanged = useSignal(false);
   const old = print(seen.value, name);
   const save = async (): Promise<void> => {
-    const value = layOutJson(readJsonText(text.value).text);
+    const value = reformatJson(readJsonText(text.value).text);
     try {
       onSaved(await changeState(seen.value, name, value));
     } catch (error) {
-      if (!(error instanceof ApiRefusal) || error.status !== STATE_CHANGED) throw error;
-      seen.value = await getWholeObject(object);
+      if (!(error instanceof AdminApiError) || error.status !== STATE_CHANGED) throw error;
+      seen.value = await getObjectWithFullValues(object);
       hasChanged.value = true;
     }
   };
   const review = (): void => {
-    text.value = layOutJson(readJsonText(text.value).text, 2);
+    text.value = reformatJson(readJsonText(text.value).text, 2);
     isReviewed.value = true;
   };
   return (
@@ -70,7 +70,7 @@ export function ValueEditor({ object, name, onSaved }: ValueEditorProps) {
         <SideBySide old={old} next={text.value} titles={["Now", "Yours"]} />
       ) : (
         <textarea
-          ref={takeFocus}
+          ref={focusOnMount}
           aria-label={`New value of ${name}`}
           spellcheck={false}
           rows={Math.min(ROWS_MAX, text.peek().split("\n").length + 1)}
@@ -89,7 +89,7 @@ function print({ state }: ObjectView, name: string): string {
   const value = state.find((each) => each.name === name)?.value;
   if (value === undefined) return "";
   try {
-    return layOutJson(readJsonText(value).text, 2);
+    return reformatJson(readJsonText(value).text, 2);
   } catch {
     return value;
   }

@@ -6,14 +6,14 @@ import { currentView, linkTo, setQuery } from "../../frame/router.ts";
 import { compareSteps, type StepPair, splitDifference } from "../../model/compare-steps.ts";
 import { formatDuration, oneLine, shortenIds } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
-import { isSlow } from "../../model/usual.ts";
+import { isSlowerThanUsual } from "../../model/usual.ts";
 import { Meter } from "../../parts/meter.tsx";
 import { VirtualRows } from "../../parts/rows.tsx";
 import { LoadStatus, SentenceLine } from "../../parts/sentence.tsx";
 import { StateIcon } from "../../parts/state-icon.tsx";
 import { formatTime } from "../../parts/time.tsx";
 
-import { PairValues } from "./pair-values.tsx";
+import { ComparedStepValues } from "./pair-values.tsx";
 
 interface CompareTableProps {
   readonly run: InvocationView;
@@ -23,7 +23,7 @@ interface CompareTableProps {
 }
 
 /** Used instead of an id if no run was found to compare with. */
-export const NO_OTHER = "none";
+export const NO_RUN_TO_COMPARE = "none";
 const EVERY_MS = 3_000;
 /**
  * The number of characters kept before a difference, so that the difference is visible in a narrow
@@ -32,7 +32,7 @@ const EVERY_MS = 3_000;
 const LEAD_IN = 16;
 
 async function load(id: string, signal: AbortSignal) {
-  if (id === NO_OTHER) return null;
+  if (id === NO_RUN_TO_COMPARE) return null;
   const [run, journal] = await Promise.all([
     getInvocation(id, signal),
     getWholeJournal(id, signal),
@@ -107,7 +107,7 @@ export function CompareTable({ run, steps, other }: CompareTableProps) {
         }
         row={(pair) => <PairRow pair={pair} mostMs={mostMs} />}
       />
-      {pair !== undefined && <PairValues pair={pair} ids={[run.id, other]} />}
+      {pair !== undefined && <ComparedStepValues pair={pair} ids={[run.id, other]} />}
     </>
   );
 }
@@ -181,7 +181,7 @@ function textOf(step: Step | undefined): string {
 
 function Side({ step, other, isSame, mostMs }: SideProps) {
   const [same, differs, sameAgain] = splitDifference(textOf(step), textOf(other));
-  const isSlower = other?.endMs !== undefined && isSlow(took(step), took(other));
+  const isSlower = other?.endMs !== undefined && isSlowerThanUsual(took(step), took(other));
   return (
     <>
       {step === undefined ? (

@@ -1,8 +1,8 @@
 import type { ComponentChildren } from "preact";
 import { readJsonText } from "#base/json-text";
-import type { CompleteBody, WaitingFor } from "#core/api-types/views";
-import { completeWait } from "../../api/calls.ts";
-import { takeFocus } from "../../frame/focus.ts";
+import type { CompleteStepBody, WaitingFor } from "#core/api-types/views";
+import { completeInvocationWait } from "../../api/calls.ts";
+import { focusOnMount } from "../../frame/focus.ts";
 import { Form } from "../../parts/form.tsx";
 
 /** A form that resolves or rejects the awakeable or promise that a run waits for. */
@@ -10,7 +10,8 @@ export function CompleteWait({ id, wait }: { readonly id: string; readonly wait:
   if (wait.kind !== "awakeable" && wait.kind !== "promise") return null;
   const what =
     wait.kind === "awakeable" ? { awakeable: wait.awakeable } : { promise: wait.promise };
-  const send: ResultFormProps["send"] = (result) => completeWait(id, { ...what, ...result });
+  const send: ResultFormProps["send"] = (result) =>
+    completeInvocationWait(id, { ...what, ...result });
   return <ResultForm action="Resolve" failing="Reject" send={send} />;
 }
 
@@ -25,7 +26,7 @@ interface ResultFormProps {
    * takes the focus.
    */
   readonly first?: string;
-  readonly send: (result: Pick<CompleteBody, "value" | "failure">) => Promise<unknown>;
+  readonly send: (result: Pick<CompleteStepBody, "value" | "failure">) => Promise<unknown>;
   readonly others?: ComponentChildren;
   /** Text that explains the effect of submitting the form. */
   readonly children?: ComponentChildren;
@@ -53,7 +54,7 @@ export function ResultForm({ action, failing, first, send, others, children }: R
       <label>
         Its value as JSON, or why it is rejected
         <textarea
-          ref={first === undefined ? null : takeFocus}
+          ref={first === undefined ? null : focusOnMount}
           name="value"
           rows={Math.min(12, (first ?? "").split("\n").length + 2)}
           spellcheck={false}

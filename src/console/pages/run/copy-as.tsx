@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import { useRef } from "preact/hooks";
 import { isJson } from "#base/json-text";
 import type { InvocationView } from "#core/api-types/views";
-import { ENDED } from "#core/filter-words/index";
+import { ENDED_STATES } from "#core/filter-words/index";
 import { getIngress } from "../../api/calls.ts";
 import { getPayload } from "../../api/run.ts";
 import { copyText } from "../../frame/copy.ts";
@@ -77,5 +77,5 @@ function textOf(bytes: Uint8Array): string | undefined {
 
 /** Returns the CLI command that restarts an ended run, or describes an unfinished one. */
 function commandFor({ id, state }: InvocationView): string {
-  return `stet invocations ${ENDED.includes(state) ? "restart-as-new" : "describe"} ${id}`;
+  return `stet invocations ${ENDED_STATES.includes(state) ? "restart-as-new" : "describe"} ${id}`;
 }

@@ -1,5 +1,5 @@
 import type { Axis } from "../../model/axis.ts";
-import { type Flame, isWork } from "../../model/flames.ts";
+import { type FlameChartBar, isExecutingStep } from "../../model/flames.ts";
 import { oneLine } from "../../model/format.ts";
 import { paint } from "../../parts/canvas.ts";
 
@@ -9,9 +9,9 @@ const LABELLED_PIXELS = 28;
 
 interface Drawing {
   readonly axis: Axis;
-  readonly chosen: Flame | undefined;
+  readonly chosen: FlameChartBar | undefined;
   /** The flames on the critical path. All other flames are drawn pale. */
-  readonly critical: ReadonlySet<Flame>;
+  readonly critical: ReadonlySet<FlameChartBar>;
 }
 
 /**
@@ -20,7 +20,7 @@ interface Drawing {
  */
 export function drawFlames(
   canvas: HTMLCanvasElement,
-  flames: readonly Flame[],
+  flames: readonly FlameChartBar[],
   { axis, chosen, critical }: Drawing,
 ): void {
   paint(canvas, (context, { ink, paper, waiting, running, failed }, { fontFamily }) => {
@@ -33,12 +33,13 @@ export function drawFlames(
       const top = row * ROW_PIXELS + 3;
       const height = ROW_PIXELS - 6;
       const isCritical = critical.has(flame);
-      const isSolid = (isWork(step) && isCritical) || step.failure !== undefined;
+      const isSolid = (isExecutingStep(step) && isCritical) || step.failure !== undefined;
       context.fillStyle = step.failure === undefined ? running : failed;
       context.strokeStyle = flame === chosen ? ink : waiting;
       context.lineWidth = flame === chosen ? 3 : 1;
       context.globalAlpha = isSolid ? 1 : isCritical ? 0.35 : 0.1;
-      if (isSolid || isCritical || isWork(step)) context.fillRect(left, top, width, height);
+      if (isSolid || isCritical || isExecutingStep(step))
+        context.fillRect(left, top, width, height);
       context.globalAlpha = 1;
       if (!isSolid || flame === chosen) {
         context.strokeRect(left + 0.5, top + 0.5, Math.max(1, width - 1), height - 1);

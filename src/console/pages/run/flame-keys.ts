@@ -1,14 +1,14 @@
 import type { Signal } from "@preact/signals";
 import { useShortcuts } from "../../frame/keys.ts";
 import { linkTo, navigate, setQuery } from "../../frame/router.ts";
-import type { Flame } from "../../model/flames.ts";
+import type { FlameChartBar } from "../../model/flames.ts";
 
 /** The visible time range, or undefined to show the whole run. */
-export type Zoom = Pick<Flame, "startMs" | "endMs"> | undefined;
+export type Zoom = Pick<FlameChartBar, "startMs" | "endMs"> | undefined;
 
 /** Registers the keyboard shortcuts that navigate and zoom the flame chart. */
 export function useFlameKeys(
-  flames: readonly Flame[],
+  flames: readonly FlameChartBar[],
   chosen: Signal<number>,
   zoom: Signal<Zoom>,
 ): void {
@@ -42,6 +42,6 @@ function leave(): void {
 }
 
 /** Opens the run that a step called, or else the run that the step belongs to. */
-export function openRun(flame: Flame | undefined): void {
+export function openRun(flame: FlameChartBar | undefined): void {
   if (flame !== undefined) navigate(linkTo(["invocations", flame.step.calledId ?? flame.runId]));
 }

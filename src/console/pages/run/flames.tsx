@@ -7,9 +7,9 @@ import { linkTo } from "../../frame/router.ts";
 import { layOutAxis } from "../../model/axis.ts";
 import {
   busyTimes,
-  criticalFlames,
-  type Flame,
-  flamesWithin,
+  criticalPathBars,
+  type FlameChartBar,
+  flameBarsInRange,
   layOutFlames,
 } from "../../model/flames.ts";
 import { counted, formatCount, formatDuration, oneLine } from "../../model/format.ts";
@@ -53,8 +53,8 @@ export function Flames({ run, steps }: FlamesProps) {
     const folds = busy.some((each) => each.works && each.endMs > each.startMs);
     return layOutAxis(busy, { width: width.value, originMs, folds });
   }, [flames, width.value, zoom.value]);
-  const visible = useMemo(() => flamesWithin(flames, zoom.value), [flames, zoom.value]);
-  const critical = useMemo(() => criticalFlames(flames), [flames]);
+  const visible = useMemo(() => flameBarsInRange(flames, zoom.value), [flames, zoom.value]);
+  const critical = useMemo(() => criticalPathBars(flames), [flames]);
   const one = flames[chosen.value];
   const draw = (canvas: HTMLCanvasElement): void => {
     width.value = canvas.clientWidth;
@@ -104,7 +104,7 @@ function useCalledRuns(run: InvocationView, steps: readonly Step[], zoom: Signal
   const { state, refresh } = useResource(
     run.id,
     async (signal) => {
-      const isInView = (call: Step) => flamesWithin([spanOf(call)], zoom.peek()).length > 0;
+      const isInView = (call: Step) => flameBarsInRange([spanOf(call)], zoom.peek()).length > 0;
       const options = { known: found.current, runsMax: runsMax.current, isInView, signal };
       found.current = await readCalledRuns(latest.current.steps, options);
       return found.current;
@@ -159,7 +159,7 @@ function Help() {
   );
 }
 
-function About({ flame, sinceMs }: { readonly flame: Flame; readonly sinceMs: number }) {
+function About({ flame, sinceMs }: { readonly flame: FlameChartBar; readonly sinceMs: number }) {
   const { step, runId, startMs, endMs } = flame;
   return (
     <>

@@ -1,11 +1,11 @@
 import { type Signal, useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { ChangeEvents, InvocationView } from "#core/api-types/views";
-import { ENDED } from "#core/filter-words/index";
+import { ENDED_STATES } from "#core/filter-words/index";
 import { followChanges } from "../../api/changes.ts";
 import { isBadRequest, isForbidden } from "../../api/client.ts";
 import {
-  findExample,
+  findExampleInvocation,
   getInvocation,
   getJournal,
   getWholeJournal,
@@ -102,7 +102,7 @@ class RunFollower {
         getInvocation(this.#id, signal),
         this.#journal === HIDDEN ? HIDDEN : getWholeJournal(this.#id, signal).catch(hideRefused),
       ]);
-      isOver = ENDED.includes(run.state);
+      isOver = ENDED_STATES.includes(run.state);
       this.#journal = journal;
       this.#tries = run.tries;
       this.#usual = run.usual === undefined ? {} : { usual: run.usual };
@@ -127,7 +127,7 @@ class RunFollower {
 
   async #loadExample(run: InvocationView): Promise<void> {
     const { signal } = this.#closing;
-    const id = await findExample(run, signal).catch(() => undefined);
+    const id = await findExampleInvocation(run, signal).catch(() => undefined);
     if (id === undefined || signal.aborted) return;
     if (id === "later") {
       clearTimeout(this.#exampleTimer);
@@ -155,7 +155,7 @@ class RunFollower {
 
   #onRunChanged(run: InvocationView): void {
     this.#notify({ run: { ...run, ...this.#usual }, problem: undefined });
-    if (run.tries === this.#tries && !ENDED.includes(run.state)) return;
+    if (run.tries === this.#tries && !ENDED_STATES.includes(run.state)) return;
     this.#tries = run.tries;
     // To refresh the failed attempts, request only the end of the journal: every page of the
     // journal includes them.

@@ -3,7 +3,7 @@ import { getSummary } from "../../api/summary.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo } from "../../frame/router.ts";
 import { oneLine } from "../../model/format.ts";
-import { showsDay } from "../now/activity-chart.tsx";
+import { isLastDayRangeShown } from "../now/activity-chart.tsx";
 import { HandlerStatsRow, HandlerStatsTable, maxInProgress } from "../now/handler-stats.tsx";
 
 const EVERY_MS = 15_000;
@@ -24,7 +24,7 @@ export function HandlerContext({ run: { service, handler } }: { readonly run: In
   const shown = all
     .sort((left, right) => Number(right.handler === handler) - Number(left.handler === handler))
     .slice(0, SHOWN);
-  const scale = { top: maxInProgress(shown), isDay: showsDay(summary) };
+  const scale = { top: maxInProgress(shown), isDay: isLastDayRangeShown(summary) };
   return (
     <section>
       <h2 class="caption users">

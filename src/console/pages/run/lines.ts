@@ -46,7 +46,7 @@ const RESULT_CHARACTERS = 1_000;
 const AWAKEABLE_END = 4;
 const NONE: readonly FailedAttempt[] = [];
 
-export function linesOf(known: Known): StepLine[] {
+export function buildStepLines(known: Known): StepLine[] {
   const { steps, waits, next, attempts, words, onlyFailed, runId, depth = 0 } = known;
   const origin = { runId, depth };
   const idOf = (id: string) => (depth === 0 ? id : `${runId}.${id}`);
@@ -78,7 +78,7 @@ export function linesOf(known: Known): StepLine[] {
         ...known,
         since: known.since ?? (lastMs ? new Date(lastMs).toISOString() : null),
       };
-      const name = nameOf(wait);
+      const name = waitLabelOf(wait);
       const blank = { ...origin, step: undefined, attempts: [], usualMs: undefined };
       return { id: `awaits ${name}`, kind: "awaits", name, state: "waiting", wait, ...blank };
     });
@@ -105,7 +105,7 @@ function stateOf(step: Step, failures: number): string {
 }
 
 /** Returns the row as it was at `atMs`, if given. A step that began later has no state. */
-export function lineAsOf(line: StepLine, atMs: number | undefined): StepLine {
+export function stepLineAsOf(line: StepLine, atMs: number | undefined): StepLine {
   if (atMs === undefined || line.state === undefined) return line;
   const startMs = line.step?.startMs ?? Date.parse(line.wait?.since ?? "");
   if (startMs > atMs)
@@ -157,7 +157,7 @@ export function unfoldCalls(
 }
 
 /** Returns a short label for the thing that a run waits for. */
-export function nameOf(wait: WaitingFor): string {
+export function waitLabelOf(wait: WaitingFor): string {
   switch (wait.kind) {
     case "awakeable":
       // Show the end of the id, because the awakeable ids of a run begin alike.

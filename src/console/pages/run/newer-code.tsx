@@ -26,7 +26,7 @@ async function findLatest({ service, deployment }: InvocationView, signal: Abort
  * For an unfinished run on older or rolled-back code, offers a check of whether the latest
  * deployment could continue it.
  */
-export function NewerCode({ run }: { readonly run: InvocationView }) {
+export function NewerDeploymentCheck({ run }: { readonly run: InvocationView }) {
   const { state } = useResource(
     `${run.service} ${run.deployment}`,
     (signal) => findLatest(run, signal),

@@ -1,11 +1,11 @@
-import { isJson, layOutJson } from "#base/json-text";
+import { isJson, reformatJson } from "#base/json-text";
 import { getPayload } from "../../api/run.ts";
 import { useResource } from "../../frame/resource.ts";
 import type { StepPair } from "../../model/compare-steps.ts";
 import { printBytes, type Step } from "../../model/step.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { SideBySide } from "../../parts/side-by-side.tsx";
-import { LOADED_BYTES } from "./step-payload.tsx";
+import { AUTO_LOAD_BYTES_MAX } from "./step-payload.tsx";
 
 interface PairValuesProps {
   readonly pair: StepPair;
@@ -13,7 +13,7 @@ interface PairValuesProps {
 }
 
 /** Shows the full input and result of the selected step in both runs. */
-export function PairValues({ pair: { left, right }, ids: [own, other] }: PairValuesProps) {
+export function ComparedStepValues({ pair: { left, right }, ids: [own, other] }: PairValuesProps) {
   const { value, problem } = useResource(
     [other, left?.index, left?.endMs, right?.index, right?.endMs].join(),
     () => Promise.all([printValues(own, left), printValues(other, right)]),
@@ -34,11 +34,12 @@ async function printValues(id: string, step: Step | undefined): Promise<string> 
   const print = async (which: "input" | "result"): Promise<string | undefined> => {
     const payload = step[which];
     if (payload === undefined) return undefined;
-    if (!payload.isWhole && (payload.byteCount ?? 0) > LOADED_BYTES) return `${payload.text}…`;
+    if (!payload.isWhole && (payload.byteCount ?? 0) > AUTO_LOAD_BYTES_MAX)
+      return `${payload.text}…`;
     const text = payload.isWhole
       ? payload.text
       : printBytes(await getPayload(id, step.index, which));
-    return isJson(text) ? layOutJson(text, 2) : text;
+    return isJson(text) ? reformatJson(text, 2) : text;
   };
   const texts = [...(await Promise.all([print("input"), print("result")])), step.failure];
   return texts.filter(Boolean).join("\n→ ") || "(no value)";

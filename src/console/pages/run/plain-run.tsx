@@ -10,7 +10,7 @@ interface PlainRunProps {
   readonly journal: Journal;
 }
 
-export function PlainRun({ run, journal }: PlainRunProps) {
+export function PlainTextRunView({ run, journal }: PlainRunProps) {
   const text = printRun(run, journal);
   const leave = (): void => setQuery({ plain: undefined });
   useShortcuts([{ key: "Escape", does: "back to the page", run: leave }]);

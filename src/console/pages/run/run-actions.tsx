@@ -1,5 +1,5 @@
 import type { InvocationView } from "#core/api-types/views";
-import { ENDED } from "#core/filter-words/index";
+import { ENDED_STATES } from "#core/filter-words/index";
 import { changeInvocation, type InvocationAction, moveToDeployment } from "../../api/calls.ts";
 import { currentView, linkTo, navigate } from "../../frame/router.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
@@ -12,7 +12,7 @@ import { rerunObstacleOf } from "./step-actions.tsx";
 export function RunActions({ run }: { readonly run: InvocationView }) {
   const { id, state } = run;
   const change = (name: InvocationAction) => () => changeInvocation(id, name);
-  if (ENDED.includes(state)) {
+  if (ENDED_STATES.includes(state)) {
     return (
       <span class="buttons">
         <ActionButton

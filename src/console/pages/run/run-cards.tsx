@@ -1,7 +1,7 @@
 /** The cards below the steps of a run: input, result, state, critical path and recent runs. */
 import type { ComponentChildren } from "preact";
 import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
-import type { InvocationView, PathStep, TimingView } from "#core/api-types/views";
+import type { CriticalPathStep, InvocationView, TimingView } from "#core/api-types/views";
 import { printWord } from "#core/filter-words/index";
 import { listInvocations } from "../../api/invocations.ts";
 import { getObject } from "../../api/objects.ts";
@@ -11,7 +11,7 @@ import { currentView, linkTo, navigate } from "../../frame/router.ts";
 import { escapeInvisible, formatCount, formatDuration, oneLine } from "../../model/format.ts";
 import { nameOfRun } from "../../model/payload-pairs.ts";
 import { printBytes, type Step } from "../../model/step.ts";
-import { isSlow, wordsOf } from "../../model/usual.ts";
+import { isSlowerThanUsual, stepKindAndNameLabels } from "../../model/usual.ts";
 import { Card } from "../../parts/card.tsx";
 import { Meter } from "../../parts/meter.tsx";
 import { PayloadView } from "../../parts/payload.tsx";
@@ -140,7 +140,7 @@ function LineCard({ run: { id, service, key, scope } }: { readonly run: Invocati
  * Shows the longest steps of the critical path, in their order. If a call is omitted, so are the
  * steps inside it.
  */
-function PathCard({ path }: { readonly path: readonly PathStep[] }) {
+function PathCard({ path }: { readonly path: readonly CriticalPathStep[] }) {
   const longest = path.toSorted((left, right) => right.took_ms - left.took_ms);
   const shown = new Set(longest.slice(0, PATH_STEPS_MAX));
   const mostMs = longest[0]?.took_ms ?? 1;
@@ -151,8 +151,8 @@ function PathCard({ path }: { readonly path: readonly PathStep[] }) {
           .filter((step) => shown.has(step))
           .map((step) => {
             const { invocation, index, depth, count, took_ms, usual_ms, failed_tries } = step;
-            const [kind, name] = wordsOf(step);
-            const isBad = isSlow(took_ms, usual_ms) || failed_tries > 0;
+            const [kind, name] = stepKindAndNameLabels(step);
+            const isBad = isSlowerThanUsual(took_ms, usual_ms) || failed_tries > 0;
             const href = linkTo(["invocations", invocation], { step: index?.toString() });
             return (
               <li key={`${invocation} ${index} ${name}`}>
@@ -173,7 +173,7 @@ function PathCard({ path }: { readonly path: readonly PathStep[] }) {
   );
 }
 
-function stateOfTime({ kind }: PathStep): string {
+function stateOfTime({ kind }: CriticalPathStep): string {
   return kind === "run" || kind === "call" ? "running" : "waiting";
 }
 

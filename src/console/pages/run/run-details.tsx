@@ -6,7 +6,7 @@ import { escapeInvisible, formatDuration, oneLine, shortId } from "../../model/f
 import { Time } from "../../parts/time.tsx";
 import { Attempts } from "./attempts.tsx";
 import { CompleteWait } from "./complete-wait.tsx";
-import { nameOf } from "./lines.ts";
+import { waitLabelOf } from "./lines.ts";
 import { RunAgain, rerunObstacleOf, StepActions } from "./step-actions.tsx";
 
 const KEY_CHARACTERS = 80;
@@ -51,7 +51,7 @@ export function RunDetails({ run, journal: { steps, attempts } }: RunDetailsProp
     <aside class="sheet detail run-panel" aria-label="About this run">
       <h2 class="users">
         {canBeCompleted && waits.length === 1
-          ? `Answer ${oneLine(nameOf(wait))}`
+          ? `Answer ${oneLine(waitLabelOf(wait))}`
           : failing
             ? oneLine(failing.name || "The step that fails")
             : "This run"}
@@ -59,7 +59,7 @@ export function RunDetails({ run, journal: { steps, attempts } }: RunDetailsProp
       {wait !== undefined && waits.length === 1 && (
         // The `key` prop resets the form, so that a value typed for one awakeable or promise is
         // never sent to another.
-        <CompleteWait key={nameOf(wait)} id={run.id} wait={wait} />
+        <CompleteWait key={waitLabelOf(wait)} id={run.id} wait={wait} />
       )}
       {attempts.length > 0 && <Attempts attempts={attempts} />}
       {failing && <StepActions key={failing.index} run={run} step={failing} steps={steps} />}

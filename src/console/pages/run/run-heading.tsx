@@ -5,7 +5,7 @@ import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo } from "../../frame/router.ts";
 import { formatDuration, truncateMiddle } from "../../model/format.ts";
 import { printTarget } from "../../model/read-steps.ts";
-import { toneOf } from "../../model/sentence.ts";
+import { sentenceToneOf } from "../../model/sentence.ts";
 import type { Step } from "../../model/step.ts";
 import { SentenceParts } from "../../parts/sentence.tsx";
 import { StateIcon } from "../../parts/state-icon.tsx";
@@ -63,7 +63,7 @@ export function RunHeading({ run, timing, steps }: HeadingProps) {
       <BusinessFieldTags about={list?.invocations[0]?.about} />
       <SentenceParts
         parts={why.length === 0 ? run.sentence : [...run.sentence, { text: " " }, ...why]}
-        tone={toneOf(run.state)}
+        tone={sentenceToneOf(run.state)}
       />
       {run.failure?.advice !== undefined && <p>What to do: {run.failure.advice}.</p>}
       <div class="tools">

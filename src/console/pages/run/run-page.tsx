@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
-import type { HandlerSteps, InvocationView } from "#core/api-types/views";
-import { findExample, getTiming, type Journal } from "../../api/run.ts";
+import type { HandlerStepStats, InvocationView } from "#core/api-types/views";
+import { findExampleInvocation, getTiming, type Journal } from "../../api/run.ts";
 import { copyText } from "../../frame/copy.ts";
 import { moveFocus } from "../../frame/focus.ts";
 import { useShortcuts } from "../../frame/keys.ts";
@@ -9,15 +9,15 @@ import { currentView, goBack, linkTo, navigate, setQuery } from "../../frame/rou
 import { toggle } from "../../frame/toggle.ts";
 import { formatCount } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
-import { findUsualStep } from "../../model/usual.ts";
+import { findUsualStepTiming } from "../../model/usual.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
-import { CompareTable, NO_OTHER } from "./compare-table.tsx";
+import { CompareTable, NO_RUN_TO_COMPARE } from "./compare-table.tsx";
 import { Flames } from "./flames.tsx";
 import { type FollowedRun, useRun } from "./follow-run.ts";
 import { HandlerContext } from "./handler-context.tsx";
-import { foldRepeats, lineAsOf, linesOf, type StepLine, unfoldCalls } from "./lines.ts";
-import { NewerCode } from "./newer-code.tsx";
-import { PlainRun } from "./plain-run.tsx";
+import { buildStepLines, foldRepeats, type StepLine, stepLineAsOf, unfoldCalls } from "./lines.ts";
+import { NewerDeploymentCheck } from "./newer-code.tsx";
+import { PlainTextRunView } from "./plain-run.tsx";
 import { offerRerun } from "./run-actions.tsx";
 import { RunCards } from "./run-cards.tsx";
 import { RunDetails } from "./run-details.tsx";
@@ -40,7 +40,7 @@ export function RunPage({ id }: { readonly id: string }) {
   if (run === undefined || journal === undefined) {
     return <LoadStatus problem={problem} waitsFor="the run" isPage />;
   }
-  if (currentView.value.query.has("plain")) return <PlainRun run={run} journal={journal} />;
+  if (currentView.value.query.has("plain")) return <PlainTextRunView run={run} journal={journal} />;
   return (
     <>
       <LoadStatus problem={problem} />
@@ -61,7 +61,7 @@ function Run({ run, journal, example }: Omit<StepsProps, "usual" | "travel">) {
   return (
     <>
       <RunHeading run={run} timing={timing} steps={steps} />
-      {canMove && !run.missing_code && <NewerCode run={run} />}
+      {canMove && !run.missing_code && <NewerDeploymentCheck run={run} />}
       {next !== null && (
         <p class="notice">The first {formatCount(steps.length)} steps are shown.</p>
       )}
@@ -91,7 +91,7 @@ interface StepsProps {
   readonly run: InvocationView;
   readonly journal: Journal;
   readonly example: FollowedRun["example"];
-  readonly usual: HandlerSteps | null | undefined;
+  readonly usual: HandlerStepStats | null | undefined;
   readonly travel: TimeCursor;
 }
 
@@ -107,7 +107,7 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
   const calls = useUnfoldedCalls();
   const own = useMemo(() => {
     const next = run.ended_at === null ? followingIn(example, steps.length) : [];
-    return linesOf({ runId: run.id, steps, waits, next, attempts, words, onlyFailed });
+    return buildStepLines({ runId: run.id, steps, waits, next, attempts, words, onlyFailed });
   }, [run, steps, attempts, example, words, onlyFailed]);
   const lines = useMemo(() => {
     const all = unfoldCalls(own, calls.unfolded.value);
@@ -172,9 +172,9 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
         ) : (
           <StepPanel
             run={run}
-            line={lineAsOf(line, travel.atMs)}
+            line={stepLineAsOf(line, travel.atMs)}
             steps={steps}
-            usual={line.depth === 0 ? findUsualStep(usual, line.step) : undefined}
+            usual={line.depth === 0 ? findUsualStepTiming(usual, line.step) : undefined}
           />
         )}
       </div>
@@ -216,8 +216,9 @@ function useRunKeys(run: InvocationView): void {
  * handler's last successful run.
  */
 async function compare(run: InvocationView): Promise<void> {
-  const found = run.restarted_from ?? (await findExample(run, new AbortController().signal));
-  const other = found === undefined || found === "later" ? NO_OTHER : found;
+  const found =
+    run.restarted_from ?? (await findExampleInvocation(run, new AbortController().signal));
+  const other = found === undefined || found === "later" ? NO_RUN_TO_COMPARE : found;
   setQuery({ with: other, step: undefined, flames: undefined }, false);
 }
 

@@ -1,5 +1,5 @@
 /** Shows state and promises as they were before a run, or at a chosen time during it. */
-import type { InvocationView, PastValue } from "#core/api-types/views";
+import type { InvocationView, PastStateValue } from "#core/api-types/views";
 import { getStateHistory } from "../../api/run.ts";
 import { linkTo, linkToObject } from "../../frame/router.ts";
 import { escapeInvisible, formatBytes, oneLine, shortenIds } from "../../model/format.ts";
@@ -99,7 +99,7 @@ function Value({ name, value, source, invocation, becomes }: StateValueAsOf) {
   );
 }
 
-function Text({ value }: Pick<PastValue, "value">) {
+function Text({ value }: Pick<PastStateValue, "value">) {
   if (value === null) return <span class="step-words">not set</span>;
   return (
     <>{escapeInvisible(value.text) + (value.is_whole ? "" : `… (${formatBytes(value.bytes)})`)}</>

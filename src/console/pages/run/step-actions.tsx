@@ -1,12 +1,12 @@
 /** Actions on a step: rerun from it, or enter its result by hand. */
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import { layOutJson, readJsonText } from "#base/json-text";
+import { readJsonText, reformatJson } from "#base/json-text";
 import type { InvocationView, RerunBody } from "#core/api-types/views";
-import { completeWait, rerunInvocation } from "../../api/calls.ts";
-import { ApiRefusal } from "../../api/client.ts";
+import { completeInvocationWait, rerunInvocation } from "../../api/calls.ts";
+import { AdminApiError } from "../../api/client.ts";
 import { getPayload } from "../../api/run.ts";
-import { takeFocus } from "../../frame/focus.ts";
+import { focusOnMount } from "../../frame/focus.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo, navigate } from "../../frame/router.ts";
 import { counted, escapeInvisible, oneLine } from "../../model/format.ts";
@@ -55,7 +55,8 @@ export function StepActions(props: StepActionsProps) {
   if (open.value === "again") return <RunAgain {...props} others={back} />;
   const isOpen = run.ended_at === null && step.kind === "run" && step.endMs === undefined;
   if (open.value === "result" && isOpen) {
-    const send = (result: RerunBody) => completeWait(run.id, { step: step.index, ...result });
+    const send = (result: RerunBody) =>
+      completeInvocationWait(run.id, { step: step.index, ...result });
     return (
       <ResultForm action="Record it" failing="Let it fail" send={send} others={back} first="">
         The step is not tried again. The run goes on as if the step had returned this.
@@ -103,7 +104,7 @@ export function RunAgain({ run, step, steps, others }: FormProps) {
           <label>
             Input
             <textarea
-              ref={takeFocus}
+              ref={focusOnMount}
               name="input"
               aria-label="Input"
               spellcheck={false}
@@ -151,7 +152,7 @@ function useEditable(id: string, step: Step | undefined) {
     if (step === undefined || byteCount === 0) return "";
     if (byteCount > EDITED_BYTES_MAX) return null;
     const { text } = readInput(await getPayload(id, step.index, "result"));
-    return text ? layOutJson(text, 2) : null;
+    return text ? reformatJson(text, 2) : null;
   };
   return useResource(`${id} ${step?.index}`, load).state.value;
 }
@@ -176,7 +177,7 @@ function useRerun({ id }: InvocationView) {
   const rerun = async (body: RerunBody): Promise<void> => {
     refused.value = undefined;
     await start(body).catch((error: unknown) => {
-      if (!(error instanceof ApiRefusal && error.code === "RERUN_STATE_CHANGED")) throw error;
+      if (!(error instanceof AdminApiError && error.code === "RERUN_STATE_CHANGED")) throw error;
       refused.value = { body, message: error.message };
     });
   };

@@ -1,4 +1,4 @@
-import type { InvocationView, UsualStep } from "#core/api-types/views";
+import type { InvocationView, StepStats } from "#core/api-types/views";
 import { calledStream } from "#core/journal/called-stream";
 import { linkTo, setQuery } from "../../frame/router.ts";
 import {
@@ -23,7 +23,7 @@ interface StepPanelProps {
   readonly line: StepLine;
   /** The current steps of the run, regardless of the displayed time. */
   readonly steps: readonly Step[];
-  readonly usual: UsualStep | undefined;
+  readonly usual: StepStats | undefined;
 }
 
 /** Shows the details of the selected step, and its actions. */

@@ -1,13 +1,13 @@
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import { addressOf } from "../../api/client.ts";
+import { adminApiUrl } from "../../api/client.ts";
 import { getPayload } from "../../api/run.ts";
 import { formatBytes } from "../../model/format.ts";
 import { type Payload, printBytes, type Step } from "../../model/step.ts";
 import { PayloadView } from "../../parts/payload.tsx";
 
 /** Values longer than this are loaded only when the user requests them. */
-export const LOADED_BYTES = 256_000;
+export const AUTO_LOAD_BYTES_MAX = 256_000;
 
 interface StepPayloadProps {
   readonly id: string;
@@ -27,7 +27,7 @@ export function WholePayload({ id, step, which }: StepPayloadProps) {
   useEffect(() => {
     whole.value = undefined;
     // Errors are ignored, since the beginning of the value is shown anyway.
-    if (!isWhole && byteCount <= LOADED_BYTES) load().catch(() => undefined);
+    if (!isWhole && byteCount <= AUTO_LOAD_BYTES_MAX) load().catch(() => undefined);
   }, [id, step.index, isWhole, byteCount]);
   if (payload === undefined) return <p class="soft">empty</p>;
   const shown = whole.value ?? payload;
@@ -36,7 +36,7 @@ export function WholePayload({ id, step, which }: StepPayloadProps) {
     <>
       <PayloadView
         payload={shown}
-        file={{ href: addressOf(path), name: `${which}-${step.index}` }}
+        file={{ href: adminApiUrl(path), name: `${which}-${step.index}` }}
       />
       {!shown.isWhole && (
         <p class="buttons small">

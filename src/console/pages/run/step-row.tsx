@@ -1,14 +1,14 @@
-import type { HandlerSteps } from "#core/api-types/views";
+import type { HandlerStepStats } from "#core/api-types/views";
 import { moveFocus } from "../../frame/focus.ts";
 import { linkTo } from "../../frame/router.ts";
 import type { Axis, TimeInterval } from "../../model/axis.ts";
 import { fitTarget, formatDuration, oneLine, shortenIds } from "../../model/format.ts";
-import { pairsOf } from "../../model/payload-pairs.ts";
+import { parsePayloadPairs } from "../../model/payload-pairs.ts";
 import { printTarget } from "../../model/read-steps.ts";
-import { findUsualStep, isSlow } from "../../model/usual.ts";
+import { findUsualStepTiming, isSlowerThanUsual } from "../../model/usual.ts";
 import { StateIcon } from "../../parts/state-icon.tsx";
-import { Pairs } from "../invocations/about.tsx";
-import { lineAsOf, type StepLine } from "./lines.ts";
+import { NameValuePairs } from "../invocations/about.tsx";
+import { type StepLine, stepLineAsOf } from "./lines.ts";
 
 const BAR_PIXELS_MIN = 3;
 const INDENT_PIXELS = 16;
@@ -26,7 +26,7 @@ interface StepRowProps {
   /** The time that the page shows. `lineX` is the position of its cursor, in pixels. */
   readonly atMs: number | undefined;
   readonly lineX: number;
-  readonly usual: HandlerSteps | null | undefined;
+  readonly usual: HandlerStepStats | null | undefined;
   /**
    * The id of the finished run that the expected steps come from. Set only on the first expected
    * row.
@@ -36,12 +36,13 @@ interface StepRowProps {
 
 export function StepRow(props: StepRowProps) {
   const { line, axis, unfold, nowMs, atMs, lineX, usual, lastTime } = props;
-  const then = lineAsOf(line, atMs);
+  const then = stepLineAsOf(line, atMs);
   const { step, kind, name, depth, repeats } = line;
-  const stretch = intervalOf(line, nowMs);
+  const stretch = stepTimeInterval(line, nowMs);
   const tookMs = stretch === undefined ? 0 : stretch.endMs - stretch.startMs;
   const isRecorded = then.step?.endMs !== undefined && kind === "run";
-  const isSlower = repeats === undefined && isSlow(tookMs, findUsualStep(usual, step)?.median_ms);
+  const isSlower =
+    repeats === undefined && isSlowerThanUsual(tookMs, findUsualStepTiming(usual, step)?.median_ms);
   return (
     <>
       <span class="number small soft">{step?.index}</span>
@@ -142,7 +143,7 @@ function Result({ line, lastTime }: Pick<StepRowProps, "line" | "lastTime">) {
   if (value === undefined) return null;
   if (value.text === "") return value.isWhole ? null : <span class="soft">a long value</span>;
   if (!value.text.startsWith('{"')) return <span class="mono">{oneLine(value.text)}</span>;
-  return <Pairs pairs={pairsOf(value.text)} />;
+  return <NameValuePairs pairs={parsePayloadPairs(value.text)} />;
 }
 
 function tookOf({ step, usualMs }: StepLine, stretch: TimeInterval | undefined): string {
@@ -153,7 +154,7 @@ function tookOf({ step, usualMs }: StepLine, stretch: TimeInterval | undefined):
   return tookMs < 1 ? "" : formatDuration(tookMs);
 }
 
-export function intervalOf(
+export function stepTimeInterval(
   { step, wait, attempts }: StepLine,
   nowMs: number,
 ): TimeInterval | undefined {

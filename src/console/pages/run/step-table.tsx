@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
-import type { HandlerSteps, InvocationView } from "#core/api-types/views";
+import type { HandlerStepStats, InvocationView } from "#core/api-types/views";
 import { moveFocus } from "../../frame/focus.ts";
 import { linkTo, navigate } from "../../frame/router.ts";
 import { layOutAxis } from "../../model/axis.ts";
@@ -8,7 +8,7 @@ import { VirtualRows } from "../../parts/rows.tsx";
 import { useSize } from "../../parts/size.ts";
 import { formatTime, now } from "../../parts/time.tsx";
 import type { StepLine } from "./lines.ts";
-import { intervalOf, StepRow } from "./step-row.tsx";
+import { StepRow, stepTimeInterval } from "./step-row.tsx";
 import { type TimeCursor, TimeHandle } from "./time-line.tsx";
 import { TimeMarks } from "./time-marks.tsx";
 
@@ -25,7 +25,7 @@ interface StepTableProps {
   readonly unfold: (line: StepLine) => void;
   readonly folds: boolean;
   readonly exampleId: string | undefined;
-  readonly usual: HandlerSteps | null | undefined;
+  readonly usual: HandlerStepStats | null | undefined;
   readonly travel: TimeCursor;
   readonly onShown: (from: number, linkTo: number) => void;
 }
@@ -42,7 +42,7 @@ export function StepTable(props: StepTableProps) {
   const { from, to: end } = range.value;
   const nowMs = run.ended_at === null ? now.value : Date.parse(run.ended_at);
   const axis = useMemo(() => {
-    const stretches = lines.slice(from, end).flatMap((line) => intervalOf(line, nowMs) ?? []);
+    const stretches = lines.slice(from, end).flatMap((line) => stepTimeInterval(line, nowMs) ?? []);
     return layOutAxis(stretches, { width: width.value - 8, originMs, folds });
   }, [lines, from, end, width.value, folds, nowMs]);
   const { atMs } = travel;

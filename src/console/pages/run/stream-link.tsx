@@ -1,6 +1,6 @@
 import { scopeMetadataOf } from "#core/api-types/registry";
 import type { TargetView } from "#core/api-types/views";
-import { streamInScope } from "#core/journal/called-stream";
+import { qualifyStreamName } from "#core/journal/called-stream";
 import { getService } from "../../api/services.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo } from "../../frame/router.ts";
@@ -22,7 +22,7 @@ export function StreamLink({ stream, caller }: StreamLinkProps) {
   );
   return (
     <p>
-      <a href={linkTo(["streams", streamInScope(stream, scope, state.value.value)])}>
+      <a href={linkTo(["streams", qualifyStreamName(stream, scope, state.value.value)])}>
         Open the stream
       </a>
     </p>

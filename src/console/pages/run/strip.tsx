@@ -1,7 +1,7 @@
 import type { ReadonlySignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import type { Step } from "../../model/step.ts";
-import { STRIP_ROWS, stepAt } from "../../model/strip-rows.ts";
+import { OVERVIEW_STRIP_ROWS, stepAt } from "../../model/strip-rows.ts";
 import { paint, useCanvas } from "../../parts/canvas.ts";
 
 /** A click within this many pixels of a step selects it, since thin steps are hard to hit. */
@@ -40,7 +40,7 @@ export function OverviewStrip({ steps, shown, onPick }: StripProps) {
         const box = event.currentTarget.getBoundingClientRect();
         const found = stepAt(steps, {
           atMs: startMs + (lengthMs * (event.clientX - box.left)) / box.width,
-          row: Math.floor((STRIP_ROWS * (event.clientY - box.top)) / box.height),
+          row: Math.floor((OVERVIEW_STRIP_ROWS * (event.clientY - box.top)) / box.height),
           reachMs: (lengthMs * REACH_PIXELS) / box.width,
         });
         if (found !== undefined) onPick(found);
@@ -58,25 +58,28 @@ function drawSteps(
   { startMs, lengthMs }: { readonly startMs: number; readonly lengthMs: number },
 ): void {
   const { clientWidth, clientHeight } = canvas;
-  const rowHeight = clientHeight / STRIP_ROWS;
+  const rowHeight = clientHeight / OVERVIEW_STRIP_ROWS;
   const pixelOf = (atMs: number) => Math.floor((clientWidth * (atMs - startMs)) / lengthMs);
   paint(canvas, (context, { running, waiting, failed }) => {
     const colours = [waiting, running, failed];
     // Thousands of steps can share the same pixels. Track how far each row and colour is drawn, to
     // draw each pixel only once.
-    const drawnTo = new Int32Array(STRIP_ROWS * colours.length);
+    const drawnTo = new Int32Array(OVERVIEW_STRIP_ROWS * colours.length);
     let drawn = -1;
     for (let index = 0; index < steps.length; index++) {
       const step = steps[index] as Step;
-      const row = index % STRIP_ROWS;
+      const row = index % OVERVIEW_STRIP_ROWS;
       const colour = step.failure === undefined ? Number(step.works) : 2;
       const right = pixelOf(step.endMs ?? startMs + lengthMs) + BLOCK_PIXELS;
-      const left = Math.max(pixelOf(step.startMs), drawnTo[colour * STRIP_ROWS + row] ?? 0);
+      const left = Math.max(
+        pixelOf(step.startMs),
+        drawnTo[colour * OVERVIEW_STRIP_ROWS + row] ?? 0,
+      );
       if (right - left < BLOCK_PIXELS) continue;
       if (colour !== drawn) context.fillStyle = colours[colour] ?? "";
       drawn = colour;
       context.fillRect(left, row * rowHeight + 1, right - left, rowHeight - 2);
-      drawnTo[colour * STRIP_ROWS + row] = right;
+      drawnTo[colour * OVERVIEW_STRIP_ROWS + row] = right;
     }
   });
 }

@@ -3,7 +3,7 @@ import type { Journal } from "../../api/run.ts";
 import { useShortcuts } from "../../frame/keys.ts";
 import { currentView, setQuery } from "../../frame/router.ts";
 import type { Axis } from "../../model/axis.ts";
-import { momentsOf, nextMoment } from "../../model/moments.ts";
+import { adjacentEventTime, runEventTimes } from "../../model/moments.ts";
 import { formatTime } from "../../parts/time.tsx";
 
 /** The time cursor, with which the user views a run as it was at an earlier time. */
@@ -33,7 +33,7 @@ export function useTimeCursor({ steps, attempts }: Journal): TimeCursor {
   };
   const move = (direction: -1 | 1): void => {
     const failures = attempts.map(({ at }) => Date.parse(at));
-    const toMs = nextMoment(momentsOf(steps, failures), atMs, direction);
+    const toMs = adjacentEventTime(runEventTimes(steps, failures), atMs, direction);
     const step = steps.findLast(({ startMs }) => toMs !== undefined && startMs <= toMs);
     go(toMs, { step: step && String(step.index) });
   };

@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import { getJournal } from "../../api/run.ts";
-import { linesOf, type StepLine } from "./lines.ts";
+import { buildStepLines, type StepLine } from "./lines.ts";
 
 /** Tracks the calls that are expanded in the step table, with their rows by the callee's id. */
 export function useUnfoldedCalls() {
@@ -15,7 +15,7 @@ export function useUnfoldedCalls() {
       const { steps, attempts } = await getJournal(runId);
       const depth = line.depth + 1;
       const nothing = { waits: [], next: [], words: "", onlyFailed: false };
-      const lines = linesOf({ runId, depth, steps, attempts, ...nothing });
+      const lines = buildStepLines({ runId, depth, steps, attempts, ...nothing });
       unfolded.value = new Map([...unfolded.value, [runId, lines]]);
     },
     fold(line: StepLine | undefined): void {

@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import { readJsonText } from "#base/json-text";
 import { putSchedule } from "../../api/schedules.ts";
 import { listServices } from "../../api/services.ts";
-import { takeFocus } from "../../frame/focus.ts";
+import { focusOnMount } from "../../frame/focus.ts";
 import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo, navigate } from "../../frame/router.ts";
 import { Form } from "../../parts/form.tsx";
@@ -38,7 +38,7 @@ export function NewSchedule({ onCreate }: { readonly onCreate: () => void }) {
       <label>
         Name
         <input
-          ref={takeFocus}
+          ref={focusOnMount}
           name="name"
           required
           autocomplete="off"

@@ -1,5 +1,5 @@
 import { useSignal } from "@preact/signals";
-import type { FiringReply, ScheduleReply } from "#core/api-types/schedules";
+import type { ScheduleFiringReply, ScheduleReply } from "#core/api-types/schedules";
 import { changeSchedule, deleteSchedule, getSchedule, putSchedule } from "../../api/schedules.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo, navigate } from "../../frame/router.ts";
@@ -10,7 +10,7 @@ import { JsonEditor } from "../../parts/json-editor.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { StateIcon } from "../../parts/state-icon.tsx";
 import { Ago, Time } from "../../parts/time.tsx";
-import { MARKS } from "./schedules-page.tsx";
+import { SCHEDULE_STATE_ICONS } from "./schedules-page.tsx";
 
 const EVERY_MS = 3_000;
 
@@ -128,7 +128,7 @@ function Results({ running, waiting, results, calls }: ScheduleReply) {
   );
 }
 
-interface RowProps extends FiringReply {
+interface RowProps extends ScheduleFiringReply {
   readonly until?: string | undefined;
   readonly outcome: string;
   readonly invocation_id?: string | null;
@@ -141,7 +141,7 @@ function Row({ due, until, outcome, invocation_id: id, reason }: RowProps) {
   return (
     <li>
       <span class="users" title={escapeInvisible(reason ?? "")}>
-        <StateIcon state={MARKS[outcome] ?? outcome} /> {label}{" "}
+        <StateIcon state={SCHEDULE_STATE_ICONS[outcome] ?? outcome} /> {label}{" "}
         <span class="soft">{oneLine(shortenIds(reason ?? ""))}</span>
       </span>
       <Time at={due} />

@@ -114,7 +114,7 @@ function needsAttention(schedule: ScheduleReply): boolean {
 }
 
 /** Maps the states and outcomes of schedules to the run states whose icons they use. */
-export const MARKS: Readonly<Record<string, string>> = {
+export const SCHEDULE_STATE_ICONS: Readonly<Record<string, string>> = {
   active: "scheduled",
   stopped: "failing",
   finished: "succeeded",
@@ -129,7 +129,7 @@ function isFailing({ state, failures_in_row: failures }: ScheduleReply): boolean
 
 function ScheduleRow(schedule: ScheduleReply) {
   const { name, state, sentence, when, next, results } = schedule;
-  const mark = isFailing(schedule) ? "failing" : (MARKS[state] ?? state);
+  const mark = isFailing(schedule) ? "failing" : (SCHEDULE_STATE_ICONS[state] ?? state);
   return (
     <>
       <span class="what">
@@ -144,7 +144,7 @@ function ScheduleRow(schedule: ScheduleReply) {
           .slice(0, RESULTS_SHOWN)
           .toReversed()
           .map(({ outcome, due, cause }) => (
-            <StateIcon key={`${due} ${cause}`} state={MARKS[outcome] ?? outcome} />
+            <StateIcon key={`${due} ${cause}`} state={SCHEDULE_STATE_ICONS[outcome] ?? outcome} />
           ))}
       </span>
       <span class="took number">{next !== null && <Ago at={next} />}</span>

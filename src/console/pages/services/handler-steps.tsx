@@ -1,9 +1,9 @@
-import type { HandlerSteps, UsualStep } from "#core/api-types/views";
+import type { HandlerStepStats, StepStats } from "#core/api-types/views";
 import { getHandlerSteps } from "../../api/services.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo } from "../../frame/router.ts";
 import { counted, formatCount, formatDuration, oneLine } from "../../model/format.ts";
-import { wordsOf } from "../../model/usual.ts";
+import { stepKindAndNameLabels } from "../../model/usual.ts";
 import { Card } from "../../parts/card.tsx";
 import { Meter } from "../../parts/meter.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
@@ -37,7 +37,7 @@ export function StepTimes({ service, handler }: HandlerStepsProps) {
   );
 }
 
-function Steps({ sampled, median_ms, steps }: HandlerSteps) {
+function Steps({ sampled, median_ms, steps }: HandlerStepStats) {
   const slowest = steps.find(({ slowest: { index } }) => index !== null);
   const runs = counted(sampled, "run");
   if (median_ms === null) {
@@ -80,17 +80,17 @@ function Steps({ sampled, median_ms, steps }: HandlerSteps) {
   );
 }
 
-function nameOf(step: UsualStep): string {
-  return oneLine(wordsOf(step)[1] || step.kind, 80);
+function nameOf(step: StepStats): string {
+  return oneLine(stepKindAndNameLabels(step)[1] || step.kind, 80);
 }
 
-function percent({ share }: UsualStep): string {
+function percent({ share }: StepStats): string {
   return `${Math.round(100 * share)} %`;
 }
 
-function Row({ step, sampled }: { readonly step: UsualStep; readonly sampled: number }) {
+function Row({ step, sampled }: { readonly step: StepStats; readonly sampled: number }) {
   const { share, median_ms, p95_ms, count, failed_tries: failed, slowest } = step;
-  const [kind, name] = wordsOf(step);
+  const [kind, name] = stepKindAndNameLabels(step);
   const href = linkTo(["invocations", slowest.invocation], { step: slowest.index?.toString() });
   return (
     <tr>

@@ -1,9 +1,9 @@
-import type { ServiceReport } from "#core/api-types/registry";
+import type { ServiceMetadataReport } from "#core/api-types/registry";
 import { escapeInvisible } from "../../model/format.ts";
 import { Card } from "../../parts/card.tsx";
 
 /** Describes the effects of a service's metadata in words. */
-export function MetadataEffects({ service }: { readonly service: ServiceReport }) {
+export function MetadataEffects({ service }: { readonly service: ServiceMetadataReport }) {
   if (service.in_force === undefined) return null;
   const subjects = Map.groupBy(service.in_force, ({ subject }) => subject);
   return (

@@ -4,7 +4,7 @@ import type { HandlerSummary, Summary } from "#core/api-types/lists";
 import type { ServiceReply } from "#core/api-types/registry";
 import { listServices } from "../../api/services.ts";
 import { getSummary } from "../../api/summary.ts";
-import { livePause } from "../../frame/other-tabs.ts";
+import { livePollPauseMs } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo } from "../../frame/router.ts";
 import { toggle } from "../../frame/toggle.ts";
@@ -14,7 +14,7 @@ import { Card } from "../../parts/card.tsx";
 import { EmptyState, PageHead } from "../../parts/page-head.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { Warnings } from "../../parts/warnings.tsx";
-import { showsDay } from "../now/activity-chart.tsx";
+import { isLastDayRangeShown } from "../now/activity-chart.tsx";
 import { HandlerStatsRow, HandlerStatsTable, maxInProgress } from "../now/handler-stats.tsx";
 import { CallForm } from "./call-form.tsx";
 import { StepTimes } from "./handler-steps.tsx";
@@ -30,7 +30,7 @@ const NO_PACE = { ended: 0, failed: 0, per_second: 0, median_ms: null, p95_ms: n
 
 export function ServicesPage() {
   const { state, refresh } = useResource("services", listServices, () => EVERY_MS);
-  const summary = useResource("summary", getSummary, livePause).state.value.value;
+  const summary = useResource("summary", getSummary, livePollPauseMs).state.value.value;
   const { value, problem } = state.value;
   if (value === undefined) return <LoadStatus problem={problem} waitsFor="services" isPage />;
   const [, name] = currentView.value.path;
@@ -77,7 +77,7 @@ export function ServicesPage() {
 
 function describe(services: readonly ServiceReply[], summary: Summary | undefined) {
   if (services.length === 0) return { strong: "No service yet", rest: "." };
-  const isDay = summary !== undefined && showsDay(summary);
+  const isDay = summary !== undefined && isLastDayRangeShown(summary);
   const paceOf = (each: HandlerSummary) => (isDay ? each.last_day : each.last_hour);
   const usualOf = (each: HandlerSummary) => paceOf(each).median_ms ?? 0;
   const all = summary?.handlers ?? [];
@@ -149,7 +149,7 @@ function Handlers({ service, summary, chosen, children }: HandlersProps) {
   );
   const scale = {
     top: maxInProgress(summary?.handlers ?? []),
-    isDay: !!summary && showsDay(summary),
+    isDay: !!summary && isLastDayRangeShown(summary),
   };
   return (
     <tbody>

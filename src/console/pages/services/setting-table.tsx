@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import { describeForecast } from "#core/api-types/expiry";
 import type { ServiceSetting } from "#core/api-types/views";
 import { changeSettings, forecastExpiry, getSettings } from "../../api/services.ts";
-import { takeFocus } from "../../frame/focus.ts";
+import { focusOnMount } from "../../frame/focus.ts";
 import { useResource } from "../../frame/resource.ts";
 import { toggle } from "../../frame/toggle.ts";
 import { escapeInvisible } from "../../model/format.ts";
@@ -73,7 +73,7 @@ export function SettingTable({ service, onChange }: SettingTableProps) {
           <ActionButton name="Let them expire" isGrave run={() => apply(prompt.changes)} />{" "}
           <button
             type="button"
-            ref={takeFocus}
+            ref={focusOnMount}
             onClick={() => {
               pending.value = null;
             }}
@@ -181,7 +181,7 @@ function ValueField({ name, value, save }: ValueFieldProps) {
         placeholder={example}
         defaultValue={value}
         autocomplete="off"
-        ref={takeFocus}
+        ref={focusOnMount}
       />
     </Form>
   );

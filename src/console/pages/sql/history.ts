@@ -5,16 +5,16 @@ const NAME = "stet-sql-history";
 const STATEMENTS_MAX = 50;
 const CHARACTERS_MAX = 10_000;
 
-export const statements = signal(read());
+export const statementHistory = signal(read());
 
-export function remember(statement: string): void {
+export function addToSqlHistory(statement: string): void {
   if (statement.length > CHARACTERS_MAX) return;
   // Reread the storage, since another tab may have added statements.
-  const earlier = [...read(), ...statements.peek()];
+  const earlier = [...read(), ...statementHistory.peek()];
   write([...new Set([statement, ...earlier])].slice(0, STATEMENTS_MAX));
 }
 
-export function forgetAll(): void {
+export function clearSqlHistory(): void {
   write([]);
 }
 
@@ -28,7 +28,7 @@ function read(): readonly string[] {
 }
 
 function write(all: readonly string[]): void {
-  statements.value = all;
+  statementHistory.value = all;
   try {
     localStorage.setItem(NAME, JSON.stringify(all));
   } catch {

@@ -2,7 +2,7 @@ import { runSql } from "../../api/client.ts";
 import { linkTo } from "../../frame/router.ts";
 import type { Schema } from "../../model/complete-sql.ts";
 import { oneLine } from "../../model/format.ts";
-import { forgetAll, statements } from "./history.ts";
+import { clearSqlHistory, statementHistory } from "./history.ts";
 
 const COLUMNS = `SELECT table_name, column_name FROM information_schema.columns
 WHERE table_schema = 'public' ORDER BY table_name, ordinal_position`;
@@ -25,16 +25,16 @@ interface SidePanelProps {
 export function SidePanel({ schema, onPick }: SidePanelProps) {
   return (
     <aside class="sheet detail sql-side" aria-label="History and tables">
-      {statements.value.length > 0 && (
+      {statementHistory.value.length > 0 && (
         <>
           <h2 class="caption">
             History
-            <button type="button" class="plain" onClick={forgetAll}>
+            <button type="button" class="plain" onClick={clearSqlHistory}>
               Clear
             </button>
           </h2>
           <ul class="history" aria-label="History">
-            {statements.value.map((q) => (
+            {statementHistory.value.map((q) => (
               <li key={q}>
                 <a class="ink mono users" href={linkTo(["sql"], { q })} title={q}>
                   {oneLine(q)}

@@ -9,7 +9,7 @@ import type { Sentence } from "../../model/sentence.ts";
 import { PageHead } from "../../parts/page-head.tsx";
 import { saveFile } from "../../parts/save-file.ts";
 import { SaveView } from "../../parts/save-view.tsx";
-import { remember } from "./history.ts";
+import { addToSqlHistory } from "./history.ts";
 import { ResultTable } from "./result-table.tsx";
 import { readSchema, SidePanel } from "./side-panel.tsx";
 import { insertText, StatementField } from "./statement-field.tsx";
@@ -50,7 +50,7 @@ export function SqlPage() {
       answer.value = { kind: "none" };
       return undefined;
     }
-    remember(statement);
+    addToSqlHistory(statement);
     const controller = new AbortController();
     const startMs = performance.now();
     answer.value = { kind: "asking" };

@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import type { RefObject } from "preact";
 import { type Completion, completeSql, type Schema } from "../../model/complete-sql.ts";
-import { statements } from "./history.ts";
+import { statementHistory } from "./history.ts";
 
 interface StatementFieldProps {
   readonly field: RefObject<HTMLTextAreaElement | null>;
@@ -45,7 +45,8 @@ export function StatementField({ field, schema, run }: StatementFieldProps) {
       return { Enter: () => run(area.value), " ": () => complete(area, true) }[key];
     }
     if (step !== undefined && (altKey || area.value === "") && names.length === 0) {
-      const earlier = statements.value[statements.value.indexOf(area.value.trim()) - step];
+      const earlier =
+        statementHistory.value[statementHistory.value.indexOf(area.value.trim()) - step];
       return () => replace(0, area.value.length, earlier);
     }
     if (names.length === 0 || shiftKey) return undefined;

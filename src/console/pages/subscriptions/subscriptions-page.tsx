@@ -1,5 +1,5 @@
 import type { SubscriptionStatus } from "#core/api-types/subscriptions";
-import { listSubscriptions, switchSubscription } from "../../api/subscriptions.ts";
+import { listSubscriptions, pauseOrResumeSubscription } from "../../api/subscriptions.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted, oneLine } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
@@ -115,7 +115,7 @@ function Subscription({ status, refresh }: SubscriptionProps) {
       <div class="buttons">
         <ActionButton
           name={verb === "pause" ? "Pause" : "Resume"}
-          run={() => switchSubscription(id, verb).then(refresh)}
+          run={() => pauseOrResumeSubscription(id, verb).then(refresh)}
         />
       </div>
     </section>

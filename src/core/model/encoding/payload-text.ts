@@ -11,7 +11,7 @@ const NO_TEXT = /[\0-\x08\x0b\x0c\x0e-\x1f\ufffd]+/g;
  * Converts a payload to the text that users would search for: `M\u00fcller` becomes `Müller`. For
  * binary data, such as protobuf, only the readable parts remain.
  */
-export function searchedText(payload: Uint8Array): string {
+export function toSearchableText(payload: Uint8Array): string {
   const text = decoder.decode(payload).replace(NO_TEXT, " ");
   if (!text.includes("\\u")) return text;
   const written = (found: string): string =>

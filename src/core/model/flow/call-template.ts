@@ -6,7 +6,7 @@
 import { sha256 } from "../encoding/sha256.ts";
 import { findScopeNameProblem } from "../ids/scope-name.ts";
 import type { Header } from "../journal/journal-entry.ts";
-import { type AboutPath, parseValuePath } from "../json/about-fields.ts";
+import { type LabelledInputPath, parseValuePath } from "../json/about-fields.ts";
 import { type ContractPath, canonicalValue } from "../json/contract-path.ts";
 import { findJsonValue, NOT_JSON, parseScalar } from "../json/json-scan.ts";
 
@@ -16,7 +16,7 @@ export type TemplateField = { readonly text: string } & (
   | { readonly kind: "header"; readonly name: string }
   | {
       readonly kind: "path";
-      readonly path: AboutPath["path"];
+      readonly path: LabelledInputPath["path"];
       readonly contract?: ContractPath | undefined;
     }
 );
@@ -24,7 +24,7 @@ export type TemplateField = { readonly text: string } & (
 export type Template = readonly (string | TemplateField)[];
 
 /** The parsed value, or a message that says what is wrong with the text. */
-export type Parsed<T> =
+export type ParseResult<T> =
   | { readonly ok: true; readonly value: T }
   | { readonly ok: false; readonly problem: string };
 
@@ -49,7 +49,7 @@ const HASH_BYTES = 16;
 const HEADER_FIELD = /^header\.([\w!#$%&'*+.^`|~-]+)$/;
 const encoder = new TextEncoder();
 
-export function compileTemplate(text: string): Parsed<Template> {
+export function compileTemplate(text: string): ParseResult<Template> {
   if (text.length > TEMPLATE_LENGTH_MAX) {
     return { ok: false, problem: `it is longer than ${TEMPLATE_LENGTH_MAX} characters` };
   }

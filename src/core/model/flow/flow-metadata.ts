@@ -2,10 +2,10 @@
 
 import { findScopeNameProblem } from "../ids/scope-name.ts";
 import type { TemplateField } from "./call-template.ts";
-import { compileTemplate, hashOfText, type Parsed, type Template } from "./call-template.ts";
+import { compileTemplate, hashOfText, type ParseResult, type Template } from "./call-template.ts";
 import { CALLS_UNIT, PRIORITIES } from "./flow.ts";
 import { checkFlowSettings, FlowSettingError } from "./flow-settings.ts";
-import { type HandlerGroup, POLICY_PARSERS } from "./group-metadata.ts";
+import { type HandlerGroupSettings, POLICY_PARSERS } from "./group-metadata.ts";
 import { parseAmount } from "./rate-text.ts";
 
 /** The names of the metadata, without `stet.` in front. */
@@ -22,7 +22,7 @@ export const FLOW_METADATA = [
   "singleton",
 ] as const;
 export type FlowMetadataName = (typeof FLOW_METADATA)[number];
-export type FlowTexts = { readonly [Field in FlowMetadataName]?: string | undefined };
+export type FlowMetadataTexts = { readonly [Field in FlowMetadataName]?: string | undefined };
 
 /** For each unit, a fixed amount or the field from which to read the amount. */
 export type UnitsTemplate = readonly (readonly [unit: string, count: number | TemplateField])[];
@@ -35,13 +35,13 @@ export interface HandlerFlow {
   /** The units actually used, which are read from the result. */
   readonly used: UnitsTemplate | undefined;
   readonly priority: number | undefined;
-  readonly group?: HandlerGroup | undefined;
+  readonly group?: HandlerGroupSettings | undefined;
 }
 
 /** A service or a handler, with the texts of its flow-control metadata. */
 export interface FlowDeclaration {
   readonly name: string;
-  readonly texts: FlowTexts;
+  readonly texts: FlowMetadataTexts;
   readonly isWorkflowRun?: boolean;
   /**
    * True if an operator has switched off the handler's debounce, batch or singleton. `stet.group`
@@ -73,7 +73,9 @@ export function isFlowMetadata(name: string): name is FlowMetadataName {
 }
 
 /** Picks the flow-control fields out of the metadata. */
-export function flowTextsOf(metadata: Readonly<Record<string, string>> | undefined): FlowTexts {
+export function flowMetadataTextsOf(
+  metadata: Readonly<Record<string, string>> | undefined,
+): FlowMetadataTexts {
   const present = FLOW_METADATA.filter((field) => metadata?.[`stet.${field}`] !== undefined);
   return Object.fromEntries(present.map((field) => [field, metadata?.[`stet.${field}`]]));
 }
@@ -87,7 +89,10 @@ export function compileFlow(
   handler: FlowDeclaration,
   onProblem: OnFlowProblem = () => {},
 ): HandlerFlow | undefined {
-  function read<T>(field: FlowMetadataName, parse: (text: string) => Parsed<T>): T | undefined {
+  function read<T>(
+    field: FlowMetadataName,
+    parse: (text: string) => ParseResult<T>,
+  ): T | undefined {
     const general = readField(service, field, parse, onProblem);
     return readField(handler, field, parse, onProblem) ?? general;
   }
@@ -105,7 +110,7 @@ export function compileFlow(
     return false;
   });
   const flow: HandlerFlow = {
-    limit: named ?? shortPaths.at(-1)?.map(({ name }) => [componentOfName(name)]),
+    limit: named ?? shortPaths.at(-1)?.map(({ name }) => [nameToLimitComponent(name)]),
     cost: read("cost", parseUnitsTemplate) ?? [],
     used: read("used", parseUsedTemplate),
     priority: read("priority", parsePriority),
@@ -121,7 +126,7 @@ export function compileFlow(
  * `stet.on-expiry`. Only fixed costs remain, the limit path is cut before its first component that
  * reads input or headers, and the call joins no debounce, batch or singleton.
  */
-export function withoutInput(flow: HandlerFlow): HandlerFlow {
+export function flowForCallWithoutInput(flow: HandlerFlow): HandlerFlow {
   const readsInput = (part: Template[number]) =>
     typeof part !== "string" && (part.kind === "path" || part.kind === "header");
   const end = flow.limit?.findIndex((level) => level.some(readsInput)) ?? -1;
@@ -134,7 +139,7 @@ function readGroup(
   service: FlowDeclaration,
   handler: FlowDeclaration,
   onProblem: OnFlowProblem,
-): HandlerGroup | undefined {
+): HandlerGroupSettings | undefined {
   const [general, own] = [service, handler].map((declaration) => {
     const [field, second] = POLICY_FIELDS.filter((each) => declaration.texts[each] !== undefined);
     if (second !== undefined) onProblem(declaration, second, `it cannot go with stet.${field}`);
@@ -155,7 +160,7 @@ function readGroup(
 function readField<T>(
   declaration: FlowDeclaration,
   field: FlowMetadataName,
-  parse: (text: string) => Parsed<T>,
+  parse: (text: string) => ParseResult<T>,
   onProblem: OnFlowProblem,
 ): T | undefined {
   const text = declaration.texts[field];
@@ -177,17 +182,17 @@ export function readConcurrencyAndRates(
 }
 
 /** Converts the name of a service or a handler to a component of a limit's path. */
-export function componentOfName(name: string): string {
+export function nameToLimitComponent(name: string): string {
   if (findScopeNameProblem(name) === undefined) return name;
   const start = name.replace(/[^\w.-]/g, "_").slice(0, NAME_START_LENGTH);
   return `${start}-${hashOfText(name).slice(0, 8)}`;
 }
 
-function wrong(problem: string): Parsed<never> {
+function wrong(problem: string): ParseResult<never> {
   return { ok: false, problem };
 }
 
-function parseLimitTemplate(text: string): Parsed<readonly Template[]> {
+function parseLimitTemplate(text: string): ParseResult<readonly Template[]> {
   const whole = compileTemplate(text);
   if (!whole.ok) return whole;
   const components: Template[] = [];
@@ -203,7 +208,7 @@ function parseLimitTemplate(text: string): Parsed<readonly Template[]> {
   return wrong(`a limit has at most ${LIMIT_COMPONENTS_MAX} parts, like openai/{$.tenant}/{key}`);
 }
 
-function parseUnitsTemplate(text: string): Parsed<UnitsTemplate> {
+function parseUnitsTemplate(text: string): ParseResult<UnitsTemplate> {
   const whole = compileTemplate(text);
   if (!whole.ok) return whole;
   const units = new Map<string, number | TemplateField>();
@@ -232,7 +237,7 @@ function readAmount(text: string): number | TemplateField | undefined {
   return part?.kind === "scope" ? { ...part, kind: "path", path: ["scope"] } : part;
 }
 
-function parseUsedTemplate(text: string): Parsed<UnitsTemplate> {
+function parseUsedTemplate(text: string): ParseResult<UnitsTemplate> {
   const units = parseUnitsTemplate(text);
   const isOfResult = ([, count]: UnitsTemplate[number]) =>
     typeof count === "number" || count.kind === "path";
@@ -255,21 +260,21 @@ export function wholeNumberOf(text: string | undefined): number | undefined {
   return Number.isSafeInteger(number) ? number : undefined;
 }
 
-export function parsePriority(text: string): Parsed<number> {
+export function parsePriority(text: string): ParseResult<number> {
   const { min, max } = PRIORITIES;
   const value = wholeNumberOf(text) ?? 0;
   if (value >= min && value <= max) return { ok: true, value };
   return wrong(`it must be a whole number from ${min} (urgent) to ${max}`);
 }
 
-function parseConcurrency(text: string): Parsed<number> {
+function parseConcurrency(text: string): ParseResult<number> {
   const value = wholeNumberOf(text) ?? 0;
   if (value >= 1 && value <= CONCURRENCY_MAX) return { ok: true, value };
   return wrong(`it must be a whole number from 1 to ${CONCURRENCY_MAX}`);
 }
 
 /** Parses one rate, or several separated by commas. */
-function parseRates(text: string): Parsed<readonly string[]> {
+function parseRates(text: string): ParseResult<readonly string[]> {
   const rates = text.split(",").map((each) => each.trim());
   try {
     checkFlowSettings({ rates }, { pattern: "" });

@@ -13,8 +13,8 @@ import {
   parseWholeMs,
   printAmount,
   printBudget,
+  printCompactDuration,
   printRate,
-  printSpan,
 } from "./rate-text.ts";
 
 /**
@@ -24,7 +24,7 @@ import {
 const FLOW_LIST_MAX = 8;
 const WEIGHT_MAX = 1_000;
 const WAITING_MAX = 4_294_967_295;
-export const WAIT_MS_MAX = 365 * 24 * 60 * 60 * 1_000;
+export const LIMIT_WAIT_MS_MAX = 365 * 24 * 60 * 60 * 1_000;
 const BACK_OFF_WORD = /^[^\p{C}\s,](?:[^\p{C},]{0,62}[^\p{C}\s,])?$/u;
 const QUOTED_LENGTH_MAX = 80;
 
@@ -102,7 +102,11 @@ export function checkFlowSettings(
 ): FlowSettings {
   const { rates, budgets, maxWaitMs, backOffOn } = readFlowSettings(settings);
   const bursts = readList("burst", settings.burst, parseAmount);
-  checkList("rates", rates, ({ unit, periodMs }) => `${unit} per ${printSpan(periodMs)}`);
+  checkList(
+    "rates",
+    rates,
+    ({ unit, periodMs }) => `${unit} per ${printCompactDuration(periodMs)}`,
+  );
   checkList("budgets", budgets, ({ unit, per }) => `${unit} per ${per}`);
   checkList("burst", bursts, ({ unit }) => unit);
   checkList("back_off_on", backOffOn, quote);
@@ -123,7 +127,7 @@ export function checkFlowSettings(
     rates: rates.map(printRate),
     burst: bursts.map(printAmount),
     budgets: budgets.map(printBudget),
-    max_wait: maxWaitMs === undefined ? undefined : printSpan(maxWaitMs),
+    max_wait: maxWaitMs === undefined ? undefined : printCompactDuration(maxWaitMs),
   });
   return spelled ?? {};
 }
@@ -191,7 +195,7 @@ function readMaxWait(text: string): number {
   const days = daysOfMonths(text) ?? 0;
   const example = days >= 1 && days <= 365 ? `${days}d` : "30s";
   const reason = `${quote(text)} is not a duration from 1ms to 365d, such as ${example}`;
-  need(ms >= 1 && ms <= WAIT_MS_MAX, "max_wait", reason);
+  need(ms >= 1 && ms <= LIMIT_WAIT_MS_MAX, "max_wait", reason);
   return ms;
 }
 

@@ -14,7 +14,7 @@ export type Units = readonly (readonly [unit: string, count: number])[];
 export const PRIORITIES = { min: 1, usual: 3, max: 5 } as const;
 
 /** The concurrency of a rule that sets no concurrency limit. Users can set up to 2^32 - 1. */
-export const ANY_CONCURRENCY = 2 ** 32;
+export const UNLIMITED_CONCURRENCY = 2 ** 32;
 
 /**
  * A rate limit: the calls that start within any window of `periodMs` may cost at most `count` units

@@ -2,11 +2,11 @@
 
 import { parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
-import type { Parsed, Template } from "./call-template.ts";
+import type { ParseResult, Template } from "./call-template.ts";
 import { GROUP_CALLS_MAX, type GroupPolicy, NO_GROUP_OPTIONS, SINGLETON_MODES } from "./group.ts";
 
 /** A handler's settings for combining its calls into groups. */
-export interface HandlerGroup {
+export interface HandlerGroupSettings {
   readonly policy: GroupPolicy;
   /**
    * The template from `stet.group`, which decides which calls are combined. If undefined, all calls
@@ -25,18 +25,18 @@ export const POLICY_PARSERS = {
 const USUAL_ITEMS_MAX = 100;
 const WAIT_MS_MAX = 31 * 24 * 60 * 60 * 1_000;
 
-function wrong(problem: string): Parsed<never> {
+function wrong(problem: string): ParseResult<never> {
   return { ok: false, problem };
 }
 
-function parseSingleton(text: string): Parsed<GroupPolicy> {
+function parseSingleton(text: string): ParseResult<GroupPolicy> {
   const mode = SINGLETON_MODES.find((each) => each === text);
   return mode
     ? { ok: true, value: { ...NO_GROUP_OPTIONS, mode } }
     : wrong("write join, refuse, replace or next");
 }
 
-function parseDebounce(text: string): Parsed<GroupPolicy> {
+function parseDebounce(text: string): ParseResult<GroupPolicy> {
   const example = "quiet=5s, max-wait=1m";
   const options = parseOptions(text, ["quiet", "max-wait"], example);
   if (!options.ok) return options;
@@ -45,7 +45,7 @@ function parseDebounce(text: string): Parsed<GroupPolicy> {
   return { ok: true, value: { mode: "debounce", quietMs, maxWaitMs, itemsMax: undefined } };
 }
 
-function parseBatch(text: string): Parsed<GroupPolicy> {
+function parseBatch(text: string): ParseResult<GroupPolicy> {
   const example = "max=100, max-wait=2s";
   const options = parseOptions(text, ["max", "max-wait", "quiet"], example);
   if (!options.ok) return options;
@@ -59,7 +59,11 @@ function parseBatch(text: string): Parsed<GroupPolicy> {
 type Option = "max" | "max-wait" | "quiet";
 type Options = { [Name in Option]?: number };
 
-function parseOptions(text: string, names: readonly Option[], example: string): Parsed<Options> {
+function parseOptions(
+  text: string,
+  names: readonly Option[],
+  example: string,
+): ParseResult<Options> {
   const options: Options = {};
   for (const written of text.split(",")) {
     const [, left, right = ""] = /^\s*([a-z-]+)\s*=(.*)$/s.exec(written) ?? [];

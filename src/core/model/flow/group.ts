@@ -21,7 +21,7 @@ export const GROUP_CALLS_MAX = 1_000;
 /** The most input bytes that one batch combines. A call with a larger input list runs alone. */
 export const BATCH_BYTES_MAX = 1024 * 1024;
 
-export const RECORD_ORDER = {
+export const SOURCE_ORDER_LIMITS = {
   /**
    * To keep a source's order, a call group waits at most this long for the preceding ingested
    * record.
@@ -58,7 +58,7 @@ export interface SourceRecordPosition {
 }
 
 /** The error message for a call that cannot be part of a batch. */
-export const NO_LIST_PROBLEM =
+export const BATCH_NEEDS_LIST_MESSAGE =
   "this handler takes batches (stet.batch), so its input must be a JSON list";
 
 /** The policy by which the calls of a group are combined. */

@@ -70,7 +70,7 @@ export function parseRate(text: string): Rate | string {
 
 /** Prints a rate without its burst, which is a separate setting. */
 export function printRate(rate: Rate): string {
-  return `${printAmount(rate)}/${printSpan(rate.periodMs)}`;
+  return `${printAmount(rate)}/${printCompactDuration(rate.periodMs)}`;
 }
 
 /** Reads `1000/1h`, `5000000tokens/1d` or `200dollars/1mo`. */
@@ -113,7 +113,7 @@ export function daysOfMonths(text: string): number | undefined {
 }
 
 /** Prints a duration as one word, so that a shell does not split it. */
-export function printSpan(ms: number): string {
+export function printCompactDuration(ms: number): string {
   return formatDuration(ms).replaceAll(" ", "");
 }
 

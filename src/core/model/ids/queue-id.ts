@@ -3,7 +3,7 @@
  * queue of its key. All other calls share one queue for each combination of service, partition key,
  * scope and limit key.
  */
-import { allocateShared } from "#base/shared-bytes";
+import { allocateFromSharedChunk } from "#base/shared-bytes";
 import { utf8Length, writeUtf8 } from "#base/utf8";
 import { xxh3 } from "../encoding/xxh3.ts";
 import type { InvocationTarget } from "../invocation-target.ts";
@@ -44,7 +44,7 @@ export function queueNumberOf(queued: QueuedInvocation): bigint {
   const { id, target, limitKey = "" } = queued;
   const prefix = `${id.slice(ID_PREFIX, ID_KEY_END)}\0${target.service}`;
   const name = `${prefix}\0${lockNameOf(queued) ?? ""}\0${target.scope ?? ""}\0${limitKey}`;
-  const bytes = allocateShared(utf8Length(name));
+  const bytes = allocateFromSharedChunk(utf8Length(name));
   writeUtf8(name, bytes, 0);
   return xxh3(bytes);
 }
@@ -55,7 +55,7 @@ export function queueIdOf(queued: QueuedInvocation): string {
 }
 
 /** Reads the number of a queue from its id. Returns undefined if the id is malformed. */
-export function queueNumberIn(id: string): bigint | undefined {
+export function parseQueueNumber(id: string): bigint | undefined {
   const digits = /^vq_1\w{11}(\d{22})$/.exec(id)?.[1];
   return digits === undefined ? undefined : BigInt(digits);
 }

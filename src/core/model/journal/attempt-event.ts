@@ -62,7 +62,7 @@ export type AttemptEvent =
        */
       readonly earlierRaces?: Future | undefined;
     }
-  | ({ readonly kind: "end" } & EndOptions)
+  | ({ readonly kind: "end" } & InvocationEndOptions)
   | {
       readonly kind: "fail-attempt";
       readonly cause: AttemptFailure;
@@ -93,10 +93,10 @@ export type AttemptEvent =
        */
       readonly isAskedFor?: boolean | undefined;
     }
-  | ({ readonly kind: "fail"; readonly failure: Failure } & EndOptions);
+  | ({ readonly kind: "fail"; readonly failure: Failure } & InvocationEndOptions);
 
 /** Options for recording the end of an invocation. */
-export interface EndOptions {
+export interface InvocationEndOptions {
   /**
    * If true, the completed status records whether the invocation failed because it was cancelled.
    * Earlier versions do not support this flag.

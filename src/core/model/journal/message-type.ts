@@ -26,7 +26,7 @@ export const COMMAND_TYPES = {
  * The protobuf tags of the fields in which a journal message holds user data. All other fields hold
  * only names and numbers.
  */
-export interface ContentTags {
+export interface UserContentFieldTags {
   /** The tag of a field that is a Value message. */
   readonly value?: number;
   readonly bytes?: number;
@@ -36,9 +36,9 @@ export interface ContentTags {
 
 const RESULT = { value: 0x72, failure: 0x7a };
 const COMPLETION = { value: 0x12, failure: 0x1a };
-const NOTIFIED: ContentTags = { value: 0x2a, failure: 0x32 };
+const NOTIFIED: UserContentFieldTags = { value: 0x2a, failure: 0x32 };
 
-const CONTENT_TAGS = new Map<number, ContentTags>([
+const CONTENT_TAGS = new Map<number, UserContentFieldTags>([
   [COMMAND_TYPES.input, { value: 0x72, header: 0x0a }],
   [COMMAND_TYPES.output, RESULT],
   [COMMAND_TYPES.setState, { value: 0x1a }],
@@ -51,7 +51,7 @@ const CONTENT_TAGS = new Map<number, ContentTags>([
 ]);
 
 /** Returns the tags of a message type's user contents, or undefined if it has none. */
-export function contentTagsOf(type: number): ContentTags | undefined {
+export function contentTagsOf(type: number): UserContentFieldTags | undefined {
   return type >= 0x8000 ? NOTIFIED : CONTENT_TAGS.get(type);
 }
 
@@ -75,12 +75,12 @@ export const NOTIFICATION_TYPES = {
  * A pseudo notification type for a result that goes to the schedule that made the call, instead of
  * into a caller's journal.
  */
-export const SCHEDULE_RESULT = 0xf000;
+export const SCHEDULE_RESULT_TYPE = 0xf000;
 /**
  * A pseudo notification type for a result that ends a call waiting in a debounce, batch or
  * singleton.
  */
-export const GROUP_RESULT = 0xf020;
+export const GROUP_RESULT_TYPE = 0xf020;
 
 /** Index of the built-in signal that cancels an invocation. */
 export const CANCEL_SIGNAL = 1;

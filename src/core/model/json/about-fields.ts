@@ -4,7 +4,7 @@
  */
 
 /** The path of a value in the input, with its display name. */
-export interface AboutPath {
+export interface LabelledInputPath {
   readonly name: string;
   /** Member names and list indexes. */
   readonly path: readonly (string | number)[];
@@ -18,7 +18,7 @@ const STEP = /(?:^|\.)([^.[\]\s=]+)|\[(\d{1,6})\]|\["([^"]+)"\]/gy;
 
 /** Returns the valid fields, and a message about the first invalid one. */
 export function parseAboutFields(text: string): {
-  readonly fields: readonly AboutPath[];
+  readonly fields: readonly LabelledInputPath[];
   readonly problem: string | undefined;
 } {
   const written = text
@@ -41,17 +41,17 @@ export function parseAboutFields(text: string): {
  * Parses an unnamed path, such as `$.order.id`, `amount` or `$`. Returns undefined if it is
  * invalid.
  */
-export function parseValuePath(text: string): AboutPath["path"] | undefined {
+export function parseValuePath(text: string): LabelledInputPath["path"] | undefined {
   return text === "" ? undefined : readSteps(text.replace(/^\$(?![^.[])/, ""));
 }
 
-function readSteps(written: string): AboutPath["path"] | undefined {
+function readSteps(written: string): LabelledInputPath["path"] | undefined {
   const steps = [...written.matchAll(STEP)];
   if (steps.map(([step]) => step).join("") !== written) return undefined;
   return steps.map(([, member, index, quoted]) => member ?? quoted ?? Number(index));
 }
 
-function readField(text: string): AboutPath | undefined {
+function readField(text: string): LabelledInputPath | undefined {
   const [, label, written] = FIELD.exec(text) ?? [];
   if (written === undefined) return undefined;
   const path = readSteps(written);

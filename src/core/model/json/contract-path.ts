@@ -1,5 +1,5 @@
 /** Resolves the paths in a service's templates against its protobuf contract. */
-import type { AboutPath } from "./about-fields.ts";
+import type { LabelledInputPath } from "./about-fields.ts";
 import type { JsonPath } from "./json-scan.ts";
 
 /** The field at the end of a path. */
@@ -30,10 +30,10 @@ export interface ContractPath {
   readonly problem?: string;
 }
 
-export type FindContractPath = (path: AboutPath["path"]) => ContractPath;
+export type FindContractPath = (path: LabelledInputPath["path"]) => ContractPath;
 
 /** Path lookups in the request and response message types of a handler's gRPC method. */
-export interface HandlerMessages {
+export interface HandlerMessageLookups {
   readonly input: FindContractPath;
   readonly result: FindContractPath;
 }

@@ -55,7 +55,7 @@ export function isEncryptedText(text: string): boolean {
 }
 
 /** Describes the invocation whose attempt events are being encrypted. */
-export interface ContentOwner {
+export interface EncryptionContext {
   /** The scope whose key encrypts the contents. */
   readonly scope: string | undefined;
   /**

@@ -25,4 +25,4 @@ type ContentsIn<T, Depth extends readonly unknown[]> = Depth["length"] extends D
  * its functions, and to `Else` otherwise. Tables use it so that a row type cannot be declared free
  * of user contents when it has some.
  */
-export type IfContents<T, Then, Else> = [ContentsIn<T, []>] extends [never] ? Else : Then;
+export type IfHasUserContents<T, Then, Else> = [ContentsIn<T, []>] extends [never] ? Else : Then;

@@ -3,9 +3,9 @@
  */
 
 import { xxh3 } from "../encoding/xxh3.ts";
-import type { Parsed } from "../flow/call-template.ts";
+import type { ParseResult } from "../flow/call-template.ts";
 import { daysOfMonths, parseWholeMs } from "../flow/rate-text.ts";
-import { type AboutPath, parseAboutFields } from "../json/about-fields.ts";
+import { type LabelledInputPath, parseAboutFields } from "../json/about-fields.ts";
 import { countJsonItems, findJsonValue, NOT_JSON, parseScalar } from "../json/json-scan.ts";
 
 /** The metadata keys, by the name of the setting with which an operator overrides each. */
@@ -37,7 +37,7 @@ export interface IndexField {
  * The source of a pseudo field that every object index has. All objects have the same value in it,
  * so it lists them in key order.
  */
-export const KEY_SOURCE = "[]";
+export const KEY_ORDER_INDEX_SOURCE = "[]";
 
 /** A value as an index stores it. A missing value, a list and an object become `null`. */
 export type IndexValue = string | number | boolean | null;
@@ -54,11 +54,11 @@ const EXPIRY_MS = { min: 1_000, max: 100 * 366 * DAY_MS };
  * The longest string that an object index stores in full. A longer one is stored as its beginning
  * plus a hash.
  */
-export const TEXT_LENGTH_MAX = 200;
-const SHORTENED = new RegExp(`^.{${TEXT_LENGTH_MAX}}…[\\da-z]{1,13}$`, "s");
+export const INDEX_TEXT_LENGTH_MAX = 200;
+const SHORTENED = new RegExp(`^.{${INDEX_TEXT_LENGTH_MAX}}…[\\da-z]{1,13}$`, "s");
 
 /** Parses `stet.expires-after` to milliseconds. The value is undefined for `never`. */
-export function parseExpiresAfter(text: string): Parsed<number | undefined> {
+export function parseExpiresAfter(text: string): ParseResult<number | undefined> {
   if (text === "never") return { ok: true, value: undefined };
   const ms = parseWholeMs(text) ?? 0;
   if (ms >= EXPIRY_MS.min && ms <= EXPIRY_MS.max) return { ok: true, value: ms };
@@ -69,14 +69,14 @@ export function parseExpiresAfter(text: string): Parsed<number | undefined> {
   return { ok: false, problem: "it must be a duration like 30d, from 1s to 100 years, or never" };
 }
 
-export function parseIndex(text: string): Parsed<readonly IndexField[]> {
+export function parseIndex(text: string): ParseResult<readonly IndexField[]> {
   const { fields, problem = findFieldProblem(fields) } = parseAboutFields(text);
   if (problem !== undefined) return { ok: false, problem };
   const value = fields.map(({ name, path }) => ({ name, source: JSON.stringify(path) }));
   return { ok: true, value };
 }
 
-function findFieldProblem(fields: readonly AboutPath[]): string | undefined {
+function findFieldProblem(fields: readonly LabelledInputPath[]): string | undefined {
   for (const [i, { name, path }] of fields.entries()) {
     if (typeof path[0] !== "string") return `the field ${name} must begin with a name in the state`;
     if (!/^[\p{L}_][\p{L}\d_-]*$/u.test(name) || name === "key") {
@@ -98,7 +98,7 @@ const encoder = new TextEncoder();
  * @param marksUnreadable false for an index of format 5, which stores `null` for anything that is
  *   not strict JSON
  */
-export function fieldReader(
+export function indexFieldReader(
   stateValue: (name: string) => Uint8Array | undefined,
   marksUnreadable = true,
 ): (source: string) => IndexValue {
@@ -122,11 +122,11 @@ export function stateNameOf(source: string): string | undefined {
   return pathOf(source)[0] as string | undefined;
 }
 
-const paths = new Map<string, AboutPath["path"]>();
+const paths = new Map<string, LabelledInputPath["path"]>();
 const PATHS_MAX = 10_000;
 
-function pathOf(source: string): AboutPath["path"] {
-  const path = paths.get(source) ?? (JSON.parse(source) as AboutPath["path"]);
+function pathOf(source: string): LabelledInputPath["path"] {
+  const path = paths.get(source) ?? (JSON.parse(source) as LabelledInputPath["path"]);
   if (paths.size < PATHS_MAX) paths.set(source, path);
   return path;
 }
@@ -139,7 +139,7 @@ function parseValue(bytes: Uint8Array | undefined): unknown {
   }
 }
 
-function scanValue(bytes: Uint8Array | undefined, path: AboutPath["path"]): IndexValue {
+function scanValue(bytes: Uint8Array | undefined, path: LabelledInputPath["path"]): IndexValue {
   const text = bytes && findJsonValue(bytes, path);
   if (bytes !== undefined && text === undefined && path.at(-1) === "length") {
     const list = findJsonValue(bytes, path.slice(0, -1));
@@ -159,8 +159,8 @@ export function asIndexValue(value: unknown): IndexValue {
   if (typeof value === "number") return Number.isFinite(value) ? value + 0 : null;
   if (typeof value !== "string") return null;
   const text =
-    value.length <= TEXT_LENGTH_MAX || SHORTENED.test(value)
+    value.length <= INDEX_TEXT_LENGTH_MAX || SHORTENED.test(value)
       ? value
-      : `${value.slice(0, TEXT_LENGTH_MAX)}…${xxh3(encoder.encode(value)).toString(36)}`;
+      : `${value.slice(0, INDEX_TEXT_LENGTH_MAX)}…${xxh3(encoder.encode(value)).toString(36)}`;
   return text.replace(/\p{Cs}/gu, "\ufffd");
 }

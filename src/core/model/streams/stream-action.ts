@@ -163,10 +163,10 @@ export interface StreamBatch {
   readonly sender: string;
   readonly number: number;
   readonly bounds: StreamBounds;
-  readonly writes: readonly AddressedWrite[];
+  readonly writes: readonly AddressedStreamWrite[];
 }
 
-export interface AddressedWrite {
+export interface AddressedStreamWrite {
   /** The stream's id, derived from the address in advance so that replicas need not compute it. */
   readonly id: InvocationId;
   readonly address: StreamAddress;

@@ -1,6 +1,6 @@
 /** Names and offsets of streams. `state-machine/streams/` keeps the streams themselves. */
 
-import { isSegment, joinSegments } from "#base/url-path";
+import { isSafePathSegment, joinPathSegments } from "#base/url-path";
 import { utf8Length } from "#base/utf8";
 import { sha256 } from "../encoding/sha256.ts";
 import { LIMITS_SERVICE } from "../flow/flow.ts";
@@ -65,7 +65,7 @@ export function findAddressProblem({ scope, name }: StreamAddress): string | und
   }
   if (/[\p{Cc}\p{Cs}]/u.test(name)) return "the name of a stream cannot have control characters";
   // Browsers and proxies would normalise a URL path with an empty, `.` or `..` segment.
-  if (!name.split("/").every(isSegment)) {
+  if (!name.split("/").every(isSafePathSegment)) {
     return 'no part of the name of a stream can be empty, "." or ".."';
   }
   return undefined;
@@ -77,7 +77,7 @@ export function formatStreamAddress({ scope, name }: StreamAddress): string {
 
 /** Returns the URL path at which the ingress serves a stream. */
 export function streamPathOf({ scope, name }: StreamAddress): string {
-  const encoded = joinSegments(name.split("/"));
+  const encoded = joinPathSegments(name.split("/"));
   return `/${STREAMS_SERVICE}/${formatStreamAddress({ scope, name: encoded })}`;
 }
 

@@ -5,7 +5,7 @@ import type {
   AuditPosition,
   AuditSegment,
   AuditSource,
-  OpenChange,
+  UnfinishedAuditedChange,
 } from "../audit.ts";
 import { reply } from "../messages.ts";
 import type { Turn } from "../turn.ts";
@@ -52,12 +52,12 @@ export function applyAppendAudit(turn: Turn, command: AppendAudit): void {
 }
 
 /** Logs a change with the result `unknown`. */
-function giveUp(turn: Turn, { text }: OpenChange): void {
+function giveUp(turn: Turn, { text }: UnfinishedAuditedChange): void {
   append(turn, `${text},"result":"unknown"`);
 }
 
 function giveUpOld(turn: Turn): void {
-  const isOld = ({ sinceMs }: OpenChange) => turn.nowMs - sinceMs > OPEN_MS_MAX;
+  const isOld = ({ sinceMs }: UnfinishedAuditedChange) => turn.nowMs - sinceMs > OPEN_MS_MAX;
   for (const source of turn.state.audit.sources()) {
     const old = source.begun.filter(isOld);
     if (old.length === 0) continue;

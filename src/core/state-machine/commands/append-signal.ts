@@ -1,4 +1,4 @@
-import { refusalUnlessOpen } from "../awaited.ts";
+import { refusalUnlessCompletable } from "../awaited.ts";
 import type { CommandOf } from "../command.ts";
 import { reply } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
@@ -10,7 +10,7 @@ import type { Turn } from "../turn.ts";
  */
 export function applyAppendSignal(turn: Turn, command: CommandOf<"append-signal">): void {
   const { invocationId, signal, result, requestId } = command;
-  const refusal = command.ifOpen ? refusalUnlessOpen(turn.state, command) : undefined;
+  const refusal = command.ifOpen ? refusalUnlessCompletable(turn.state, command) : undefined;
   if (!refusal) appendNotification(turn, invocationId, { kind: "signal", signal, result });
   reply(turn, requestId, refusal ?? { kind: "done" });
 }

@@ -11,8 +11,8 @@ import type { CommandOf } from "../command.ts";
 import { complete } from "../completion.ts";
 import { applyJournalCommand } from "../entries/journal-command.ts";
 import { releaseLimits } from "../flow-control/admission.ts";
-import { applyAskLimits, applyFailure } from "../flow-control/attempts.ts";
-import { reportRejection, reportStarts } from "../flow-control/returns.ts";
+import { applyFailureToLimits, applyRetryLimitRequest } from "../flow-control/attempts.ts";
+import { reportBackOffError, reportStarts } from "../flow-control/returns.ts";
 import { mustKillReplaced } from "../groups/replacement.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { resume } from "../notifications.ts";
@@ -93,13 +93,13 @@ function applyEvent(
       const ack = ackOnly ? "short" : "full";
       draft.appendCompletion(NOTIFICATION_TYPES.run, completionId, result, ack);
       if (event.rejection !== undefined && progress.status.metadata.hasClaims === true) {
-        reportRejection(turn, id, event.rejection);
+        reportBackOffError(turn, id, event.rejection);
       }
       return "goes-on";
     }
     case "fail-attempt": {
       draft.appendErrorEvent(event.cause, event.isOwnEvent === true);
-      if (event.limits !== undefined) applyFailure(turn, progress, event.limits);
+      if (event.limits !== undefined) applyFailureToLimits(turn, progress, event.limits);
       const { token } = progress.status;
       turn.effects.push({ kind: "attempt-failure-recorded", invocationId: id, token });
       return "goes-on";
@@ -108,7 +108,7 @@ function applyEvent(
       if (progress.status.metadata.hasClaims === true) reportStarts(turn, id, event.upTo);
       return "goes-on";
     case "ask-limits":
-      applyAskLimits(turn, progress, event.number);
+      applyRetryLimitRequest(turn, progress, event.number);
       return "goes-on";
     case "suspend":
       suspend(turn, progress, event);

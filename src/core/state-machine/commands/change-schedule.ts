@@ -16,8 +16,8 @@ import {
   fireDueTime,
   putSchedule,
   recordScheduleResult,
-  startWaiting,
-  withoutCallsBeyond,
+  startWaitingDueTimes,
+  stopScheduleAtCallsMax,
 } from "../schedules.ts";
 import type { Turn } from "../turn.ts";
 
@@ -43,7 +43,7 @@ export function applyPutSchedule(turn: Turn, command: CommandOf<"put-schedule">)
   };
   const strict = () => {
     const backfill = before && keepPast(before, definition);
-    return withoutCallsBeyond(actOnDue(turn, id, before, { ...after, callee, backfill }));
+    return stopScheduleAtCallsMax(actOnDue(turn, id, before, { ...after, callee, backfill }));
   };
   putSchedule(turn, id, before, isStrict ? strict() : after);
   reply(turn, requestId, { kind: "done" });
@@ -152,9 +152,9 @@ function change(
       // A schedule that is not paused keeps its next due time.
       const kept = status.pause === undefined ? status.next : next;
       const resumed = isStrict
-        ? withoutCallsBeyond({ ...noted, callee, next: kept })
+        ? stopScheduleAtCallsMax({ ...noted, callee, next: kept })
         : { ...noted, next };
-      putSchedule(turn, id, status, startWaiting(turn, id, resumed));
+      putSchedule(turn, id, status, startWaitingDueTimes(turn, id, resumed));
       return { kind: "done" };
     }
     case "backfill":

@@ -1,5 +1,5 @@
 import { instanceOf } from "#core/model/index";
-import { refusalUnlessOpen } from "../awaited.ts";
+import { refusalUnlessCompletable } from "../awaited.ts";
 import type { CommandOf } from "../command.ts";
 import { completePromise } from "../entries/promise.ts";
 import { reply } from "../messages.ts";
@@ -11,7 +11,7 @@ import type { Turn } from "../turn.ts";
  */
 export function applyCompletePromise(turn: Turn, command: CommandOf<"complete-promise">): void {
   const { invocationId: id, instance, promise: key, result, requestId } = command;
-  const refusal = command.ifOpen ? refusalUnlessOpen(turn.state, command) : undefined;
+  const refusal = command.ifOpen ? refusalUnlessCompletable(turn.state, command) : undefined;
   if (refusal !== undefined) {
     reply(turn, requestId, refusal);
     return;

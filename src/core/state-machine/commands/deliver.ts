@@ -1,27 +1,27 @@
 import {
   CANCEL_SIGNAL,
-  GROUP_RESULT,
+  GROUP_RESULT_TYPE,
   type InvocationId,
   type InvocationResult,
   isEventService,
   NOT_FOUND,
   NOTIFICATION_TYPES,
   type NotificationResult,
-  SCHEDULE_RESULT,
+  SCHEDULE_RESULT_TYPE,
 } from "#core/model/index";
 import { acceptRequest, attach } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
 import { releaseLock, startWaiters } from "../flow-control/admission.ts";
-import { expectTicketRows } from "../flow-control/coordinator/read-ahead.ts";
+import { prefetchTicketRows } from "../flow-control/coordinator/read-ahead.ts";
 import { applyTicketMessage } from "../flow-control/ticket-responses.ts";
 import { leaveGroup } from "../groups/coordinator.ts";
-import { applyGroupOrder, applyGroupResult } from "../groups/member.ts";
+import { applyGroupInstruction, applyGroupResult } from "../groups/member.ts";
 import { joinInOrder } from "../groups/record-order.ts";
-import { answer, send } from "../messages.ts";
+import { send, sendResultToSink } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
 import { type OutboxMessage, receiverOf } from "../outbox-message.ts";
-import { finishRun } from "../schedules.ts";
-import { answerPage, forgetPage } from "../sinks.ts";
+import { finishScheduleRun } from "../schedules.ts";
+import { dropSinkPage, respondToSinkPage } from "../sinks.ts";
 import { applyStreamMessage, isStreamMessage } from "../streams/handler-calls.ts";
 import type { Turn } from "../turn.ts";
 import { cancel } from "./cancel-invocation.ts";
@@ -33,7 +33,7 @@ import { continueKill, kill } from "./kill-invocation.ts";
 export function applyDeliver(turn: Turn, command: CommandOf<"deliver">): void {
   const { producer, items } = command;
   let last = turn.state.deliveries.lastSequence(producer);
-  expectTicketRows(turn.state, items);
+  prefetchTicketRows(turn.state, items);
   const toStreams = items.filter(({ message }) => isStreamMessage(message));
   turn.state.streams.expect(toStreams.map(({ message }) => receiverOf(message)));
   for (const { sequence, message } of items) {
@@ -60,7 +60,7 @@ export function applyMessage(turn: Turn, message: OutboxMessage): void {
       leaveGroup(turn, message);
       return;
     case "group-order":
-      applyGroupOrder(turn, message);
+      applyGroupInstruction(turn, message);
       return;
     case "call-stream":
     case "leave-stream":
@@ -81,8 +81,8 @@ export function applyMessage(turn: Turn, message: OutboxMessage): void {
       return;
     case "answer-page": {
       const { targetId: invocationId, page, target, result } = message;
-      if (result === undefined) forgetPage(turn, invocationId, page);
-      else answerPage(turn, page, { invocationId, target, result });
+      if (result === undefined) dropSinkPage(turn, invocationId, page);
+      else respondToSinkPage(turn, page, { invocationId, target, result });
       return;
     }
     case "continue-kill":
@@ -104,8 +104,8 @@ export function applyMessage(turn: Turn, message: OutboxMessage): void {
 function applyComplete(turn: Turn, message: OutboxMessage & { readonly kind: "complete" }): void {
   const { targetId, completionId, notificationType: type, result, incarnation } = message;
   const kind = "completion";
-  if (type === SCHEDULE_RESULT) finishRun(turn, message);
-  else if (type === GROUP_RESULT) applyGroupResult(turn, message);
+  if (type === SCHEDULE_RESULT_TYPE) finishScheduleRun(turn, message);
+  else if (type === GROUP_RESULT_TYPE) applyGroupResult(turn, message);
   else appendNotification(turn, targetId, { kind, type, completionId, result, incarnation });
 }
 
@@ -123,7 +123,7 @@ function applyAttach(turn: Turn, message: OutboxMessage & { readonly kind: "atta
   const status = turn.state.invocations.get(targetId);
   if (status === undefined) {
     const result: InvocationResult = { kind: "failure", failure: NOT_FOUND };
-    answer(turn, sink, { invocationId: targetId, target: undefined, result });
+    sendResultToSink(turn, sink, { invocationId: targetId, target: undefined, result });
     return;
   }
   if (blocking) {

@@ -1,13 +1,13 @@
-import { mayStartWaiting, type ScheduleStatus, wakeTimeOf } from "#core/model/index";
+import { mayStartQueuedFiring, type ScheduleStatus, wakeTimeOf } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import {
   fireDueTime,
   putSchedule,
   recordScheduleResult,
   type ScheduleWakeUp,
-  startWaiting,
-  timerOf,
-  withoutCallsBeyond,
+  scheduleTimerOf,
+  startWaitingDueTimes,
+  stopScheduleAtCallsMax,
 } from "../schedules.ts";
 import type { Turn } from "../turn.ts";
 
@@ -28,7 +28,7 @@ function applyTurn(turn: Turn, due: ScheduleWakeUp): void {
   // sets a new one only for a new wake time.
   const after = turn.state.schedules.get(id);
   if (after !== undefined && wakeTimeOf(after) === wakeMs) {
-    turn.effects.push({ kind: "set-timer", timer: timerOf(id, wakeMs) });
+    turn.effects.push({ kind: "set-timer", timer: scheduleTimerOf(id, wakeMs) });
   }
 }
 
@@ -38,12 +38,12 @@ function applyTurn(turn: Turn, due: ScheduleWakeUp): void {
  */
 function isCurrent({ revision, startsWaiting = false }: ScheduleWakeUp, status: ScheduleStatus) {
   const isSameCall = revision === undefined || revision === status.revision;
-  return isSameCall && startsWaiting === mayStartWaiting(status);
+  return isSameCall && startsWaiting === mayStartQueuedFiring(status);
 }
 
 function afterTurn(turn: Turn, due: ScheduleWakeUp, status: ScheduleStatus): ScheduleStatus {
   const { scheduleId: id, callee, next, backfill, missed } = due;
-  if (due.startsWaiting === true) return startWaiting(turn, id, { ...status, callee });
+  if (due.startsWaiting === true) return startWaitingDueTimes(turn, id, { ...status, callee });
   let after: ScheduleStatus = { ...status, callee, next, backfill };
   if (missed !== undefined) {
     const { dueMs, untilMs } = missed;
@@ -52,5 +52,5 @@ function afterTurn(turn: Turn, due: ScheduleWakeUp, status: ScheduleStatus): Sch
     after = recordScheduleResult(turn, after, firing, { outcome: "missed", reason, untilMs });
   }
   for (const firing of due.firings) after = fireDueTime(turn, id, after, firing, due.isStrict);
-  return withoutCallsBeyond(after);
+  return stopScheduleAtCallsMax(after);
 }

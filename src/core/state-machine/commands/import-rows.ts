@@ -9,15 +9,15 @@ import {
   splitInstance,
 } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
-import { retain } from "../completion.ts";
-import { completePromise, listenTo } from "../entries/promise.ts";
+import { retainCompleted } from "../completion.ts";
+import { completePromise, listenToPromise } from "../entries/promise.ts";
 import { admit } from "../flow-control/admission.ts";
-import type { ImportedInvocation, ImportedRow, WakingRow } from "../imported-rows.ts";
+import type { ImportedInvocation, ImportedRow, ImportedWaitRow } from "../imported-rows.ts";
 import { positionAfter } from "../journal-draft.ts";
-import { answer, reply, send } from "../messages.ts";
-import { noteChange } from "../note-change.ts";
+import { reply, send, sendResultToSink } from "../messages.ts";
+import { appendFeedChange } from "../note-change.ts";
 import { resume, startedFieldsOf, takesNotifications } from "../notifications.ts";
-import { afterChange, beforeChange } from "../objects/state-changes.ts";
+import { afterStateChange, beforeStateChange } from "../objects/state-changes.ts";
 import { endedByCancel } from "../output.ts";
 import { isResolved } from "../resolve-future.ts";
 import type { Turn } from "../turn.ts";
@@ -60,11 +60,11 @@ function store(turn: Turn, row: ImportedRow): void {
 
 function storeValue(turn: Turn, { instance, name, value }: ImportedRow & { kind: "state" }): void {
   const { service } = splitInstance(instance);
-  const tended = beforeChange(turn, service, instance);
+  const tended = beforeStateChange(turn, service, instance);
   turn.state.objects.setStateValue(instance, name, value);
-  if (tended !== undefined) afterChange(turn, tended, name);
+  if (tended !== undefined) afterStateChange(turn, tended, name);
   const origin = { instance, cause: "operator", invocationId: undefined } as const;
-  noteChange(turn, service, { kind: "set", ...origin, name, value });
+  appendFeedChange(turn, service, { kind: "set", ...origin, name, value });
   turn.state.objects.release(instance);
 }
 
@@ -123,7 +123,7 @@ function create(turn: Turn, row: ImportedInvocation): void {
       const { result, atMs: nowMs } = stage;
       const wasCancelled = endedByCancel(turn, id, { result, notesCancel: true }) || undefined;
       const status = { kind: "paused", ...live, ...started } as const;
-      retain({ ...turn, nowMs }, { id, status, ...started, result, wasCancelled });
+      retainCompleted({ ...turn, nowMs }, { id, status, ...started, result, wasCancelled });
       return;
     }
     default:
@@ -146,7 +146,7 @@ function extend(turn: Turn, id: InvocationId, from: number, given: readonly Jour
   turn.state.invocations.put(id, { ...status, ...changed });
 }
 
-function wake(turn: Turn, row: WakingRow): void {
+function wake(turn: Turn, row: ImportedWaitRow): void {
   const { id } = row;
   const status = turn.state.invocations.get(id);
   if (status === undefined || !takesNotifications(status)) return;
@@ -168,9 +168,9 @@ function wake(turn: Turn, row: WakingRow): void {
     const sink = { kind: "invocation", ...waiter, notificationType } as const;
     send(turn, { kind: "attach", targetId, sink, blocking });
   } else {
-    const result = listenTo(turn, instanceOf(target), row.name, waiter);
+    const result = listenToPromise(turn, instanceOf(target), row.name, waiter);
     const notificationType = NOTIFICATION_TYPES.getPromise;
     const sink = { kind: "invocation", ...waiter, notificationType } as const;
-    if (result !== undefined) answer(turn, sink, { invocationId: id, target, result });
+    if (result !== undefined) sendResultToSink(turn, sink, { invocationId: id, target, result });
   }
 }

@@ -9,7 +9,7 @@ import {
   lowWatermarkAfter,
   resumeOffsetOf,
   streamProgressOf,
-  withMark,
+  withWatermark,
 } from "../producers.ts";
 import type { Turn } from "../turn.ts";
 
@@ -40,8 +40,8 @@ export function applyIngest(turn: Turn, command: CommandOf<"ingest">): void {
   if (offset !== undefined || raised !== undefined) {
     producers.set(subscriptionId, {
       epoch,
-      streams: offset === undefined ? row.streams : withMark(row.streams, mark),
-      floors: withMark(row.floors, raised),
+      streams: offset === undefined ? row.streams : withWatermark(row.streams, mark),
+      floors: withWatermark(row.floors, raised),
     });
   }
   const lowWatermark = raised ?? progress.floor;

@@ -1,6 +1,6 @@
 import { acceptRequest } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
-import { awaitDecision } from "../flow-control/ticket-responses.ts";
+import { deferReplyUntilAdmission } from "../flow-control/ticket-responses.ts";
 import { reply } from "../messages.ts";
 import { replyIfEnded } from "../repeated-request.ts";
 import type { Turn } from "../turn.ts";
@@ -19,7 +19,10 @@ export function applyInvoke(turn: Turn, command: CommandOf<"invoke">): void {
   const { status, executionTimeMs } = acceptRequest(turn, request, { sink, submission });
   if (mode === "send") {
     const invocationId = request.id;
-    if (requestId !== undefined && awaitDecision(turn, invocationId, { ...requestId, status }))
+    if (
+      requestId !== undefined &&
+      deferReplyUntilAdmission(turn, invocationId, { ...requestId, status })
+    )
       return;
     reply(turn, requestId, { kind: "submitted", invocationId, executionTimeMs, status });
   }

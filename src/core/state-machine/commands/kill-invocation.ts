@@ -14,7 +14,7 @@ import { reply, sendLater } from "../messages.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
 import type { PartitionReply } from "../partition-reply.ts";
 import type { Turn } from "../turn.ts";
-import { halt } from "./pause-invocation.ts";
+import { pauseWithoutJournalEvent } from "./pause-invocation.ts";
 
 /** The most journal entries that one record scans for callees. */
 const ENTRIES_PER_RECORD_MAX = 256;
@@ -109,7 +109,7 @@ function killStarted(
   turn.effects.push({ kind: "abort", invocationId: id });
   if (end < entries.length) {
     // Pause the invocation, so that it does not run while its remaining callees are killed.
-    halt(turn, id, status);
+    pauseWithoutJournalEvent(turn, id, status);
     const { incarnation } = status.metadata;
     sendLater(turn, { kind: "continue-kill", targetId: id, incarnation, from: end, requestId });
     return "goes-on";

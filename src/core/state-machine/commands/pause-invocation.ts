@@ -2,7 +2,7 @@ import { assertNever } from "#base/assert";
 import type { AttemptFailure, InvocationId, InvokedStatus } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import type { StartedStatus } from "../completion.ts";
-import { announcePause } from "../event-rules.ts";
+import { sendPauseEvents } from "../event-rules.ts";
 import { releaseLimits } from "../flow-control/admission.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { reply } from "../messages.ts";
@@ -73,12 +73,17 @@ export function enterPaused(
   },
 ): void {
   draft.appendEvent({ kind: "paused", cause });
-  halt(turn, draft.id, { ...status, journal: draft.position() }, hasEnded);
-  announcePause(turn, { id: draft.id, status }, cause?.failure);
+  pauseWithoutJournalEvent(turn, draft.id, { ...status, journal: draft.position() }, hasEnded);
+  sendPauseEvents(turn, { id: draft.id, status }, cause?.failure);
 }
 
 /** Pauses a started invocation without recording a journal event. */
-export function halt(turn: Turn, id: InvocationId, status: StartedStatus, hasEnded = false): void {
+export function pauseWithoutJournalEvent(
+  turn: Turn,
+  id: InvocationId,
+  status: StartedStatus,
+  hasEnded = false,
+): void {
   const { metadata, sinks, journal, pin, inboxedAtMs, runningAtMs } = status;
   turn.state.invocations.put(id, {
     kind: "paused",

@@ -16,7 +16,7 @@ import {
 import type { CommandOf } from "../command.ts";
 import { withClaims } from "../flow-control/claims.ts";
 import { withInput, withResult } from "../given-results.ts";
-import { admitOrJoinGroup, forRestart } from "../groups/member.ts";
+import { admitOrJoinGroup, groupMetadataForRestart } from "../groups/member.ts";
 import { positionAfter } from "../journal-draft.ts";
 import { reply } from "../messages.ts";
 import { readNotificationHead } from "../notification-head.ts";
@@ -105,7 +105,7 @@ function restartedMetadata(
 ): InvocationMetadata {
   const { invocationId, from, flow } = command;
   return {
-    ...forRestart(flow === undefined ? old : { ...old, flow, seat: undefined }),
+    ...groupMetadataForRestart(flow === undefined ? old : { ...old, flow, seat: undefined }),
     idempotencyKey: undefined,
     retention: command.retention,
     invokedBy: { kind: "restart-as-new", invocationId },

@@ -6,7 +6,7 @@ import {
   NOTIFICATION_TYPES,
   resultCompletionOf,
 } from "#core/model/index";
-import type { CommandOf, GivenResult, PinChange } from "../command.ts";
+import type { CommandOf, OperatorStepResult, PinChange } from "../command.ts";
 import type { StartedStatus } from "../completion.ts";
 import { releaseLimits } from "../flow-control/admission.ts";
 import { JournalDraft } from "../journal-draft.ts";
@@ -83,7 +83,7 @@ function resumeWithResult(
   turn: Turn,
   id: InvocationId,
   status: StartedStatus,
-  { index, result }: GivenResult,
+  { index, result }: OperatorStepResult,
 ): PartitionReply {
   const step = turn.state.journals.view(id).entries[index];
   const draft = new JournalDraft(turn, { id, token: undefined }, status);

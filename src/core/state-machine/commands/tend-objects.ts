@@ -1,13 +1,13 @@
 import type { CommandOf } from "../command.ts";
 import { applyExpire } from "../objects/expiry.ts";
-import { applyCataloguePass, followRules } from "../objects/follow-rules.ts";
+import { applyCatalogueScan, applyObjectRules } from "../objects/follow-rules.ts";
 import type { Turn } from "../turn.ts";
 
 /**
  * Applies a maintenance step that the leader has planned for objects that expire or have an index.
  */
-export function applyTendObjects(turn: Turn, { step }: CommandOf<"tend-objects">): void {
-  if (step.kind === "pass") applyCataloguePass(turn, step);
+export function applyObjectMaintenance(turn: Turn, { step }: CommandOf<"tend-objects">): void {
+  if (step.kind === "pass") applyCatalogueScan(turn, step);
   else if (step.kind === "expire") applyExpire(turn, step);
-  else followRules(turn);
+  else applyObjectRules(turn);
 }

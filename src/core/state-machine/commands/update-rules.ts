@@ -3,7 +3,7 @@ import { startWaiters } from "../flow-control/admission.ts";
 import { resetVirtualTimes } from "../flow-control/coordinator/fair-queueing.ts";
 import { reviewQueues } from "../flow-control/coordinator/limit-coordinator.ts";
 import { waitRuleOf } from "../flow-control/wait-rule.ts";
-import { followRules } from "../objects/follow-rules.ts";
+import { applyObjectRules } from "../objects/follow-rules.ts";
 import type { Turn } from "../turn.ts";
 
 /**
@@ -20,7 +20,7 @@ export function applyUpdateRules(turn: Turn, command: CommandOf<"update-rules">)
   if (waitRuleOf(rules) !== undefined && printLimits(rules) !== printLimits(before)) {
     turn.effects.push({ kind: "limits-changed" });
   }
-  followRules(turn);
+  applyObjectRules(turn);
   resetVirtualTimes(turn, before);
   reviewQueues(turn);
   startWaiters(turn);

@@ -1,7 +1,7 @@
 import type { CallFlow, InvocationId, InvocationRequest, ResolvedCall } from "#core/model/index";
 import { isEventService, NOTIFICATION_TYPES } from "#core/model/index";
 import { eventIdOf } from "../event-rules.ts";
-import { markSequel } from "../groups/member.ts";
+import { markSingletonSelfCall } from "../groups/member.ts";
 import { keepsLineages, lineageOf, lineageOfCallee } from "../lineage.ts";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
@@ -36,7 +36,7 @@ export function applyOneWayCall(
 ): void {
   const executionTimeMs = invokeTimeMs > turn.nowMs ? invokeTimeMs : undefined;
   const made = requestOf(turn, issuer, call, executionTimeMs);
-  const request = markSequel(turn, made, issuer.status.metadata);
+  const request = markSingletonSelfCall(turn, made, issuer.status.metadata);
   announceCallee(issuer, request.id, invocationIdCompletionId);
   send(turn, { kind: "invoke", request, sink: undefined });
 }

@@ -1,7 +1,7 @@
 import type { JournalCommand } from "#core/model/index";
-import { applyOutput } from "../flow-control/attempts.ts";
+import { storeReportedUsage } from "../flow-control/attempts.ts";
 import { applyPermit } from "../flow-control/permits.ts";
-import { applyBuiltIn } from "../streams/callers.ts";
+import { applyBuiltInCall } from "../streams/callers.ts";
 import type { Turn } from "../turn.ts";
 import { applyCall, applyOneWayCall } from "./call.ts";
 import type { CommandIssuer, JournalCommandOf } from "./issuer.ts";
@@ -23,7 +23,7 @@ const APPLIERS: {
     | undefined;
 } = {
   "record-only": undefined,
-  output: applyOutput,
+  output: storeReportedUsage,
   "get-lazy-state": applyGetLazyState,
   "get-lazy-state-keys": applyGetLazyStateKeys,
   "set-state": applySetState,
@@ -39,7 +39,7 @@ const APPLIERS: {
   "attach-invocation": applyAttach,
   "get-invocation-output": applyGetOutput,
   permit: applyPermit,
-  "built-in": applyBuiltIn,
+  "built-in": applyBuiltInCall,
 };
 
 /** Carries out a journal command that has already been recorded. */

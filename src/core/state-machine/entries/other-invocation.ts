@@ -1,6 +1,6 @@
 import type { InvocationId } from "#core/model/index";
 import { CANCEL_SIGNAL, NOTIFICATION_TYPES } from "#core/model/index";
-import { cancelLateRequest } from "../flow-control/permits.ts";
+import { cancelLatePermitRequest } from "../flow-control/permits.ts";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import type { CommandIssuer, JournalCommandOf } from "./issuer.ts";
@@ -11,7 +11,7 @@ export function applySendSignal(
   issuer: CommandIssuer,
   { targetId, signal, result }: JournalCommandOf<"send-signal">,
 ): void {
-  if (signal === CANCEL_SIGNAL) cancelLateRequest(turn, issuer, targetId);
+  if (signal === CANCEL_SIGNAL) cancelLatePermitRequest(turn, issuer, targetId);
   send(turn, { kind: "signal", targetId, signal, result });
 }
 

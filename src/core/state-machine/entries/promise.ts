@@ -7,7 +7,7 @@ import {
   type ResponseSink,
 } from "#core/model/index";
 import type { PromiseListener, PromiseStatus } from "../partition-state.ts";
-import { answerAll, SINKS_MAX, storePage } from "../sinks.ts";
+import { respondToAllSinks, SINKS_MAX, storeSinkPage } from "../sinks.ts";
 import type { Turn } from "../turn.ts";
 import type { CommandIssuer, JournalCommandOf } from "./issuer.ts";
 
@@ -19,13 +19,13 @@ export function applyGetPromise(
 ): void {
   const { target, incarnation } = status.metadata;
   const listener = { invocationId: id, completionId, incarnation };
-  const result = listenTo(turn, instanceOf(target), key, listener);
+  const result = listenToPromise(turn, instanceOf(target), key, listener);
   if (result === undefined) return;
   draft.appendCompletion(NOTIFICATION_TYPES.getPromise, completionId, result);
 }
 
 /** Returns the result of a promise. If it has none yet, the listener gets it later. */
-export function listenTo(
+export function listenToPromise(
   turn: Turn,
   instance: string,
   key: string,
@@ -52,7 +52,7 @@ function addListener(
   const count = listeners.length + (listenerPage === undefined ? 0 : 1);
   if (count < SINKS_MAX) return { listeners: [...listeners, added], listenerPage };
   const full = sinksOf({ listeners, listenerPage });
-  return { listeners: [added], listenerPage: storePage(turn, full).page };
+  return { listeners: [added], listenerPage: storeSinkPage(turn, full).page };
 }
 
 function sinksOf({
@@ -122,7 +122,7 @@ export function completePromise(
   // Listeners are in this partition, since they have the same workflow key. They are notified after
   // this command, so that a workflow may complete a promise that it awaits itself.
   if (promise !== undefined) {
-    answerAll(turn, sinksOf(promise), { invocationId: id, target: undefined, result });
+    respondToAllSinks(turn, sinksOf(promise), { invocationId: id, target: undefined, result });
   }
   return true;
 }

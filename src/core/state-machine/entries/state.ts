@@ -1,6 +1,6 @@
 import { instanceOf, NOTIFICATION_TYPES } from "#core/model/index";
-import { noteChange } from "../note-change.ts";
-import { afterChange, beforeChange } from "../objects/state-changes.ts";
+import { appendFeedChange } from "../note-change.ts";
+import { afterStateChange, beforeStateChange } from "../objects/state-changes.ts";
 import type { Turn } from "../turn.ts";
 import type { CommandIssuer, JournalCommandOf } from "./issuer.ts";
 
@@ -65,17 +65,17 @@ function change(
 ): void {
   const { target } = status.metadata;
   const instance = instanceOf(target);
-  const tended = beforeChange(turn, target.service, instance);
+  const tended = beforeStateChange(turn, target.service, instance);
   if (name === undefined) turn.state.objects.clearState(instance);
   else turn.state.objects.setStateValue(instance, name, value);
-  if (tended !== undefined) afterChange(turn, tended, name);
+  if (tended !== undefined) afterStateChange(turn, tended, name);
 
   if (turn.state.changes.head === undefined) return;
   const origin = { instance, cause: "handler", invocationId: id } as const;
-  if (name === undefined) noteChange(turn, target.service, { kind: "clear-all", ...origin });
+  if (name === undefined) appendFeedChange(turn, target.service, { kind: "clear-all", ...origin });
   else if (value === undefined)
-    noteChange(turn, target.service, { kind: "clear", ...origin, name });
-  else noteChange(turn, target.service, { kind: "set", ...origin, name, value });
+    appendFeedChange(turn, target.service, { kind: "clear", ...origin, name });
+  else appendFeedChange(turn, target.service, { kind: "set", ...origin, name, value });
 }
 
 /**

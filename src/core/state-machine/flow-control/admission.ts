@@ -8,7 +8,7 @@ import {
   type JournalPosition,
   type LimitGrant,
   type ResponseSink,
-  type StartedFields,
+  type StartedInvocationFields,
 } from "#core/model/index";
 import { sendLater } from "../messages.ts";
 import { dropWaitingExpiry } from "../objects/expiry.ts";
@@ -21,7 +21,12 @@ import { unblockPath } from "./coordinator/limit-coordinator.ts";
 import { endLease } from "./leases.ts";
 import { findPause, pausePathOf } from "./paused-queues.ts";
 import { withLeasedPermits } from "./permits.ts";
-import { returnOnEnd, returnOnHold, returnOnPause, returnOnSuspension } from "./returns.ts";
+import {
+  returnTicketsOnEnd,
+  returnTicketsOnPause,
+  returnTicketsOnServiceHold,
+  returnTicketsOnSuspension,
+} from "./returns.ts";
 import {
   acquireSlots,
   hasCapacity,
@@ -29,8 +34,8 @@ import {
   nextWaiter,
   releaseSlots,
 } from "./slots-and-rules.ts";
-import { WITH_TICKETS } from "./tickets.ts";
-import { hasWaitRule, heldPathOf, isHeld } from "./wait-rule.ts";
+import { TICKET_WAIT_SEQUENCE } from "./tickets.ts";
+import { hasWaitRule, heldServicePathOf, isServiceHeld } from "./wait-rule.ts";
 
 /** Position of a journal that holds only its Input. */
 export const INITIAL_JOURNAL: JournalPosition = {
@@ -42,7 +47,7 @@ export const INITIAL_JOURNAL: JournalPosition = {
 };
 
 /** An inboxed invocation that has run before. */
-export type ResumedStatus = InboxedStatus & { readonly resumed: StartedFields };
+export type ResumedStatus = InboxedStatus & { readonly resumed: StartedInvocationFields };
 
 /**
  * An invocation that is being admitted: it needs its lock and limits before the invoker gets it.
@@ -52,7 +57,7 @@ export interface AdmissionCandidate {
   readonly metadata: InvocationMetadata;
   readonly sinks: readonly ResponseSink[];
   /** Present if it has run before. */
-  readonly resumed: StartedFields | undefined;
+  readonly resumed: StartedInvocationFields | undefined;
   readonly inboxedAtMs: number | undefined;
 }
 
@@ -102,7 +107,8 @@ export function startOrWait(turn: Turn, candidate: AdmissionCandidate): void {
  */
 function findHalt({ state }: Turn, { id, metadata }: AdmissionCandidate): string | undefined {
   const { service } = metadata.target;
-  if (isHeld(state.rules(), service) && needsTickets(state, metadata)) return heldPathOf(service);
+  if (isServiceHeld(state.rules(), service) && needsTickets(state, metadata))
+    return heldServicePathOf(service);
   return findPause(state, id, metadata);
 }
 
@@ -110,7 +116,8 @@ function waitInPause(turn: Turn, path: string, candidate: AdmissionCandidate): v
   const { id, metadata } = candidate;
   if (metadata.hasClaims === true && hasWaitRule(turn.state)) {
     endLease(turn, { id, metadata, isFirst: isFirstStart(candidate) }, "yielded");
-    if (path === heldPathOf(metadata.target.service)) returnOnHold(turn, id, false);
+    if (path === heldServicePathOf(metadata.target.service))
+      returnTicketsOnServiceHold(turn, id, false);
   }
   wait(turn, path, candidate);
 }
@@ -126,7 +133,7 @@ function waitForTickets(turn: Turn, before: AdmissionCandidate): void {
   const isArriving = before.inboxedAtMs === undefined;
   if (collectTickets(turn, { id: before.id, metadata, isFirst }, isArriving))
     startWithTickets(turn, candidate);
-  else putWaiting(turn, candidate, WITH_TICKETS);
+  else putWaiting(turn, candidate, TICKET_WAIT_SEQUENCE);
 }
 
 function startWithTickets(turn: Turn, candidate: AdmissionCandidate): void {
@@ -155,7 +162,7 @@ export function startGranted(turn: Turn, id: InvocationId, status: InboxedStatus
     return;
   }
   replyToWaitingSends(turn, candidate);
-  if (!hasWaitRule(turn.state)) returnOnPause(turn, id);
+  if (!hasWaitRule(turn.state)) returnTicketsOnPause(turn, id);
   waitInPause(turn, pause, candidate);
 }
 
@@ -200,12 +207,13 @@ export function leaveLimitQueue(
   id: InvocationId,
   { metadata, queue }: InboxedStatus,
 ): "limit" | "pause" {
-  if (queue.sequence === WITH_TICKETS) return "limit";
+  if (queue.sequence === TICKET_WAIT_SEQUENCE) return "limit";
   const { scope } = metadata.target;
   const isLimited = scope !== undefined && turn.state.flow.removeWaiter(scope, queue.sequence);
   if (isLimited) return "limit";
   const isPaused = turn.state.flow.removeWaiter(pausePathOf(id, metadata), queue.sequence);
-  if (!isPaused) turn.state.flow.removeWaiter(heldPathOf(metadata.target.service), queue.sequence);
+  if (!isPaused)
+    turn.state.flow.removeWaiter(heldServicePathOf(metadata.target.service), queue.sequence);
   return "pause";
 }
 
@@ -275,9 +283,9 @@ export function releaseLimits(
 ): void {
   releaseDirectSlots(turn, id, metadata);
   if (metadata.hasClaims !== true) return;
-  if (why === "suspended") returnOnSuspension(turn, id);
-  else if (why === "halted") returnOnPause(turn, id);
-  else returnOnEnd(turn, { id, metadata }, why === "success");
+  if (why === "suspended") returnTicketsOnSuspension(turn, id);
+  else if (why === "halted") returnTicketsOnPause(turn, id);
+  else returnTicketsOnEnd(turn, { id, metadata }, why === "success");
 }
 
 /**

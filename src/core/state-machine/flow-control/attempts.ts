@@ -5,8 +5,8 @@ import type { Turn } from "../turn.ts";
 import { releaseDirectSlots } from "./admission.ts";
 import { changeClaims, claimsOf, withClaims } from "./claims.ts";
 import { allowAttempt, collectTickets } from "./collect.ts";
-import { ruledLevels } from "./levels.ts";
-import { returnOnFailure } from "./returns.ts";
+import { limitLevelsWithRules } from "./levels.ts";
+import { returnTicketsOnFailure } from "./returns.ts";
 import { hasWaitRule } from "./wait-rule.ts";
 
 /**
@@ -29,17 +29,21 @@ export function ensureClaims(turn: Turn, running: Running): void {
   running.status = { ...status, metadata };
 }
 
-export function applyFailure(turn: Turn, running: Running, note: AttemptFailureReport): void {
+export function applyFailureToLimits(
+  turn: Turn,
+  running: Running,
+  note: AttemptFailureReport,
+): void {
   ensureClaims(turn, running);
   if (note.freesSlots) releaseDirectSlots(turn, running.id, running.status.metadata);
-  returnOnFailure(turn, running.id, note);
+  returnTicketsOnFailure(turn, running.id, note);
 }
 
 /**
  * Requests tickets for a retry. The invoker waits for the grant before it retries after a failure
  * or a change of leader.
  */
-export function applyAskLimits(turn: Turn, running: Running, askNumber: number): void {
+export function applyRetryLimitRequest(turn: Turn, running: Running, askNumber: number): void {
   const hadClaims = running.status.metadata.hasClaims === true;
   ensureClaims(turn, running);
   const { id } = running;
@@ -55,16 +59,19 @@ export function applyAskLimits(turn: Turn, running: Running, askNumber: number):
   // Free the call's concurrency slots if its retry needs a rate or budget, since a budget could
   // make it wait until tomorrow.
   const needsUnits = tickets.some(({ ticket }) =>
-    ruledLevels(turn.state.rules(), ticket.path).some(({ isMetered }) => isMetered),
+    limitLevelsWithRules(turn.state.rules(), ticket.path).some(({ isMetered }) => isMetered),
   );
-  applyFailure(turn, running, { freesSlots: needsUnits || holdsSlots, neverStarted: false });
+  applyFailureToLimits(turn, running, {
+    freesSlots: needsUnits || holdsSlots,
+    neverStarted: false,
+  });
   if (!collectTickets(turn, { id, metadata, isFirst: false })) return;
   const grant = allowAttempt(turn, { id, metadata });
   turn.effects.push({ kind: "limits-granted", invocationId: id, token, grant });
 }
 
 /** Stores the units that a result reports as used. They are settled when the invocation ends. */
-export function applyOutput(
+export function storeReportedUsage(
   turn: Turn,
   issuer: CommandIssuer,
   { used }: JournalCommandOf<"output">,

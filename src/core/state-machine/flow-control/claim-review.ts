@@ -7,14 +7,20 @@ import type { CommandOf, PartitionRule } from "../command.ts";
 import type { Turn } from "../turn.ts";
 import { releaseDirectSlots } from "./admission.ts";
 import { ensureClaims } from "./attempts.ts";
-import { awaitedTicket, changeClaims, claimsOf, deadlineOf } from "./claims.ts";
+import { awaitedTicket, changeClaims, claimsDeadlineOf, claimsOf } from "./claims.ts";
 import { endLease, lacksLease, startLease } from "./leases.ts";
-import { ruledLevels } from "./levels.ts";
-import { answerRequest, expireRequests, withdrawRequests } from "./permits.ts";
-import { returnOnHold, returnUnused } from "./returns.ts";
-import { isCancelled, keptLevels } from "./ticket-plan.ts";
-import { collectorOf, continueWaiting } from "./ticket-responses.ts";
-import { type Claims, type HeldTicket, isRetaken, type Permit, rootOf } from "./tickets.ts";
+import { limitLevelsWithRules } from "./levels.ts";
+import { completePermitRequest, expirePermitRequests, withdrawPermitRequests } from "./permits.ts";
+import { returnTicketsOnServiceHold, returnUnusedTickets } from "./returns.ts";
+import { isCancelled, levelsHeldUntilEnd } from "./ticket-plan.ts";
+import { continueWaiting, ticketCollectorOf } from "./ticket-responses.ts";
+import {
+  type Claims,
+  type HeldTicket,
+  isReacquiredPermit,
+  limitRootOf,
+  type Permit,
+} from "./tickets.ts";
 
 /**
  * Ends an expired lease, and fails requests for permits that have waited too long. Does nothing if
@@ -22,15 +28,15 @@ import { type Claims, type HeldTicket, isRetaken, type Permit, rootOf } from "./
  */
 export function fireClaimsTimer(turn: Turn, id: InvocationId, timeMs: number): void {
   const claims = turn.state.limits.claims.get(id);
-  if (claims === undefined || deadlineOf(claims) !== timeMs) return;
+  if (claims === undefined || claimsDeadlineOf(claims) !== timeMs) return;
   const status = turn.state.invocations.get(id) as InvocationStatus;
   if (claims.leaseUntilMs === timeMs) {
     const stale = queuedForOwnSlots(claims);
-    returnUnused(turn, id, stale);
-    endLease(turn, collectorOf(id, status), "expired");
+    returnUnusedTickets(turn, id, stale);
+    endLease(turn, ticketCollectorOf(id, status), "expired");
     if (stale.length > 0) continueWaiting(turn, id, status);
   }
-  expireRequests(turn, id, timeMs);
+  expirePermitRequests(turn, id, timeMs);
 }
 
 /**
@@ -39,11 +45,11 @@ export function fireClaimsTimer(turn: Turn, id: InvocationId, timeMs: number): v
  * is freeing for another retry in the same situation.
  */
 function queuedForOwnSlots({ tickets }: Claims): readonly HeldTicket[] {
-  const retaken = tickets.filter(isRetaken);
+  const retaken = tickets.filter(isReacquiredPermit);
   const queued = retaken.filter(({ state }) => state === "asked");
-  const roots = queued.map(({ ticket }) => rootOf(ticket.path));
+  const roots = queued.map(({ ticket }) => limitRootOf(ticket.path));
   const hasSome = (held: HeldTicket) =>
-    !queued.includes(held) && roots.includes(rootOf(held.ticket.path));
+    !queued.includes(held) && roots.includes(limitRootOf(held.ticket.path));
   return retaken.some(hasSome) ? queued : [];
 }
 
@@ -60,11 +66,11 @@ export function cancelWaits(
   signal: () => void,
   selects: (permit: Permit) => boolean = () => true,
 ): void {
-  const withdrawn = withdrawRequests(turn, id, selects);
+  const withdrawn = withdrawPermitRequests(turn, id, selects);
   const awaited = awaitedTicket(claimsOf(turn.state, id));
   signal();
   for (const permit of withdrawn) {
-    answerRequest(turn, id, permit, { kind: "failure", failure: CANCELED });
+    completePermitRequest(turn, id, permit, { kind: "failure", failure: CANCELED });
   }
   if (awaited !== undefined && awaited.ticket.charge.length > 0 && !awaited.ticket.mayOverspend) {
     requestAgain(turn, id, awaited);
@@ -72,7 +78,7 @@ export function cancelWaits(
 }
 
 function requestAgain(turn: Turn, id: InvocationId, awaited: HeldTicket): void {
-  returnUnused(turn, id, [awaited]);
+  returnUnusedTickets(turn, id, [awaited]);
   continueWaiting(turn, id, turn.state.invocations.get(id) as InvocationStatus);
 }
 
@@ -80,7 +86,7 @@ function requestAgain(turn: Turn, id: InvocationId, awaited: HeldTicket): void {
  * Returns whether `reviewClaims` may change an invocation's flow-control state under the current
  * rules. The leader proposes a review only for such invocations.
  */
-export function needsReview(rules: readonly PartitionRule[], claims: Claims): boolean {
+export function claimsNeedReview(rules: readonly PartitionRule[], claims: Claims): boolean {
   const awaited = awaitedTicket(claims);
   const mayBeCancelled =
     claims.permits.some(isOldRequest) ||
@@ -107,12 +113,12 @@ function isOldRequest({ completionId, askedMs }: Permit): boolean {
  */
 function waitsBehindUnits(rules: readonly PartitionRule[], held: HeldTicket | undefined): boolean {
   if (held?.queuesWithStarts !== true) return false;
-  return ruledLevels(rules, held.ticket.path).some(({ isMetered }) => isMetered);
+  return limitLevelsWithRules(rules, held.ticket.path).some(({ isMetered }) => isMetered);
 }
 
 function isNoLongerKept(rules: readonly PartitionRule[], { purpose, state, ticket }: HeldTicket) {
   if (purpose !== "kept" || state === "asked") return false;
-  return (ticket.slotLevels & keptLevels(rules, ticket.path)) === 0;
+  return (ticket.slotLevels & levelsHeldUntilEnd(rules, ticket.path)) === 0;
 }
 
 /**
@@ -141,14 +147,14 @@ function holdBack(turn: Turn, id: InvocationId, neverStarted: boolean): void {
   } else if (status?.kind !== "suspended" || status.metadata.hasClaims !== true) {
     return;
   }
-  returnOnHold(turn, id, neverStarted);
+  returnTicketsOnServiceHold(turn, id, neverStarted);
 }
 
 function reviewClaims(turn: Turn, id: InvocationId): void {
   const { state } = turn;
   const rules = state.rules();
   const status = state.invocations.get(id) as InvocationStatus;
-  const collector = collectorOf(id, status);
+  const collector = ticketCollectorOf(id, status);
   const { tickets, awaited } = claimsOf(state, id);
   const freed = tickets.filter((held) => isNoLongerKept(rules, held));
   if (status.kind === "invoked" || awaited !== undefined) {
@@ -158,7 +164,7 @@ function reviewClaims(turn: Turn, id: InvocationId): void {
     const changed = tickets.map((held) => (freed.includes(held) ? asRun(held) : held));
     if (freed.length > 0) changeClaims(turn, id, { tickets: changed });
   } else {
-    returnUnused(turn, id, freed);
+    returnUnusedTickets(turn, id, freed);
   }
   startLease(turn, collector);
   const waiting = awaitedTicket(claimsOf(state, id));

@@ -7,7 +7,7 @@ import type { InvocationId, InvocationMetadata, LimitGrant } from "#core/model/i
 import { reply, send } from "../messages.ts";
 import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
-import { ruledLevels } from "./levels.ts";
+import { limitLevelsWithRules } from "./levels.ts";
 import { hasFairQueueing, limitPaths } from "./slots-and-rules.ts";
 import { type Claims, coordinatorOf, type HeldTicket, type WantedTicket } from "./tickets.ts";
 import { hasWaitRule, limitOf } from "./wait-rule.ts";
@@ -38,7 +38,7 @@ export function needsTickets(state: PartitionState, metadata: InvocationMetadata
   if (metadata.hasClaims === true || limitOf(rules, metadata) !== undefined) return true;
   if (metadata.target.scope === undefined || !hasFairQueueing(rules)) return false;
   const path = limitPaths(metadata).at(-1) as string;
-  return ruledLevels(rules, path).some(({ rule }) => rule !== undefined);
+  return limitLevelsWithRules(rules, path).some(({ rule }) => rule !== undefined);
 }
 
 /** Creates an invocation's claims unless it has them. The caller stores the returned metadata. */
@@ -60,11 +60,11 @@ export function changeClaims(turn: Turn, id: InvocationId, change: Partial<Claim
   const before = claimsOf(turn.state, id);
   const claims = { ...before, ...change };
   turn.state.limits.claims.set(id, claims);
-  moveTimer(turn, id, deadlineOf(before), deadlineOf(claims));
+  moveTimer(turn, id, claimsDeadlineOf(before), claimsDeadlineOf(claims));
 }
 
 export function deleteClaims(turn: Turn, id: InvocationId): void {
-  moveTimer(turn, id, deadlineOf(claimsOf(turn.state, id)), undefined);
+  moveTimer(turn, id, claimsDeadlineOf(claimsOf(turn.state, id)), undefined);
   turn.state.limits.claims.set(id, undefined);
 }
 
@@ -72,7 +72,7 @@ export function deleteClaims(turn: Turn, id: InvocationId): void {
  * Returns an invocation's next flow-control deadline: the end of its lease on slots, or the timeout
  * of a permit request, whichever is first. One timer serves both.
  */
-export function deadlineOf({ leaseUntilMs, permits }: Claims): number | undefined {
+export function claimsDeadlineOf({ leaseUntilMs, permits }: Claims): number | undefined {
   let firstMs = leaseUntilMs;
   for (const { dueMs } of permits) {
     if (dueMs !== undefined) firstMs = Math.min(dueMs, firstMs ?? dueMs);
@@ -110,7 +110,8 @@ export function requestTicket(
   // tickets from its lost history. Including the time keeps the numbers unique.
   const ticket = { ...wanted.ticket, number: Math.floor(nowMs) * 1_024 + state.nextSequence() };
   const { invocationId: id, path, charge, isPlaceholder } = ticket;
-  const isUnmetered = () => !ruledLevels(state.rules(), path).some(({ isMetered }) => isMetered);
+  const isUnmetered = () =>
+    !limitLevelsWithRules(state.rules(), path).some(({ isMetered }) => isMetered);
   const held: HeldTicket = {
     ...wanted,
     ticket,
@@ -134,7 +135,9 @@ export function requestTicket(
  */
 export function grantOf(turn: Turn, id: InvocationId, askNumber: number | undefined): LimitGrant {
   const { tickets } = claimsOf(turn.state, id);
-  const levels = tickets.flatMap(({ ticket }) => ruledLevels(turn.state.rules(), ticket.path));
+  const levels = tickets.flatMap(({ ticket }) =>
+    limitLevelsWithRules(turn.state.rules(), ticket.path),
+  );
   const owesReport = levels.some(({ isMetered }) => isMetered);
   const backOffOn = [...new Set(levels.flatMap(({ limits }) => limits.backOffOn))];
   return { index: turn.logIndex, atMs: turn.nowMs, askNumber, owesReport, backOffOn };

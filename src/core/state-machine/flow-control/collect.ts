@@ -11,25 +11,25 @@ import {
   requestTicket,
 } from "./claims.ts";
 import { startLease } from "./leases.ts";
-import { type LimitLevel, ruledLevels } from "./levels.ts";
-import { returnUnused } from "./returns.ts";
+import { type LimitLevel, limitLevelsWithRules } from "./levels.ts";
+import { returnUnusedTickets } from "./returns.ts";
 import {
   chargeOf,
   isCancelled,
   levelsOfPermit,
-  ownPaths,
   planTickets,
+  scopeAndLimitPaths,
   type TicketCollector,
 } from "./ticket-plan.ts";
 import {
   type Claims,
   type HeldTicket,
   hasLevel,
-  isRetaken,
-  isUndelivered,
+  isReacquiredPermit,
+  isUndeliveredPermit,
   levelsOf,
+  limitRootOf,
   type Permit,
-  rootOf,
   type WantedTicket,
 } from "./tickets.ts";
 import { hasWaitRule } from "./wait-rule.ts";
@@ -46,14 +46,14 @@ export function collectTickets(
 ): boolean {
   const { state } = turn;
   const { id, metadata, isFirst } = collector;
-  const isCapped = (path: string) => ruledLevels(state.rules(), path).some(mayRefuse);
+  const isCapped = (path: string) => limitLevelsWithRules(state.rules(), path).some(mayRefuse);
   const wanted = planAnew(turn, collector);
   const isHeard = isArriving && metadata.flow?.refusable === "on-arrival";
   const isUndecided =
     isFirst &&
     metadata.invokedBy.kind === "ingress" &&
     wanted.some(({ ticket }) => ticket.kind === "new" || isHeard) &&
-    ownPaths(state.rules(), metadata).some(isCapped);
+    scopeAndLimitPaths(state.rules(), metadata).some(isCapped);
   changeClaims(turn, id, { senders: isUndecided ? [] : undefined });
   if (!hasWaitRule(state)) requestOpenPermits(turn, id);
   return requestFirst(turn, collector, wanted);
@@ -80,12 +80,12 @@ export function requestNextTicket(turn: Turn, collector: TicketCollector): boole
 function planAnew(turn: Turn, collector: TicketCollector): readonly WantedTicket[] {
   const { state } = turn;
   const { id, metadata } = collector;
-  const paths = ownPaths(state.rules(), metadata);
+  const paths = scopeAndLimitPaths(state.rules(), metadata);
   const outdated = claimsOf(state, id).tickets.filter(
     ({ purpose, ticket }) =>
       purpose !== "permit" && purpose !== "charge" && !paths.includes(ticket.path),
   );
-  returnUnused(turn, id, outdated);
+  returnUnusedTickets(turn, id, outdated);
   return planTickets(state, collector, claimsOf(state, id));
 }
 
@@ -98,7 +98,9 @@ function requestFirst(
   const { id } = collector;
   const hasLeases = hasWaitRule(state);
   const { tickets } = claimsOf(state, id);
-  const queued = tickets.find((held) => hasLeases && held.state === "asked" && isRetaken(held));
+  const queued = tickets.find(
+    (held) => hasLeases && held.state === "asked" && isReacquiredPermit(held),
+  );
   const awaited =
     queued?.ticket.number ?? requestAll(turn, id, hasLeases ? wanted : wanted.slice(0, 1));
   changeClaims(turn, id, { awaited, wanted: hasLeases ? [] : wanted.slice(1) });
@@ -143,11 +145,13 @@ export function needsForcedGrant(
   if (isYielded === true && next.purpose === "run") return false;
   if (next.purpose === "permit" && hasWaitRule(state)) return fillsLevel(state, claims, next);
   const taken = claims.tickets.filter(
-    (held) => held.state === "granted" && rootOf(held.ticket.path) === rootOf(path),
+    (held) => held.state === "granted" && limitRootOf(held.ticket.path) === limitRootOf(path),
   );
   if (next.purpose === "permit") return taken.some(({ purpose }) => purpose === "permit");
   const isCharged = (held: HeldTicket) => held.ticket.charge.length > 0;
-  return charge.length > 0 && taken.some((held) => isCharged(held) && !isUndelivered(claims, held));
+  return (
+    charge.length > 0 && taken.some((held) => isCharged(held) && !isUndeliveredPermit(claims, held))
+  );
 }
 
 /**
@@ -156,14 +160,16 @@ export function needsForcedGrant(
  */
 function fillsLevel(state: PartitionState, claims: Claims, next: WantedTicket): boolean {
   const others = claims.tickets.filter(
-    (held) => held !== next && (isRetaken(held) || held.state !== "asked"),
+    (held) => held !== next && (isReacquiredPermit(held) || held.state !== "asked"),
   );
-  return ruledLevels(state.rules(), next.ticket.path).some(({ path, depth, rule }) => {
+  return limitLevelsWithRules(state.rules(), next.ticket.path).some(({ path, depth, rule }) => {
     const takesSlot = ({ purpose, ticket }: WantedTicket) =>
       purpose === "permit" &&
       levelsOf(ticket.path)[depth] === path &&
       hasLevel(ticket.slotLevels, depth);
-    const count = others.filter((held) => takesSlot(held) && !isUndelivered(claims, held)).length;
+    const count = others.filter(
+      (held) => takesSlot(held) && !isUndeliveredPermit(claims, held),
+    ).length;
     return rule !== undefined && takesSlot(next) && count >= rule.concurrency;
   });
 }

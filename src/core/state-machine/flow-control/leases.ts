@@ -7,14 +7,19 @@
  * A call that returns the slot of its scope leaves a placeholder there. Without that, the scope's
  * whole backlog would pass through its free slots into the queue of the shared limit.
  */
-import { ANY_CONCURRENCY, type InvocationId, type Units } from "#core/model/index";
+import { type InvocationId, UNLIMITED_CONCURRENCY, type Units } from "#core/model/index";
 import type { PartitionRule } from "../command.ts";
 import type { Turn } from "../turn.ts";
 import { awaitedTicket, changeClaims, claimsOf, requestTicket } from "./claims.ts";
-import { type LimitLevel, ruledLevels } from "./levels.ts";
-import { returnUnused } from "./returns.ts";
-import { ownPaths, type TicketCollector } from "./ticket-plan.ts";
-import { type Claims, type HeldTicket, isRetaken, isUndelivered } from "./tickets.ts";
+import { type LimitLevel, limitLevelsWithRules } from "./levels.ts";
+import { returnUnusedTickets } from "./returns.ts";
+import { scopeAndLimitPaths, type TicketCollector } from "./ticket-plan.ts";
+import {
+  type Claims,
+  type HeldTicket,
+  isReacquiredPermit,
+  isUndeliveredPermit,
+} from "./tickets.ts";
 
 const FIRST_LEASE_MS = 2_000;
 /** The longest lease is about 24 days. */
@@ -37,12 +42,12 @@ export function leasedTickets(
   const awaitsUnits =
     awaited !== undefined &&
     awaited.charge.length > 0 &&
-    ruledLevels(rules, awaited.path).some(({ isMetered }) => isMetered);
+    limitLevelsWithRules(rules, awaited.path).some(({ isMetered }) => isMetered);
   return claims.tickets.filter((held) => {
     if (held.state === "asked" || held.purpose === "placeholder") return false;
     if (held.purpose === "kept") return isFirst;
-    if (held.purpose !== "permit" || isUndelivered(claims, held)) return true;
-    return claims.owesStart && (awaitsUnits || isRetaken(held));
+    if (held.purpose !== "permit" || isUndeliveredPermit(claims, held)) return true;
+    return claims.owesStart && (awaitsUnits || isReacquiredPermit(held));
   });
 }
 
@@ -53,7 +58,7 @@ export function leasedTickets(
 export function lacksLease(rules: readonly PartitionRule[], claims: Claims, isFirst: boolean) {
   if (claims.awaited === undefined || claims.leaseUntilMs !== undefined) return false;
   return leasedTickets(rules, claims, isFirst).some(({ ticket }) =>
-    ruledLevels(rules, ticket.path).some(({ rule }) => rule !== undefined),
+    limitLevelsWithRules(rules, ticket.path).some(({ rule }) => rule !== undefined),
   );
 }
 
@@ -92,7 +97,7 @@ export function endLease(
   const rules = turn.state.rules();
   const claims = claimsOf(turn.state, id);
   const leased = leasedTickets(rules, claims, isFirst);
-  const [scoped, limit] = ownPaths(rules, metadata);
+  const [scoped, limit] = scopeAndLimitPaths(rules, metadata);
   const awaited = awaitedTicket(claims);
   const given = [...leased, ...placeholdersOf(claims)];
   const ofScope = given.filter((held) => held.ticket.path === scoped && !held.permit);
@@ -101,7 +106,7 @@ export function endLease(
   if (limit !== undefined && awaited?.ticket.path === limit && awaited.permit === undefined) {
     leavePlaceholder(turn, ofScope, limit, typeof why === "string" ? undefined : why);
   }
-  returnUnused(turn, id, given);
+  returnUnusedTickets(turn, id, given);
   const lostLeases = (claims.lostLeases ?? 0) + Number(why === "expired");
   changeClaims(turn, id, { leaseUntilMs: undefined, ...(leased.length > 0 && { lostLeases }) });
 }
@@ -115,7 +120,7 @@ export function lengthenLease(turn: Turn, id: InvocationId, held: HeldTicket): v
   const { askedMs, ticket } = held;
   // A ticket stored in data format 5 has no request time.
   if (askedMs === undefined) return;
-  const levels = ruledLevels(turn.state.rules(), ticket.path);
+  const levels = limitLevelsWithRules(turn.state.rules(), ticket.path);
   if (levels.some((level) => hasSlots(level) || level.limits.rates.length > 0)) return;
   let { lostLeases = 0 } = claimsOf(turn.state, id);
   const wantedMs = Math.min(turn.nowMs - askedMs, DEFERRED_LEASE_MS_MAX);
@@ -132,7 +137,7 @@ function leavePlaceholder(
   const [first] = ofScope;
   if (first === undefined) return;
   const { invocationId, path, priority } = first.ticket;
-  if (!ruledLevels(turn.state.rules(), path).some(hasSlots)) return;
+  if (!limitLevelsWithRules(turn.state.rules(), path).some(hasSlots)) return;
   const slotLevels = ofScope.reduce((levels, { ticket }) => levels | ticket.slotLevels, 0);
   const needs = { path, slotLevels, charge: [], nextLimit, minCost, isPlaceholder: true };
   const kind = first.ticket.kind === "patient" ? "patient" : "again";
@@ -141,7 +146,7 @@ function leavePlaceholder(
 }
 
 function hasSlots({ rule }: LimitLevel): boolean {
-  return rule !== undefined && rule.concurrency !== ANY_CONCURRENCY;
+  return rule !== undefined && rule.concurrency !== UNLIMITED_CONCURRENCY;
 }
 
 export function placeholdersOf({ tickets }: Claims): readonly HeldTicket[] {

@@ -24,7 +24,10 @@ const PATHS_MAX = 20_000;
 const known = new WeakMap<readonly PartitionRule[], Map<string, readonly LimitLevel[]>>();
 
 /** Returns the levels of a path with their rules, topmost first. */
-export function ruledLevels(rules: readonly PartitionRule[], path: string): readonly LimitLevel[] {
+export function limitLevelsWithRules(
+  rules: readonly PartitionRule[],
+  path: string,
+): readonly LimitLevel[] {
   const byPath = known.get(rules) ?? new Map<string, readonly LimitLevel[]>();
   const found = byPath.get(path);
   if (found !== undefined) return found;

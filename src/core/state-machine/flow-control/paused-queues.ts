@@ -4,24 +4,26 @@
 import {
   type InvocationId,
   type InvocationMetadata,
-  queueNumberIn,
+  parseQueueNumber,
   queueNumberOf,
 } from "#core/model/index";
 import type { PartitionRule, PauseRule } from "../command.ts";
 import type { PartitionState } from "../partition-state.ts";
 
 /** The prefix of a paused queue's path. No scope can contain this character. */
-export const QUEUE_MARK = "#";
+export const PAUSED_QUEUE_PREFIX = "#";
 
 /** Returns the rule that pauses a queue, or undefined if the id is malformed. */
-export function pauseOf(queueId: string): PauseRule | undefined {
-  const number = queueNumberIn(queueId);
-  return number === undefined ? undefined : { kind: "pause", path: `${QUEUE_MARK}${number}` };
+export function pauseRuleOfQueue(queueId: string): PauseRule | undefined {
+  const number = parseQueueNumber(queueId);
+  return number === undefined
+    ? undefined
+    : { kind: "pause", path: `${PAUSED_QUEUE_PREFIX}${number}` };
 }
 
 /** Returns the path under which an invocation waits while its queue is paused. */
 export function pausePathOf(id: InvocationId, metadata: InvocationMetadata): string {
-  return `${QUEUE_MARK}${queueNumberOf({ id, ...metadata })}`;
+  return `${PAUSED_QUEUE_PREFIX}${queueNumberOf({ id, ...metadata })}`;
 }
 
 /** Returns the pause path of an invocation if its queue is paused now, and undefined otherwise. */

@@ -10,7 +10,7 @@ import {
   NOTIFICATION_TYPES,
   PRIORITIES,
   RETRY_AFTER,
-  type StartedFields,
+  type StartedInvocationFields,
 } from "#core/model/index";
 import type { CommandIssuer, JournalCommandOf } from "../entries/issuer.ts";
 import { JournalDraft } from "../journal-draft.ts";
@@ -21,10 +21,10 @@ import { ensureClaims } from "./attempts.ts";
 import { changeClaims, claimsOf, grantOf } from "./claims.ts";
 import { requestPermit } from "./collect.ts";
 import { startLease } from "./leases.ts";
-import { returnPermit, returnUnused } from "./returns.ts";
-import { isCancelled, ownPaths } from "./ticket-plan.ts";
-import { type HeldTicket, isUndelivered, type Permit } from "./tickets.ts";
-import { hasWaitRule, isHeld } from "./wait-rule.ts";
+import { returnPermit, returnUnusedTickets } from "./returns.ts";
+import { isCancelled, scopeAndLimitPaths } from "./ticket-plan.ts";
+import { type HeldTicket, isUndeliveredPermit, type Permit } from "./tickets.ts";
+import { hasWaitRule, isServiceHeld } from "./wait-rule.ts";
 
 /** Permits that one invocation may hold or wait for at a time. */
 export const PERMITS_MAX = 1_000;
@@ -102,14 +102,18 @@ export function applyPermit(
  * cancels that call. The SDK cancels all earlier calls too, but their permits stay, since the
  * handler may be using them.
  */
-export function cancelLateRequest(turn: Turn, issuer: CommandIssuer, calleeId: InvocationId): void {
+export function cancelLatePermitRequest(
+  turn: Turn,
+  issuer: CommandIssuer,
+  calleeId: InvocationId,
+): void {
   const { id, status, draft } = issuer;
   if (status.metadata.hasClaims !== true) return;
   const { permits, tickets } = claimsOf(turn.state, id);
   const permit = permits.find((each) => each.calleeId === calleeId);
   if (permit === undefined) return;
   const own = tickets.filter((held) => held.permit === permit.name);
-  returnUnused(turn, id, own);
+  returnUnusedTickets(turn, id, own);
   changeClaims(turn, id, { permits: permits.filter((each) => each !== permit) });
   if (permit.completionId === undefined) return;
   const result = { kind: "failure", failure: CANCELED } as const;
@@ -140,18 +144,19 @@ export function takePermit(
     deliverPermit(turn, id, status, permit);
   } else if (status.kind === "suspended") {
     const { notifications } = state.journals.index(id);
-    const mayWait = ownPaths(state.rules(), metadata).length > 0 || owesStart;
+    const mayWait = scopeAndLimitPaths(state.rules(), metadata).length > 0 || owesStart;
     const wakes = mayWait && wouldResolve(status.awaiting, notifications, permit.completionId);
-    if (wakes || isHeld(state.rules(), metadata.target.service)) resume(turn, id, status);
+    if (wakes || isServiceHeld(state.rules(), metadata.target.service)) resume(turn, id, status);
     else deliverPermit(turn, id, status, permit);
   } else if (status.kind === "invoked" && !owesStart) {
     // While a paused cluster holds back the service, the call has no attempt, so give the capacity
     // back. The call reacquires its permits on resume, like a retry.
-    if (isHeld(state.rules(), metadata.target.service)) returnUnused(turn, id, [held]);
+    if (isServiceHeld(state.rules(), metadata.target.service))
+      returnUnusedTickets(turn, id, [held]);
     deliverPermit(turn, id, status, permit);
   } else {
     // The call is backing off or in a paused queue. It requests the permit again when it starts.
-    returnUnused(turn, id, [held]);
+    returnUnusedTickets(turn, id, [held]);
   }
 }
 
@@ -163,20 +168,22 @@ function deliverPermit(turn: Turn, id: InvocationId, status: InvocationStatus, p
     const grant = grantOf(turn, id, undefined);
     turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
   }
-  answerRequest(turn, id, permit, resultOf(permit));
+  completePermitRequest(turn, id, permit, resultOf(permit));
 }
 
 /**
  * Writes the permits that were granted while a call waited into its journal, just before its
  * attempt begins.
  */
-export function withLeasedPermits<Started extends StartedFields>(
+export function withLeasedPermits<Started extends StartedInvocationFields>(
   turn: Turn,
   id: InvocationId,
   started: Started,
 ): Started {
   const claims = claimsOf(turn.state, id);
-  const names = claims.tickets.flatMap((held) => (isUndelivered(claims, held) ? held.permit : []));
+  const names = claims.tickets.flatMap((held) =>
+    isUndeliveredPermit(claims, held) ? held.permit : [],
+  );
   if (names.length === 0) return started;
   const permits = claims.permits.filter(({ name }) => names.includes(name));
   const draft = new JournalDraft(turn, { id, token: undefined }, started);
@@ -205,7 +212,7 @@ function resultOf({ name }: Permit): InvocationResult {
 }
 
 /** Completes the handler's call of `acquire`. */
-export function answerRequest(
+export function completePermitRequest(
   turn: Turn,
   id: InvocationId,
   { completionId }: Permit,
@@ -217,7 +224,7 @@ export function answerRequest(
 }
 
 /** Withdraws the selected pending requests, and returns them so that the caller can fail them. */
-export function withdrawRequests(
+export function withdrawPermitRequests(
   turn: Turn,
   id: InvocationId,
   selects: (permit: Permit) => boolean,
@@ -227,7 +234,7 @@ export function withdrawRequests(
   if (withdrawn.length === 0) return withdrawn;
   const names = new Set<string | undefined>(withdrawn.map(({ name }) => name));
   const requested = tickets.filter(({ permit }) => names.has(permit));
-  returnUnused(turn, id, requested);
+  returnUnusedTickets(turn, id, requested);
   changeClaims(turn, id, { permits: permits.filter(({ name }) => !names.has(name)) });
   return withdrawn;
 }
@@ -236,7 +243,11 @@ export function withdrawRequests(
  * Shortens a permit request's deadline to its actual `max_wait`, once the coordinator has confirmed
  * that the request is queued.
  */
-export function noteQueued(turn: Turn, id: InvocationId, { permit: name }: HeldTicket): void {
+export function applyPermitMaxWait(
+  turn: Turn,
+  id: InvocationId,
+  { permit: name }: HeldTicket,
+): void {
   const permits = claimsOf(turn.state, id).permits.map((each) => {
     const { maxWaitMs, dueMs } = each;
     if (each.name !== name || maxWaitMs === undefined || dueMs === undefined) return each;
@@ -246,11 +257,11 @@ export function noteQueued(turn: Turn, id: InvocationId, { permit: name }: HeldT
 }
 
 /** Fails the requests whose `max_wait` has expired by `timeMs`. */
-export function expireRequests(turn: Turn, id: InvocationId, timeMs: number): void {
+export function expirePermitRequests(turn: Turn, id: InvocationId, timeMs: number): void {
   const isDue = ({ dueMs }: Permit) => dueMs !== undefined && dueMs <= timeMs;
-  for (const permit of withdrawRequests(turn, id, isDue)) {
+  for (const permit of withdrawPermitRequests(turn, id, isDue)) {
     const message = `The limit "${permit.path}" has granted no permit within max_wait`;
     const failure: Failure = { ...failureOf(429, message), metadata: [[RETRY_AFTER, "1"]] };
-    answerRequest(turn, id, permit, { kind: "failure", failure });
+    completePermitRequest(turn, id, permit, { kind: "failure", failure });
   }
 }

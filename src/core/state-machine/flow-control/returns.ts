@@ -15,10 +15,10 @@ import {
 import {
   coordinatorOf,
   type HeldTicket,
-  isRetaken,
+  isReacquiredPermit,
   type Reservation,
-  type Settlement,
   type TicketOutcome,
+  type UsageSettlement,
 } from "./tickets.ts";
 import { hasWaitRule } from "./wait-rule.ts";
 
@@ -84,7 +84,7 @@ function giveBack(turn: Turn, id: InvocationId, returned: Return): void {
   changeClaims(turn, id, { tickets, reservations });
 }
 
-function settlementOf({ grantedMs, reserved }: Reservation, used: Used = []): Settlement[] {
+function settlementOf({ grantedMs, reserved }: Reservation, used: Used = []): UsageSettlement[] {
   if (used === "nothing")
     return [{ grantedMs, reserved, used: reserved.map(([unit]) => [unit, 0]) }];
   return used.length === 0 ? [] : [{ grantedMs, reserved, used }];
@@ -101,7 +101,7 @@ export function reportStarts(turn: Turn, id: InvocationId, upTo: number): void {
  * Reports that a step has failed terminally with a back-off error. The invocation's limits back
  * off, and the attempt continues.
  */
-export function reportRejection(
+export function reportBackOffError(
   turn: Turn,
   id: InvocationId,
   { word, delayMs }: BackOffError,
@@ -115,7 +115,7 @@ export function reportRejection(
  * Gives back the concurrency slots of an invocation that suspends. It keeps its permits and its
  * reserved units.
  */
-export function returnOnSuspension(turn: Turn, id: InvocationId): void {
+export function returnTicketsOnSuspension(turn: Turn, id: InvocationId): void {
   giveBack(turn, id, { selects: isOfAttempt, ends: all, hasStarted: true, outcome: PASSED });
   // Report starts only for grants from before the attempt. The handler may not have seen a permit
   // that was granted later.
@@ -131,7 +131,11 @@ export function returnOnSuspension(turn: Turn, id: InvocationId): void {
  * Reports a failed attempt, after which the next attempt counts as a new start. The reserved units
  * count as spent, unless the attempt never reached its handler or failed with a back-off error.
  */
-export function returnOnFailure(turn: Turn, id: InvocationId, note: AttemptFailureReport): void {
+export function returnTicketsOnFailure(
+  turn: Turn,
+  id: InvocationId,
+  note: AttemptFailureReport,
+): void {
   const { owesStart, awaited } = claimsOf(turn.state, id);
   const { word, delayMs, freesSlots, neverStarted } = note;
   if (neverStarted && hasWaitRule(turn.state)) refundAssumedStarts(turn, id);
@@ -159,7 +163,11 @@ function refundAssumedStarts(turn: Turn, id: InvocationId): void {
 }
 
 /** Gives back tickets that no attempt has used, with all that they have reserved. */
-export function returnUnused(turn: Turn, id: InvocationId, unused: readonly HeldTicket[]): void {
+export function returnUnusedTickets(
+  turn: Turn,
+  id: InvocationId,
+  unused: readonly HeldTicket[],
+): void {
   if (unused.length === 0) return;
   const numbers = new Set(unused.map(({ ticket }) => ticket.number));
   giveBack(turn, id, {
@@ -174,7 +182,7 @@ export function returnUnused(turn: Turn, id: InvocationId, unused: readonly Held
  * Gives back the tickets of an invocation that pauses, except for slots under the rule `hold
  * until-end`.
  */
-export function returnOnPause(turn: Turn, id: InvocationId): void {
+export function returnTicketsOnPause(turn: Turn, id: InvocationId): void {
   halt(turn, id, (held) => held.purpose !== "kept" || !isGranted(held));
 }
 
@@ -182,14 +190,18 @@ export function returnOnPause(turn: Turn, id: InvocationId): void {
  * Gives back the tickets of an invocation whose service is held back by a paused cluster, as for a
  * pause. Its pending permit requests stay, since a suspended handler would never repeat them.
  */
-export function returnOnHold(turn: Turn, id: InvocationId, neverStarted: boolean): void {
+export function returnTicketsOnServiceHold(
+  turn: Turn,
+  id: InvocationId,
+  neverStarted: boolean,
+): void {
   const { tickets, awaited, owesStart, isInterrupted } = claimsOf(turn.state, id);
   const selects = (held: HeldTicket): boolean =>
     held.ticket.number === awaited ||
-    isRetaken(held) ||
+    isReacquiredPermit(held) ||
     (isGranted(held) && held.purpose !== "kept");
   if (!tickets.some(selects)) return;
-  if (neverStarted) returnUnused(turn, id, tickets.filter(isOfAttempt));
+  if (neverStarted) returnUnusedTickets(turn, id, tickets.filter(isOfAttempt));
   halt(turn, id, selects);
   changeClaims(turn, id, { isInterrupted: isInterrupted || !owesStart || undefined });
 }
@@ -213,7 +225,7 @@ function halt(turn: Turn, id: InvocationId, selects: Return["selects"]): void {
  * Gives back all tickets of an invocation that has ended, and deletes its flow-control state
  * (`Claims`).
  */
-export function returnOnEnd(turn: Turn, claimant: Claimant, isSuccess: boolean): void {
+export function returnTicketsOnEnd(turn: Turn, claimant: Claimant, isSuccess: boolean): void {
   const { id } = claimant;
   replyToWaitingSends(turn, claimant);
   const { owesStart, awaited, used } = claimsOf(turn.state, id);

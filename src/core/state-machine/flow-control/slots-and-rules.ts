@@ -4,8 +4,8 @@ import type { LimitRule, PartitionRule } from "../command.ts";
 import type { LimitWaiter } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
 import { pausedPaths } from "./paused-queues.ts";
-import { rootOf } from "./tickets.ts";
-import { handlerLimitOf, isHeldPath } from "./wait-rule.ts";
+import { limitRootOf } from "./tickets.ts";
+import { handlerLimitOf, isHeldServicePath } from "./wait-rule.ts";
 
 /** The fields that determine which slots an invocation holds while it runs. */
 export interface SlotHolder {
@@ -33,7 +33,7 @@ export function hasCapacity(turn: Turn, limited: SlotHolder): boolean {
 
 function hasFreeSlot(turn: Turn, path: string): boolean {
   const rules = turn.state.rules();
-  if (pausedPaths(rules).has(path) || isHeldPath(rules, path)) return false;
+  if (pausedPaths(rules).has(path) || isHeldServicePath(rules, path)) return false;
   const rule = matchingRule(rules, path);
   // If the rule uses fair queueing, report a free slot. Calls that were queued before then leave
   // the first-come queue, and request a ticket instead.
@@ -129,7 +129,7 @@ function indexOf(rules: readonly PartitionRule[]): RuleIndex {
     byLevel[level] ??= new Map();
     byLevel[level].set(rule.pattern, rule);
   }
-  const roots = new Set(limits.map(({ pattern }) => rootOf(pattern)));
+  const roots = new Set(limits.map(({ pattern }) => limitRootOf(pattern)));
   const index = { byLevel, roots, takesTurns: limits.some(({ flow }) => flow !== undefined) };
   indexes.set(rules, index);
   return index;

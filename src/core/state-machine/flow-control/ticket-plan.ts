@@ -15,15 +15,15 @@ import {
 import type { PartitionRule } from "../command.ts";
 import { signalKey } from "../notification-head.ts";
 import type { PartitionState } from "../partition-state.ts";
-import { ruledLevels } from "./levels.ts";
+import { limitLevelsWithRules } from "./levels.ts";
 import { limitPaths } from "./slots-and-rules.ts";
 import {
   ALL_LEVELS,
   type Claims,
   hasLevel,
   levelsOf,
+  limitRootOf,
   type Permit,
-  rootOf,
   type Ticket,
   type WantedTicket,
 } from "./tickets.ts";
@@ -52,14 +52,14 @@ export function chargeOf(cost: Units): Units {
  * Returns the limit paths that a call needs capacity from: that of its scope, then that of its
  * limit. If the limit's first component is the scope, only the limit's path is returned.
  */
-export function ownPaths(
+export function scopeAndLimitPaths(
   rules: readonly PartitionRule[],
   metadata: Pick<InvocationMetadata, "target" | "limitKey" | "flow">,
 ): readonly string[] {
   const scoped = limitPaths(metadata).at(-1);
   const limit = limitOf(rules, metadata);
   if (limit === undefined) return scoped === undefined ? [] : [scoped];
-  return scoped === undefined || rootOf(limit) === metadata.target.scope
+  return scoped === undefined || limitRootOf(limit) === metadata.target.scope
     ? [limit]
     : [scoped, limit];
 }
@@ -78,7 +78,7 @@ export function planTickets(
   claims: Claims,
 ): readonly WantedTicket[] {
   const plan = { ...collector, state, claims };
-  const paths = ownPaths(state.rules(), plan.metadata);
+  const paths = scopeAndLimitPaths(state.rules(), plan.metadata);
   const kept = paths.flatMap((path) => wantKept(plan, path));
   const runs = paths.flatMap((path) => wantRun(plan, path, kept));
   const permitPlan = { ...plan, isFirst: false };
@@ -91,8 +91,8 @@ export function planTickets(
   const ordered = paths.flatMap((path) => own.filter(({ ticket }) => ticket.path === path));
   const [next, ...later] = ordered.length > 0 ? ordered : wantPermits(permitPlan);
   if (next === undefined) return [];
-  const root = rootOf(next.ticket.path);
-  const together = later.filter((each) => each.permit && rootOf(each.ticket.path) === root);
+  const root = limitRootOf(next.ticket.path);
+  const together = later.filter((each) => each.permit && limitRootOf(each.ticket.path) === root);
   return [next, ...together].map((each) => ({
     ...each,
     ticket: { ...each.ticket, ...waitFieldsOf(plan, each.ticket, paths) },
@@ -129,7 +129,7 @@ function byRoot(
   first: string | undefined,
 ): readonly WantedTicket[] {
   const rankOf = ({ ticket: { path } }: WantedTicket) =>
-    rootOf(path) === first ? "" : rootOf(path);
+    limitRootOf(path) === first ? "" : limitRootOf(path);
   return wanted.toSorted((left, right) => {
     const [one, other] = [rankOf(left), rankOf(right)];
     return Number(one > other) - Number(one < other);
@@ -157,9 +157,9 @@ function kindOf({ isFirst, metadata }: Plan): Ticket["kind"] {
  * Returns the bit set of a limit path's prefixes whose rules make an invocation keep its slot until
  * it ends.
  */
-export function keptLevels(rules: readonly PartitionRule[], path: string): number {
+export function levelsHeldUntilEnd(rules: readonly PartitionRule[], path: string): number {
   let slotLevels = 0;
-  for (const { limits, depth } of ruledLevels(rules, path)) {
+  for (const { limits, depth } of limitLevelsWithRules(rules, path)) {
     if (limits.holdsUntilEnd === true) slotLevels |= 1 << depth;
   }
   return slotLevels;
@@ -169,7 +169,7 @@ function wantKept(plan: Plan, path: string): readonly WantedTicket[] {
   const { state, claims } = plan;
   if (holds(claims, "kept", path)) return [];
   const slotLevels =
-    keptLevels(state.rules(), path) & freeLevels(path, claims.tickets, claims.permits);
+    levelsHeldUntilEnd(state.rules(), path) & freeLevels(path, claims.tickets, claims.permits);
   if (slotLevels === 0) return [];
   const ticket = ticketOf(plan, { path, slotLevels, charge: [] });
   return [{ ticket, purpose: "kept", permit: undefined }];

@@ -11,7 +11,7 @@ import {
   isWorkflowRun,
   RETRY_AFTER,
 } from "#core/model/index";
-import { completeRefused, completeUnstarted, keepsEveryResult } from "../completion.ts";
+import { alwaysRetainsResult, completeRefused, completeUnstarted } from "../completion.ts";
 import { reply, send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import { hasRun, startGranted } from "./admission.ts";
@@ -19,16 +19,21 @@ import { changeClaims, claimsOf, replyToWaitingSends } from "./claims.ts";
 import { allowAttempt, requestNextTicket } from "./collect.ts";
 import { applyAskTicket, applyReportTicket } from "./coordinator/limit-coordinator.ts";
 import { endLease, lengthenLease, placeholdersOf } from "./leases.ts";
-import { answerRequest, noteQueued, takePermit, withLeasedPermits } from "./permits.ts";
-import { returnUnused } from "./returns.ts";
+import {
+  applyPermitMaxWait,
+  completePermitRequest,
+  takePermit,
+  withLeasedPermits,
+} from "./permits.ts";
+import { returnUnusedTickets } from "./returns.ts";
 import { chargeOf, type TicketCollector } from "./ticket-plan.ts";
 import {
   type Claims,
   coordinatorOf,
   type HeldTicket,
+  limitRootOf,
   type Permit,
   type Reservation,
-  rootOf,
   type TicketMessage,
   type TicketMessageOf,
   type WaitingSend,
@@ -76,7 +81,7 @@ function applyAnswer(
   else takeReceipt(turn, found, message);
 }
 
-export function collectorOf(id: InvocationId, status: InvocationStatus): TicketCollector {
+export function ticketCollectorOf(id: InvocationId, status: InvocationStatus): TicketCollector {
   return { id, metadata: status.metadata, isFirst: status.kind === "inboxed" && !hasRun(status) };
 }
 
@@ -87,9 +92,9 @@ export function collectorOf(id: InvocationId, status: InvocationStatus): TicketC
  */
 function takeReceipt(turn: Turn, found: Found, receipt: TicketMessageOf<"queue-ticket">): void {
   const { id, status, claims, held } = found;
-  const collector = collectorOf(id, status);
+  const collector = ticketCollectorOf(id, status);
   replyToWaitingSends(turn, collector);
-  if (held.permit !== undefined) noteQueued(turn, id, held);
+  if (held.permit !== undefined) applyPermitMaxWait(turn, id, held);
   // Check for the `waits` rule here too, since the coordinator's partition may get that rule before
   // this partition does.
   if (held.ticket.number !== claims.awaited || !hasWaitRule(turn.state)) return;
@@ -99,7 +104,7 @@ function takeReceipt(turn: Turn, found: Found, receipt: TicketMessageOf<"queue-t
     );
     changeClaims(turn, id, { tickets });
     endLease(turn, collector, receipt.lacks);
-  } else if (receipt.isBehind && rootOf(held.ticket.path) === status.metadata.target.scope) {
+  } else if (receipt.isBehind && limitRootOf(held.ticket.path) === status.metadata.target.scope) {
     endLease(turn, collector, "yielded");
   }
 }
@@ -130,14 +135,14 @@ function takeGrant(turn: Turn, found: Found, grantedMs: number): void {
     return;
   }
   const replaced = placeholdersOf(claims).filter(({ ticket }) => ticket.path === held.ticket.path);
-  returnUnused(turn, id, replaced);
+  returnUnusedTickets(turn, id, replaced);
   if (held.isDeferred === true) lengthenLease(turn, id, held);
   continueWaiting(turn, id, status);
 }
 
 /** Requests the next ticket of a waiting invocation, or lets its attempt begin if it has all. */
 export function continueWaiting(turn: Turn, id: InvocationId, status: InvocationStatus): void {
-  if (!requestNextTicket(turn, collectorOf(id, status))) return;
+  if (!requestNextTicket(turn, ticketCollectorOf(id, status))) return;
   if (status.kind === "inboxed") {
     startGranted(turn, id, status);
     return;
@@ -167,7 +172,7 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
   if (held.purpose === "permit") {
     const permit = claims.permits.find(({ name }) => name === held.permit) as Permit;
     changeClaims(turn, id, { tickets, permits: claims.permits.filter((each) => each !== permit) });
-    answerRequest(turn, id, permit, result);
+    completePermitRequest(turn, id, permit, result);
     return;
   }
   assert(status.kind === "inboxed", "only what has never run is refused");
@@ -181,7 +186,7 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
   // waiting. Data format 5 does not do that for workflows.
   const isHeard = status.sinks.length + (claims.senders?.length ?? 0) > 0;
   const isKept = !isHeard && (hasWaitRule(turn.state) || !isWorkflowRun(target));
-  if (isKept || keepsEveryResult(turn, status.metadata)) {
+  if (isKept || alwaysRetainsResult(turn, status.metadata)) {
     completeRefused(turn, id, status, result);
     return;
   }
@@ -202,7 +207,11 @@ function failureOfRefusal(refusal: TicketMessageOf<"refuse-ticket">): Failure {
  * Delays the reply to a send until a limit has accepted or refused its invocation. Returns false if
  * the caller should reply now.
  */
-export function awaitDecision(turn: Turn, id: InvocationId, sender: WaitingSend): boolean {
+export function deferReplyUntilAdmission(
+  turn: Turn,
+  id: InvocationId,
+  sender: WaitingSend,
+): boolean {
   const status = turn.state.invocations.get(id);
   if (status?.kind !== "inboxed" || status.metadata.hasClaims !== true) return false;
   const senders = claimsOf(turn.state, id).senders?.filter(({ epoch }) => epoch === turn.epoch);

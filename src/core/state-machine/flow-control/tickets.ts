@@ -7,7 +7,7 @@ import {
   type InvocationStatus,
   invocationIdFromParts,
   type Units,
-  writeKeyPartition,
+  writeKeyedPartitionKey,
 } from "#core/model/index";
 import type { RequestId } from "../command.ts";
 
@@ -85,7 +85,7 @@ export type TicketOutcome =
  * Corrects the units that a grant reserved to those actually used. A unit that `used` does not list
  * stays as reserved.
  */
-export interface Settlement {
+export interface UsageSettlement {
   readonly grantedMs: number;
   readonly reserved: Units;
   readonly used: Units;
@@ -128,7 +128,7 @@ export type TicketMessage =
       readonly hasStarted: boolean;
       readonly ends: boolean;
       readonly outcome: TicketOutcome | undefined;
-      readonly settlements: readonly Settlement[];
+      readonly settlements: readonly UsageSettlement[];
     }
   | {
       readonly kind: "grant-ticket";
@@ -299,13 +299,13 @@ export interface Claims {
 }
 
 /** Returns whether a ticket backs a permit that is granted, but not in the journal yet. */
-export function isUndelivered({ permits }: Claims, { state, permit }: HeldTicket): boolean {
+export function isUndeliveredPermit({ permits }: Claims, { state, permit }: HeldTicket): boolean {
   if (state === "asked" || permit === undefined) return false;
   return permits.some(({ name, completionId }) => name === permit && completionId !== undefined);
 }
 
 /** Returns whether a ticket reacquires the slots for a permit that is already in the journal. */
-export function isRetaken({ state, purpose, ticket }: HeldTicket): boolean {
+export function isReacquiredPermit({ state, purpose, ticket }: HeldTicket): boolean {
   return state !== "started" && purpose === "permit" && ticket.charge.length === 0;
 }
 
@@ -313,15 +313,15 @@ export function isRetaken({ state, purpose, ticket }: HeldTicket): boolean {
  * A special queue sequence number that marks an invocation as waiting for its tickets, instead of
  * in a first-come queue. Real sequence numbers begin at 1.
  */
-export const WITH_TICKETS = 0;
+export const TICKET_WAIT_SEQUENCE = 0;
 
 export function waitsWithTickets(status: InvocationStatus): boolean {
   if (status.kind !== "inboxed") return false;
-  return status.queue.kind === "limit" && status.queue.sequence === WITH_TICKETS;
+  return status.queue.kind === "limit" && status.queue.sequence === TICKET_WAIT_SEQUENCE;
 }
 
 /** The first component of a path, which names its limit. */
-export function rootOf(path: string): string {
+export function limitRootOf(path: string): string {
   const end = path.indexOf("/");
   return end < 0 ? path : path.slice(0, end);
 }
@@ -349,6 +349,6 @@ const NO_UUID = new Uint8Array(16);
  * name.
  */
 export function coordinatorOf(path: string): InvocationId {
-  writeKeyPartition(rootOf(path), partitionKey);
+  writeKeyedPartitionKey(limitRootOf(path), partitionKey);
   return invocationIdFromParts(partitionKey, NO_UUID);
 }

@@ -1,6 +1,6 @@
 import type { Units } from "#core/model/index";
 
-export function countOf(units: Units, unit: string): number {
+export function unitCountOf(units: Units, unit: string): number {
   for (const [name, count] of units) if (name === unit) return count;
   return 0;
 }

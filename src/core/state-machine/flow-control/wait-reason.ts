@@ -21,10 +21,10 @@ import {
   type HeldTicket,
   hasLevel,
   levelsOf,
+  TICKET_WAIT_SEQUENCE,
   type Ticket,
-  WITH_TICKETS,
 } from "./tickets.ts";
-import { isHeld } from "./wait-rule.ts";
+import { isServiceHeld } from "./wait-rule.ts";
 
 export type WaitReason =
   | { readonly kind: "delay"; readonly untilMs: number }
@@ -80,7 +80,7 @@ export interface InvocationWait {
 export function queueKindOf(status: InvocationStatus) {
   if (status.kind !== "inboxed") return undefined;
   const { kind, sequence } = status.queue;
-  if (kind === "limit") return sequence === WITH_TICKETS ? "tickets" : "arrival";
+  if (kind === "limit") return sequence === TICKET_WAIT_SEQUENCE ? "tickets" : "arrival";
   return kind === "inbox" ? "key" : kind;
 }
 
@@ -134,7 +134,7 @@ function reasonInQueue(state: PartitionState, id: InvocationId, status: InboxedS
     const holder = state.objects.lock(instanceOf(metadata.target));
     return { kind: "key", holder, sequence: status.queue.sequence };
   }
-  if (isHeld(state.rules(), metadata.target.service) && needsTickets(state, metadata)) {
+  if (isServiceHeld(state.rules(), metadata.target.service) && needsTickets(state, metadata)) {
     return { kind: "held" };
   }
   if (findPause(state, id, metadata) !== undefined) return { kind: "paused-queue" };

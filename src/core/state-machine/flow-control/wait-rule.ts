@@ -1,5 +1,5 @@
 /** The rule that turns on the feature `waits` in a partition, and carries its settings. */
-import { componentOfName } from "#core/model/flow/flow-metadata";
+import { nameToLimitComponent } from "#core/model/flow/flow-metadata";
 import type { InvocationMetadata, InvocationTarget } from "#core/model/index";
 import type { PartitionRule } from "../command.ts";
 import type { PartitionState } from "../partition-state.ts";
@@ -47,7 +47,7 @@ function indexOf(rules: readonly PartitionRule[]): WaitIndex {
   for (const { service, handler, path } of rule?.handlerLimits ?? []) {
     limits.set(service, (limits.get(service) ?? new Map<string, string>()).set(handler, path));
   }
-  const index = { rule, limits, releasedPaths: new Set(rule?.released.map(heldPathOf)) };
+  const index = { rule, limits, releasedPaths: new Set(rule?.released.map(heldServicePathOf)) };
   indexes.set(rules, index);
   return index;
 }
@@ -84,22 +84,24 @@ export function limitOf(
   if (accepted === undefined || present === undefined || accepted === present) {
     return accepted ?? present;
   }
-  const service = componentOfName(target.service);
-  const shortForms = [service, `${service}/${componentOfName(target.handler)}`];
+  const service = nameToLimitComponent(target.service);
+  const shortForms = [service, `${service}/${nameToLimitComponent(target.handler)}`];
   return shortForms.includes(accepted) ? present : accepted;
 }
 
 /** The path at which calls under a limit wait while a paused cluster holds their service back. */
-export function heldPathOf(service: string): string {
-  return `${HELD_MARK}${componentOfName(service)}`;
+export function heldServicePathOf(service: string): string {
+  return `${HELD_MARK}${nameToLimitComponent(service)}`;
 }
 
 /** Whether a path is that of a service which a paused cluster still holds back. */
-export function isHeldPath(rules: readonly PartitionRule[], path: string): boolean {
+export function isHeldServicePath(rules: readonly PartitionRule[], path: string): boolean {
   const { releasedPaths } = indexOf(rules);
   return releasedPaths.size > 0 && path.startsWith(HELD_MARK) && !releasedPaths.has(path);
 }
 
-export function isHeld(rules: readonly PartitionRule[], service: string): boolean {
-  return indexOf(rules).releasedPaths.size > 0 && isHeldPath(rules, heldPathOf(service));
+export function isServiceHeld(rules: readonly PartitionRule[], service: string): boolean {
+  return (
+    indexOf(rules).releasedPaths.size > 0 && isHeldServicePath(rules, heldServicePathOf(service))
+  );
 }

@@ -4,18 +4,18 @@
  */
 import {
   BATCH_BYTES_MAX,
+  BATCH_NEEDS_LIST_MESSAGE,
   type CallFlow,
   divideList,
   ENCRYPTED_KINDS,
   encryptedKindOf,
   failureOf,
-  GROUP_RESULT,
+  GROUP_RESULT_TYPE,
   type InvocationId,
   type InvocationRequest,
   type InvocationResult,
   joinLists,
   NO_GROUP_OPTIONS,
-  NO_LIST_PROBLEM,
   PRIORITIES,
   packParts,
   UNREADABLE_COST,
@@ -24,16 +24,16 @@ import {
 } from "#core/model/index";
 import { acceptRequest } from "../accept-request.ts";
 import type { InvocationEnding } from "../completion.ts";
-import { ruledLevels } from "../flow-control/levels.ts";
-import { ownPaths } from "../flow-control/ticket-plan.ts";
-import { addUnits, countOf } from "../flow-control/units.ts";
+import { limitLevelsWithRules } from "../flow-control/levels.ts";
+import { scopeAndLimitPaths } from "../flow-control/ticket-plan.ts";
+import { addUnits, unitCountOf } from "../flow-control/units.ts";
 import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import { send, sendLater } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import { type Group, type GroupMember, SHARED_COMPLETION_ID } from "./group-row.ts";
 import { emptyGroup, shareResult } from "./runs.ts";
 
-export const NO_LIST_FAILURE = failureOf(400, NO_LIST_PROBLEM);
+export const BATCH_NEEDS_LIST_FAILURE = failureOf(400, BATCH_NEEDS_LIST_MESSAGE);
 const NO_REQUESTER = { sink: undefined, submission: undefined };
 
 /** Returns how full a batch of these calls would be, where 1 means full. */
@@ -56,9 +56,11 @@ export function splitBatchToFit(
 ): readonly GroupMember[][] {
   const rules = state.rules();
   // The calls of a batch have the same scope, limit key and limit.
-  const paths = hasWaitRule(state) ? ownPaths(rules, members[0]?.call as InvocationRequest) : [];
+  const paths = hasWaitRule(state)
+    ? scopeAndLimitPaths(rules, members[0]?.call as InvocationRequest)
+    : [];
   const amounts = paths
-    .flatMap((path) => ruledLevels(rules, path))
+    .flatMap((path) => limitLevelsWithRules(rules, path))
     .flatMap(({ limits }) => [...limits.rates, ...limits.budgets]);
   const batches: GroupMember[][] = [];
   let sum: Units = [];
@@ -66,7 +68,7 @@ export function splitBatchToFit(
     const cost = member.call?.flow?.cost ?? [];
     sum = addUnits(sum, cost);
     const last = batches.at(-1);
-    if (last !== undefined && amounts.every(({ unit, count }) => countOf(sum, unit) <= count)) {
+    if (last !== undefined && amounts.every(({ unit, count }) => unitCountOf(sum, unit) <= count)) {
       last.push(member);
     } else {
       batches.push([member]);
@@ -150,7 +152,12 @@ export function checkBatchResult({ state }: Turn, ending: InvocationEnding): Inv
 }
 
 /** Sends each call of a batch its part of the list that the handler has returned. */
-export function shareParts(turn: Turn, id: InvocationId, group: Group, value: Uint8Array): void {
+export function sendBatchResultParts(
+  turn: Turn,
+  id: InvocationId,
+  group: Group,
+  value: Uint8Array,
+): void {
   const { followers, parts } = group;
   const values = divide(value, parts);
   if (values === undefined) {
@@ -165,7 +172,7 @@ export function shareParts(turn: Turn, id: InvocationId, group: Group, value: Ui
       targetId,
       incarnation,
       completionId: SHARED_COMPLETION_ID,
-      notificationType: GROUP_RESULT,
+      notificationType: GROUP_RESULT_TYPE,
     };
     sendLater(turn, { kind: "complete", ...to, result, runId });
   }

@@ -1,9 +1,9 @@
 /** Handles calls that join or leave a group, in the group's coordinator partition. */
 import type { Turn } from "../turn.ts";
-import { shareParts } from "./batch.ts";
+import { sendBatchResultParts } from "./batch.ts";
 import type { GroupJoinRequest, GroupMember, GroupMessage } from "./group-row.ts";
-import { dropHeld } from "./record-order.ts";
-import { earlierRunId, emptyGroup, runNewest, runNext, shareResult } from "./runs.ts";
+import { dropHeldBackCall } from "./record-order.ts";
+import { earlierRunRowId, emptyGroup, runNewest, runNext, shareResult } from "./runs.ts";
 import { joinSingleton } from "./singleton.ts";
 import { joinWindow, removeGroupTimer } from "./window.ts";
 
@@ -25,10 +25,11 @@ export function leaveGroup(
   const { groups } = turn.state;
   const isOther = ({ id, ticket }: GroupMember) => id !== member.id || ticket !== member.ticket;
   const present = groups.get(targetId)?.runner;
-  const earlierId = (present === undefined || isOther(present)) && earlierRunId(targetId, member);
+  const earlierId =
+    (present === undefined || isOther(present)) && earlierRunRowId(targetId, member);
   const rowId = earlierId && groups.get(earlierId) !== undefined ? earlierId : targetId;
   const group = groups.get(rowId);
-  if (member.isRecord === true) dropHeld(turn, targetId, member);
+  if (member.isRecord === true) dropHeldBackCall(turn, targetId, member);
   if (group === undefined) return;
   const { runner, followers, waiting, parts } = group;
   if (runner === undefined || isOther(runner)) {
@@ -61,7 +62,8 @@ export function leaveGroup(
   }
   // A refused batch invocation is not retained, so its calls do not record its id.
   const run = { runner: hasRun || parts.length === 0 ? runner : undefined, followers };
-  if (result?.kind === "success" && parts.length > 0) shareParts(turn, rowId, group, result.value);
+  if (result?.kind === "success" && parts.length > 0)
+    sendBatchResultParts(turn, rowId, group, result.value);
   else if (result !== undefined) shareResult(turn, rowId, run, { result, hasRun });
   runNext(turn, rowId, group);
 }

@@ -4,7 +4,7 @@
  */
 import {
   type CallGroup,
-  GROUP_RESULT,
+  GROUP_RESULT_TYPE,
   type InvocationId,
   type InvocationRequest,
   type InvocationResult,
@@ -63,7 +63,7 @@ export interface Group {
    * The ordering state of each source of ingested records. Set only in a separate row that holds no
    * calls.
    */
-  readonly sources?: readonly SourceOrder[] | undefined;
+  readonly sources?: readonly SourceOrderState[] | undefined;
 }
 
 /** The calls of one object that wait in groups. */
@@ -123,7 +123,7 @@ export interface GroupJoinRequest {
  * The state with which a call group restores the order of one source's ingested records. See
  * `record-order.ts`.
  */
-export interface SourceOrder {
+export interface SourceOrderState {
   readonly name: string;
   /**
    * The start time of the newest chain of linked records. A sender begins a new chain whenever it
@@ -145,7 +145,8 @@ export interface SourceOrder {
 }
 
 /**
- * The messages between calls and their group. Results travel as `complete` messages; see `sinkOf`.
+ * The messages between calls and their group. Results travel as `complete` messages; see
+ * `groupMemberAsSink`.
  */
 export type GroupMessage =
   /** Tells the coordinator about a new call. */
@@ -176,7 +177,7 @@ export type GroupMessage =
       readonly priority?: number | undefined;
     };
 
-export type GroupOrder = Extract<GroupMessage, { readonly kind: "group-order" }>;
+export type GroupInstruction = Extract<GroupMessage, { readonly kind: "group-order" }>;
 
 /**
  * A pseudo completion id for a grouped call that gets the result of another call's run. The result
@@ -193,12 +194,12 @@ export const REFUSED_COMPLETION_ID = 1;
  * Represents a group member as a waiting caller, so that members get their results in pages like
  * other callers.
  */
-export function sinkOf(
+export function groupMemberAsSink(
   { id, ticket }: GroupMember,
   completionId: typeof SHARED_COMPLETION_ID | typeof REFUSED_COMPLETION_ID,
   runId?: InvocationId,
 ): InvocationSink {
-  const notificationType = GROUP_RESULT;
+  const notificationType = GROUP_RESULT_TYPE;
   return {
     kind: "invocation",
     invocationId: id,

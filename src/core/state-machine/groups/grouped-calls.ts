@@ -12,7 +12,7 @@ import {
 import { dropWaitingExpiry } from "../objects/expiry.ts";
 import type { Turn } from "../turn.ts";
 import type { Group, GroupMember, OpenGroup } from "./group-row.ts";
-import { earlierRunId, runNext } from "./runs.ts";
+import { earlierRunRowId, runNext } from "./runs.ts";
 import { closeWindow } from "./window.ts";
 
 /** If a key has more open groups than this, the oldest runs early. This bounds a record's work. */
@@ -32,7 +32,7 @@ export function countGroupedCall(turn: Turn, target: InvocationTarget): void {
  * Lists a call group in the row of its object key, so that later calls for that key do not overtake
  * it. Does nothing if no call waits in the group.
  */
-export function listGroup(turn: Turn, target: InvocationTarget, id: InvocationId): void {
+export function addOpenGroupToKey(turn: Turn, target: InvocationTarget, id: InvocationId): void {
   const { objects, groups } = turn.state;
   const instance = instanceOf(target);
   const { count = 0, open = [] } = objects.groupedCalls(instance) ?? {};
@@ -97,7 +97,7 @@ function startWaiting(turn: Turn, id: InvocationId): void {
     return;
   }
   if (group.runner !== undefined && group.followers.length > 0) {
-    groups.put(earlierRunId(id, group.runner), { ...group, waiting: [] });
+    groups.put(earlierRunRowId(id, group.runner), { ...group, waiting: [] });
   }
   for (let rest: Group | undefined = group; rest?.waiting.length; rest = groups.get(id)) {
     runNext(turn, id, rest);

@@ -19,17 +19,17 @@ import {
   KILLED,
 } from "#core/model/index";
 import { cancel } from "../commands/cancel-invocation.ts";
-import { completeRefused, completeUnstarted, completeWithShared } from "../completion.ts";
+import { completeRefused, completeUnstarted, completeWithGroupResult } from "../completion.ts";
 import { type AdmissionCandidate, admit } from "../flow-control/admission.ts";
 import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import { send, sendLater } from "../messages.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
 import type { Turn } from "../turn.ts";
 import { joinGroup } from "./coordinator.ts";
-import { type GroupMember, type GroupOrder, REFUSED_COMPLETION_ID } from "./group-row.ts";
+import { type GroupInstruction, type GroupMember, REFUSED_COMPLETION_ID } from "./group-row.ts";
 import {
+  addOpenGroupToKey,
   countGroupedCall,
-  listGroup,
   senderOf,
   startEarlierCalls,
   uncountGroupedCall,
@@ -95,7 +95,7 @@ function join(turn: Turn, candidate: AdmissionCandidate, given: CallGroup): void
     // Join immediately, so that the next call in this log record finds this call in the key's
     // group.
     joinGroup(turn, message);
-    listGroup(turn, metadata.target, group.id);
+    addOpenGroupToKey(turn, metadata.target, group.id);
   } else {
     send(turn, message);
   }
@@ -131,7 +131,7 @@ function callOf(turn: Turn, id: InvocationId, metadata: InvocationMetadata): Inv
  * Returns the metadata for a restart. A singleton's call stays in its group. A call of a debounce
  * or batch leaves its group, since the operator wants to run exactly this input.
  */
-export function forRestart(metadata: InvocationMetadata): InvocationMetadata {
+export function groupMetadataForRestart(metadata: InvocationMetadata): InvocationMetadata {
   const { flow } = metadata;
   if (flow?.group === undefined) return metadata;
   const isSingleton = flow.group.mode !== "debounce" && flow.group.mode !== "batch";
@@ -152,7 +152,7 @@ export function changeGroup<Call extends { readonly flow?: CallFlow | undefined 
  * Marks a call that a singleton sends to itself. The call may reach the group after its sender
  * ends.
  */
-export function markSequel(
+export function markSingletonSelfCall(
   { state }: Turn,
   request: InvocationRequest,
   sender: InvocationMetadata,
@@ -164,7 +164,7 @@ export function markSequel(
 }
 
 /** Runs or cancels a call, as its group has ordered. An order may arrive more than once. */
-export function applyGroupOrder(turn: Turn, message: GroupOrder): void {
+export function applyGroupInstruction(turn: Turn, message: GroupInstruction): void {
   const { targetId: id, ticket, homeId: groupId, order, priority } = message;
   const status = turn.state.invocations.get(id);
   if (status?.metadata.seat?.ticket !== ticket || status.kind === "completed") {
@@ -210,7 +210,7 @@ export function applyGroupResult(
     metadata: { ...changeGroup(status.metadata, { runId }), seat: undefined },
   };
   const result = message.result as InvocationResult;
-  if (completionId !== REFUSED_COMPLETION_ID) completeWithShared(turn, id, left, result);
+  if (completionId !== REFUSED_COMPLETION_ID) completeWithGroupResult(turn, id, left, result);
   else if (hasWaitRule(turn.state)) completeRefused(turn, id, left, result);
   else completeUnstarted(turn, id, left, result);
 }

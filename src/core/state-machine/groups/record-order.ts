@@ -10,14 +10,14 @@
 import {
   type InvocationId,
   type InvocationRequest,
-  RECORD_ORDER,
+  SOURCE_ORDER_LIMITS,
   type SourceRecordPosition,
 } from "#core/model/index";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import { joinGroup } from "./coordinator.ts";
-import type { Group, GroupJoinRequest, GroupMember, SourceOrder } from "./group-row.ts";
-import { emptyGroup, orderRowId, sendGroupOrder } from "./runs.ts";
+import type { Group, GroupJoinRequest, GroupMember, SourceOrderState } from "./group-row.ts";
+import { emptyGroup, sendGroupInstruction, sourceOrderRowId } from "./runs.ts";
 import { setGroupTimer } from "./window.ts";
 
 /**
@@ -25,8 +25,8 @@ import { setGroupTimer } from "./window.ts";
  * coordinator lets records join out of order.
  */
 const SOURCES_MAX = 1_024;
-const HELD_MAX = 2 * RECORD_ORDER.callsMax;
-const HELD_BYTES_MAX = 2 * RECORD_ORDER.bytesMax;
+const HELD_MAX = 2 * SOURCE_ORDER_LIMITS.callsMax;
+const HELD_BYTES_MAX = 2 * SOURCE_ORDER_LIMITS.bytesMax;
 const NEWEST_WINS: readonly string[] = ["debounce", "next", "replace"];
 const CANCEL = { order: "cancel" } as const;
 
@@ -49,14 +49,14 @@ export function joinInOrder(turn: Turn, message: GroupJoinRequest): void {
     joinGroup(turn, message);
     return;
   }
-  const rowId = orderRowId(message.targetId);
+  const rowId = sourceOrderRowId(message.targetId);
   const row = turn.state.groups.get(rowId);
-  if (row === undefined) setGroupTimer(turn, rowId, turn.nowMs + RECORD_ORDER.waitMs);
+  if (row === undefined) setGroupTimer(turn, rowId, turn.nowMs + SOURCE_ORDER_LIMITS.waitMs);
   const others = (row?.sources ?? []).filter(({ name }) => name !== position.source);
   const known = row?.sources?.find(({ name }) => name === position.source);
   const { chainMs = 0, held = [] } = known ?? {};
   const index = held.findLastIndex((each) => positionOf(each).offset <= position.offset) + 1;
-  const source: SourceOrder = {
+  const source: SourceOrderState = {
     name: position.source,
     chainMs: Math.max(chainMs, position.chainMs),
     last: position.chainMs > chainMs ? undefined : known?.last,
@@ -64,14 +64,14 @@ export function joinInOrder(turn: Turn, message: GroupJoinRequest): void {
     held: held.toSpliced(index, 0, { ...message, heldAtMs: turn.nowMs }),
   };
   const sources = [...others, advance(turn, source, isOverfull(others, source))];
-  if (sources.length > SOURCES_MAX) advance(turn, sources.shift() as SourceOrder, true);
+  if (sources.length > SOURCES_MAX) advance(turn, sources.shift() as SourceOrderState, true);
   turn.state.groups.put(rowId, { ...emptyGroup(message.service), sources });
 }
 
 /** Stops waiting for overdue records, and removes idle sources. */
-export function wakeRecordOrder(turn: Turn, rowId: InvocationId, row: Group): void {
+export function expireRecordOrderWaits(turn: Turn, rowId: InvocationId, row: Group): void {
   const sources = (row.sources ?? []).flatMap((source) => {
-    if (turn.nowMs < source.sinceMs + RECORD_ORDER.waitMs) return source;
+    if (turn.nowMs < source.sinceMs + SOURCE_ORDER_LIMITS.waitMs) return source;
     return source.held.length === 0 ? [] : advance(turn, source, true);
   });
   if (sources.length === 0) {
@@ -82,7 +82,7 @@ export function wakeRecordOrder(turn: Turn, rowId: InvocationId, row: Group): vo
   setGroupTimer(
     turn,
     rowId,
-    Math.min(...sources.map(({ sinceMs }) => sinceMs)) + RECORD_ORDER.waitMs,
+    Math.min(...sources.map(({ sinceMs }) => sinceMs)) + SOURCE_ORDER_LIMITS.waitMs,
   );
 }
 
@@ -90,8 +90,12 @@ export function wakeRecordOrder(turn: Turn, rowId: InvocationId, row: Group): vo
  * Handles a call that ended while it was held back for an earlier record. The call will not join
  * its group, but keeps its position so that later records can follow.
  */
-export function dropHeld(turn: Turn, groupId: InvocationId, { id, ticket }: GroupMember): void {
-  const rowId = orderRowId(groupId);
+export function dropHeldBackCall(
+  turn: Turn,
+  groupId: InvocationId,
+  { id, ticket }: GroupMember,
+): void {
+  const rowId = sourceOrderRowId(groupId);
   const row = turn.state.groups.get(rowId);
   const isOwn = ({ member }: GroupJoinRequest) => member.id === id && member.ticket === ticket;
   if (!row?.sources?.some(({ held }) => held.some(isOwn))) return;
@@ -105,7 +109,7 @@ export function dropHeld(turn: Turn, groupId: InvocationId, { id, ticket }: Grou
  * Lets the held calls join, up to the last one whose predecessor has joined. With `isForced`, all
  * of them join.
  */
-function advance(turn: Turn, source: SourceOrder, isForced: boolean): SourceOrder {
+function advance(turn: Turn, source: SourceOrderState, isForced: boolean): SourceOrderState {
   let { last } = source;
   let count = 0;
   for (const [index, message] of source.held.entries()) {
@@ -117,7 +121,8 @@ function advance(turn: Turn, source: SourceOrder, isForced: boolean): SourceOrde
   }
   for (const message of source.held.slice(0, count)) {
     if (message.isRepeat === true) continue;
-    if (isOutdated(message, source)) sendGroupOrder(turn, message.targetId, message.member, CANCEL);
+    if (isOutdated(message, source))
+      sendGroupInstruction(turn, message.targetId, message.member, CANCEL);
     else joinGroup(turn, message);
   }
   const held = source.held.slice(count);
@@ -130,13 +135,13 @@ function advance(turn: Turn, source: SourceOrder, isForced: boolean): SourceOrde
  * newest call wins. It must not replace the newer call. The send time is compared too, since two
  * producers with the same name may use any offsets.
  */
-function isOutdated(message: GroupJoinRequest, { last }: SourceOrder): boolean {
+function isOutdated(message: GroupJoinRequest, { last }: SourceOrderState): boolean {
   const { offset, sentMs } = positionOf(message);
   const isOlder = last !== undefined && offset < last.offset && sentMs <= last.sentMs;
   return isOlder && NEWEST_WINS.includes(message.group.mode);
 }
 
-function isOverfull(others: readonly SourceOrder[], source: SourceOrder): boolean {
+function isOverfull(others: readonly SourceOrderState[], source: SourceOrderState): boolean {
   let [count, bytes] = [0, 0];
   for (const { held } of [source, ...others]) {
     count += held.length;

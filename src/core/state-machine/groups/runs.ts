@@ -8,18 +8,18 @@ import {
   withUuid,
 } from "#core/model/index";
 import { hasWaitRule } from "../flow-control/wait-rule.ts";
-import { answer, send, sendLater } from "../messages.ts";
-import { answerAll } from "../sinks.ts";
+import { send, sendLater, sendResultToSink } from "../messages.ts";
+import { respondToAllSinks } from "../sinks.ts";
 import type { Turn } from "../turn.ts";
 import {
   type Group,
+  type GroupInstruction,
   type GroupMember,
-  type GroupOrder,
+  groupMemberAsSink,
   REFUSED_COMPLETION_ID,
   SHARED_COMPLETION_ID,
-  sinkOf,
 } from "./group-row.ts";
-import { applyGroupOrder } from "./member.ts";
+import { applyGroupInstruction } from "./member.ts";
 
 const encoder = new TextEncoder();
 
@@ -36,12 +36,12 @@ export function newRunId(turn: Turn, groupId: InvocationId): InvocationId {
  * Returns the id of the row that holds the calls waiting for a singleton's earlier run, once the
  * singleton has queued its next run.
  */
-export function earlierRunId(groupId: InvocationId, { id, ticket }: GroupMember): InvocationId {
+export function earlierRunRowId(groupId: InvocationId, { id, ticket }: GroupMember): InvocationId {
   return withUuid(groupId, sha256(encoder.encode(`earlier,${groupId},${id},${ticket}`)));
 }
 
 /** Returns the id of the row that restores the order of a call group's ingested records. */
-export function orderRowId(groupId: InvocationId): InvocationId {
+export function sourceOrderRowId(groupId: InvocationId): InvocationId {
   return withUuid(groupId, sha256(encoder.encode(`order,${groupId}`)));
 }
 
@@ -75,7 +75,7 @@ export function runNewest(
   });
   const highest = Math.min(...calls.map(priorityOf));
   const priority = highest < priorityOf(runner) ? highest : undefined;
-  sendGroupOrder(turn, groupId, runner, { order: "run", priority });
+  sendGroupInstruction(turn, groupId, runner, { order: "run", priority });
 }
 
 /**
@@ -95,14 +95,14 @@ function priorityOf({ priority = PRIORITIES.usual }: GroupMember): number {
  * Tells a group member to run or to cancel. If the group belongs to one object key, `run` is
  * applied immediately, so that no later call in this log record overtakes the member.
  */
-export function sendGroupOrder(
+export function sendGroupInstruction(
   turn: Turn,
   groupId: InvocationId,
   { id: targetId, ticket, isOfKey, isRecord }: GroupMember,
-  content: Pick<GroupOrder, "order" | "priority">,
+  content: Pick<GroupInstruction, "order" | "priority">,
 ): void {
   const message = { kind: "group-order", targetId, ticket, homeId: groupId, ...content } as const;
-  if (isOfKey === true && content.order === "run") applyGroupOrder(turn, message);
+  if (isOfKey === true && content.order === "run") applyGroupInstruction(turn, message);
   // Defer the cancellation: one log record may let thousands of ingested records join, each of
   // which cancels the one before.
   else if (isRecord === true && content.order === "cancel" && hasWaitRule(turn.state))
@@ -113,7 +113,7 @@ export function sendGroupOrder(
 /** Refuses a call that the group does not accept, which ends the call. */
 export function refuseMember(turn: Turn, member: GroupMember, failure: Failure): void {
   const result = { kind: "failure", failure } as const;
-  answer(turn, sinkOf(member, REFUSED_COMPLETION_ID), {
+  sendResultToSink(turn, groupMemberAsSink(member, REFUSED_COMPLETION_ID), {
     invocationId: member.id,
     target: undefined,
     result,
@@ -131,7 +131,7 @@ export function shareResult(
 ): void {
   const runId = hasWaitRule(turn.state) ? runner?.id : undefined;
   const sinks = followers.map((member) =>
-    sinkOf(member, hasRun ? SHARED_COMPLETION_ID : REFUSED_COMPLETION_ID, runId),
+    groupMemberAsSink(member, hasRun ? SHARED_COMPLETION_ID : REFUSED_COMPLETION_ID, runId),
   );
-  answerAll(turn, sinks, { invocationId: groupId, target: undefined, result });
+  respondToAllSinks(turn, sinks, { invocationId: groupId, target: undefined, result });
 }

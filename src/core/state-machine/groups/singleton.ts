@@ -3,7 +3,7 @@ import { failureOf, GROUP_CALLS_MAX, type InvocationId } from "#core/model/index
 import { hasWaitRule } from "../flow-control/wait-rule.ts";
 import type { Turn } from "../turn.ts";
 import type { Group, GroupJoinRequest, GroupMember } from "./group-row.ts";
-import { refuseMember, runNewest, sendGroupOrder } from "./runs.ts";
+import { refuseMember, runNewest, sendGroupInstruction } from "./runs.ts";
 
 const GROUP_FULL = failureOf(
   429,
@@ -36,16 +36,18 @@ export function joinSingleton(turn: Turn, known: Group, message: GroupJoinReques
   }
   let group = known;
   if (turn.nowMs >= orderedAtMs + REPEAT_AFTER_MS) {
-    sendGroupOrder(turn, groupId, runner, { order: "run" });
+    sendGroupInstruction(turn, groupId, runner, { order: "run" });
     group = { ...group, toldAtMs: turn.nowMs };
   }
   if (mode === "refuse" && member.isSequel !== true) {
     refuseMember(turn, member, failureOf(409, describeBusySingleton(runner.id)));
   } else if (mode === "replace") {
-    if (hasWaitRule(turn.state)) sendGroupOrder(turn, groupId, runner, { order: "replace" });
+    if (hasWaitRule(turn.state)) sendGroupInstruction(turn, groupId, runner, { order: "replace" });
     // A second cancel signal would interrupt the runner's compensations.
-    else if (known.isReplaced !== true) sendGroupOrder(turn, groupId, runner, { order: "cancel" });
-    for (const replaced of waiting) sendGroupOrder(turn, groupId, replaced, { order: "cancel" });
+    else if (known.isReplaced !== true)
+      sendGroupInstruction(turn, groupId, runner, { order: "cancel" });
+    for (const replaced of waiting)
+      sendGroupInstruction(turn, groupId, replaced, { order: "cancel" });
     group = { ...group, waiting: [member], isReplaced: true };
   } else if (member.isSequel === true) {
     if (waiting.length >= GROUP_CALLS_MAX) refuseMember(turn, member, GROUP_FULL);

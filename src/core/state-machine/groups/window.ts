@@ -4,16 +4,16 @@
 import { GROUP_CALLS_MAX, type InvocationId, TIME_MS_MAX } from "#core/model/index";
 import type { Timer } from "../command.ts";
 import type { Turn } from "../turn.ts";
-import { batchFillOf, NO_LIST_FAILURE, runBatch, splitBatchToFit } from "./batch.ts";
+import { BATCH_NEEDS_LIST_FAILURE, batchFillOf, runBatch, splitBatchToFit } from "./batch.ts";
 import type { Group, GroupJoinRequest, GroupMember } from "./group-row.ts";
-import { wakeRecordOrder } from "./record-order.ts";
+import { expireRecordOrderWaits } from "./record-order.ts";
 import { emptyGroup, newRunId, refuseMember, runNewest } from "./runs.ts";
 
 export function joinWindow(turn: Turn, known: Group, message: GroupJoinRequest): void {
   const { targetId: groupId, member, group: policy, handler } = message;
   const { mode, quietMs = Infinity, maxWaitMs = Infinity, itemsMax } = policy;
   if (mode === "batch" && member.call === undefined) {
-    refuseMember(turn, member, NO_LIST_FAILURE);
+    refuseMember(turn, member, BATCH_NEEDS_LIST_FAILURE);
     return;
   }
   const fill = (calls: readonly GroupMember[]) =>
@@ -54,7 +54,7 @@ export function wakeGroup(
   { groupId, timeMs }: Timer & { readonly kind: "group" },
 ): void {
   const group = turn.state.groups.get(groupId);
-  if (group?.sources !== undefined) wakeRecordOrder(turn, groupId, group);
+  if (group?.sources !== undefined) expireRecordOrderWaits(turn, groupId, group);
   if (group?.window?.wakeMs !== timeMs) return;
   const { window } = group;
   if (window.dueMs <= Math.max(timeMs, turn.nowMs)) {

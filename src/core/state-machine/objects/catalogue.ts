@@ -13,8 +13,8 @@ export interface ObjectRule {
   /** The handler that runs before an object expires. */
   readonly handler: string | undefined;
   /**
-   * The state fields to index, each as a state key and a path in its value, plus `KEY_SOURCE`.
-   * Empty if the service has no index.
+   * The state fields to index, each as a state key and a path in its value, plus
+   * `KEY_ORDER_INDEX_SOURCE`. Empty if the service has no index.
    */
   readonly sources: readonly string[];
   /** Unreadable state gets a distinct index value instead of `null`. See `fieldReader`. */
@@ -36,7 +36,7 @@ export interface CataloguedField {
  * A scan that indexes existing objects or queues them for expiry, after a service's index or expiry
  * settings have changed.
  */
-export interface CataloguePass {
+export interface CatalogueScan {
   /** Distinguishes this scan from earlier scans. */
   readonly number: number;
   /**
@@ -65,13 +65,13 @@ export interface CataloguedService
    */
   readonly epoch: number;
   readonly fields: readonly CataloguedField[];
-  readonly pass: CataloguePass | undefined;
+  readonly pass: CatalogueScan | undefined;
   /** The most recently started expiry handlers. Some may have ended. */
   readonly running: readonly InvocationId[];
 }
 
 /** The timestamps that are stored with an object to decide when it expires. */
-export interface ObjectTimes {
+export interface ObjectExpiryTimes {
   /** The time of the last write, or 0 if no write was tracked. */
   readonly writtenAtMs: number;
   /**
@@ -85,7 +85,7 @@ export interface ObjectTimes {
  * An entry of the expiry queue. It is due once the service's `expiresAfterMs` has passed since
  * `timeMs`.
  */
-export interface QueuedObject {
+export interface ExpiryQueueEntry {
   readonly timeMs: number;
   readonly instance: string;
 }
@@ -113,8 +113,8 @@ export interface CatalogueTables {
   removeEntry(entry: IndexEntry): void;
   removeField(field: number): void;
 
-  enqueue(service: string, queued: QueuedObject): void;
-  dequeue(service: string, queued: QueuedObject): void;
+  enqueue(service: string, queued: ExpiryQueueEntry): void;
+  dequeue(service: string, queued: ExpiryQueueEntry): void;
   removeQueue(service: string): void;
 }
 
@@ -136,12 +136,12 @@ export type CatalogueStep =
   | {
       readonly kind: "expire";
       readonly service: string;
-      readonly due: readonly DueObject[];
+      readonly due: readonly DueExpiryEntry[];
       /** The service's expiry handler, if it has one. */
       readonly callee: ExpiryCallee | undefined;
     };
 
-export interface DueObject extends QueuedObject {
+export interface DueExpiryEntry extends ExpiryQueueEntry {
   /**
    * A new id for the call of the expiry handler. Without an id, the object expires without a call.
    */
@@ -158,7 +158,7 @@ export interface ExpiryCallee {
 /** Returns when an idle object expires, or undefined if its service has no expiry. */
 export function expiresAtMs(
   { expiresAfterMs, sinceMs }: CataloguedService,
-  times: ObjectTimes | undefined,
+  times: ObjectExpiryTimes | undefined,
 ): number | undefined {
   return expiresAfterMs && Math.max(times?.writtenAtMs ?? 0, sinceMs) + expiresAfterMs;
 }

@@ -13,7 +13,7 @@ import { acceptRequest } from "../accept-request.ts";
 import { completeUnstarted } from "../completion.ts";
 import { hasRun } from "../flow-control/admission.ts";
 import { hasWaitRule } from "../flow-control/wait-rule.ts";
-import { noteChange } from "../note-change.ts";
+import { appendFeedChange } from "../note-change.ts";
 import { signalKey } from "../notification-head.ts";
 import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
@@ -23,7 +23,7 @@ import {
   type ExpiryCallee,
   expiresAtMs,
 } from "./catalogue.ts";
-import { afterChange, beforeChange, enqueueForExpiry } from "./state-changes.ts";
+import { afterStateChange, beforeStateChange, enqueueForExpiry } from "./state-changes.ts";
 
 /** The most expiry handlers that one partition runs concurrently for one service. */
 export const EXPIRY_HANDLERS_MAX = 8;
@@ -36,7 +36,7 @@ const RETRY_MS = { min: 1_000, max: 60 * 60_000 };
 const NO_INPUT = new Uint8Array(0);
 
 /** Returns the service's expiry handlers that have not ended. */
-export function runningHandlers(
+export function runningExpiryHandlers(
   { invocations }: Pick<PartitionState, "invocations">,
   { running }: CataloguedService,
 ): readonly InvocationId[] {
@@ -54,7 +54,7 @@ export function applyExpire(turn: Turn, step: CatalogueStep & { readonly kind: "
   const service = catalogue.services().get(name);
   const afterMs = service?.expiresAfterMs;
   if (service === undefined || afterMs === undefined || service.handler !== callee?.handler) return;
-  const running = [...runningHandlers(turn.state, service)];
+  const running = [...runningExpiryHandlers(turn.state, service)];
   for (const { timeMs, instance, callId, flow } of due) {
     const times = objects.times(instance);
     catalogue.dequeue(name, { timeMs, instance });
@@ -133,7 +133,11 @@ export function dropWaitingExpiry(turn: Turn, service: string, ownerId: Invocati
  * Returns whether an expiry handler succeeded without being cancelled. A cancelled handler may
  * catch the cancellation and return without having done its work.
  */
-export function hasDoneItsWork(turn: Turn, id: InvocationId, result: InvocationResult): boolean {
+export function succeededWithoutCancel(
+  turn: Turn,
+  id: InvocationId,
+  result: InvocationResult,
+): boolean {
   if (result.kind !== "success") return false;
   return !turn.state.journals.index(id).notifications.has(signalKey(CANCEL_SIGNAL));
 }
@@ -165,12 +169,12 @@ export function finishExpiry(
 }
 
 function expire(turn: Turn, service: string, instance: string): void {
-  const object = beforeChange(turn, service, instance);
+  const object = beforeStateChange(turn, service, instance);
   if (object === undefined || !turn.state.objects.hasState(instance)) return;
   turn.state.objects.clearState(instance);
-  afterChange(turn, object);
+  afterStateChange(turn, object);
   turn.state.objects.release(instance);
   const change = { kind: "clear-all", instance, cause: "expiry", invocationId: undefined } as const;
-  noteChange(turn, service, change);
+  appendFeedChange(turn, service, change);
   turn.effects.push({ kind: "object-expired", service });
 }

@@ -34,7 +34,7 @@ function follows(service: CataloguedService | undefined, rule: ObjectRule): bool
   );
 }
 
-export function followRules(turn: Turn): void {
+export function applyObjectRules(turn: Turn): void {
   for (const rule of findUnappliedRules(turn.state)) {
     const before = turn.state.catalogue.services().get(rule.service);
     if (before?.expiresAfterMs !== rule.expiresAfterMs || before?.handler !== rule.handler) {
@@ -85,7 +85,7 @@ function follow({ state, nowMs }: Turn, rule: ObjectRule): CataloguedService | u
  * Indexes one page of a scan of existing objects, and queues them for expiry if needed. Objects
  * that are created or changed during the scan are handled when they are written.
  */
-export function applyCataloguePass(
+export function applyCatalogueScan(
   turn: Turn,
   step: CatalogueStep & { readonly kind: "pass" },
 ): void {

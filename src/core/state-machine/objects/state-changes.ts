@@ -1,7 +1,7 @@
 /** Updates an object's index entries and write time in the same record that changes its state. */
-import { fieldReader, stateNameOf } from "#core/model/services/object-settings";
+import { indexFieldReader, stateNameOf } from "#core/model/services/object-settings";
 import type { Turn } from "../turn.ts";
-import type { CataloguedService, IndexedValues, ObjectTimes } from "./catalogue.ts";
+import type { CataloguedService, IndexedValues, ObjectExpiryTimes } from "./catalogue.ts";
 
 /** An object of a service that has an expiry or an index. */
 export interface CataloguedObject {
@@ -12,13 +12,14 @@ export interface CataloguedObject {
    * The object's expiry timestamps from before the change of state. The store deletes them together
    * with the object's last state value.
    */
-  readonly times: ObjectTimes | undefined;
+  readonly times: ObjectExpiryTimes | undefined;
 }
 
 /**
- * Call this before changing an object's state. If it returns an object, pass that to `afterChange`.
+ * Call this before changing an object's state. If it returns an object, pass that to
+ * `afterStateChange`.
  */
-export function beforeChange(
+export function beforeStateChange(
   turn: Turn,
   name: string,
   instance: string,
@@ -36,7 +37,7 @@ export function beforeChange(
  *
  * @param changed the name whose value was set or cleared; undefined if any may have changed
  */
-export function afterChange(turn: Turn, object: CataloguedObject, changed?: string): void {
+export function afterStateChange(turn: Turn, object: CataloguedObject, changed?: string): void {
   const { name, service, instance, times } = object;
   const { catalogue, objects } = turn.state;
   const hasState = objects.hasState(instance);
@@ -59,7 +60,7 @@ export function afterChange(turn: Turn, object: CataloguedObject, changed?: stri
 export function enqueueForExpiry(
   turn: Turn,
   { name, instance }: CataloguedObject,
-  times: ObjectTimes,
+  times: ObjectExpiryTimes,
 ): void {
   turn.state.objects.setTimes(instance, times);
   turn.state.catalogue.enqueue(name, { timeMs: times.queuedAtMs, instance });
@@ -83,7 +84,7 @@ export function indexObject(
   const { catalogue, objects } = turn.state;
   const { service, instance } = object;
   const before = catalogue.values(service.epoch, instance);
-  const read = fieldReader(
+  const read = indexFieldReader(
     (name) => objects.stateValue(instance, name),
     service.marksUnreadable === true,
   );

@@ -7,17 +7,17 @@ import {
   type StreamRefusal,
   type StreamWrite,
 } from "#core/model/index";
-import { endWriter, writerEnded } from "./drafts.ts";
+import { endWriter, writerEndedRefusal } from "./drafts.ts";
 import {
   appendChunk,
-  changeHead,
-  closed,
+  changeStreamHead,
   findExceededBound,
-  refusal,
   type StreamEdit,
-  success,
+  streamClosedRefusal,
+  streamRefusal,
+  streamSuccess,
 } from "./stream-edit.ts";
-import type { AppendOrder, StreamHead } from "./stream-rows.ts";
+import type { AppendDedupState, StreamHead } from "./stream-rows.ts";
 
 type Append = StreamWrite & { readonly kind: "append" };
 
@@ -25,14 +25,14 @@ export function append(edit: StreamEdit, write: Append, bounds: StreamBounds): S
   const { head } = edit;
   const { messages, producer, closes } = write;
   const draft = write.draft === undefined ? undefined : head.writer?.draft;
-  if (write.draft !== draft?.id) return writerEnded(head);
-  const known: AppendOrder = draft ?? head;
+  if (write.draft !== draft?.id) return writerEndedRefusal(head);
+  const known: AppendDedupState = draft ?? head;
   const last = producer && known.producers.find(({ id }) => id === producer.id);
   const late = producer && last && outcomeOfLateAppend(head, producer, last);
   if (late !== undefined) return late;
   if (head.isClosed) {
     const isRepeated = messages === undefined && producer === undefined;
-    return isRepeated ? success(head, false) : closed(head);
+    return isRepeated ? streamSuccess(head, false) : streamClosedRefusal(head);
   }
   const problem =
     findConflict(head, known, write) ??
@@ -47,22 +47,22 @@ export function append(edit: StreamEdit, write: Append, bounds: StreamBounds): S
       ? known.producers
       : [...known.producers.filter((each) => each !== last), producer];
   if (draft === undefined || head.writer === undefined) {
-    changeHead(edit, { order, producers, retentionMs: bounds.retentionMs });
+    changeStreamHead(edit, { order, producers, retentionMs: bounds.retentionMs });
     if (closes) closeStream(edit);
   } else {
     const from = draft.from ?? (messages && head.end);
     const count = draft.count + (messages?.count ?? 0);
     const written = { id: draft.id, from, count, order, producers };
-    changeHead(edit, { writer: { ...head.writer, draft: written } });
+    changeStreamHead(edit, { writer: { ...head.writer, draft: written } });
   }
-  return { ...success(edit.head, true), sequence: producer?.sequence };
+  return { ...streamSuccess(edit.head, true), sequence: producer?.sequence };
 }
 
 /** Closes a stream. An open writer ends as if its invocation had ended. */
 export function closeStream(edit: StreamEdit): void {
   if (edit.head.isClosed) return;
   endWriter(edit);
-  changeHead(edit, { isClosed: true, owner: undefined, touchedAtMs: edit.turn.nowMs });
+  changeStreamHead(edit, { isClosed: true, owner: undefined, touchedAtMs: edit.turn.nowMs });
 }
 
 /**
@@ -76,33 +76,41 @@ function outcomeOfLateAppend(
 ): StreamOutcome | undefined {
   if (epoch < last.epoch) {
     const rest = `has appends of this producer with the epoch ${last.epoch}`;
-    return { ...refusal("STREAM_PRODUCER_FENCED", head, rest), expected: last.epoch };
+    return { ...streamRefusal("STREAM_PRODUCER_FENCED", head, rest), expected: last.epoch };
   }
   if (epoch > last.epoch || sequence > last.sequence) return undefined;
-  return { ...success(head, false), sequence: last.sequence };
+  return { ...streamSuccess(head, false), sequence: last.sequence };
 }
 
 function findConflict(
   head: StreamHead,
-  known: AppendOrder,
+  known: AppendDedupState,
   { messages, contentType, order }: Append,
 ): StreamRefusal | undefined {
   if (messages !== undefined && mediaTypeOf(contentType) !== mediaTypeOf(head.contentType)) {
     return contentTypeConflict(head);
   }
   if (order === undefined || known.order === undefined || order > known.order) return undefined;
-  return refusal("STREAM_CONFLICT", head, "has an append with the same or a later Stream-Seq");
+  return streamRefusal(
+    "STREAM_CONFLICT",
+    head,
+    "has an append with the same or a later Stream-Seq",
+  );
 }
 
 export function contentTypeConflict(head: StreamHead): StreamRefusal {
-  return refusal("STREAM_CONFLICT", head, `has the content type ${mediaTypeOf(head.contentType)}`);
+  return streamRefusal(
+    "STREAM_CONFLICT",
+    head,
+    `has the content type ${mediaTypeOf(head.contentType)}`,
+  );
 }
 
 interface Producing {
   readonly producer: StreamProducer;
   /** The producer's previous append. */
   readonly last: StreamProducer | undefined;
-  readonly known: AppendOrder;
+  readonly known: AppendDedupState;
 }
 
 function findProducerProblem(
@@ -112,13 +120,13 @@ function findProducerProblem(
 ): StreamRefusal | undefined {
   if (last === undefined && known.producers.length >= producersMax) {
     const bound = `${producersMax} producers (streams.max-producers)`;
-    return refusal("STREAM_FULL", head, `can have at most ${bound}`);
+    return streamRefusal("STREAM_FULL", head, `can have at most ${bound}`);
   }
   const expected = last?.epoch === producer.epoch ? last.sequence + 1 : 0;
   if (producer.sequence === expected) return undefined;
   if (last !== undefined && expected === 0) {
-    return refusal("INVALID_ARGUMENT", head, "takes a new epoch only with Producer-Seq 0");
+    return streamRefusal("INVALID_ARGUMENT", head, "takes a new epoch only with Producer-Seq 0");
   }
   const rest = `expects Producer-Seq ${expected} from this producer`;
-  return { ...refusal("STREAM_PRODUCER_GAP", head, rest), expected };
+  return { ...streamRefusal("STREAM_PRODUCER_GAP", head, rest), expected };
 }

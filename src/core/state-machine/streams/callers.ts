@@ -20,7 +20,7 @@ import type { Turn } from "../turn.ts";
 const ATTACHED_STREAMS_MAX = 1_000;
 
 /** Applies a call of `stet.streams` or `stet.links`. */
-export function applyBuiltIn(
+export function applyBuiltInCall(
   turn: Turn,
   issuer: CommandIssuer,
   { request, calleeId, invocationIdCompletionId, completionId }: JournalCommandOf<"built-in">,
@@ -121,7 +121,7 @@ function attachedStreamsAfter(
 }
 
 /** Notifies an invocation's attached streams that it has ended. */
-export function leaveStreams(turn: Turn, { id, metadata }: Calling): void {
+export function detachFromStreams(turn: Turn, { id, metadata }: Calling): void {
   const caller = { invocationId: id, incarnation: metadata.incarnation };
   for (const targetId of new Set(metadata.streams?.map((stream) => stream.id))) {
     send(turn, { kind: "leave-stream", targetId, caller });

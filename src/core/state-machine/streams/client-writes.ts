@@ -1,6 +1,6 @@
 /** Applies the writes that clients have sent over HTTP. */
 import {
-  type AddressedWrite,
+  type AddressedStreamWrite,
   JSON_STREAM_TYPE,
   mediaTypeOf,
   type StreamBounds,
@@ -15,13 +15,13 @@ import { beginDraft } from "./drafts.ts";
 import { findStream, finishEdit, removeStream } from "./lifetime.ts";
 import {
   appendChunk,
-  changeHead,
+  changeStreamHead,
   findExceededBound,
-  newHead,
-  notFound,
-  refusal,
+  newStreamHead,
   type StreamEdit,
-  success,
+  streamNotFoundRefusal,
+  streamRefusal,
+  streamSuccess,
 } from "./stream-edit.ts";
 import type { StreamHead } from "./stream-rows.ts";
 
@@ -56,13 +56,17 @@ export function applyWriteStreams(turn: Turn, command: CommandOf<"write-streams"
   reply(turn, requestId, { kind: "streams-written", outcomes });
 }
 
-function applyWrite(turn: Turn, addressed: AddressedWrite, bounds: StreamBounds): StreamOutcome {
+function applyWrite(
+  turn: Turn,
+  addressed: AddressedStreamWrite,
+  bounds: StreamBounds,
+): StreamOutcome {
   const { id, address, write } = addressed;
   if (write.kind === "refuse") return { ...write, kind: "refused" };
   const edit = findStream(turn, id);
   if (edit === undefined) {
     const creates = write.kind === "create" || write.kind === "ensure";
-    return creates ? create(turn, { id, address, write }, bounds) : notFound(address);
+    return creates ? create(turn, { id, address, write }, bounds) : streamNotFoundRefusal(address);
   }
   const before = edit.head;
   if (write.kind === "delete") removeStream(edit);
@@ -80,36 +84,40 @@ function applyToStream(edit: StreamEdit, write: StreamWrite, bounds: StreamBound
     case "create":
       return compareSettings(edit.head, write);
     case "touch":
-      changeHead(edit, { touchedAtMs: edit.turn.nowMs });
-      return success(edit.head, false);
+      changeStreamHead(edit, { touchedAtMs: edit.turn.nowMs });
+      return streamSuccess(edit.head, false);
     default:
-      return success(edit.head, false);
+      return streamSuccess(edit.head, false);
   }
 }
 
-function create(turn: Turn, { id, address, write }: AddressedWrite, bounds: StreamBounds) {
+function create(turn: Turn, { id, address, write }: AddressedStreamWrite, bounds: StreamBounds) {
   const settings = write.kind === "create" ? write : undefined;
   const contentType = settings?.contentType ?? JSON_STREAM_TYPE;
-  const head = newHead(turn, address, { contentType, retentionMs: bounds.retentionMs });
+  const head = newStreamHead(turn, address, { contentType, retentionMs: bounds.retentionMs });
   const edit: StreamEdit = { turn, id, head };
   if (settings !== undefined) {
     const { messages, ttlMs, expiresAtMs, closes } = settings;
     const problem = messages && findExceededBound(head, messages, bounds);
     if (problem !== undefined) return problem;
-    changeHead(edit, { ttlMs, expiresAtMs });
+    changeStreamHead(edit, { ttlMs, expiresAtMs });
     if (messages !== undefined) appendChunk(edit, messages);
     if (closes) closeStream(edit);
   }
   finishEdit(edit);
-  return success(edit.head, true);
+  return streamSuccess(edit.head, true);
 }
 
 function compareSettings(head: StreamHead, write: Create): StreamOutcome {
   if (mediaTypeOf(write.contentType) !== mediaTypeOf(head.contentType))
     return contentTypeConflict(head);
   if (write.ttlMs !== head.ttlMs || write.expiresAtMs !== head.expiresAtMs) {
-    return refusal("STREAM_CONFLICT", head, "exists with another expiry");
+    return streamRefusal("STREAM_CONFLICT", head, "exists with another expiry");
   }
-  if (write.closes === head.isClosed) return success(head, false);
-  return refusal("STREAM_CONFLICT", head, `exists, and is ${head.isClosed ? "closed" : "open"}`);
+  if (write.closes === head.isClosed) return streamSuccess(head, false);
+  return streamRefusal(
+    "STREAM_CONFLICT",
+    head,
+    `exists, and is ${head.isClosed ? "closed" : "open"}`,
+  );
 }

@@ -9,12 +9,12 @@
 import type { StreamCall, StreamOutcome, StreamRefusal, StreamWrite } from "#core/model/index";
 import {
   appendChunk,
-  changeHead,
-  closed,
-  nextHash,
-  refusal,
+  changeStreamHead,
+  nextOffsetHash,
   type StreamEdit,
-  success,
+  streamClosedRefusal,
+  streamRefusal,
+  streamSuccess,
 } from "./stream-edit.ts";
 import {
   isSameCaller,
@@ -42,16 +42,16 @@ export function openWriter(
   { writer: id, reset, keeps }: StreamCall & { readonly kind: "open" },
 ): StreamOutcome {
   const { head } = edit;
-  if (head.isClosed) return closed(head);
+  if (head.isClosed) return streamClosedRefusal(head);
   if (head.writer !== undefined) {
     const rest = `has an open writer of the invocation ${head.writer.caller.invocationId}`;
-    return refusal("STREAM_WRITER_OPEN", head, rest);
+    return streamRefusal("STREAM_WRITER_OPEN", head, rest);
   }
   const problem = findTooManyDiscarded(head);
   if (problem !== undefined) return problem;
   const writer = { id, caller, reset, keeps, openedAt: head.end.position, draft: undefined };
-  changeHead(edit, { writer, touchedAtMs: edit.turn.nowMs });
-  return success(head, true);
+  changeStreamHead(edit, { writer, touchedAtMs: edit.turn.nowMs });
+  return streamSuccess(head, true);
 }
 
 export function beginDraft(
@@ -59,26 +59,26 @@ export function beginDraft(
   { writer: writerId }: StreamWrite & { readonly kind: "begin" },
 ): StreamOutcome {
   const { writer, pastDrafts } = edit.head;
-  if (writer?.id !== writerId) return writerEnded(edit.head);
+  if (writer?.id !== writerId) return writerEndedRefusal(edit.head);
   const problem = findTooManyDiscarded(edit.head);
   if (problem !== undefined) return problem;
   // Use a hash as the draft's id, so that after a restore a new draft cannot reuse an id that a
   // journal has recorded.
-  const id = `${nextHash(Number(writer.draft?.id ?? pastDrafts.at(-1)?.id ?? 0), edit.turn)}`;
+  const id = `${nextOffsetHash(Number(writer.draft?.id ?? pastDrafts.at(-1)?.id ?? 0), edit.turn)}`;
   endDraft(edit, false);
   const draft = { id, from: undefined, count: 0, producers: [], order: undefined };
-  changeHead(edit, { writer: { ...writer, draft } });
-  return { ...success(edit.head, true), draft: id };
+  changeStreamHead(edit, { writer: { ...writer, draft } });
+  return { ...streamSuccess(edit.head, true), draft: id };
 }
 
-export function writerEnded(head: StreamHead): StreamRefusal {
+export function writerEndedRefusal(head: StreamHead): StreamRefusal {
   const rest = "has another draft by now, or its writer has ended";
-  return refusal("STREAM_WRITER_ENDED", head, rest);
+  return streamRefusal("STREAM_WRITER_ENDED", head, rest);
 }
 
 function findTooManyDiscarded(head: StreamHead): StreamRefusal | undefined {
   if (head.discarded.length < DISCARDED_MAX) return undefined;
-  return refusal("STREAM_FULL", head, `can have at most ${DISCARDED_MAX} discarded drafts`);
+  return streamRefusal("STREAM_FULL", head, `can have at most ${DISCARDED_MAX} discarded drafts`);
 }
 
 /** Commits the named draft, so that readers keep its messages even if another draft is open. */
@@ -90,8 +90,8 @@ export function commitDraft(
   const { head } = edit;
   const { writer } = head;
   if (writer === undefined || !isSameCaller(writer.caller, caller)) {
-    if (head.isClosed) return closed(head);
-    return refusal("STREAM_DRAFT_LOST", head, "has no open writer of this invocation");
+    if (head.isClosed) return streamClosedRefusal(head);
+    return streamRefusal("STREAM_DRAFT_LOST", head, "has no open writer of this invocation");
   }
   const past = head.pastDrafts.find((draft) => draft.id === id);
   const named = writer.draft?.id === id ? writer.draft : past;
@@ -103,9 +103,9 @@ export function commitDraft(
   }
   // The writer ends even if the commit fails, so that the handler can open a new writer.
   endWriter(edit, problem === undefined && past === undefined);
-  if (problem !== undefined) return refusal("STREAM_DRAFT_LOST", head, problem);
+  if (problem !== undefined) return streamRefusal("STREAM_DRAFT_LOST", head, problem);
   if (past?.isKept === false) appendAgain(edit, past);
-  return success(edit.head, true);
+  return streamSuccess(edit.head, true);
 }
 
 /**
@@ -117,7 +117,7 @@ export function commitDraft(
 export function endWriter(edit: StreamEdit, keepsDraft = edit.head.writer?.keeps): void {
   if (keepsDraft === undefined) return;
   endDraft(edit, keepsDraft);
-  changeHead(edit, { writer: undefined, touchedAtMs: edit.turn.nowMs });
+  changeStreamHead(edit, { writer: undefined, touchedAtMs: edit.turn.nowMs });
 }
 
 function endDraft(edit: StreamEdit, isKept: boolean): void {
@@ -125,7 +125,7 @@ function endDraft(edit: StreamEdit, isKept: boolean): void {
   if (writer?.draft === undefined) return;
   const { id, from = end, count } = writer.draft;
   const past = { id, from: from.position, to: end.position, count, isKept };
-  changeHead(edit, { pastDrafts: [...pastDrafts.slice(1 - PAST_DRAFTS_MAX), past] });
+  changeStreamHead(edit, { pastDrafts: [...pastDrafts.slice(1 - PAST_DRAFTS_MAX), past] });
   if (!isKept) discard(edit, writer.draft, writer.reset);
 }
 
@@ -145,7 +145,7 @@ function discard(edit: StreamEdit, { from, count }: OpenDraft, reset: Uint8Array
     last?.to.position === from.position
       ? [...discarded.slice(0, -1), { from: last.from, to }]
       : [...discarded, { from: from.position, to }];
-  changeHead(edit, { discarded: ranges });
+  changeStreamHead(edit, { discarded: ranges });
   for (const chunk of others) if (chunk.isDraft !== true) appendChunk(edit, chunk);
 }
 
@@ -154,7 +154,7 @@ function appendAgain(edit: StreamEdit, draft: PastDraft): void {
     if (chunk.isDraft === true) appendChunk(edit, chunk);
   }
   const others = edit.head.pastDrafts.filter(({ id }) => id !== draft.id);
-  changeHead(edit, { pastDrafts: [...others, { ...draft, isKept: true }] });
+  changeStreamHead(edit, { pastDrafts: [...others, { ...draft, isKept: true }] });
 }
 
 function chunksBetween({ turn, id }: StreamEdit, from: number, to: number): readonly StreamChunk[] {

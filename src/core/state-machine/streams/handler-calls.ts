@@ -14,9 +14,16 @@ import type { Turn } from "../turn.ts";
 import { append, closeStream, contentTypeConflict } from "./append.ts";
 import { commitDraft, endWriter, openWriter } from "./drafts.ts";
 import { findStream, finishEdit, removeStream } from "./lifetime.ts";
-import { changeHead, newHead, notFound, refusal, type StreamEdit, success } from "./stream-edit.ts";
+import {
+  changeStreamHead,
+  newStreamHead,
+  type StreamEdit,
+  streamNotFoundRefusal,
+  streamRefusal,
+  streamSuccess,
+} from "./stream-edit.ts";
 import { isSameCaller, type StreamCaller } from "./stream-rows.ts";
-import { failedWith, readForHandler, respondToCaller } from "./waiting-reads.ts";
+import { readForHandler, refusalToFailure, respondToCaller } from "./waiting-reads.ts";
 
 /** The outbox messages to the stream `targetId`. */
 export type StreamMessage =
@@ -95,12 +102,12 @@ function applyCall(
     return NO_RESULT;
   }
   const continues = action.kind === "commit" || (action.kind === "read" && action.from?.position);
-  if (found === undefined && continues) return failedWith(notFound(address));
+  if (found === undefined && continues) return refusalToFailure(streamNotFoundRefusal(address));
   const settings = { contentType: JSON_STREAM_TYPE, retentionMs: bounds.retentionMs };
-  const edit = found ?? { turn, id, head: newHead(turn, address, settings) };
+  const edit = found ?? { turn, id, head: newStreamHead(turn, address, settings) };
   const needsJson = action.kind === "read" || action.kind === "open";
   if (needsJson && !isJsonStream(edit.head.contentType))
-    return failedWith(contentTypeConflict(edit.head));
+    return refusalToFailure(contentTypeConflict(edit.head));
 
   let result: InvocationResult | undefined;
   if (action.kind !== "read") result = resultOf(act(edit, { action, caller, bounds }), request);
@@ -143,7 +150,7 @@ function act(edit: StreamEdit, { action, caller, bounds }: Act): StreamOutcome {
       break;
     default:
   }
-  return success(edit.head, true);
+  return streamSuccess(edit.head, true);
 }
 
 function configure(
@@ -154,17 +161,18 @@ function configure(
   const { head } = edit;
   if (closesWithCaller && head.owner !== undefined && !isSameCaller(head.owner, caller)) {
     const rest = `already closes with the invocation ${head.owner.invocationId}`;
-    return refusal("STREAM_CONFLICT", head, rest);
+    return streamRefusal("STREAM_CONFLICT", head, rest);
   }
-  if (closesWithCaller && !head.isClosed) changeHead(edit, { owner: caller });
-  if (ttlMs !== undefined || expiresAtMs !== undefined) changeHead(edit, { ttlMs, expiresAtMs });
-  if (keptBytes !== undefined) changeHead(edit, { keptBytes });
-  changeHead(edit, { touchedAtMs: edit.turn.nowMs });
-  return success(edit.head, true);
+  if (closesWithCaller && !head.isClosed) changeStreamHead(edit, { owner: caller });
+  if (ttlMs !== undefined || expiresAtMs !== undefined)
+    changeStreamHead(edit, { ttlMs, expiresAtMs });
+  if (keptBytes !== undefined) changeStreamHead(edit, { keptBytes });
+  changeStreamHead(edit, { touchedAtMs: edit.turn.nowMs });
+  return streamSuccess(edit.head, true);
 }
 
 function resultOf(outcome: StreamOutcome, request: StreamRequest): InvocationResult {
-  if (outcome.kind === "refused") return failedWith(outcome);
+  if (outcome.kind === "refused") return refusalToFailure(outcome);
   const text = `{"offset":"${formatOffset(outcome.end)}","closed":${outcome.isClosed}}`;
   return { kind: "success", value: request.answer ?? encoder.encode(text) };
 }

@@ -2,9 +2,20 @@
 import type { InvocationId } from "#core/model/index";
 import type { Timer } from "../command.ts";
 import type { Turn } from "../turn.ts";
-import { changeHead, notFound, removeTimer, type StreamEdit, storeStream } from "./stream-edit.ts";
+import {
+  changeStreamHead,
+  removeTimer,
+  type StreamEdit,
+  storeStream,
+  streamNotFoundRefusal,
+} from "./stream-edit.ts";
 import { expiryOf, isExpired } from "./stream-rows.ts";
-import { endOldWaits, failedWith, respondToCaller, wakeWaiting } from "./waiting-reads.ts";
+import {
+  endOldWaitingReads,
+  refusalToFailure,
+  respondToCaller,
+  wakeWaitingReads,
+} from "./waiting-reads.ts";
 
 /**
  * Loads a stream for editing. If it has expired before its timer fired, removes it and returns
@@ -23,13 +34,14 @@ export function findStream(turn: Turn, id: InvocationId): StreamEdit | undefined
  * Completes an edit: responds to the handlers that wait for new messages, and stores the stream.
  */
 export function finishEdit(edit: StreamEdit): void {
-  wakeWaiting(edit);
+  wakeWaitingReads(edit);
   storeStream(edit);
 }
 
 export function removeStream(edit: StreamEdit): void {
   const { turn, id, head } = edit;
-  for (const each of head.waiting) respondToCaller(turn, each, failedWith(notFound(head)));
+  for (const each of head.waiting)
+    respondToCaller(turn, each, refusalToFailure(streamNotFoundRefusal(head)));
   removeTimer(edit);
   turn.state.streams.removeChunks(id, head.start.position, head.end.position);
   turn.state.streams.putHead(id, undefined);
@@ -44,9 +56,9 @@ export function fireStreamTimer(turn: Turn, timer: Timer & { readonly kind: "str
   if (edit?.head.timerMs !== timer.timeMs) return;
   if (expiryOf(edit.head) <= turn.nowMs) {
     // The stream's retention has passed, but invocations still use it, so extend its life.
-    endOldWaits(edit, turn.nowMs);
-    changeHead(edit, { touchedAtMs: turn.nowMs });
+    endOldWaitingReads(edit, turn.nowMs);
+    changeStreamHead(edit, { touchedAtMs: turn.nowMs });
   }
-  changeHead(edit, { timerMs: 0 });
+  changeStreamHead(edit, { timerMs: 0 });
   storeStream(edit);
 }

@@ -2,7 +2,7 @@
  * Reads the page of a stream that follows an offset. Clients and handlers read by the same rules.
  */
 import type { StreamOffset, StreamRefusal } from "#core/model/index";
-import { refusal } from "./stream-edit.ts";
+import { streamRefusal } from "./stream-edit.ts";
 import type { ChunkRange, StreamChunk, StreamHead } from "./stream-rows.ts";
 
 /**
@@ -43,7 +43,7 @@ export function readPage(
   const { position, hash } = typeof request.from === "string" ? named[request.from] : request.from;
   const from = { position, hash };
   if (position < head.start.position) {
-    return refusal("STREAM_OFFSET_GONE", head, "has been trimmed beyond this offset");
+    return streamRefusal("STREAM_OFFSET_GONE", head, "has been trimmed beyond this offset");
   }
   if (position > head.end.position) return unknownOffsetRefusal(head);
   const skip = (at: StreamOffset) => (view === "committed" ? skipDiscarded(head, at) : at);
@@ -83,5 +83,5 @@ function skipDiscarded({ discarded }: StreamHead, at: StreamOffset): StreamOffse
 
 export function unknownOffsetRefusal(head: StreamHead): StreamRefusal {
   const cause = "it was created again, or restored to an earlier time";
-  return refusal("STREAM_OFFSET_GONE", head, `never had this offset: ${cause}`);
+  return streamRefusal("STREAM_OFFSET_GONE", head, `never had this offset: ${cause}`);
 }

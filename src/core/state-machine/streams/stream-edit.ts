@@ -29,7 +29,7 @@ export interface StreamEdit {
 const TRIM_POINTS_PER_SIZE = 16;
 const FIRST_POSITION: StreamPosition = { ...FIRST_OFFSET, bytes: 0, count: 0 };
 
-export function newHead(
+export function newStreamHead(
   { logIndex, nowMs }: Turn,
   { scope, name }: StreamAddress,
   { contentType, retentionMs }: Pick<StreamHead, "contentType" | "retentionMs">,
@@ -60,7 +60,7 @@ export function newHead(
   };
 }
 
-export function changeHead(edit: StreamEdit, changes: Partial<StreamHead>): void {
+export function changeStreamHead(edit: StreamEdit, changes: Partial<StreamHead>): void {
   edit.head = { ...edit.head, ...changes };
 }
 
@@ -71,7 +71,7 @@ export function appendChunk(
 ): void {
   const { turn, id, head } = edit;
   const { position, hash: before, bytes, count } = head.end;
-  const after = nextHash(before, turn);
+  const after = nextOffsetHash(before, turn);
   const { data, isDraft, drop } = content;
   const chunk = { data, count: content.count, before, after, isDraft, drop };
   turn.state.streams.addChunk(id, position, chunk);
@@ -92,7 +92,7 @@ export function appendChunk(
  * time and index, so it differs if the stream was recreated or restored. It has 52 bits, and
  * reveals nothing about the messages.
  */
-export function nextHash(hash: number, { nowMs, logIndex }: Turn): number {
+export function nextOffsetHash(hash: number, { nowMs, logIndex }: Turn): number {
   const high = mix(Math.floor(hash / 2 ** 32), mix(hash >>> 0, logIndex));
   const low = mix(hash >>> 0, mix(high, nowMs));
   return (mix(high, low) >>> 12) * 2 ** 32 + low;
@@ -120,14 +120,14 @@ export function findExceededBound(
   const bytes = head.end.bytes + data.length;
   if (bytes - head.start.bytes > bounds.bytesMax) {
     const bound = `${bounds.bytesMax} bytes (streams.max-stream-size)`;
-    return refusal("STREAM_FULL", head, `can have at most ${bound}`);
+    return streamRefusal("STREAM_FULL", head, `can have at most ${bound}`);
   }
   const from = head.writer?.draft?.from;
   if (from === undefined) return undefined;
   const isLong = head.end.position - from.position >= DRAFT_APPENDS_MAX;
   if (!isLong && bytes - from.bytes <= DRAFT_BYTES_MAX) return undefined;
   const bound = `${DRAFT_APPENDS_MAX} appends and ${DRAFT_BYTES_MAX} bytes`;
-  return refusal("STREAM_FULL", head, `takes at most ${bound} while one draft is open`);
+  return streamRefusal("STREAM_FULL", head, `takes at most ${bound} while one draft is open`);
 }
 
 /**
@@ -144,7 +144,7 @@ export function storeStream(edit: StreamEdit): void {
     const timer = { kind: "stream", timeMs: Math.max(1, timeMs), streamId: id } as const;
     turn.state.timers.add(timer);
     turn.effects.push({ kind: "set-timer", timer });
-    changeHead(edit, { timerMs: timer.timeMs });
+    changeStreamHead(edit, { timerMs: timer.timeMs });
   }
   turn.state.streams.putHead(id, edit.head);
 }
@@ -162,14 +162,14 @@ function trimFront(edit: StreamEdit): void {
   );
   if (start === undefined) return;
   edit.turn.state.streams.removeChunks(edit.id, edit.head.start.position, start.position);
-  changeHead(edit, {
+  changeStreamHead(edit, {
     start,
     cuts: cuts.filter(({ position }) => position > start.position),
     discarded: discarded.filter(({ to }) => to.position > start.position),
   });
 }
 
-export function success({ end, isClosed }: StreamHead, isNew: boolean): StreamSuccess {
+export function streamSuccess({ end, isClosed }: StreamHead, isNew: boolean): StreamSuccess {
   return { kind: "done", isNew, end: { position: end.position, hash: end.hash }, isClosed };
 }
 
@@ -178,14 +178,21 @@ export function success({ end, isClosed }: StreamHead, isNew: boolean): StreamSu
  *
  * @param rest continues a sentence that begins with the name of the stream
  */
-export function refusal(code: ErrorCode, address: StreamAddress, rest: string): StreamRefusal {
+export function streamRefusal(
+  code: ErrorCode,
+  address: StreamAddress,
+  rest: string,
+): StreamRefusal {
   return { kind: "refused", code, message: `The stream ${formatStreamAddress(address)} ${rest}` };
 }
 
-export function notFound(address: StreamAddress): StreamRefusal {
-  return refusal("STREAM_NOT_FOUND", address, "does not exist");
+export function streamNotFoundRefusal(address: StreamAddress): StreamRefusal {
+  return streamRefusal("STREAM_NOT_FOUND", address, "does not exist");
 }
 
-export function closed(head: StreamHead): StreamRefusal {
-  return { ...refusal("STREAM_CLOSED", head, "is closed"), end: success(head, false).end };
+export function streamClosedRefusal(head: StreamHead): StreamRefusal {
+  return {
+    ...streamRefusal("STREAM_CLOSED", head, "is closed"),
+    end: streamSuccess(head, false).end,
+  };
 }

@@ -42,14 +42,14 @@ export interface StreamCaller {
  * The state that detects duplicate and late appends. A stream and each of its drafts have their
  * own.
  */
-export interface AppendOrder {
+export interface AppendDedupState {
   /** The last append of each producer. */
   readonly producers: readonly StreamProducer[];
   /** The last value of the `Stream-Seq` header, with which clients order their appends. */
   readonly order: string | undefined;
 }
 
-export interface OpenDraft extends AppendOrder {
+export interface OpenDraft extends AppendDedupState {
   readonly id: string;
   /** The position before the draft's first message, or undefined while it has no message. */
   readonly from: StreamPosition | undefined;
@@ -97,7 +97,7 @@ export interface WaitingRead extends StreamCaller {
 }
 
 /** Everything about a stream but its messages. */
-export interface StreamHead extends StreamAddress, StreamExpiry, AppendOrder {
+export interface StreamHead extends StreamAddress, StreamExpiry, AppendDedupState {
   readonly contentType: string;
   /**
    * The log index of the stream's creation, which distinguishes it from earlier streams with its
@@ -129,7 +129,7 @@ export interface StreamHead extends StreamAddress, StreamExpiry, AppendOrder {
 }
 
 /** The last batch of stream writes that one node process has sent, kept to recognise a retry. */
-export interface StreamSender {
+export interface SenderLastBatch {
   readonly number: number;
   readonly timeMs: number;
   readonly outcomes: readonly StreamOutcome[];
@@ -157,8 +157,8 @@ export interface StreamTables {
   addChunk(id: InvocationId, position: number, chunk: StreamChunk): void;
   /** Removes the oldest appends. `from` must be the start of the stream. */
   removeChunks(id: InvocationId, from: number, to: number): void;
-  senders(): ReadonlyMap<string, StreamSender>;
-  putSender(name: string, sender: StreamSender | undefined): void;
+  senders(): ReadonlyMap<string, SenderLastBatch>;
+  putSender(name: string, sender: SenderLastBatch | undefined): void;
 }
 
 /** A read of a stream with a TTL is recorded at most once in this fraction of the TTL. */
@@ -189,7 +189,7 @@ export function isExpired(head: StreamHead, nowMs: number): boolean {
 }
 
 /** Returns whether a read has to be recorded, to extend the stream's TTL. */
-export function needsTouch(
+export function needsTtlRefresh(
   { ttlMs, touchedAtMs }: Pick<StreamHead, "ttlMs" | "touchedAtMs">,
   nowMs: number,
 ): boolean {

@@ -15,8 +15,8 @@ import {
 import { send, sendLater } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import { type ChunkPage, readPage } from "./read-page.ts";
-import { changeHead, refusal, type StreamEdit } from "./stream-edit.ts";
-import { needsTouch, type StreamCaller, type WaitingRead } from "./stream-rows.ts";
+import { changeStreamHead, type StreamEdit, streamRefusal } from "./stream-edit.ts";
+import { needsTtlRefresh, type StreamCaller, type WaitingRead } from "./stream-rows.ts";
 
 /**
  * Size limits for the page of messages that a handler reads, since the page is stored in its
@@ -45,21 +45,23 @@ export function readForHandler(
 ): InvocationResult | undefined {
   const { nowMs } = edit.turn;
   const page = pageAfter(edit, from ?? "start");
-  if (page.kind === "refused") return failedWith(page);
-  if (needsTouch(edit.head, nowMs)) changeHead(edit, { touchedAtMs: nowMs });
+  if (page.kind === "refused") return refusalToFailure(page);
+  if (needsTtlRefresh(edit.head, nowMs)) changeStreamHead(edit, { touchedAtMs: nowMs });
   if (page.chunks.length > 0 || page.isAtEnd) return resultOf(page);
-  if (edit.head.waiting.length >= WAITING_MAX) endOldWaits(edit, nowMs - WAIT_MS_MIN);
+  if (edit.head.waiting.length >= WAITING_MAX) endOldWaitingReads(edit, nowMs - WAIT_MS_MIN);
   const { head } = edit;
   if (head.waiting.length >= WAITING_MAX) {
     const rest = `can have at most ${WAITING_MAX} handlers that wait for it`;
-    return failedWith(refusal("TOO_MANY_REQUESTS", head, rest));
+    return refusalToFailure(streamRefusal("TOO_MANY_REQUESTS", head, rest));
   }
-  changeHead(edit, { waiting: [...head.waiting, { ...caller, from: page.next, sinceMs: nowMs }] });
+  changeStreamHead(edit, {
+    waiting: [...head.waiting, { ...caller, from: page.next, sinceMs: nowMs }],
+  });
   return undefined;
 }
 
 /** Responds to the waiting handlers for which the stream has new messages, or has ended. */
-export function wakeWaiting(edit: StreamEdit): void {
+export function wakeWaitingReads(edit: StreamEdit): void {
   const { turn, id, head } = edit;
   if (head.waiting.length === 0) return;
   const limit = head.writer?.draft?.from ?? head.end;
@@ -72,12 +74,12 @@ export function wakeWaiting(edit: StreamEdit): void {
     if (page.kind === "page" && page.chunks.length === 0 && !page.isAtEnd) {
       return { ...each, from: page.next };
     }
-    const result = page.kind === "page" ? resultOf(page) : failedWith(page);
+    const result = page.kind === "page" ? resultOf(page) : refusalToFailure(page);
     if (result.kind === "success") bytes += result.value.length;
     respondToCaller(turn, each, result);
     return [];
   });
-  changeHead(edit, { waiting });
+  changeStreamHead(edit, { waiting });
   if (bytes > ANSWERED_BYTES_MAX) sendLater(turn, { kind: "wake-stream", targetId: id });
 }
 
@@ -86,12 +88,12 @@ export function wakeWaiting(edit: StreamEdit): void {
  * notified when a waiting invocation ends, so this clears such reads. Invocations that still run
  * read again.
  */
-export function endOldWaits(edit: StreamEdit, sinceMs: number): void {
+export function endOldWaitingReads(edit: StreamEdit, sinceMs: number): void {
   const isOld = (each: WaitingRead) => each.sinceMs <= sinceMs;
   for (const each of edit.head.waiting.filter(isOld)) {
     respondToCaller(edit.turn, each, resultOf({ chunks: [], next: each.from, isAtEnd: false }));
   }
-  changeHead(edit, { waiting: edit.head.waiting.filter((each) => !isOld(each)) });
+  changeStreamHead(edit, { waiting: edit.head.waiting.filter((each) => !isOld(each)) });
 }
 
 function pageAfter({ turn, id, head }: StreamEdit, from: StreamOffset | "start") {
@@ -114,7 +116,7 @@ function resultOf(page: Pick<ChunkPage, "chunks" | "next" | "isAtEnd">): Invocat
   return { kind: "success", value };
 }
 
-export function failedWith({ code, message }: StreamRefusal): InvocationResult {
+export function refusalToFailure({ code, message }: StreamRefusal): InvocationResult {
   return { kind: "failure", failure: failureOf(ERRORS[code].status, message) };
 }
 

@@ -8,8 +8,8 @@ import {
 } from "#core/model/index";
 import { encodeCommandAck, encodeFrames, encodeRunAck } from "#core/service-protocol/index";
 import type { Attempt, AttemptAction, AttemptInputEvent } from "./attempt.ts";
-import { causeOf } from "./failure-cause.ts";
-import { advanceHead } from "./head.ts";
+import { attemptFailureOf } from "./failure-cause.ts";
+import { advanceOnResponseHead } from "./head.ts";
 import { advanceCommand, advanceMessage } from "./message.ts";
 import { fail, halfClose, NO_ACTIONS } from "./transitions.ts";
 
@@ -21,21 +21,23 @@ export function advanceAttempt(
   if (attempt.phase === "over") return NO_ACTIONS;
   switch (event.kind) {
     case "head":
-      return advanceHead(attempt, event);
+      return advanceOnResponseHead(attempt, event);
     case "message":
       return advanceMessage(attempt, event.frame);
     case "looked-up":
       return advanceCommand(attempt, event.frame, event.resolved);
     case "end-of-stream":
-      return fail(attempt, causeOf("RT0007", "unknown"));
+      return fail(attempt, attemptFailureOf("RT0007", "unknown"));
     case "stream-failed":
-      return fail(attempt, causeOf("RT0010", event.message));
+      return fail(attempt, attemptFailureOf("RT0010", event.message));
     case "inactivity-timeout":
       return halfClose(attempt);
     case "abort-timeout":
       return abort(attempt);
     case "out-of-memory":
-      return fail(attempt, causeOf("RT0001", "the invoker is out of memory"), { isReset: true });
+      return fail(attempt, attemptFailureOf("RT0001", "the invoker is out of memory"), {
+        isReset: true,
+      });
     case "notification":
       // A cancellation ends whatever the handler was waiting for.
       if (isCancellation(event.entry)) attempt.awaitingOn = undefined;
@@ -77,5 +79,5 @@ function write(attempt: Attempt, encode: () => readonly Uint8Array[]): readonly 
 function abort(attempt: Attempt): readonly AttemptAction[] {
   const timeout = formatDuration(Math.floor(attempt.context.abortTimeoutMs));
   const message = `the invocation stream was closed after the 'abort timeout' (${timeout}) fired.`;
-  return fail(attempt, causeOf("RT0001", message), { isReset: true });
+  return fail(attempt, attemptFailureOf("RT0001", message), { isReset: true });
 }

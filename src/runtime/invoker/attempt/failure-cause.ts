@@ -18,16 +18,16 @@ export interface RelatedCommand {
 }
 
 /** A failure without a related command. */
-export function causeOf(
+export function attemptFailureOf(
   documentedCode: string | undefined,
   message: string,
   code: number = INTERNAL,
 ): AttemptFailure {
-  return causeOfFailure(failureOf(code, message), documentedCode);
+  return toAttemptFailure(failureOf(code, message), documentedCode);
 }
 
 /** A failure that the deployment described itself. */
-export function causeOfFailure(
+export function toAttemptFailure(
   failure: Failure,
   documentedCode: string | undefined,
 ): AttemptFailure {
@@ -40,7 +40,7 @@ export function causeOfFailure(
   };
 }
 
-export function causeOfCommand(
+export function commandFailureOf(
   documentedCode: string,
   message: string,
   command: RelatedCommand,
@@ -68,5 +68,5 @@ function readName(body: Uint8Array): string | undefined {
 
 /** Returns the failure for a protocol violation by the deployment. */
 export function protocolViolation(message: string): AttemptFailure {
-  return causeOf("RT0012", message);
+  return attemptFailureOf("RT0012", message);
 }

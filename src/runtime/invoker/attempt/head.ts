@@ -1,32 +1,38 @@
 import { invocationContentType } from "#core/service-protocol/index";
 import type { Attempt, AttemptAction, AttemptInputEvent } from "./attempt.ts";
-import { causeOf, protocolViolation } from "./failure-cause.ts";
+import { attemptFailureOf, protocolViolation } from "./failure-cause.ts";
 import { fail, NO_ACTIONS } from "./transitions.ts";
 
 type Head = Extract<AttemptInputEvent, { readonly kind: "head" }>;
 
 /** Checks status and content type of the response. */
-export function advanceHead(attempt: Attempt, head: Head): readonly AttemptAction[] {
+export function advanceOnResponseHead(attempt: Attempt, head: Head): readonly AttemptAction[] {
   attempt.hasHead = true;
   const { status, contentType } = head;
   if (status >= 200 && status < 300) return checkContentType(attempt, contentType);
   switch (status) {
     case 413:
-      return fail(attempt, causeOf("RT0019", "service replied with content too large (413)"));
+      return fail(
+        attempt,
+        attemptFailureOf("RT0019", "service replied with content too large (413)"),
+      );
     case 415:
-      return fail(attempt, causeOf("RT0015", refusedVersion(attempt), 415));
+      return fail(attempt, attemptFailureOf("RT0015", refusedVersion(attempt), 415));
     case 429:
     case 503:
       return fail(
         attempt,
-        causeOf("RT0023", `service is rate limited, it replied with ${status}`),
+        attemptFailureOf("RT0023", `service is rate limited, it replied with ${status}`),
         {
           retryDelayMs: head.retryAfterMs,
         },
       );
     case 502:
     case 504:
-      return fail(attempt, causeOf("RT0010", `service is temporarily unavailable: ${status}`));
+      return fail(
+        attempt,
+        attemptFailureOf("RT0010", `service is temporarily unavailable: ${status}`),
+      );
     default:
       return fail(attempt, protocolViolation(`unexpected http status code: ${status}`));
   }

@@ -21,12 +21,12 @@ import {
 } from "#core/service-protocol/index";
 import type { Attempt, AttemptAction, CommandRefusal, ResolvedCommand } from "./attempt.ts";
 import {
-  causeOf,
-  causeOfCommand,
+  attemptFailureOf,
+  commandFailureOf,
   protocolViolation,
   type RelatedCommand,
 } from "./failure-cause.ts";
-import { noteStep } from "./own-steps.ts";
+import { addUnfinishedStep } from "./own-steps.ts";
 import { findFailedPrecondition } from "./precondition.ts";
 import { advanceEnd, advanceErrorMessage, advanceSuspension } from "./terminal-message.ts";
 import { fail, NO_ACTIONS } from "./transitions.ts";
@@ -43,7 +43,7 @@ export function advanceMessage(
   if (frame.kind === "oversize") {
     const size = `message of ${frame.bodyBytes} bytes`;
     const message = `${size} is larger than the limit of ${attempt.context.bodyBytesMax} bytes`;
-    return fail(attempt, causeOf("RT0003", message), RESET);
+    return fail(attempt, attemptFailureOf("RT0003", message), RESET);
   }
   if (!attempt.hasHead) {
     return fail(attempt, protocolViolation("received a message before the response head"), RESET);
@@ -135,7 +135,7 @@ export function advanceCommand(
   const { type, body } = frame;
   if (type === COMMAND_TYPES.run) {
     attempt.unfinishedSteps ??= new Map();
-    noteStep(attempt.unfinishedSteps, { index: attempt.commandCount, type, body });
+    addUnfinishedStep(attempt.unfinishedSteps, { index: attempt.commandCount, type, body });
   }
   attempt.commandCount++;
   if (type === COMMAND_TYPES.output) attempt.hasOutput = true;
@@ -186,11 +186,11 @@ function refuse(attempt: Attempt, frame: Frame, refusal: CommandRefusal): readon
   const location = `Command: ${name} (command index ${related.index})`;
   const cause =
     refusal.kind === "precondition"
-      ? causeOfCommand(
+      ? commandFailureOf(
           refusal.documentedCode,
           `cannot process command ${location} because of a failed precondition: ${refusal.reason}`,
           related,
         )
-      : causeOfCommand("RT0012", `cannot decode entry: ${location}: ${refusal.reason}`, related);
+      : commandFailureOf("RT0012", `cannot decode entry: ${location}: ${refusal.reason}`, related);
   return fail(attempt, cause, RESET);
 }

@@ -15,7 +15,7 @@ import {
 import type { RelatedCommand } from "./failure-cause.ts";
 
 /** Commands of unfinished steps by completion id. */
-export type OwnSteps = ReadonlyMap<number, RelatedCommand>;
+export type UnfinishedSteps = ReadonlyMap<number, RelatedCommand>;
 
 /** Finds the unfinished steps of a journal; undefined if there are none. */
 export function findUnfinishedSteps(
@@ -30,7 +30,7 @@ export function findUnfinishedSteps(
   const steps = new Map<number, RelatedCommand>();
   let index = 0;
   for (const { type, body } of entries) {
-    if (type === COMMAND_TYPES.run) noteStep(steps, { index, type, body });
+    if (type === COMMAND_TYPES.run) addUnfinishedStep(steps, { index, type, body });
     if (!isNotificationType(type)) index++;
     if (type !== NOTIFICATION_TYPES.run) continue;
     const { id } = peekNotification(body);
@@ -39,11 +39,17 @@ export function findUnfinishedSteps(
   return steps;
 }
 
-export function noteStep(steps: Map<number, RelatedCommand>, command: RelatedCommand): void {
+export function addUnfinishedStep(
+  steps: Map<number, RelatedCommand>,
+  command: RelatedCommand,
+): void {
   for (const id of completionIdsOfCommand(command.type, command.body)) steps.set(id, command);
 }
 
-export function findAwaitedStep(future: Future, steps: OwnSteps): RelatedCommand | undefined {
+export function findAwaitedStep(
+  future: Future,
+  steps: UnfinishedSteps,
+): RelatedCommand | undefined {
   const id = future.completions.find((completionId) => steps.has(completionId));
   if (id !== undefined) return steps.get(id);
   for (const child of future.nested) {
@@ -61,7 +67,7 @@ export function findAwaitedStep(future: Future, steps: OwnSteps): RelatedCommand
  * `awakeable`. If both are needed, the step runs once the other part is complete.
  * @returns undefined if only the cancellation signal remains
  */
-export function awaitedOfOthers(future: Future, steps: OwnSteps): Future | undefined {
+export function futureWithoutOwnSteps(future: Future, steps: UnfinishedSteps): Future | undefined {
   const { rest } = withoutSteps(future, steps);
   return hasOthers(rest) ? rest : undefined;
 }
@@ -75,7 +81,7 @@ interface Remainder {
   readonly isGiven: boolean;
 }
 
-function withoutSteps(future: Future, steps: OwnSteps): Remainder {
+function withoutSteps(future: Future, steps: UnfinishedSteps): Remainder {
   const { combinator, signals, namedSignals } = future;
   const needsAll = combinator === "all-completed" || combinator === "all-succeeded-or-first-failed";
   const children = future.nested.map((child) => withoutSteps(child, steps));

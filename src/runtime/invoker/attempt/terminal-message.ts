@@ -13,8 +13,13 @@ import {
   type ErrorMessage,
 } from "#core/service-protocol/index";
 import type { Attempt, AttemptAction } from "./attempt.ts";
-import { causeOf, causeOfCommand, causeOfFailure, protocolViolation } from "./failure-cause.ts";
-import { awaitedOfOthers, findAwaitedStep } from "./own-steps.ts";
+import {
+  attemptFailureOf,
+  commandFailureOf,
+  protocolViolation,
+  toAttemptFailure,
+} from "./failure-cause.ts";
+import { findAwaitedStep, futureWithoutOwnSteps } from "./own-steps.ts";
 import { fail, finish } from "./transitions.ts";
 
 const TREE_VERSION_MIN = 7;
@@ -40,7 +45,7 @@ export function advanceSuspension(attempt: Attempt, body: Uint8Array): readonly 
       return fail(attempt, protocolViolation(suspension.reason));
     case "too-deep": {
       const message = `maximum awaited future depth limit of ${futureDepthMax} has been reached.`;
-      return finish(attempt, { kind: "paused", cause: causeOf("RT0025", message) });
+      return finish(attempt, { kind: "paused", cause: attemptFailureOf("RT0025", message) });
     }
   }
 }
@@ -53,12 +58,12 @@ function suspend(attempt: Attempt, awaited: Future): readonly AttemptAction[] {
   if (steps === undefined || step === undefined) {
     return finish(attempt, { kind: "suspended", future: awaited, recordEvent });
   }
-  const future = awaitedOfOthers(awaited, steps);
+  const future = futureWithoutOwnSteps(awaited, steps);
   if (future !== undefined) return finish(attempt, { kind: "suspended", future, recordEvent });
   const message =
     "the handler suspended on the result of a step that it has announced and not finished: " +
     "only another attempt can bring it";
-  return fail(attempt, causeOfCommand("RT0012", message, step));
+  return fail(attempt, commandFailureOf("RT0012", message, step));
 }
 
 /** Ends the invocation; its result is the last Output of the journal. */
@@ -95,7 +100,7 @@ function causeOfErrorMessage(error: ErrorMessage): AttemptFailure {
   };
   const { relatedCommandIndex, relatedCommandName, relatedCommandType } = error;
   return {
-    ...causeOfFailure(failure, documentedCodeOf(error.code)),
+    ...toAttemptFailure(failure, documentedCodeOf(error.code)),
     relatedCommandIndex,
     relatedCommandName,
     relatedCommandType:

@@ -14,7 +14,7 @@ import {
   type TransportStats,
 } from "../transport/transport.ts";
 import { DialInExchange } from "./exchange.ts";
-import { partMessage, REQUEST_BYTES_MAX } from "./part.ts";
+import { dialInPartCodec, REQUEST_BYTES_MAX } from "./part.ts";
 import { ResponsePieces } from "./pieces.ts";
 import { RequestDispatcher } from "./request-dispatcher.ts";
 import { isHeartbeat, ResponsePartReader } from "./response-part-reader.ts";
@@ -113,7 +113,7 @@ export class DialIns {
     const pieces = this.#pieces.get(stream);
     if (pieces === undefined) return;
     const isRead = pieces.add(number, parts);
-    yield partMessage.encode({});
+    yield dialInPartCodec.encode({});
     await isRead;
   }
 
@@ -174,7 +174,7 @@ async function* carryOver(
   };
   signal.addEventListener("abort", lose, { once: true });
   takeAnswers(answers, exchange, pieces).catch(lose);
-  for await (const part of exchange.outgoing()) yield partMessage.encode(part);
+  for await (const part of exchange.outgoing()) yield dialInPartCodec.encode(part);
 }
 
 function describeLoss(receivedBytes: number): string {
@@ -196,7 +196,7 @@ async function takeAnswers(
       exchange.echoBeat();
       continue;
     }
-    const part = partMessage.decode(next.value);
+    const part = dialInPartCodec.decode(next.value);
     if (part.piece === undefined) await exchange.receive(part);
     else await takePiece(pieces.read(part.piece), exchange);
   }
@@ -210,7 +210,7 @@ async function takePiece(
   exchange: DialInExchange,
 ): Promise<void> {
   for await (const bytes of parts) {
-    const { data, isEnd } = partMessage.decode(bytes);
+    const { data, isEnd } = dialInPartCodec.decode(bytes);
     if (isEnd === true) return;
     if (data !== undefined) await exchange.receive({ data });
   }

@@ -1,5 +1,5 @@
 /** The list of cluster nodes that a node sends to handlers that dial in. */
-import { messageOf } from "#core/messages/message";
+import { protoCodecOf } from "#core/messages/message";
 
 export interface KnownNode {
   readonly nodeId: number;
@@ -16,4 +16,4 @@ export interface KnownNodes {
   readonly nodes: readonly KnownNode[];
 }
 
-export const knownNodesMessage = messageOf<KnownNodes>("stet.deployment.v1.Nodes");
+export const knownNodesMessage = protoCodecOf<KnownNodes>("stet.deployment.v1.Nodes");

@@ -1,7 +1,7 @@
 /**
  * The messages between a node and dialled-in handlers, which carry one request and its response.
  */
-import { messageOf } from "#core/messages/message";
+import { protoCodecOf } from "#core/messages/message";
 
 interface Header {
   readonly name: string;
@@ -38,7 +38,7 @@ export interface DialInPart {
   readonly piece?: number;
 }
 
-export const partMessage = messageOf<DialInPart>("stet.deployment.v1.Part");
+export const dialInPartCodec = protoCodecOf<DialInPart>("stet.deployment.v1.Part");
 
 /** Converts name-value pairs to the headers of a `DialInHead`. */
 export function toHeaders(pairs: Iterable<readonly [string, string]>): Header[] {

@@ -18,8 +18,8 @@ import {
   isSupportedVersion,
   type ProtocolVersion,
 } from "#core/service-protocol/index";
-import { readUsed } from "#runtime/calls/call-flow";
-import { unreadableReporter } from "#runtime/calls/handler-cache";
+import { readUsedUnits } from "#runtime/calls/call-flow";
+import { templateFailureReporter } from "#runtime/calls/handler-cache";
 import type {
   HandlerOptions,
   ResolvedDeployment,
@@ -27,7 +27,7 @@ import type {
   SchemaView,
 } from "#runtime/schema/index";
 import type { AttemptContext, ResolveCommand } from "../attempt/attempt.ts";
-import { causeOf } from "../attempt/failure-cause.ts";
+import { attemptFailureOf } from "../attempt/failure-cause.ts";
 import type { AttemptInput, EagerState } from "../invoker-contract.ts";
 import type { InvokerLimits } from "../resource-limits.ts";
 import type { ReleaseAssignment } from "./release-trial.ts";
@@ -75,7 +75,7 @@ export function planAttempt(
   const id = chosenId ?? latest?.deploymentId;
   const deployment = id === undefined ? undefined : schema.deployment(id);
   if (handler === undefined || deployment === undefined) {
-    const cause = causeOf("RT0011", describeMissing(input, schema));
+    const cause = attemptFailureOf("RT0011", describeMissing(input, schema));
     return { ok: false, cause, retryPolicy: latest?.options.retryPolicy };
   }
   const { options } = handler;
@@ -87,7 +87,7 @@ export function planAttempt(
   const used =
     template &&
     ((result: Uint8Array) =>
-      readUsed(template, resultsOf(input, result), unreadableReporter(view, handler)));
+      readUsedUnits(template, resultsOf(input, result), templateFailureReporter(view, handler)));
   // Always use the scope rule of the attempt's own deployment. Until it is pinned, a handler that a
   // gradual release adds also gets the old deployment's rule, and its streams must not change scope
   // when that ends.
@@ -137,7 +137,7 @@ function versionOf(
   if (pinned === undefined) {
     return (
       chooseVersion({ min, max }, versionMax) ??
-      causeOf(
+      attemptFailureOf(
         "RT0013",
         `the deployment '${id}' supports the service protocol versions [${min}, ${max}], ` +
           `which do not include a version that this server speaks (up to ${versionMax})`,
@@ -145,7 +145,7 @@ function versionOf(
     );
   }
   if (isSupportedVersion(pinned) && pinned >= min && pinned <= max) return pinned;
-  return causeOf(
+  return attemptFailureOf(
     "RT0014",
     `cannot resume the invocation: it runs on service protocol version ${pinned}, ` +
       `the deployment '${id}' supports [${min}, ${max}]`,

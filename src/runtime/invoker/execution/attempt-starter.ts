@@ -2,7 +2,7 @@ import { errorMessage } from "#base/error-message";
 import { PROTOCOL_VERSION_MAX } from "#core/service-protocol/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import { createAttempt, type ResolveCommand } from "../attempt/attempt.ts";
-import { causeOf } from "../attempt/failure-cause.ts";
+import { attemptFailureOf } from "../attempt/failure-cause.ts";
 import { findUnfinishedSteps } from "../attempt/own-steps.ts";
 import type { AttemptInput, EagerState } from "../invoker-contract.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
@@ -20,7 +20,7 @@ import {
 } from "./attempt-plan.ts";
 import { type AttemptOwner, AttemptStream, type StreamEnvironment } from "./attempt-stream.ts";
 import type { DeploymentCalls } from "./deployment-call.ts";
-import { assignReleaseSide, mayLackRelease } from "./release-trial.ts";
+import { assignReleaseSide, mayBeUnawareOfRelease } from "./release-trial.ts";
 
 export interface AttemptStarterOptions {
   readonly options: InvokerOptions;
@@ -77,7 +77,7 @@ export class AttemptStarter {
   #continueWithInput(active: ActiveInvocation, input: AttemptInput): void {
     active.owner = input.owner ?? active.target;
     const { schema, refreshSchema } = this.#options;
-    if (refreshSchema && mayLackRelease(input, schema(), active.lastStartAtMs ?? 0))
+    if (refreshSchema && mayBeUnawareOfRelease(input, schema(), active.lastStartAtMs ?? 0))
       this.#whenRead(active, refreshSchema(), () => this.#plan(active, input));
     else this.#plan(active, input);
   }
@@ -189,7 +189,7 @@ export class AttemptStarter {
     const neverStarted = active.stream === undefined;
     active.stream?.close();
     active.stream = undefined;
-    const cause = causeOf("RT0006", `error when starting the attempt: ${message}`);
+    const cause = attemptFailureOf("RT0006", `error when starting the attempt: ${message}`);
     this.#parts.onFailed(active, { cause, retryDelayMs: undefined, neverStarted });
   }
 }

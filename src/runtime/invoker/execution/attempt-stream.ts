@@ -15,9 +15,9 @@ import type { IntrusiveQueue, IntrusiveQueueItem } from "../queues/intrusive-que
 import type { InvokerLimits } from "../resource-limits.ts";
 import { parseRetryAfter } from "../retries/retry-after.ts";
 import {
-  hasRunNothing,
-  mayOutliveStream,
+  handlerMayOutliveStream,
   type OpenRequest,
+  provesHandlerNeverRan,
   REFUSAL_STATUSES,
   type RequestStream,
   type ResponseHeaders,
@@ -25,7 +25,7 @@ import {
   type Transport,
   type TransportError,
 } from "../transport/transport.ts";
-import { type CrashSuspects, SUSPECT_BYTES_MIN } from "./crash-suspects.ts";
+import { CRASH_MARKER_BYTES_MIN, type CrashSuspects } from "./crash-suspects.ts";
 import type { MemoryBudget, MemoryWaiter } from "./memory-budget.ts";
 
 /** Messages of at least this size wait for memory if many arrive. Smaller messages never wait. */
@@ -317,7 +317,7 @@ export class AttemptStream
       isActive = true;
       if (frame.kind === "frame") {
         this.#chunkBytes += frame.body.length;
-        if (frame.body.length >= SUSPECT_BYTES_MIN && suspects === undefined) {
+        if (frame.body.length >= CRASH_MARKER_BYTES_MIN && suspects === undefined) {
           suspects = this.#environment.suspects;
           suspects?.startsReading(this.#invocationId);
         }
@@ -365,8 +365,8 @@ export class AttemptStream
 
   onError(error: TransportError): void {
     this.isUnreachable = error.code === "CONNECT_FAILED";
-    if (!this.hasHead) this.neverStarted = hasRunNothing(error);
-    this.mayStillRun = this.isInStep && mayOutliveStream(error);
+    if (!this.hasHead) this.neverStarted = provesHandlerNeverRan(error);
+    this.mayStillRun = this.isInStep && handlerMayOutliveStream(error);
     this.#advanceAndSettle({ kind: "stream-failed", message: error.message });
     this.#finishStream();
   }

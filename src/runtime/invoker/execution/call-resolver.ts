@@ -21,14 +21,14 @@ import {
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { CallRequest, WireCommand } from "#core/service-protocol/index";
 import { buildCall, resolveTarget } from "#runtime/calls/build-call";
-import type { IdSources } from "#runtime/calls/call-identity";
+import type { CallIdDependencies } from "#runtime/calls/call-identity";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
 import { scopeOfAttach } from "#runtime/calls/inherited-scope";
 import { checkLimitKey, type FlowFeatures, type FlowProblem } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
 import { describeMissingScope } from "#runtime/schema/scope-rule";
-import { sideOfCaller } from "#runtime/schema/split";
+import { releaseSideOfCaller } from "#runtime/schema/split";
 import type { CommandRefusal, DeferredCommand, ResolvedCommand } from "../attempt/attempt.ts";
 import { readPermitRequest } from "../limits/permit-request.ts";
 
@@ -62,7 +62,7 @@ export type BuiltInCalls = (
   },
 ) => BuiltInCallResult | { lookUp(): Promise<BuiltInCallResult> };
 
-export interface CallResolverOptions extends IdSources {
+export interface CallResolverOptions extends CallIdDependencies {
   readonly builtIn?: BuiltInCalls | undefined;
   readonly schema: () => SchemaView;
   readonly features: FlowFeatures;
@@ -133,7 +133,7 @@ export class CallResolver {
     const { serviceType, service, handler } = call.target;
     if (serviceType !== "service") return call;
     const split = this.#options.schema().splitOf?.(service, handler);
-    const side = split && sideOfCaller(split, caller);
+    const side = split && releaseSideOfCaller(split, caller);
     if (side === undefined) return call;
     // Clear `blocker` for a send: the caller does not wait for it, so it holds up no other calls.
     return { ...call, side: kind === "call" ? side : { ...side, blocker: undefined } };

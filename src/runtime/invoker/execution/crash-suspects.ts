@@ -14,7 +14,7 @@ import type { InvocationId } from "#core/model/index";
 /**
  * Messages of at least this size get a marker file. Reading them takes much longer than writing it.
  */
-export const SUSPECT_BYTES_MIN: number = 4 * 1024 * 1024;
+export const CRASH_MARKER_BYTES_MIN: number = 4 * 1024 * 1024;
 
 /** Crashes after which an invocation is paused. */
 const CRASHES_MAX = 2;
@@ -76,7 +76,7 @@ export class CrashSuspects {
    */
   shouldWait(id: InvocationId, heldBytes: number): boolean {
     const suspect = this.#suspects.get(id);
-    if (suspect === undefined || heldBytes < SUSPECT_BYTES_MIN) return false;
+    if (suspect === undefined || heldBytes < CRASH_MARKER_BYTES_MIN) return false;
     return ++suspect.looks <= POLLS_MAX;
   }
 

@@ -17,7 +17,7 @@ const IDS_MAX = 256;
  * Adds the ids of the awaited future to those of earlier races, if it awaits several things and a
  * signed link could complete one of them.
  */
-export function withRace(
+export function addRacedFutures(
   earlier: Future | undefined,
   awaited: Future | undefined,
   { handlerType }: InvocationTarget,
@@ -44,7 +44,10 @@ export function withRace(
  * Returns the ids that the handler raced earlier and no longer awaits when it suspends, or
  * undefined if there are none.
  */
-export function withoutAwaited(earlier: Future | undefined, awaited: Future): Future | undefined {
+export function racesNoLongerAwaited(
+  earlier: Future | undefined,
+  awaited: Future,
+): Future | undefined {
   if (earlier === undefined) return undefined;
   const flat = flattenFuture(awaited);
   const except = (ids: readonly number[], named: readonly number[]) => [

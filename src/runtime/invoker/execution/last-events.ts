@@ -3,7 +3,7 @@ import type { AttemptEvent, AttemptFailure, Future } from "#core/model/index";
 import type { RetryPolicy } from "#runtime/schema/index";
 import type { AttemptOutcome } from "../attempt/attempt.ts";
 import type { AttemptResult, FailureAction } from "../invoker-observer.ts";
-import { withoutAwaited } from "./earlier-races.ts";
+import { racesNoLongerAwaited } from "./earlier-races.ts";
 
 export function describeCrashes(ends: number): string {
   return (
@@ -13,7 +13,7 @@ export function describeCrashes(ends: number): string {
 }
 
 /** Returns the event that pauses or fails an invocation whose retries are used up. */
-export function exhaustedEvent(
+export function retriesExhaustedEvent(
   onMaxAttempts: RetryPolicy["onMaxAttempts"],
   cause: AttemptFailure,
 ): AttemptEvent {
@@ -26,7 +26,7 @@ export function exhaustedEvent(
  * Returns the event that notifies flow control that the last attempt never started, so that it is
  * not charged. It precedes the pause or fail event, which has no field for that.
  */
-export function refundEvent(cause: AttemptFailure): AttemptEvent {
+export function limitRefundEvent(cause: AttemptFailure): AttemptEvent {
   return { kind: "fail-attempt", cause, limits: { freesSlots: false, neverStarted: true } };
 }
 
@@ -36,7 +36,7 @@ export function finalEventOf(outcome: FinalOutcome, races: Future | undefined): 
   switch (outcome.kind) {
     case "suspended": {
       const { future, recordEvent } = outcome;
-      const earlierRaces = withoutAwaited(races, future);
+      const earlierRaces = racesNoLongerAwaited(races, future);
       return { kind: "suspend", future, recordEvent, ...(earlierRaces && { earlierRaces }) };
     }
     case "ended":

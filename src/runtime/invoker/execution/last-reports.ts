@@ -7,7 +7,7 @@ import type { AttemptToken, InvokerHost } from "../invoker-contract.ts";
  * Invocations that have left the invoker, until their partition applies their last report. Without
  * this list, they would show as waiting for a slot in the meantime.
  */
-export class LastReports {
+export class PendingFinalReports {
   readonly #invocations = new ChurningMap<InvocationId, ActiveInvocation>();
 
   add(active: ActiveInvocation): void {

@@ -6,7 +6,7 @@ import type { InvokerOptions } from "../invoker-options.ts";
  * Reports the end of an attempt to its trace, to the node's metrics, and to any gradual release
  * that counts it.
  */
-export function observeEnd(
+export function observeAttemptEnd(
   { observer, clock }: InvokerOptions,
   active: ActiveInvocation,
   result: AttemptResult,

@@ -4,21 +4,21 @@
  */
 import {
   type AttemptEvent,
+  type BlockingCaller,
   COMMAND_TYPES,
   type DeploymentId,
   decodeOutput,
   type InvocationId,
   type InvocationResult,
   isExclusive,
-  type ReleaseBlocker,
   type ReleaseSide,
   SINGLETON_MODES,
 } from "#core/model/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { type Release, releaseNameOf } from "#runtime/schema/release";
 import {
-  drawSide,
-  inheritSide,
+  chooseReleaseSide,
+  inheritReleaseSide,
   type ReleaseSplit,
   type SideAssignment,
 } from "#runtime/schema/split";
@@ -31,7 +31,7 @@ import type { AttemptResult, FailureAction } from "../invoker-observer.ts";
  */
 const REGISTRY_LAG_MS = 60_000;
 
-export interface TrialInfo extends SideAssignment {
+export interface ReleaseTrialInfo extends SideAssignment {
   readonly release: Release;
   /** The name of service and handler, such as `Cart/add`. */
   readonly handler: string;
@@ -47,17 +47,17 @@ export interface TrialInfo extends SideAssignment {
    * The invocation that blocks other calls while this attempt runs, by holding a key or a
    * singleton: this invocation, or a caller that waits for it.
    */
-  readonly blocker?: ReleaseBlocker | undefined;
+  readonly blocker?: BlockingCaller | undefined;
 }
 
-export interface TrialFailure {
+export interface ReleaseTrialFailure {
   readonly next: FailureAction;
   /** Start time of the first of the consecutive failed attempts. */
   readonly sinceMs: number;
 }
 
 /** Tracks one attempt for a gradual release. Its methods are cheap and do not throw. */
-export interface Trial {
+export interface ReleaseTrial {
   /**
    * Restarts the attempt's latency measurement once the request has a connection. The deployment
    * with less traffic waits for connections more often, which must not count against it.
@@ -65,11 +65,11 @@ export interface Trial {
   timeFromNow(): void;
   note(events: readonly AttemptEvent[]): void;
   /** @param failure set if the attempt has failed */
-  end(result: AttemptResult | "abandoned", failure?: TrialFailure): void;
+  end(result: AttemptResult | "abandoned", failure?: ReleaseTrialFailure): void;
 }
 
-export interface Trials {
-  begin(info: TrialInfo): Trial | undefined;
+export interface ReleaseTrialTracker {
+  begin(info: ReleaseTrialInfo): ReleaseTrial | undefined;
 }
 
 /** The fields of `ActiveInvocation` that a gradual release needs. */
@@ -78,7 +78,7 @@ interface TrialInvocation {
   readonly attemptCount: number;
   readonly lastDeploymentId: DeploymentId | undefined;
   readonly lastFailure: unknown;
-  trial: Trial | undefined;
+  trial: ReleaseTrial | undefined;
 }
 
 export interface ReleaseAssignment {
@@ -99,15 +99,15 @@ export function assignReleaseSide(
   active: TrialInvocation,
   input: AttemptInput,
   split: ReleaseSplit,
-  trials: Trials | undefined,
+  trials: ReleaseTrialTracker | undefined,
 ): ReleaseAssignment {
   const { target, runningAtMs = 0, pinnedDeploymentId, entries } = input;
   const { release, oldId } = split;
   const [name, stored] = [releaseNameOf(release), givenSideOf(input)];
   const given = stored?.release === name ? stored : undefined;
   const placement = given
-    ? inheritSide(split, given)
-    : drawSide(split, active.invocationId, target, runningAtMs);
+    ? inheritReleaseSide(split, given)
+    : chooseReleaseSide(split, active.invocationId, target, runningAtMs);
   const { step, group } = placement;
   // Keep the previous attempt's deployment: this node may have chosen it before it learned of a new
   // traffic percentage.
@@ -139,7 +139,11 @@ export function assignReleaseSide(
 /**
  * Whether the caller's node may know of a gradual release that this node's registry still lacks.
  */
-export function mayLackRelease(input: AttemptInput, schema: SchemaView, nowMs: number): boolean {
+export function mayBeUnawareOfRelease(
+  input: AttemptInput,
+  schema: SchemaView,
+  nowMs: number,
+): boolean {
   const side = givenSideOf(input);
   if (side?.isNew !== true || nowMs > input.createdAtMs + REGISTRY_LAG_MS) return false;
   const split = schema.splitOf?.(input.target.service, input.target.handler);
@@ -154,7 +158,7 @@ function givenSideOf({ invokedBy }: AttemptInput): ReleaseSide | undefined {
  * Returns whether a running invocation holds a singleton or a key, which blocks other calls. A
  * `replace` singleton blocks nothing, since the next call ends it.
  */
-function blockedBy({ group, target }: AttemptInput): ReleaseBlocker["blocks"] | undefined {
+function blockedBy({ group, target }: AttemptInput): BlockingCaller["blocks"] | undefined {
   if (group?.mode === "replace") return undefined;
   if (SINGLETON_MODES.some((mode) => mode === group?.mode)) return "singleton";
   return isExclusive(target) ? "key" : undefined;

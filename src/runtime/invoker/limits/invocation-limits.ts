@@ -27,7 +27,7 @@ const SILENT_POLLS_MAX = 100;
 /**
  * An invocation that backs off at least this long frees its slots in concurrency limits meanwhile.
  */
-export const FREES_SLOTS_MS = 2_000;
+export const FREE_SLOTS_BACKOFF_MS_MIN = 2_000;
 /**
  * The longest time for which a `Retry-After` in a handler's error message can stop a limit from
  * admitting calls.
@@ -180,12 +180,12 @@ export class InvocationLimits implements Deadline {
 }
 
 /** Builds the report of a failed attempt for the invocation's flow control limits. */
-export function failureNoteOf(
+export function attemptFailureReportOf(
   { neverStarted }: Pick<AttemptFailureReport, "neverStarted">,
   waitMs: number,
   rejection: BackOffError | undefined,
 ): AttemptFailureReport {
-  const freesSlots = rejection !== undefined || waitMs >= FREES_SLOTS_MS;
+  const freesSlots = rejection !== undefined || waitMs >= FREE_SLOTS_BACKOFF_MS_MIN;
   return { freesSlots, neverStarted, ...rejection };
 }
 

@@ -3,7 +3,7 @@ import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
 import type { AttemptStream } from "../execution/attempt-stream.ts";
 import type { InvokerHost } from "../invoker-contract.ts";
 import type { IntrusiveQueue } from "../queues/intrusive-queue.ts";
-import { onlyWaits, PREEMPT_WAIT_MS_MIN } from "../queues/slot-preemption.ts";
+import { isHandlerIdle, PREEMPT_WAIT_MS_MIN } from "../queues/slot-preemption.ts";
 
 /** The longest poll interval. Polls slow down while all slot holders stay idle. */
 const POLL_MS_MAX = 1_000;
@@ -69,7 +69,7 @@ export class LimitPreemption implements Deadline {
   }
 
   #canSuspend({ stream }: ActiveInvocation): boolean {
-    return stream?.line === this.#silent && onlyWaits(stream);
+    return stream?.line === this.#silent && isHandlerIdle(stream);
   }
 
   async #preempt(host: InvokerHost, invocations: readonly ActiveInvocation[]): Promise<void> {

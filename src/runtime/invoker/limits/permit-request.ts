@@ -6,7 +6,7 @@ import {
   parsePriority,
   UNITS_MAX,
 } from "#core/model/flow/flow-metadata";
-import { WAIT_MS_MAX } from "#core/model/flow/flow-settings";
+import { LIMIT_WAIT_MS_MAX } from "#core/model/flow/flow-settings";
 import { parseWholeMs } from "#core/model/flow/rate-text";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { LIMITS_SERVICE, type PermitRequest, type Units } from "#core/model/index";
@@ -94,7 +94,7 @@ function readAcquire(members: Members | undefined): PermitRequest | string {
 function readMaxWait(value: unknown): number | string | undefined {
   if (value === undefined || value === null) return undefined;
   const ms = (typeof value === "string" && parseWholeMs(value)) || 0;
-  if (ms >= 1 && ms <= WAIT_MS_MAX) return ms;
+  if (ms >= 1 && ms <= LIMIT_WAIT_MS_MAX) return ms;
   return '"max_wait" must be a duration from 1ms to 365d, as a text like "30s"';
 }
 

@@ -2,7 +2,7 @@
 import { sleep } from "#async/sleep";
 import type { DeploymentId, InvocationTarget } from "#core/model/index";
 import type { SchemaView } from "#runtime/schema/index";
-import { lastChangeOf } from "#runtime/schema/release";
+import { lastReleaseChange } from "#runtime/schema/release";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
 import type { ParkedInvocations } from "../retries/parked-invocations.ts";
@@ -29,7 +29,7 @@ const VISITS_PER_TICK_MAX = 10_000;
  * Counts invocations by deployment and state, without visiting parked rows. Deployments without
  * work are omitted.
  */
-export async function countWork(
+export async function countWorkByDeployment(
   invocations: readonly ActiveInvocation[],
   { parked, stored }: CountedInvocations,
   options: Pick<InvokerOptions, "schema" | "scheduler">,
@@ -88,7 +88,7 @@ function partsOf(
     const latest = latestDeploymentOf(schema, service, handler);
     return latest === undefined ? [] : [[latest, 1]];
   }
-  const part = lastChangeOf(split.release).percent / 100;
+  const part = lastReleaseChange(split.release).percent / 100;
   return [
     [split.release.deploymentId, part],
     [split.oldId, 1 - part],

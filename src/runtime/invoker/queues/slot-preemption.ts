@@ -31,7 +31,7 @@ const SILENCE_MS_MIN = 2000;
 const ANSWER_MS_MAX = 1000;
 
 /** Whether a handler that is not in a step appears to do nothing but wait. */
-export function onlyWaits({ isAwaiting, silentMs }: AttemptStream): boolean {
+export function isHandlerIdle({ isAwaiting, silentMs }: AttemptStream): boolean {
   return silentMs >= (isAwaiting ? PREEMPT_WAIT_MS_MIN : SILENCE_MS_MIN);
 }
 
@@ -120,7 +120,7 @@ export class SlotPreemption implements Deadline {
     let stream = this.#silent.first;
     while (left > 0 && stream !== undefined && stream.silentMs >= PREEMPT_WAIT_MS_MIN) {
       const next = stream.behind;
-      if (selects(stream) && onlyWaits(stream)) {
+      if (selects(stream) && isHandlerIdle(stream)) {
         stream.askToSuspend();
         this.#suspending.join(stream);
         left--;

@@ -3,14 +3,14 @@ import type { DeploymentId, InvocationId } from "#core/model/index";
 import type { ActiveInvocation, ActiveInvocationDriver } from "../active-invocation.ts";
 import type { Deadlines } from "../deadlines.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
-import { FREES_SLOTS_MS } from "../limits/invocation-limits.ts";
+import { FREE_SLOTS_BACKOFF_MS_MIN } from "../limits/invocation-limits.ts";
 import type { TrackedAttempt } from "../node-invoker.ts";
 import { latestDeploymentOf } from "../queues/deployment-work.ts";
 import { IntrusiveQueue } from "../queues/intrusive-queue.ts";
 import type { SlotWaiter } from "../queues/slot-quota.ts";
 import type { InvocationDestination } from "../queues/stored-queues.ts";
 import { ParkedInvocations, type RetryState } from "./parked-invocations.ts";
-import { LATE_MS_MAX } from "./retry-backlog.ts";
+import { RETRY_ROUNDING_MS_MAX } from "./retry-backlog.ts";
 import { decideRetry } from "./retry-policy.ts";
 
 /**
@@ -231,7 +231,7 @@ export class Outages {
     if (decision.kind === "exhausted") return undefined;
     // Send this retry: the invocation must free its concurrency slots for the long backoff, and
     // only a recorded failure does that.
-    if (active.keepsLimitSlots && decision.delayMs >= FREES_SLOTS_MS) return undefined;
+    if (active.keepsLimitSlots && decision.delayMs >= FREE_SLOTS_BACKOFF_MS_MIN) return undefined;
     active.attemptCount = attemptCount;
     active.budgetUsed++;
     active.failuresSinceEntry++;
@@ -239,7 +239,7 @@ export class Outages {
     // Date the retry back to its due time, or timer delays would add up.
     const wallMs = clock.nowMs();
     const overdueMs = Math.max(0, wallMs - (active.nextRetryAtMs ?? 0));
-    const lateMs = Math.floor(Math.min(overdueMs, LATE_MS_MAX, delayMs / 8));
+    const lateMs = Math.floor(Math.min(overdueMs, RETRY_ROUNDING_MS_MAX, delayMs / 8));
     active.lastStartAtMs = wallMs - lateMs;
     active.nextRetryAtMs = active.lastStartAtMs + delayMs;
     observer?.onFailureShared?.(active.partitionId);

@@ -7,7 +7,7 @@ import type { ParkedRow, ParkedRows } from "./parked-rows.ts";
  * Maximum by which a retry is delayed so that retries can share a timer. The extra delay is also at
  * most a 16th of the backoff.
  */
-export const LATE_MS_MAX = 64;
+export const RETRY_ROUNDING_MS_MAX = 64;
 /** Maximum of started retries that the deployment may not have received yet (see `isTaken`). */
 const UNTAKEN_MAX = 512;
 /** Interval between two checks of which retries the deployment has received. */
@@ -75,7 +75,7 @@ export class RetryBacklog implements Deadline {
   /** Returns the list for rows that are due after this delay. */
   listAfter(delayMs: number): ParkedRow {
     const { rows, clock, deadlines } = this.#parts;
-    let stepMs = LATE_MS_MAX;
+    let stepMs = RETRY_ROUNDING_MS_MAX;
     while (stepMs > 1 && stepMs * 16 > delayMs) stepMs /= 2;
     const nowMs = clock.monotonicMs();
     const dueMs = Math.ceil((nowMs + delayMs) / stepMs) * stepMs;

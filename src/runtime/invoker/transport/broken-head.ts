@@ -7,7 +7,7 @@ import type { ClientRequest } from "node:http";
  */
 const KEPT_BYTES_MAX = 64 * 1024;
 
-export interface BrokenHead {
+export interface MalformedResponseHead {
   readonly status: number;
   /** The headers that are within the kept bytes. */
   readonly headers: Map<string, string>;
@@ -17,9 +17,9 @@ export interface BrokenHead {
  * Calls `onHead` if the parser fails on a head with a final status, before other listeners get the
  * error.
  */
-export function watchForBrokenHead(
+export function watchForMalformedHead(
   request: ClientRequest,
-  onHead: (head: BrokenHead) => void,
+  onHead: (head: MalformedResponseHead) => void,
 ): void {
   let start = "";
   const keep = (chunk: Buffer): void => {
@@ -38,7 +38,7 @@ export function watchForBrokenHead(
   });
 }
 
-function readHead(start: string): BrokenHead | undefined {
+function readHead(start: string): MalformedResponseHead | undefined {
   const final = start.split(/\r?\n\r?\n/).find((head) => !/^HTTP\/1\.[01] 1\d\d/.test(head)) ?? "";
   const [, status] = /^HTTP\/1\.[01] ([2-5]\d\d)(?:\s|$)/.exec(final) ?? [];
   if (status === undefined) return undefined;

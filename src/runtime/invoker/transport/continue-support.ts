@@ -19,7 +19,7 @@ const HANDLER_SERVER = /^(hypercorn|uvicorn|daphne|granian|jetty)/i;
  * Other proxies reject it, not always with 417. So until one such request has succeeded, any error
  * status pauses the header. If the next request also fails without it, the pause ends.
  */
-export class ContinueSupport {
+export class ExpectContinueSupport {
   #hasWorked = false;
   #isBehindProxy = false;
   /**

@@ -20,11 +20,11 @@ import type { ScheduledCall } from "#base/clock";
 import { errorMessage } from "#base/error-message";
 import { proxyAgentOptions } from "#platform/outbound/index";
 import { guardedLookup } from "./address-guard.ts";
-import { watchForBrokenHead } from "./broken-head.ts";
+import { watchForMalformedHead } from "./broken-head.ts";
 import type { ConnectionMetrics } from "./connection-metrics.ts";
-import { ContinueSupport, EXPECTATION_FAILED } from "./continue-support.ts";
+import { EXPECTATION_FAILED, ExpectContinueSupport } from "./continue-support.ts";
 import type { DeploymentTarget } from "./deployment-target.ts";
-import { orNever } from "./or-never.ts";
+import { zeroAsInfinity } from "./or-never.ts";
 import { tlsOptions } from "./own-http2/socket.ts";
 import {
   describeCause,
@@ -59,7 +59,7 @@ export class Http1Transport implements Transport {
   readonly #options: TransportOptions;
   readonly #agent: Agent;
   readonly #streams = new Set<Http1Stream>();
-  readonly #continues = new ContinueSupport();
+  readonly #continues = new ExpectContinueSupport();
   #isClosed = false;
 
   constructor(target: DeploymentTarget, options: TransportOptions) {
@@ -70,7 +70,7 @@ export class Http1Transport implements Transport {
       maxSockets: socketsMax(options),
       maxFreeSockets: options.streamsPerConnectionMax,
       scheduling: "lifo",
-      timeout: Math.min(orNever(options.idleCloseMs), KEPT_IDLE_MS_MAX),
+      timeout: Math.min(zeroAsInfinity(options.idleCloseMs), KEPT_IDLE_MS_MAX),
       ...guardedLookup(options.addresses),
       ...proxyAgentOptions(options.proxies.proxyFor(target)),
     } as const;
@@ -244,7 +244,7 @@ class Http1Stream implements RequestStream {
 
   takeBrokenHead(): void {
     if (this.#request === undefined) return;
-    watchForBrokenHead(this.#request, ({ status, headers }) => {
+    watchForMalformedHead(this.#request, ({ status, headers }) => {
       if (!this.#isOver) this.#handlers.onHead(status, headers);
     });
   }

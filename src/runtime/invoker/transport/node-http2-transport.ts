@@ -18,7 +18,7 @@ import { TIMER_DELAY_MS_MAX } from "#base/long-timer";
 import { http2ErrorName } from "#platform/http2/protocol";
 import { guardedLookup } from "./address-guard.ts";
 import type { DeploymentTarget } from "./deployment-target.ts";
-import { orNever } from "./or-never.ts";
+import { zeroAsInfinity } from "./or-never.ts";
 import { openPlain, openTls, tlsOptions } from "./own-http2/socket.ts";
 import {
   type OpenRequest,
@@ -229,10 +229,13 @@ export class NodeHttp2Transport implements Transport {
   /** Sends pings and closes the session when it is idle. A setting of zero disables either. */
   #watch(session: Session): void {
     const { client } = session;
-    const idleCloseMs = orNever(this.#options.idleCloseMs);
-    const keepAliveTimeoutMs = orNever(this.#options.keepAliveTimeoutMs);
+    const idleCloseMs = zeroAsInfinity(this.#options.idleCloseMs);
+    const keepAliveTimeoutMs = zeroAsInfinity(this.#options.keepAliveTimeoutMs);
     const { pingPauseMs } = this.#options;
-    const keepAliveIntervalMs = Math.max(orNever(this.#options.keepAliveIntervalMs), pingPauseMs);
+    const keepAliveIntervalMs = Math.max(
+      zeroAsInfinity(this.#options.keepAliveIntervalMs),
+      pingPauseMs,
+    );
     client.setTimeout(Math.min(idleCloseMs, TIMER_DELAY_MS_MAX), () => {
       if (session.streamsActive === 0 && idleCloseMs <= TIMER_DELAY_MS_MAX) client.close();
     });

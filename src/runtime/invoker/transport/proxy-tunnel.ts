@@ -27,7 +27,7 @@ const refusedAtMs = new Map<string, number>();
 const REFUSAL_MS = 5 * 60 * 1000;
 
 /** Returns true if the transport should talk to the proxy as if it were the deployment. */
-export function isForwarding(proxy: URL): boolean {
+export function isForwardingProxy(proxy: URL): boolean {
   return performance.now() - (refusedAtMs.get(proxy.host) ?? Number.NEGATIVE_INFINITY) < REFUSAL_MS;
 }
 

@@ -71,7 +71,7 @@ export class TransportError extends Error {
  * True if no handler can have run. A reused connection that closed under a request is enough reason
  * to resend it, but does not prove that nothing ran.
  */
-export function hasRunNothing({ code, retrySafe }: TransportError): boolean {
+export function provesHandlerNeverRan({ code, retrySafe }: TransportError): boolean {
   return (retrySafe && code !== "CONNECTION_LOST") || UNSENT_CODES.has(code);
 }
 
@@ -89,7 +89,7 @@ export const REFUSAL_STATUSES: ReadonlySet<number> = new Set([401, 403, 404, 405
  * True if the handler may keep running after its stream has failed, because the connection broke or
  * this side gave up. A peer that closes the connection or the stream has ended the handler.
  */
-export function mayOutliveStream({ code, cause }: TransportError): boolean {
+export function handlerMayOutliveStream({ code, cause }: TransportError): boolean {
   if (code === "CONNECTION_LOST") return cause !== undefined;
   return (
     code === "KEEP_ALIVE_TIMEOUT" ||

@@ -7,7 +7,7 @@ export interface MissingRows {
  * Thrown by the tables when a row is not in memory. Private to the store and the processor: the
  * record is undone, the row is loaded, and the record is applied again.
  */
-export class MissSignal {
+export class CacheMissSignal {
   readonly missing: MissingRows;
 
   constructor(missing: MissingRows) {

@@ -56,7 +56,7 @@ function readBlock(block: Uint8Array): ImageBlock {
   return { kind: view.getUint8(0), body, bytes: block };
 }
 
-export function blockOf(kind: number, body: Uint8Array): Uint8Array {
+export function encodeImageBlock(kind: number, body: Uint8Array): Uint8Array {
   const block = new Uint8Array(BLOCK_HEAD_BYTES + body.length);
   const view = new DataView(block.buffer);
   view.setUint8(0, kind);

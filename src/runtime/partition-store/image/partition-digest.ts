@@ -10,7 +10,7 @@ import {
   tablePrefix,
 } from "../keys.ts";
 import { withInlineRules } from "../metadata/partition-metadata.ts";
-import { readJournals, statusIn } from "../rows/ended-rows.ts";
+import { readJournals, statusInRow } from "../rows/ended-rows.ts";
 
 /** Rows between two calls of `pause`. */
 const ROWS_PER_STEP = 256;
@@ -39,7 +39,9 @@ export async function partitionDigest(
     // Hash the concurrency rules as if they were in the metadata row: replicas move them to a
     // separate row at different times, and older versions never do.
     const isMetadata = key[TABLE_PREFIX_BYTES - 1] === TABLES.facts;
-    const shown = isMetadata ? withInlineRules(value, await reader.get(rulesKey)) : statusIn(value);
+    const shown = isMetadata
+      ? withInlineRules(value, await reader.get(rulesKey))
+      : statusInRow(value);
     hash.add(key, shown);
     if (++count % ROWS_PER_STEP === 0) await pause();
   }

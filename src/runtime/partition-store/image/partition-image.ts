@@ -17,8 +17,13 @@ import {
   type PartitionMetadata,
   partitionMetadataCodec,
 } from "../metadata/partition-metadata.ts";
-import { sequenceAfterLoss } from "../metadata/replica-rollbacks.ts";
-import { blockOf, IMAGE_BLOCK_KINDS, type ImageBlock, readBlocks } from "./image-blocks.ts";
+import { outboxSequenceAfterLoss } from "../metadata/replica-rollbacks.ts";
+import {
+  encodeImageBlock,
+  IMAGE_BLOCK_KINDS,
+  type ImageBlock,
+  readBlocks,
+} from "./image-blocks.ts";
 
 const { head: HEAD, rows: ROWS, end: END } = IMAGE_BLOCK_KINDS;
 const FORMAT = "stet-partition-1";
@@ -88,16 +93,16 @@ export class PartitionImage {
       const key = row.key.subarray(PARTITION_BYTES);
       const endsPart = startsPart(key, key.length + row.value.length) && rowCount > 0;
       if (endsPart || writer.length >= BLOCK_BYTES) {
-        yield { bytes: blockOf(ROWS, writer.written), endsPart };
+        yield { bytes: encodeImageBlock(ROWS, writer.written), endsPart };
         writer.cutTo(0);
       }
       writer.writeBytes(key);
       writer.writeBytes(row.value);
       rowCount++;
     }
-    if (writer.length > 0) yield { bytes: blockOf(ROWS, writer.finish()), endsPart: true };
+    if (writer.length > 0) yield { bytes: encodeImageBlock(ROWS, writer.finish()), endsPart: true };
     writer.writeVarint(rowCount);
-    yield { bytes: blockOf(END, writer.finish()), endsPart: true };
+    yield { bytes: encodeImageBlock(END, writer.finish()), endsPart: true };
   }
 
   close(): Promise<void> {
@@ -162,7 +167,7 @@ export async function* readRows(
 /**
  * Rewrites an image for a partition that restarts from it after data loss. The outbox sequence
  * jumps ahead, since it is unknown which messages were sent after the image; see
- * `sequenceAfterLoss`.
+ * `outboxSequenceAfterLoss`.
  * @param timeMs the current time, or the last time that any partition that continues with this one
  *   was active
  * @throws WireFormatError if the image is damaged
@@ -173,7 +178,7 @@ export async function* imageAfterLoss(
 ): AsyncGenerator<Uint8Array> {
   let isFirst = true;
   for await (const { kind, body } of readBlocks(chunks)) {
-    yield blockOf(kind, kind === ROWS && isFirst ? rowsAfterLoss(body, timeMs) : body);
+    yield encodeImageBlock(kind, kind === ROWS && isFirst ? rowsAfterLoss(body, timeMs) : body);
     isFirst &&= kind !== ROWS;
   }
 }
@@ -184,12 +189,12 @@ export async function* emptyImageAfterLoss(
   timeMs: number,
 ): AsyncGenerator<Uint8Array> {
   yield headOf(index);
-  const outboxSequence = sequenceAfterLoss(0, timeMs);
+  const outboxSequence = outboxSequenceAfterLoss(0, timeMs);
   const writer = new ByteWriter();
   writeMetadata(writer, { ...INITIAL_METADATA, appliedIndex: index, outboxSequence });
-  yield blockOf(ROWS, writer.finish());
+  yield encodeImageBlock(ROWS, writer.finish());
   writer.writeVarint(1);
-  yield blockOf(END, writer.finish());
+  yield encodeImageBlock(END, writer.finish());
 }
 
 /** Rewrites the metadata row, which comes first since its table has the lowest number. */
@@ -199,7 +204,7 @@ function rowsAfterLoss(rows: Uint8Array, timeMs: number): Uint8Array {
   assert(table === TABLES.facts, "an image begins with the facts of its partition");
   const metadata = decode(partitionMetadataCodec, reader.readBytes());
   const writer = new ByteWriter(rows.length + MORE_BYTES);
-  const outboxSequence = sequenceAfterLoss(metadata.outboxSequence, timeMs);
+  const outboxSequence = outboxSequenceAfterLoss(metadata.outboxSequence, timeMs);
   writeMetadata(writer, { ...metadata, outboxSequence });
   writer.writeRaw(rows.subarray(reader.position));
   return writer.finish();
@@ -214,7 +219,7 @@ function headOf(index: number): Uint8Array {
   const writer = new ByteWriter();
   writer.writeString(FORMAT);
   writer.writeVarint(index);
-  return blockOf(HEAD, writer.finish());
+  return encodeImageBlock(HEAD, writer.finish());
 }
 
 function checkHead(reader: ByteReader, expected: number): void {

@@ -6,16 +6,16 @@
 import { bytes, decode, encode, field, message, string, uint } from "#base/wire-codec";
 import { type KeyValueEngine, type KeyValueReader, WriteBatch } from "#engine";
 import {
-  noteKey,
-  noteRange,
+  changeNoteKey,
+  changeNoteRange,
+  logIndexOfChangeNoteKey,
   partitionOfKey,
   prefixEnd,
-  sequenceOfNote,
   TABLE_PREFIX_BYTES,
 } from "../keys.ts";
 
 /** Identifies a state of a partition, by its log index and the process that wrote it. */
-export interface NotedState {
+export interface ChangeNotePosition {
   readonly index: number;
   /**
    * Unique name of the process that wrote the state. It distinguishes states with the same index
@@ -75,7 +75,7 @@ export class ChangeNotes {
 
   /** Continues to write change notes for a partition, if an earlier process has left some. */
   async open(partitionId: number): Promise<void> {
-    const [last] = await this.#options.engine.scan(noteRange(partitionId), { limit: 1 });
+    const [last] = await this.#options.engine.scan(changeNoteRange(partitionId), { limit: 1 });
     if (last !== undefined && this.#options.isAllowed()) this.#noted.set(partitionId, []);
   }
 
@@ -99,14 +99,14 @@ export class ChangeNotes {
   collect(
     batch: WriteBatch,
     { partitionId, from, to }: { partitionId: number; from: number; to: number },
-  ): NotedState | undefined {
+  ): ChangeNotePosition | undefined {
     const keys = this.#noted.get(partitionId);
     const isFirst = this.#starting.delete(partitionId);
     if (keys === undefined || (from === to && !isFirst)) return undefined;
     const { session } = this.#options;
     const ids = new Uint8Array(keys.length * ID_BYTES);
     for (const [i, key] of keys.entries()) ids.set(key.subarray(TABLE_PREFIX_BYTES), i * ID_BYTES);
-    batch.put(noteKey(partitionId, to), encode(noteCodec, { session, from, ids }));
+    batch.put(changeNoteKey(partitionId, to), encode(noteCodec, { session, from, ids }));
     this.#idCount += keys.length;
     keys.length = 0;
     return { index: to, session };
@@ -119,7 +119,7 @@ export class ChangeNotes {
   async forget(saved: ReadonlyMap<number, number>): Promise<void> {
     const batch = new WriteBatch();
     for (const [partitionId, index] of saved) {
-      batch.deleteRange(noteRange(partitionId).start, noteKey(partitionId, index));
+      batch.deleteRange(changeNoteRange(partitionId).start, changeNoteKey(partitionId, index));
     }
     this.#idCount = 0;
     await this.#options.engine.write(batch);
@@ -134,7 +134,7 @@ export class ChangeNotes {
   async end(partitionIds: readonly number[]): Promise<void> {
     const batch = new WriteBatch();
     for (const partitionId of partitionIds) {
-      const { start, end } = noteRange(partitionId);
+      const { start, end } = changeNoteRange(partitionId);
       batch.deleteRange(start, end);
       this.#noted.delete(partitionId);
       this.#starting.delete(partitionId);
@@ -153,13 +153,13 @@ export class ChangeNotes {
 export async function readChangedIds(
   reader: KeyValueReader,
   partitionId: number,
-  { since, appliedIndex }: { readonly since: NotedState; readonly appliedIndex: number },
+  { since, appliedIndex }: { readonly since: ChangeNotePosition; readonly appliedIndex: number },
 ): Promise<readonly Uint8Array[] | undefined> {
   const changed: Uint8Array[] = [];
   let reached: number | undefined;
-  const { end } = noteRange(partitionId);
-  for await (const row of reader.iterate({ start: noteKey(partitionId, since.index), end })) {
-    const index = sequenceOfNote(row.key);
+  const { end } = changeNoteRange(partitionId);
+  for await (const row of reader.iterate({ start: changeNoteKey(partitionId, since.index), end })) {
+    const index = logIndexOfChangeNoteKey(row.key);
     const { session, from, ids } = decode(noteCodec, row.value);
     if (reached === undefined) {
       if (index !== since.index || session !== since.session) return undefined;
@@ -178,12 +178,12 @@ export async function readChangedIds(
  * Returns the log index and writing process of the state at `appliedIndex`, or undefined if there
  * is no change note at that index.
  */
-export async function readNotedState(
+export async function readChangeNotePosition(
   reader: KeyValueReader,
   partitionId: number,
   appliedIndex: number,
-): Promise<NotedState | undefined> {
-  const key = noteKey(partitionId, appliedIndex);
+): Promise<ChangeNotePosition | undefined> {
+  const key = changeNoteKey(partitionId, appliedIndex);
   const [row] = await reader.scan({ start: key, end: prefixEnd(key) }, { limit: 1 });
   if (row === undefined) return undefined;
   return { index: appliedIndex, session: decode(noteCodec, row.value).session };

@@ -2,7 +2,7 @@
 import { assert } from "#base/assert";
 import { bool, decode, encode, field, message, optional, repeated, uint } from "#base/wire-codec";
 import { type KeyValueEngine, WriteBatch } from "#engine";
-import { markerKey, noteRange, partitionRange, scopesKey } from "../keys.ts";
+import { changeNoteRange, partitionMarkerKey, partitionRange, scopesKey } from "../keys.ts";
 
 /**
  * Records a possible loss of log records: replicas that no longer exist may have had records after
@@ -39,7 +39,7 @@ export async function readMarker(
   engine: KeyValueEngine,
   partitionId: number,
 ): Promise<PartitionMarker | undefined> {
-  const row = await engine.get(markerKey(partitionId));
+  const row = await engine.get(partitionMarkerKey(partitionId));
   return row === undefined ? undefined : decode(markerCodec, row);
 }
 
@@ -47,7 +47,7 @@ export async function readMarker(
  * Reads the marker of a partition that is being opened. Rejects if an unfinished restore has left
  * incomplete tables, which `preparePartition` removes.
  */
-export async function readWholeMarker(
+export async function readMarkerOfCompleteTables(
   engine: KeyValueEngine,
   partitionId: number,
 ): Promise<PartitionMarker | undefined> {
@@ -58,7 +58,7 @@ export async function readWholeMarker(
 }
 
 export function putMarker(batch: WriteBatch, partitionId: number, marker: PartitionMarker): void {
-  batch.put(markerKey(partitionId), encode(markerCodec, marker));
+  batch.put(partitionMarkerKey(partitionId), encode(markerCodec, marker));
 }
 
 /**
@@ -93,8 +93,8 @@ export async function wipePartition(engine: KeyValueEngine, partitionId: number)
   const { start, end } = partitionRange(partitionId);
   const batch = new WriteBatch();
   batch.deleteRange(start, end);
-  batch.delete(markerKey(partitionId));
-  const notes = noteRange(partitionId);
+  batch.delete(partitionMarkerKey(partitionId));
+  const notes = changeNoteRange(partitionId);
   batch.deleteRange(notes.start, notes.end);
   batch.delete(scopesKey(partitionId));
   await engine.write(batch);

@@ -2,7 +2,7 @@
  * A partition's metadata row, which every flush writes, and the row of its concurrency rules, which
  * rarely change. Until the cluster has enabled format 4, the rules are stored in the metadata row.
  */
-import { requireReadable, type StoredFormat } from "#base/format-version";
+import { requireReadableFormat, type StoredFormat } from "#base/format-version";
 import {
   decode,
   encode,
@@ -37,7 +37,7 @@ const FIRST_FORMAT_VERSION = 1;
  * This partition's position in a backup cut, which is a consistent point across all partitions; see
  * `src/backup/backups`.
  */
-export interface Cut {
+export interface BackupCutPosition {
   readonly number: number;
   /** The last log index before the backup cut. */
   readonly index: number;
@@ -62,7 +62,7 @@ export interface PartitionMetadata extends StoredFormat {
    * The latest backup cut (a consistent point across partitions). Undefined in a cluster that has
    * made no backup.
    */
-  readonly cut?: Cut | undefined;
+  readonly cut?: BackupCutPosition | undefined;
 }
 
 const format = {
@@ -80,7 +80,7 @@ export const partitionMetadataCodec = message<PartitionMetadata>({
   rules: repeated(4, ruleCodec),
   outboxTruncatedTo: field(5, uint),
   schedulesCalledUpToMs: optional(8, uint),
-  cut: optional(9, message<Cut>({ number: field(1, uint), index: field(2, uint) })),
+  cut: optional(9, message<BackupCutPosition>({ number: field(1, uint), index: field(2, uint) })),
   purgedUpToMs: optional(10, uint),
   ...format,
 });
@@ -92,7 +92,7 @@ export const partitionMetadataCodec = message<PartitionMetadata>({
 export function readPartitionMetadata(row: Uint8Array, partitionId: number): PartitionMetadata {
   const { formatVersion } = OWN_RULES;
   const what = `The store of partition ${partitionId}`;
-  requireReadable(decode(formatCodec, row), { what, formatVersion });
+  requireReadableFormat(decode(formatCodec, row), { what, formatVersion });
   const metadata = decode(partitionMetadataCodec, row);
   return { ...metadata, ...(hasOwnRules(metadata) ? OWN_RULES : STORE_FORMAT) };
 }

@@ -7,7 +7,7 @@
  * still holds keep their numbers, so that receivers can deduplicate them.
  */
 import type { KeyValueEngine } from "#engine";
-import { addRollback, type ReplicaRollback, readWholeMarker } from "./marker.ts";
+import { addRollback, type ReplicaRollback, readMarkerOfCompleteTables } from "./marker.ts";
 
 /**
  * Outbox sequence numbers reserved per millisecond, more than a partition can send. They last until
@@ -27,7 +27,7 @@ const LOST_MAX = 2 ** 30;
  * never overtakes the clock.
  * @param last the highest number that this replica knows
  */
-export function sequenceAfterLoss(last: number, timeMs: number): number {
+export function outboxSequenceAfterLoss(last: number, timeMs: number): number {
   return Math.max(Math.floor(timeMs) * NUMBERS_PER_MS, last + LOST_MAX);
 }
 
@@ -48,7 +48,7 @@ export class ReplicaRollbacks {
 
   /** Reads the rollbacks from the marker. Rejects if a restore has left the tables incomplete. */
   async load(): Promise<void> {
-    const marker = await readWholeMarker(this.#engine, this.#partitionId);
+    const marker = await readMarkerOfCompleteTables(this.#engine, this.#partitionId);
     this.#pending = marker?.rollbacks ?? [];
   }
 
@@ -75,7 +75,7 @@ export class ReplicaRollbacks {
     now: { readonly timeMs: number; readonly last: number; readonly writtenIndex: number },
   ): Promise<void> {
     const last = this.#pending.at(-1)?.sequence ?? now.last;
-    const rollback = { index, sequence: sequenceAfterLoss(last, now.timeMs) };
+    const rollback = { index, sequence: outboxSequenceAfterLoss(last, now.timeMs) };
     this.#pending = await addRollback(this.#engine, this.#partitionId, rollback, now.writtenIndex);
   }
 }

@@ -14,7 +14,7 @@ import {
   TABLES,
   tablePrefix,
 } from "../keys.ts";
-import { statusEnd, statusIn } from "../rows/ended-rows.ts";
+import { statusEndOffset, statusInRow } from "../rows/ended-rows.ts";
 import { PageSize, readRange } from "./large-rows.ts";
 
 /** Consecutive entries of a journal. */
@@ -39,7 +39,7 @@ export interface JournalSelection {
    */
   readonly scope?: string | undefined;
   readonly withScopes?: boolean | undefined;
-  readonly sizes: RunPageSizes;
+  readonly sizes: JournalScanPageSizes;
 }
 
 const PAGE_ROWS_MAX = 1_000;
@@ -48,7 +48,7 @@ const PAGE_ROWS_MAX = 1_000;
  * The adaptive page sizes of a journal scan. Partitions have similar rows, so their scans share one
  * instance.
  */
-export class RunPageSizes {
+export class JournalScanPageSizes {
   readonly journals = new PageSize(PAGE_ROWS_MAX);
   readonly statuses = new PageSize(PAGE_ROWS_MAX);
 }
@@ -57,7 +57,7 @@ export function entriesOfRun({ chunk }: StoredJournalRun): readonly JournalEntry
   return decode(journalChunkCodec, chunk).entries;
 }
 
-export function runOf(
+export function encodeJournalRun(
   id: Uint8Array,
   first: number,
   entries: readonly JournalEntry[],
@@ -118,7 +118,7 @@ async function addScopes(
 }
 
 function scopeIn(row: Uint8Array): string | undefined {
-  return decode(statusCodec, statusIn(row)).metadata.target.scope;
+  return decode(statusCodec, statusInRow(row)).metadata.target.scope;
 }
 
 function runsBehindStatuses(
@@ -127,7 +127,7 @@ function runsBehindStatuses(
 ): readonly StoredJournalRun[] {
   const runs: StoredJournalRun[] = [];
   for (const { key, value } of rows) {
-    const end = statusEnd(value);
+    const end = statusEndOffset(value);
     if (end >= value.length) continue;
     const run = runIn(key, 0, value.subarray(end));
     runs.push(withScopes ? { ...run, scope: scopeIn(value) } : run);

@@ -58,7 +58,7 @@ export async function* readRange(
 }
 
 /** Yields the rows for the given ids, in the same order, page by page. Skips ids without a row. */
-export async function* readEach(
+export async function* readRowsByIds(
   reader: KeyValueReader,
   ids: readonly Uint8Array[],
   keyOf: (id: Uint8Array) => Uint8Array,

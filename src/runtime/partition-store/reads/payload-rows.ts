@@ -4,8 +4,8 @@ import type { InvocationStatus, JournalEntry } from "#core/model/index";
 import { journalChunkCodec, statusCodec } from "#core/records/row-codec";
 import type { KeyValueReader } from "#engine";
 import { concat, TABLES, tablePrefix } from "../keys.ts";
-import { entriesIn } from "../rows/ended-rows.ts";
-import { readEach } from "./large-rows.ts";
+import { journalEntriesInRow } from "../rows/ended-rows.ts";
+import { readRowsByIds } from "./large-rows.ts";
 
 /** An invocation with the first entry of its journal, if that is kept. */
 export interface StoredPayloads {
@@ -26,7 +26,7 @@ export async function* readFirstEntries(
   ids: readonly Uint8Array[],
 ): AsyncIterable<readonly [id: Uint8Array, entry: JournalEntry]> {
   const prefix = tablePrefix(partitionId, TABLES.journal);
-  for await (const rows of readEach(reader, ids, (id) => concat(prefix, id, FIRST_ROW))) {
+  for await (const rows of readRowsByIds(reader, ids, (id) => concat(prefix, id, FIRST_ROW))) {
     for (const { id, value } of rows) {
       const [entry] = decode(journalChunkCodec, value).entries;
       if (entry !== undefined) yield [id, entry];
@@ -41,11 +41,11 @@ export async function* readPayloads(
   ids: readonly Uint8Array[],
 ): AsyncIterable<StoredPayloads> {
   const prefix = tablePrefix(partitionId, TABLES.invocation);
-  for await (const rows of readEach(reader, ids, (id) => concat(prefix, id))) {
+  for await (const rows of readRowsByIds(reader, ids, (id) => concat(prefix, id))) {
     const apart = new Map<Uint8Array, InvocationStatus>();
     for (const { id, value } of rows) {
       const status = decode(statusCodec, value);
-      const [input] = entriesIn(value);
+      const [input] = journalEntriesInRow(value);
       if (input === undefined && keepsJournal(status)) apart.set(id, status);
       else yield { id, status, input };
     }

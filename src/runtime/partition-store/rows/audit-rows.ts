@@ -3,23 +3,23 @@ import type { AuditSegment, AuditSource, AuditTable } from "#core/state-machine/
 import { sequenceKey, TABLES, tablePrefix, textKey } from "../keys.ts";
 import { ResidentTable } from "../tables/resident-table.ts";
 import { rowAssertion } from "../tables/row-assertion.ts";
-import { BY_NUMBER, type RowLayout, valuesOf } from "../tables/row-layout.ts";
+import { KEYED_BY_NUMBER, type RowLayout, valueFormOfCodec } from "../tables/row-layout.ts";
 import type { TableContext } from "../tables/table-registry.ts";
 import type { UndoLog } from "../tables/undo-log.ts";
 import { WriteOnlyTable } from "../tables/write-only-table.ts";
 
 /** The table of audit log segments, keyed by the number of each segment's first entry. */
-export const AUDIT_SEGMENTS: RowLayout<number, AuditSegment> = {
+export const AUDIT_SEGMENT_LAYOUT: RowLayout<number, AuditSegment> = {
   table: "auditSegment",
-  ...BY_NUMBER,
-  ...valuesOf(auditSegmentCodec),
+  ...KEYED_BY_NUMBER,
+  ...valueFormOfCodec(auditSegmentCodec),
 };
 
 /** The table with the state of each node that sends audit entries, keyed by node id. */
 const AUDIT_SOURCES: RowLayout<number, AuditSource> = {
   table: "auditSource",
-  ...BY_NUMBER,
-  ...valuesOf(auditSourceCodec),
+  ...KEYED_BY_NUMBER,
+  ...valueFormOfCodec(auditSourceCodec),
 };
 
 /**
@@ -44,7 +44,7 @@ export class AuditRows implements AuditTable {
     this.#undo = undo;
     this.#entries = tables.add(new WriteOnlyTable(undo, rowAssertion(partitionId, "auditEntry")));
     this.#segments = tables.add(
-      new ResidentTable(AUDIT_SEGMENTS, context, { onLoaded: noteNewest }),
+      new ResidentTable(AUDIT_SEGMENT_LAYOUT, context, { onLoaded: noteNewest }),
     );
     this.#sources = tables.add(new ResidentTable(AUDIT_SOURCES, context));
   }

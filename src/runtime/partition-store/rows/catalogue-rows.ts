@@ -4,9 +4,9 @@ import { cataloguedServiceCodec } from "#core/records/catalogue-codec";
 import type {
   CataloguedService,
   CatalogueTables,
+  ExpiryQueueEntry,
   IndexEntry,
   IndexedValues,
-  QueuedObject,
 } from "#core/state-machine/objects/catalogue";
 import type { KeyValueReader } from "#engine";
 import {
@@ -22,23 +22,23 @@ import {
 } from "../keys.ts";
 import { ResidentTable } from "../tables/resident-table.ts";
 import { rowAssertion } from "../tables/row-assertion.ts";
-import { BY_TEXT, type RowLayout, valuesOf } from "../tables/row-layout.ts";
+import { KEYED_BY_TEXT, type RowLayout, valueFormOfCodec } from "../tables/row-layout.ts";
 import { type RowFormat, RowTable } from "../tables/row-table.ts";
 import type { TableContext } from "../tables/table-registry.ts";
 import { emptyValue, WriteOnlyTable } from "../tables/write-only-table.ts";
-import { ALL_SCOPES, entryKey, fieldPrefix, NO_SCOPE, positionOf } from "./index-keys.ts";
+import { ALL_SCOPES, entryKey, fieldPrefix, indexPositionOf, NO_SCOPE } from "./index-keys.ts";
 
-export const CATALOGUED_SERVICES: RowLayout<string, CataloguedService> = {
+export const CATALOGUED_SERVICE_LAYOUT: RowLayout<string, CataloguedService> = {
   table: "objectService",
-  ...BY_TEXT,
-  ...valuesOf(cataloguedServiceCodec),
+  ...KEYED_BY_TEXT,
+  ...valueFormOfCodec(cataloguedServiceCodec),
 };
 
 /**
  * Stores the services that have an expiry or an index, with their objects' index entries and expiry
  * queues.
  */
-export class CatalogueRows implements CatalogueTables {
+export class ObjectCatalogueRows implements CatalogueTables {
   readonly #partitionId: number;
   readonly #reader: KeyValueReader;
   readonly #services: ResidentTable<string, CataloguedService>;
@@ -68,7 +68,7 @@ export class CatalogueRows implements CatalogueTables {
         this.#isWriting = false;
       },
     });
-    this.#services = tables.add(new ResidentTable(CATALOGUED_SERVICES, context));
+    this.#services = tables.add(new ResidentTable(CATALOGUED_SERVICE_LAYOUT, context));
     this.#values = tables.add(new RowTable(format, reader, undo));
     // Register this table after `#values`, since its range deletions also remove the `#values` rows
     // of an old index.
@@ -138,18 +138,18 @@ export class CatalogueRows implements CatalogueTables {
 
   #rowsOf({ field, value, instance }: IndexEntry) {
     const { scope } = splitInstance(instance);
-    const position = positionOf(value, instance);
+    const position = indexPositionOf(value, instance);
     return (scope === undefined ? [NO_SCOPE] : [scope, ALL_SCOPES]).map((space) => ({
       name: `${field}/${space}/${position}`,
       key: () => entryKey(fieldPrefix(this.#partitionId, field), space, position),
     }));
   }
 
-  enqueue(service: string, queued: QueuedObject): void {
+  enqueue(service: string, queued: ExpiryQueueEntry): void {
     this.#queue.add(nameOf(service, queued), () => this.#queueKey(service, queued), emptyValue);
   }
 
-  dequeue(service: string, queued: QueuedObject): void {
+  dequeue(service: string, queued: ExpiryQueueEntry): void {
     this.#queue.remove(nameOf(service, queued), () => this.#queueKey(service, queued));
   }
 
@@ -160,7 +160,11 @@ export class CatalogueRows implements CatalogueTables {
   }
 
   /** Reads the first entries of a service's expiry queue that follow `after`, from the engine. */
-  async readQueue(service: string, after: QueuedObject, limit: number): Promise<QueuedObject[]> {
+  async readQueue(
+    service: string,
+    after: ExpiryQueueEntry,
+    limit: number,
+  ): Promise<ExpiryQueueEntry[]> {
     const prefix = this.#queuePrefix(service);
     const range = { start: keyAfter(this.#queueKey(service, after)), end: prefixEnd(prefix) };
     const rows = await this.#reader.scan(range, { limit });
@@ -174,12 +178,12 @@ export class CatalogueRows implements CatalogueTables {
     return concat(tablePrefix(this.#partitionId, TABLES.objectQueue), textKey(`${service}/`));
   }
 
-  #queueKey(service: string, { timeMs, instance }: QueuedObject): Uint8Array {
+  #queueKey(service: string, { timeMs, instance }: ExpiryQueueEntry): Uint8Array {
     return concat(this.#queuePrefix(service), uint64Key(timeMs), textKey(instance));
   }
 }
 
-function nameOf(service: string, { timeMs, instance }: QueuedObject): string {
+function nameOf(service: string, { timeMs, instance }: ExpiryQueueEntry): string {
   return `${service}/${timeMs}/${instance}`;
 }
 

@@ -23,7 +23,7 @@ const PAGE_ROWS = 2_000;
 const SCAN_BYTES = 8 * 1024 * 1024;
 
 /** The change feed of a partition. Its head is in memory; readers get changes from the engine. */
-export class ChangeRows implements ChangeTable, StoredTable {
+export class ChangeFeedRows implements ChangeTable, StoredTable {
   head: ChangeLogHead | undefined;
   /** The engine has all changes up to this number. */
   writtenUpTo = 0;

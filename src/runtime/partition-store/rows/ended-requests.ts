@@ -3,23 +3,23 @@ import { endedRequestsCodec, type StoredEndedRequests } from "#core/records/repl
 import {
   type EndedRequest,
   type EndedRequestTable,
-  REPEATED_WITHIN_MS,
+  REPLY_RETENTION_MS,
 } from "#core/state-machine/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
 import {
-  BY_NUMBER,
   encodedRows,
+  KEYED_BY_NUMBER,
   prefixOf,
   type RowLayout,
-  valuesOf,
+  valueFormOfCodec,
 } from "../tables/row-layout.ts";
 import type { StoredTable, TableContext } from "../tables/table-registry.ts";
 import type { UndoLog } from "../tables/undo-log.ts";
 
 const ENDS: RowLayout<number, StoredEndedRequests> = {
   table: "ends",
-  ...BY_NUMBER,
-  ...valuesOf(endedRequestsCodec),
+  ...KEYED_BY_NUMBER,
+  ...valueFormOfCodec(endedRequestsCodec),
 };
 
 /** This many requests share a row, which makes each of them cheap to write. */
@@ -124,7 +124,7 @@ export class EndedRequests implements EndedRequestTable, StoredTable {
     const number = this.#first;
     const oldest = this.#rows.get(number);
     if (oldest === undefined || number === this.#last) return;
-    const isOld = oldest.timeMs + REPEATED_WITHIN_MS < nowMs;
+    const isOld = oldest.timeMs + REPLY_RETENTION_MS < nowMs;
     if (!isOld && this.#rows.size <= ROWS_MAX) return;
     const names = oldest.requests
       .map(nameOf)

@@ -37,26 +37,26 @@ export function encodeEndedRow(
 }
 
 /** Returns the encoded status from an invocation's row. */
-export function statusIn(row: Uint8Array): Uint8Array {
-  const end = statusEnd(row);
+export function statusInRow(row: Uint8Array): Uint8Array {
+  const end = statusEndOffset(row);
   return end === row.length ? row : row.subarray(0, end);
 }
 
 /**
  * Returns the journal from an invocation's row, or nothing if the journal is in the journal table.
  */
-export function entriesIn(row: Uint8Array): readonly JournalEntry[] {
-  const end = statusEnd(row);
+export function journalEntriesInRow(row: Uint8Array): readonly JournalEntry[] {
+  const end = statusEndOffset(row);
   return end === row.length ? [] : decode(journalChunkCodec, row.subarray(end)).entries;
 }
 
 /** Whether an invocation's row contains a journal after its status. */
-export function hasEntries(row: Uint8Array): boolean {
-  return statusEnd(row) < row.length;
+export function rowHasJournal(row: Uint8Array): boolean {
+  return statusEndOffset(row) < row.length;
 }
 
 /** Returns the offset in an invocation's row at which the status ends and the journal begins. */
-export function statusEnd(row: Uint8Array): number {
+export function statusEndOffset(row: Uint8Array): number {
   const reader = new ByteReader(row);
   const length = reader.readVarint();
   return reader.position + length;
@@ -85,7 +85,7 @@ export async function* readJournals(
     let next = await runs.next();
     const first = start(TABLES.invocation);
     for await (const { key, value } of reader.iterate({ start: first, end: prefixEnd(first) })) {
-      const entries = entriesIn(value);
+      const entries = journalEntriesInRow(value);
       if (entries.length === 0) continue;
       const id = key.subarray(TABLE_PREFIX_BYTES);
       while (next.done !== true && Buffer.compare(next.value.id, id) < 0) {

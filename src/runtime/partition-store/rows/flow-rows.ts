@@ -1,20 +1,29 @@
 import { limitWaiterCodec } from "#core/records/row-codec";
-import { splitCost } from "#core/state-machine/flow-control/coordinator/queue-names";
+import { splitTagAndMinCost } from "#core/state-machine/flow-control/coordinator/queue-names";
 import { type FlowTables, LimitQueue, type LimitWaiter } from "#core/state-machine/index";
 import type { CurrentMetadata } from "../metadata/current-metadata.ts";
 import { ResidentTable } from "../tables/resident-table.ts";
-import { BY_TEXT, NUMBER_VALUES, type RowLayout, valuesOf } from "../tables/row-layout.ts";
+import {
+  KEYED_BY_TEXT,
+  NUMBER_VALUES,
+  type RowLayout,
+  valueFormOfCodec,
+} from "../tables/row-layout.ts";
 import type { TableContext } from "../tables/table-registry.ts";
 import type { UndoLog } from "../tables/undo-log.ts";
 
 /** The table that counts the concurrency slots in use, keyed by limit path. */
-export const SLOTS: RowLayout<string, number> = { table: "slots", ...BY_TEXT, ...NUMBER_VALUES };
+export const SLOT_COUNT_LAYOUT: RowLayout<string, number> = {
+  table: "slots",
+  ...KEYED_BY_TEXT,
+  ...NUMBER_VALUES,
+};
 
 /** The table of invocations that wait for a concurrency slot, keyed by `scope/sequence`. */
 const WAITERS: RowLayout<string, LimitWaiter> = {
   table: "limitWaiter",
-  ...BY_TEXT,
-  ...valuesOf(limitWaiterCodec),
+  ...KEYED_BY_TEXT,
+  ...valueFormOfCodec(limitWaiterCodec),
 };
 
 /** The slots of concurrency limits, and the invocations that wait for one. All are in memory. */
@@ -36,7 +45,7 @@ export class FlowRows implements FlowTables {
       if (waiter !== undefined) this.#queue.add(scopeOf(name), waiter);
     };
     const onSet = (name: string, count?: number) => this.#indexCost(name, count);
-    this.#slots = context.tables.add(new ResidentTable(SLOTS, context, { onSet }));
+    this.#slots = context.tables.add(new ResidentTable(SLOT_COUNT_LAYOUT, context, { onSet }));
     this.#waiters = context.tables.add(new ResidentTable(WAITERS, context, { onSet: enqueue }));
     this.#undo = context.undo;
     this.#metadata = context.metadata;
@@ -52,7 +61,7 @@ export class FlowRows implements FlowTables {
 
   #indexCost(name: string, count: number | undefined): void {
     if (!name.includes("/:")) return;
-    const [base, minCost] = splitCost(name);
+    const [base, minCost] = splitTagAndMinCost(name);
     if (minCost === undefined) return;
     const others = this.costedPlaceholders(base).filter((each) => each !== name);
     const names = count === undefined ? others : [...others, name];

@@ -57,12 +57,12 @@ export function afterPrefix(start: string): string {
  * Returns an object's position in the order of a field. It is the same in every space and
  * partition.
  */
-export function positionOf(value: IndexValue, instance: string): string {
+export function indexPositionOf(value: IndexValue, instance: string): string {
   const { scope = "", key } = splitInstance(instance);
   return `${encodeValue(value)}${scope}\0${asBytes(key)}`;
 }
 
-export function instanceAt(position: string, service: string): string {
+export function instanceAtIndexPosition(position: string, service: string): string {
   const lengths: Record<string, number> = { [TAGS.null]: 1, [TAGS.boolean]: 2, [TAGS.number]: 9 };
   const length = position.startsWith(UNREADABLE_VALUE) ? 2 : lengths[position.charAt(0)];
   const start = length ?? position.indexOf(END_OF_TEXT) + END_OF_TEXT.length;

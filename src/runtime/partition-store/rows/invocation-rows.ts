@@ -1,5 +1,5 @@
 import type { InvocationId, InvocationResult, InvocationStatus } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { InvocationTable } from "#core/state-machine/index";
 import type { CurrentMetadata } from "../metadata/current-metadata.ts";
 import { StatusCount } from "../reads/retained-count.ts";
@@ -27,7 +27,7 @@ export class InvocationRows implements InvocationTable {
   constructor(context: TableContext, options: PartitionStoreOptions, observers: RecordObservers) {
     const { partitionId, reader, budgets, undo, tables } = context;
     const takeJournal = (id: InvocationId) =>
-      allows(options.format(), "ended-journals") ? this.journals.takeShort(id) : undefined;
+      formatAllows(options.format(), "ended-journals") ? this.journals.takeShort(id) : undefined;
     const { follower } = options;
     const format = invocationFormat(partitionId, budgets, { follower, takeJournal });
     // A flush must collect the statuses first, since they take short journals into their own rows.

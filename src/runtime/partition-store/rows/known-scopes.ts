@@ -2,7 +2,7 @@ import { decode, encode, message, repeated, string } from "#base/wire-codec";
 import { splitInstance } from "#core/model/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
 import { scopesKey } from "../keys.ts";
-import type { RowFollower, WrittenRow } from "../tables/row-table.ts";
+import type { RowWriteListener, WrittenRow } from "../tables/row-table.ts";
 import type { StoredTable } from "../tables/table-registry.ts";
 import type { InstanceMetadata } from "./row-formats.ts";
 
@@ -19,7 +19,7 @@ const scopesCodec = message<{ readonly scopes: readonly string[] }>({
  * one by one. The list costs nothing until the first search, which reads all keys once and stores
  * it.
  */
-export class KnownScopes implements RowFollower<InstanceMetadata>, StoredTable {
+export class KnownScopes implements RowWriteListener<InstanceMetadata>, StoredTable {
   readonly #key: Uint8Array;
   #scopes: Set<string> | undefined;
   #reading: Promise<void> | undefined;

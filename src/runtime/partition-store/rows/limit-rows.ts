@@ -1,9 +1,9 @@
 import type { InvocationId } from "#core/model/index";
 import {
-  blockCodec,
   claimsCodec,
   coordinatorTicketCodec,
   fairQueueNodeCodec,
+  levelBlockCodec,
   meterCodec,
   queuedTicketCodec,
 } from "#core/records/ticket-codec";
@@ -19,44 +19,50 @@ import type {
   QueuedTicket,
   ResidentLimitRows,
 } from "#core/state-machine/flow-control/limit-tables";
-import { type Claims, rootOf } from "#core/state-machine/flow-control/tickets";
-import { MissSignal } from "../cache/miss.ts";
+import { type Claims, limitRootOf } from "#core/state-machine/flow-control/tickets";
+import { CacheMissSignal } from "../cache/miss.ts";
 import { ResidentTable } from "../tables/resident-table.ts";
 import { rowAssertion } from "../tables/row-assertion.ts";
-import { BY_ID, BY_TEXT, prefixOf, type RowLayout, valuesOf } from "../tables/row-layout.ts";
+import {
+  KEYED_BY_ID,
+  KEYED_BY_TEXT,
+  prefixOf,
+  type RowLayout,
+  valueFormOfCodec,
+} from "../tables/row-layout.ts";
 import { RowTable } from "../tables/row-table.ts";
 import type { TableContext } from "../tables/table-registry.ts";
 import type { InvocationRows } from "./invocation-rows.ts";
 
-export const CLAIMS: RowLayout<InvocationId, Claims> = {
+export const LIMIT_CLAIMS_LAYOUT: RowLayout<InvocationId, Claims> = {
   table: "claims",
-  ...BY_ID,
-  ...valuesOf(claimsCodec),
+  ...KEYED_BY_ID,
+  ...valueFormOfCodec(claimsCodec),
 };
-export const TICKETS: RowLayout<string, CoordinatorTicket> = {
+export const LIMIT_TICKET_LAYOUT: RowLayout<string, CoordinatorTicket> = {
   table: "ticket",
-  ...BY_TEXT,
-  ...valuesOf(coordinatorTicketCodec),
+  ...KEYED_BY_TEXT,
+  ...valueFormOfCodec(coordinatorTicketCodec),
 };
-export const QUEUED: RowLayout<string, QueuedTicket> = {
+export const QUEUED_TICKET_LAYOUT: RowLayout<string, QueuedTicket> = {
   table: "queuedTicket",
-  ...BY_TEXT,
-  ...valuesOf(queuedTicketCodec),
+  ...KEYED_BY_TEXT,
+  ...valueFormOfCodec(queuedTicketCodec),
 };
-export const METERS: RowLayout<string, Meter> = {
+export const LIMIT_METER_LAYOUT: RowLayout<string, Meter> = {
   table: "meter",
-  ...BY_TEXT,
-  ...valuesOf(meterCodec),
+  ...KEYED_BY_TEXT,
+  ...valueFormOfCodec(meterCodec),
 };
-export const NODES: RowLayout<string, FairQueueNode> = {
+export const FAIR_QUEUE_NODE_LAYOUT: RowLayout<string, FairQueueNode> = {
   table: "turnNode",
-  ...BY_TEXT,
-  ...valuesOf(fairQueueNodeCodec),
+  ...KEYED_BY_TEXT,
+  ...valueFormOfCodec(fairQueueNodeCodec),
 };
-export const BLOCKS: RowLayout<string, LevelBlock> = {
+export const BLOCKED_LIMIT_LAYOUT: RowLayout<string, LevelBlock> = {
   table: "block",
-  ...BY_TEXT,
-  ...valuesOf(blockCodec),
+  ...KEYED_BY_TEXT,
+  ...valueFormOfCodec(levelBlockCodec),
 };
 
 /**
@@ -97,7 +103,7 @@ class CachedRows<V extends object> implements CachedLimitRows<V> {
     if (readAhead === undefined || this.table.isLoaded(name)) return this.table.get(name);
     const ahead = readAhead(name);
     const load = async () => void (await Promise.all([this.table.loadMany([name]), ahead()]));
-    throw new MissSignal({ load });
+    throw new CacheMissSignal({ load });
   }
 
   set(name: string, value: V | undefined): void {
@@ -131,17 +137,17 @@ export class LimitRows implements LimitTables {
     invocations: InvocationRows,
     isLocal: (id: InvocationId) => boolean,
   ) {
-    const readAhead = (name: string) => this.#readAhead(rootOf(name));
-    this.claims = new CachedRows(CLAIMS as RowLayout<string, Claims>, context);
-    this.tickets = new CachedRows(TICKETS, context);
-    this.queued = new CachedRows(QUEUED, context, readAhead);
-    this.meters = new CachedRows(METERS, context, readAhead);
+    const readAhead = (name: string) => this.#readAhead(limitRootOf(name));
+    this.claims = new CachedRows(LIMIT_CLAIMS_LAYOUT as RowLayout<string, Claims>, context);
+    this.tickets = new CachedRows(LIMIT_TICKET_LAYOUT, context);
+    this.queued = new CachedRows(QUEUED_TICKET_LAYOUT, context, readAhead);
+    this.meters = new CachedRows(LIMIT_METER_LAYOUT, context, readAhead);
     const { order } = this;
     this.nodes = context.tables.add(
-      new ResidentTable(NODES, context, { onSet: order.setNode.bind(order) }),
+      new ResidentTable(FAIR_QUEUE_NODE_LAYOUT, context, { onSet: order.setNode.bind(order) }),
     );
     this.blocks = context.tables.add(
-      new ResidentTable(BLOCKS, context, { onSet: order.setBlock.bind(order) }),
+      new ResidentTable(BLOCKED_LIMIT_LAYOUT, context, { onSet: order.setBlock.bind(order) }),
     );
     this.#invocations = invocations;
     this.#isLocal = isLocal;

@@ -6,9 +6,9 @@ import type {
   PromiseStatus,
   QueuedInboxItem,
 } from "#core/state-machine/index";
-import type { ObjectTimes } from "#core/state-machine/objects/catalogue";
+import type { ObjectExpiryTimes } from "#core/state-machine/objects/catalogue";
 import type { CurrentMetadata } from "../metadata/current-metadata.ts";
-import { GroupTable } from "../tables/group-table.ts";
+import { RowGroupTable } from "../tables/group-table.ts";
 import { QueueTable } from "../tables/queue-table.ts";
 import { type RowAssertion, rowAssertion } from "../tables/row-assertion.ts";
 import { RowTable } from "../tables/row-table.ts";
@@ -38,8 +38,8 @@ export class ObjectRows implements ObjectTables {
   readonly #assert: RowAssertion;
   readonly #instances: RowTable<InstanceMetadata>;
   readonly #inboxes: QueueTable<InboxItem>;
-  readonly #states: GroupTable<Uint8Array>;
-  readonly #promises: GroupTable<PromiseStatus>;
+  readonly #states: RowGroupTable<Uint8Array>;
+  readonly #promises: RowGroupTable<PromiseStatus>;
 
   constructor({ partitionId, budgets, reader, undo, metadata, tables }: TableContext) {
     this.#metadata = metadata;
@@ -48,8 +48,10 @@ export class ObjectRows implements ObjectTables {
     const instances = instanceFormat(partitionId, budgets, this.scopes);
     this.#instances = tables.add(new RowTable(instances, reader, undo));
     this.#inboxes = tables.add(new QueueTable(inboxFormat(partitionId, budgets), reader, undo));
-    this.#states = tables.add(new GroupTable(stateFormat(partitionId, budgets), reader, undo));
-    this.#promises = tables.add(new GroupTable(promiseFormat(partitionId, budgets), reader, undo));
+    this.#states = tables.add(new RowGroupTable(stateFormat(partitionId, budgets), reader, undo));
+    this.#promises = tables.add(
+      new RowGroupTable(promiseFormat(partitionId, budgets), reader, undo),
+    );
     // A flush must collect the scopes after the instances, which may add to them.
     tables.add(this.scopes);
   }
@@ -202,11 +204,11 @@ export class ObjectRows implements ObjectTables {
     return this.#instances.get(instance)?.hasRows === true;
   }
 
-  times(instance: string): ObjectTimes | undefined {
+  times(instance: string): ObjectExpiryTimes | undefined {
     return this.#instances.get(instance)?.times;
   }
 
-  setTimes(instance: string, times: ObjectTimes | undefined): void {
+  setTimes(instance: string, times: ObjectExpiryTimes | undefined): void {
     const metadata = this.#instances.get(instance);
     if (metadata?.hasRows === true) this.#instances.put(instance, { ...metadata, times });
   }
@@ -217,7 +219,7 @@ export class ObjectRows implements ObjectTables {
     this.#promises.release(instance);
   }
 
-  /** Throws `MissSignal` until everything that `clearState` will need is in memory. */
+  /** Throws `CacheMissSignal` until everything that `clearState` will need is in memory. */
   expectClear(instance: string): void {
     if (!this.hasRows(instance)) return;
     this.#states.expectClear(instance);

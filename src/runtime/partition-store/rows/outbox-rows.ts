@@ -3,14 +3,19 @@ import type { OutboxMessage, OutboxTable } from "#core/state-machine/index";
 import type { CurrentMetadata } from "../metadata/current-metadata.ts";
 import type { PartitionMetadata } from "../metadata/partition-metadata.ts";
 import { type RowAssertion, rowAssertion } from "../tables/row-assertion.ts";
-import { BY_NUMBER, prefixOf, type RowLayout, valuesOf } from "../tables/row-layout.ts";
+import {
+  KEYED_BY_NUMBER,
+  prefixOf,
+  type RowLayout,
+  valueFormOfCodec,
+} from "../tables/row-layout.ts";
 import type { TableContext } from "../tables/table-registry.ts";
 import { WriteOnlyTable } from "../tables/write-only-table.ts";
 
-export const OUTBOX: RowLayout<number, OutboxMessage> = {
+export const OUTBOX_LAYOUT: RowLayout<number, OutboxMessage> = {
   table: "outbox",
-  ...BY_NUMBER,
-  ...valuesOf(outboxMessageCodec),
+  ...KEYED_BY_NUMBER,
+  ...valueFormOfCodec(outboxMessageCodec),
 };
 
 /** Up to this many rows are removed one by one; more are removed as a range. */
@@ -25,7 +30,7 @@ export class OutboxRows implements OutboxTable {
 
   constructor({ partitionId, undo, metadata, tables }: TableContext) {
     this.#rows = tables.add(new WriteOnlyTable(undo, rowAssertion(partitionId, "outbox")));
-    this.#prefix = prefixOf(OUTBOX, partitionId);
+    this.#prefix = prefixOf(OUTBOX_LAYOUT, partitionId);
     this.#metadata = metadata;
     this.#assert = rowAssertion(partitionId, "sequence");
   }
@@ -38,8 +43,8 @@ export class OutboxRows implements OutboxTable {
   add(outgoing: OutboxMessage): number {
     const sequence = this.#metadata.row.outboxSequence + 1;
     this.#metadata.change({ outboxSequence: sequence });
-    const key = () => OUTBOX.key(this.#prefix, sequence);
-    this.#rows.add(`${sequence}`, key, () => OUTBOX.encode(outgoing));
+    const key = () => OUTBOX_LAYOUT.key(this.#prefix, sequence);
+    this.#rows.add(`${sequence}`, key, () => OUTBOX_LAYOUT.encode(outgoing));
     return sequence;
   }
 
@@ -53,13 +58,13 @@ export class OutboxRows implements OutboxTable {
 
   #remove(first: number, last: number): void {
     if (last - first >= REMOVED_ONE_BY_ONE_MAX) {
-      const start = OUTBOX.key(this.#prefix, first);
-      const end = OUTBOX.key(this.#prefix, last + 1);
+      const start = OUTBOX_LAYOUT.key(this.#prefix, first);
+      const end = OUTBOX_LAYOUT.key(this.#prefix, last + 1);
       this.#rows.removeRange({ start, end }, (name) => Number(name) <= last);
       return;
     }
     for (let sequence = first; sequence <= last; sequence++) {
-      this.#rows.remove(`${sequence}`, () => OUTBOX.key(this.#prefix, sequence));
+      this.#rows.remove(`${sequence}`, () => OUTBOX_LAYOUT.key(this.#prefix, sequence));
     }
   }
 }

@@ -1,21 +1,21 @@
 import { rememberedReplyCodec } from "#core/records/reply-codec";
 import {
   type PartitionReply,
-  REPEATED_WITHIN_MS,
+  REPLY_RETENTION_MS,
   type RememberedReply,
   type ReplyTable,
 } from "#core/state-machine/index";
 import { ResidentTable } from "../tables/resident-table.ts";
 import { type RowAssertion, rowAssertion } from "../tables/row-assertion.ts";
-import { BY_NUMBER, type RowLayout, valuesOf } from "../tables/row-layout.ts";
+import { KEYED_BY_NUMBER, type RowLayout, valueFormOfCodec } from "../tables/row-layout.ts";
 import type { TableContext } from "../tables/table-registry.ts";
 import type { UndoLog } from "../tables/undo-log.ts";
 
 /** Keyed by the log index of the request's record. */
 const REPLIES: RowLayout<number, RememberedReply> = {
   table: "request",
-  ...BY_NUMBER,
-  ...valuesOf(rememberedReplyCodec),
+  ...KEYED_BY_NUMBER,
+  ...valueFormOfCodec(rememberedReplyCodec),
 };
 
 /**
@@ -78,7 +78,7 @@ export class ReplyRows implements ReplyTable {
     const logIndex = this.#indexes[this.#first];
     const oldest = logIndex === undefined ? undefined : this.#rows.get(logIndex);
     if (logIndex === undefined || oldest === undefined) return;
-    const isOld = oldest.timeMs + REPEATED_WITHIN_MS < nowMs;
+    const isOld = oldest.timeMs + REPLY_RETENTION_MS < nowMs;
     if (!isOld && this.#indexes.length - this.#first <= COUNT_MAX) return;
     const { deduplicationId: id } = oldest;
     this.#rows.set(logIndex, undefined);

@@ -8,13 +8,13 @@ import { invocationIdCodec } from "#core/records/model-codec";
 import { inboxItemCodec, promiseCodec, statusCodec } from "#core/records/row-codec";
 import type { GroupedCalls } from "#core/state-machine/groups/group-row";
 import type { InboxItem, PromiseStatus } from "#core/state-machine/index";
-import type { ObjectTimes } from "#core/state-machine/objects/catalogue";
+import type { ObjectExpiryTimes } from "#core/state-machine/objects/catalogue";
 import type { CacheBudgets } from "../cache/cache-budgets.ts";
 import { instancePrefix, invocationKey, TABLES, tablePrefix } from "../keys.ts";
-import type { GroupFormat } from "../tables/group-table.ts";
+import type { RowGroupFormat } from "../tables/group-table.ts";
 import type { QueueFormat } from "../tables/queue-table.ts";
 import { rowAssertion } from "../tables/row-assertion.ts";
-import type { RowFollower, RowFormat } from "../tables/row-table.ts";
+import type { RowFormat, RowWriteListener } from "../tables/row-table.ts";
 import { encodeEndedRow } from "./ended-rows.ts";
 
 /**
@@ -26,7 +26,7 @@ export interface InstanceMetadata {
   readonly owner: InvocationId | undefined;
   /** True if the instance may have stored state or promises. */
   readonly hasRows: boolean;
-  readonly times: ObjectTimes | undefined;
+  readonly times: ObjectExpiryTimes | undefined;
   readonly grouped: GroupedCalls | undefined;
   /**
    * Whether the inbox may hold an invocation. Not stored; undefined if that takes a read of the
@@ -52,7 +52,7 @@ export function invocationFormat(
     follower,
     takeJournal,
   }: {
-    readonly follower: RowFollower<InvocationStatus> | undefined;
+    readonly follower: RowWriteListener<InvocationStatus> | undefined;
     takeJournal(id: InvocationId): readonly JournalEntry[] | undefined;
   },
 ): RowFormat<InvocationStatus> {
@@ -81,7 +81,7 @@ export function invocationFormat(
 export function instanceFormat(
   partitionId: number,
   { instances: budget }: CacheBudgets,
-  follower: RowFollower<InstanceMetadata>,
+  follower: RowWriteListener<InstanceMetadata>,
 ): RowFormat<InstanceMetadata> {
   const prefix = tablePrefix(partitionId, TABLES.instance);
   return {
@@ -121,7 +121,7 @@ export function inboxFormat(
 export function stateFormat(
   partitionId: number,
   { groups: budget }: CacheBudgets,
-): GroupFormat<Uint8Array> {
+): RowGroupFormat<Uint8Array> {
   const table = tablePrefix(partitionId, TABLES.state);
   return {
     assert: rowAssertion(partitionId, "state"),
@@ -138,7 +138,7 @@ const LISTENER_WEIGHT = 100;
 export function promiseFormat(
   partitionId: number,
   { groups: budget }: CacheBudgets,
-): GroupFormat<PromiseStatus> {
+): RowGroupFormat<PromiseStatus> {
   const table = tablePrefix(partitionId, TABLES.promise);
   return {
     assert: rowAssertion(partitionId, "promise"),

@@ -4,15 +4,15 @@ import type { ScheduleTable } from "#core/state-machine/index";
 import { CacheBudget } from "../cache/generational-cache.ts";
 import type { CurrentMetadata } from "../metadata/current-metadata.ts";
 import { rowAssertion } from "../tables/row-assertion.ts";
-import { BY_ID, prefixOf, type RowLayout, valuesOf } from "../tables/row-layout.ts";
+import { KEYED_BY_ID, prefixOf, type RowLayout, valueFormOfCodec } from "../tables/row-layout.ts";
 import { type RowFormat, RowTable } from "../tables/row-table.ts";
 import type { TableContext } from "../tables/table-registry.ts";
 import { ScheduleSets } from "./schedule-sets.ts";
 
-export const SCHEDULES: RowLayout<InvocationId, ScheduleStatus> = {
+export const SCHEDULE_LAYOUT: RowLayout<InvocationId, ScheduleStatus> = {
   table: "schedule",
-  ...BY_ID,
-  ...valuesOf(scheduleCodec),
+  ...KEYED_BY_ID,
+  ...valueFormOfCodec(scheduleCodec),
 };
 
 /** The cache is small, since a schedule is needed only when it is due. */
@@ -30,14 +30,14 @@ export class ScheduleRows implements ScheduleTable {
   readonly #metadata: CurrentMetadata;
 
   constructor({ partitionId, reader, undo, metadata, tables }: TableContext) {
-    const prefix = prefixOf(SCHEDULES, partitionId);
+    const prefix = prefixOf(SCHEDULE_LAYOUT, partitionId);
     const format: RowFormat<ScheduleStatus> = {
       follower: this.sets,
       assert: rowAssertion(partitionId, "schedule"),
       budget: new CacheBudget(CACHED_MAX),
-      key: (name) => SCHEDULES.key(prefix, name as InvocationId),
-      encode: SCHEDULES.encode,
-      decode: SCHEDULES.decode,
+      key: (name) => SCHEDULE_LAYOUT.key(prefix, name as InvocationId),
+      encode: SCHEDULE_LAYOUT.encode,
+      decode: SCHEDULE_LAYOUT.decode,
     };
     this.#rows = tables.add(new RowTable(format, reader, undo));
     this.#metadata = metadata;

@@ -2,32 +2,32 @@
  * Tracks up to where a partition has applied the messages of other partitions and of subscriptions.
  */
 import { producerRowCodec } from "#core/records/producer-codec";
-import type { DeliveryTable, ProducerRow, ProducerTable } from "#core/state-machine/index";
+import type { DeliveredSequenceTable, ProducerRow, ProducerTable } from "#core/state-machine/index";
 import { ResidentTable } from "../tables/resident-table.ts";
 import {
-  BY_NUMBER,
-  BY_TEXT,
+  KEYED_BY_NUMBER,
+  KEYED_BY_TEXT,
   NUMBER_VALUES,
   type RowLayout,
-  valuesOf,
+  valueFormOfCodec,
 } from "../tables/row-layout.ts";
 import type { TableContext } from "../tables/table-registry.ts";
 
 /** The number of the last applied message, keyed by the partition that sent it. */
 const DELIVERIES: RowLayout<number, number> = {
   table: "deduplication",
-  ...BY_NUMBER,
+  ...KEYED_BY_NUMBER,
   ...NUMBER_VALUES,
 };
 
 /** The offsets that a subscription has reached, keyed by its id. */
 const PRODUCERS: RowLayout<string, ProducerRow> = {
   table: "producer",
-  ...BY_TEXT,
-  ...valuesOf(producerRowCodec),
+  ...KEYED_BY_TEXT,
+  ...valueFormOfCodec(producerRowCodec),
 };
 
-export class DeliveryRows implements DeliveryTable {
+export class DeliveryRows implements DeliveredSequenceTable {
   readonly #rows: ResidentTable<number, number>;
 
   constructor(context: TableContext) {

@@ -4,14 +4,19 @@ import type { SinkPageTable } from "#core/state-machine/index";
 import { CacheBudget } from "../cache/generational-cache.ts";
 import type { CurrentMetadata } from "../metadata/current-metadata.ts";
 import { type RowAssertion, rowAssertion } from "../tables/row-assertion.ts";
-import { BY_NUMBER, prefixOf, type RowLayout, valuesOf } from "../tables/row-layout.ts";
+import {
+  KEYED_BY_NUMBER,
+  prefixOf,
+  type RowLayout,
+  valueFormOfCodec,
+} from "../tables/row-layout.ts";
 import { type RowFormat, RowTable } from "../tables/row-table.ts";
 import type { TableContext } from "../tables/table-registry.ts";
 
-export const SINK_PAGES: RowLayout<number, StoredSinkPage> = {
+export const RESPONSE_SINK_PAGE_LAYOUT: RowLayout<number, StoredSinkPage> = {
   table: "sinkPage",
-  ...BY_NUMBER,
-  ...valuesOf(sinkPageCodec),
+  ...KEYED_BY_NUMBER,
+  ...valueFormOfCodec(sinkPageCodec),
 };
 
 /** The cache is small, since each page is read only once. */
@@ -21,19 +26,19 @@ const CACHED_MAX = 1_024;
  * Overflow pages of waiting callers (sinks) that did not fit into the row of the invocation or
  * promise that they wait for.
  */
-export class SinkPageRows implements SinkPageTable {
+export class ResponseSinkPageRows implements SinkPageTable {
   readonly #rows: RowTable<StoredSinkPage>;
   readonly #metadata: CurrentMetadata;
   readonly #assert: RowAssertion;
 
   constructor({ partitionId, reader, undo, metadata, tables }: TableContext) {
-    const prefix = prefixOf(SINK_PAGES, partitionId);
+    const prefix = prefixOf(RESPONSE_SINK_PAGE_LAYOUT, partitionId);
     const format: RowFormat<StoredSinkPage> = {
       assert: rowAssertion(partitionId, "sinkPage"),
       budget: new CacheBudget(CACHED_MAX),
-      key: (name) => SINK_PAGES.key(prefix, Number(name)),
-      encode: SINK_PAGES.encode,
-      decode: SINK_PAGES.decode,
+      key: (name) => RESPONSE_SINK_PAGE_LAYOUT.key(prefix, Number(name)),
+      encode: RESPONSE_SINK_PAGE_LAYOUT.encode,
+      decode: RESPONSE_SINK_PAGE_LAYOUT.decode,
     };
     this.#rows = tables.add(new RowTable(format, reader, undo));
     this.#metadata = metadata;

@@ -3,7 +3,7 @@ import type { InvocationId } from "#core/model/index";
 import { streamChunkCodec } from "#core/records/stream-codec";
 import type { ChunkRange, StreamChunk } from "#core/state-machine/streams/stream-rows";
 import type { KeyValueReader, WriteBatch } from "#engine";
-import { MissSignal } from "../cache/miss.ts";
+import { CacheMissSignal } from "../cache/miss.ts";
 import { concat, invocationKey, readUint64, TABLES, tablePrefix, uint64Key } from "../keys.ts";
 import { type RowAssertion, rowAssertion } from "../tables/row-assertion.ts";
 import type { StoredTable, TableContext } from "../tables/table-registry.ts";
@@ -81,7 +81,9 @@ export class StreamChunks implements StoredTable {
     });
   }
 
-  /** Returns appends while a record is applied. Throws `MissSignal` if some are not in memory. */
+  /**
+   * Returns appends while a record is applied. Throws `CacheMissSignal` if some are not in memory.
+   */
   get(id: InvocationId, range: ChunkRange): readonly StreamChunk[] {
     const loaded = this.#loaded.get(id) ?? new Map();
     const found = this.find(id, range, loaded);
@@ -91,7 +93,7 @@ export class StreamChunks implements StoredTable {
       this.#assert(loaded.has(found.from), "a stream has all appends after its start", id);
       this.#loaded.set(id, loaded);
     };
-    throw new MissSignal({ load });
+    throw new CacheMissSignal({ load });
   }
 
   /** The appends of a range, or the part of it that has to be loaded first. */

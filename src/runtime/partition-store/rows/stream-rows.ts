@@ -2,29 +2,35 @@ import type { InvocationId } from "#core/model/index";
 import { streamHeadCodec, streamSenderCodec } from "#core/records/stream-codec";
 import type {
   ChunkRange,
+  SenderLastBatch,
   StreamChunk,
   StreamHead,
-  StreamSender,
   StreamTables,
 } from "#core/state-machine/streams/stream-rows";
-import { MissSignal } from "../cache/miss.ts";
+import { CacheMissSignal } from "../cache/miss.ts";
 import { ResidentTable } from "../tables/resident-table.ts";
 import { type RowAssertion, rowAssertion } from "../tables/row-assertion.ts";
-import { BY_ID, BY_TEXT, prefixOf, type RowLayout, valuesOf } from "../tables/row-layout.ts";
+import {
+  KEYED_BY_ID,
+  KEYED_BY_TEXT,
+  prefixOf,
+  type RowLayout,
+  valueFormOfCodec,
+} from "../tables/row-layout.ts";
 import { type RowFormat, RowTable } from "../tables/row-table.ts";
 import type { TableContext } from "../tables/table-registry.ts";
 import { type LoadedChunks, StreamChunks } from "./stream-chunks.ts";
 
-export const STREAM_HEADS: RowLayout<InvocationId, StreamHead> = {
+export const STREAM_HEAD_LAYOUT: RowLayout<InvocationId, StreamHead> = {
   table: "streamHead",
-  ...BY_ID,
-  ...valuesOf(streamHeadCodec),
+  ...KEYED_BY_ID,
+  ...valueFormOfCodec(streamHeadCodec),
 };
 
-const STREAM_SENDERS: RowLayout<string, StreamSender> = {
+const STREAM_SENDERS: RowLayout<string, SenderLastBatch> = {
   table: "streamSender",
-  ...BY_TEXT,
-  ...valuesOf(streamSenderCodec),
+  ...KEYED_BY_TEXT,
+  ...valueFormOfCodec(streamSenderCodec),
 };
 
 /**
@@ -43,20 +49,20 @@ export type StreamQuery<T> = (
 export class StreamRows implements StreamTables {
   readonly #heads: RowTable<StreamHead>;
   readonly #chunks: StreamChunks;
-  readonly #senders: ResidentTable<string, StreamSender>;
+  readonly #senders: ResidentTable<string, SenderLastBatch>;
   readonly #watchers = new Map<InvocationId, Set<() => void>>();
   readonly #assert: RowAssertion;
 
   constructor(context: TableContext) {
     const { partitionId, reader, undo, tables, budgets } = context;
-    const prefix = prefixOf(STREAM_HEADS, partitionId);
+    const prefix = prefixOf(STREAM_HEAD_LAYOUT, partitionId);
     this.#assert = rowAssertion(partitionId, "streamHead");
     const format: RowFormat<StreamHead> = {
       assert: this.#assert,
       budget: budgets.streams,
-      key: (name) => STREAM_HEADS.key(prefix, name as InvocationId),
-      encode: STREAM_HEADS.encode,
-      decode: STREAM_HEADS.decode,
+      key: (name) => STREAM_HEAD_LAYOUT.key(prefix, name as InvocationId),
+      encode: STREAM_HEAD_LAYOUT.encode,
+      decode: STREAM_HEAD_LAYOUT.decode,
     };
     this.#heads = tables.add(new RowTable(format, reader, undo));
     this.#chunks = tables.add(new StreamChunks(context));
@@ -94,11 +100,11 @@ export class StreamRows implements StreamTables {
     this.#chunks.remove(id, from, to);
   }
 
-  senders(): ReadonlyMap<string, StreamSender> {
+  senders(): ReadonlyMap<string, SenderLastBatch> {
     return this.#senders.rows;
   }
 
-  putSender(name: string, sender: StreamSender | undefined): void {
+  putSender(name: string, sender: SenderLastBatch | undefined): void {
     this.#senders.set(name, sender);
   }
 
@@ -136,7 +142,7 @@ export class StreamRows implements StreamTables {
       if (Array.isArray(found)) return found;
       this.#assert(requestedFrom !== found.from, "a stream has all appends after its start", id);
       requestedFrom = found.from;
-      throw new MissSignal({ load: () => this.#chunks.loadInto(loaded, id, found) });
+      throw new CacheMissSignal({ load: () => this.#chunks.loadInto(loaded, id, found) });
     };
     return () => {
       const head = this.head(id);

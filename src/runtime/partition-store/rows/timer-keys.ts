@@ -1,6 +1,6 @@
 /** The keys of timers and expiries, which define how each kind of timer is stored. */
 import { assert } from "#base/assert";
-import { allocateShared } from "#base/shared-bytes";
+import { allocateFromSharedChunk } from "#base/shared-bytes";
 import { compareBytes, type InvocationId, writeInvocationId } from "#core/model/index";
 import type { AnyTimer } from "#core/state-machine/index";
 import {
@@ -87,7 +87,7 @@ export function timerName(timer: AnyTimer): string {
 /** Key of a timer's row. */
 export function timerKey(prefix: Uint8Array, timer: AnyTimer): Uint8Array {
   const { owner, number, run } = partsOf(timer);
-  const key = allocateShared(run === 0 ? RUN_AT : RUN_AT + 8);
+  const key = allocateFromSharedChunk(run === 0 ? RUN_AT : RUN_AT + 8);
   key.set(prefix);
   writeUint64(key, TABLE_PREFIX_BYTES, timer.timeMs);
   writeInvocationId(owner, key, OWNER_AT);

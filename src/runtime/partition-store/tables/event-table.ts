@@ -2,7 +2,7 @@ import { encodeShared } from "#base/wire-codec";
 import type { InvocationId } from "#core/model/index";
 import { storedEventCodec } from "#core/records/row-codec";
 import type { StoredEvent } from "#core/state-machine/index";
-import { invocationKey, numberedKey, prefixEnd, TABLES, tablePrefix } from "../keys.ts";
+import { invocationKey, numberedInvocationKey, prefixEnd, TABLES, tablePrefix } from "../keys.ts";
 import { rowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 import { WriteOnlyTable } from "./write-only-table.ts";
@@ -20,7 +20,7 @@ export class EventTable extends WriteOnlyTable {
   }
 
   append(id: InvocationId, index: number, event: StoredEvent): void {
-    const key = () => numberedKey(this.#prefix, id, index);
+    const key = () => numberedInvocationKey(this.#prefix, id, index);
     this.add(`${id}/${index}`, key, () => encodeShared(storedEventCodec, event));
   }
 
@@ -33,7 +33,7 @@ export class EventTable extends WriteOnlyTable {
       return;
     }
     for (let index = 0; index < count; index++) {
-      this.remove(`${id}/${index}`, () => numberedKey(this.#prefix, id, index));
+      this.remove(`${id}/${index}`, () => numberedInvocationKey(this.#prefix, id, index));
     }
   }
 }

@@ -1,13 +1,13 @@
 import type { KeyValueReader, WriteBatch } from "#engine";
 import type { CacheBudget } from "../cache/generational-cache.ts";
-import { MissSignal } from "../cache/miss.ts";
+import { CacheMissSignal } from "../cache/miss.ts";
 import { type CachedUnit, NEW_UNIT_FLAGS, WriteBehindCache } from "../cache/write-behind-cache.ts";
 import { concat, keyAfter, prefixEnd, readTextKey, textKey } from "../keys.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 
-/** The key layout, codec and cache budget of one `GroupTable`. */
-export interface GroupFormat<V> {
+/** The key layout, codec and cache budget of one `RowGroupTable`. */
+export interface RowGroupFormat<V> {
   readonly assert: RowAssertion;
   readonly budget: CacheBudget;
   weigh(value: V): number;
@@ -56,8 +56,8 @@ const SINGLE_ROWS_WEIGHT_MAX = 4 * 1024 * 1024;
  * workflow. Each row is read on demand. A whole group is read only when a caller needs all its
  * rows.
  */
-export class GroupTable<V> {
-  readonly #format: GroupFormat<V>;
+export class RowGroupTable<V> {
+  readonly #format: RowGroupFormat<V>;
   readonly #reader: KeyValueReader;
   readonly #undo: UndoLog;
   readonly #cache: WriteBehindCache<Group<V>>;
@@ -69,7 +69,7 @@ export class GroupTable<V> {
   #released: string[] = [];
   #releasing: readonly string[] = [];
 
-  constructor(format: GroupFormat<V>, reader: KeyValueReader, undo: UndoLog) {
+  constructor(format: RowGroupFormat<V>, reader: KeyValueReader, undo: UndoLog) {
     this.#format = format;
     this.#reader = reader;
     this.#undo = undo;
@@ -85,12 +85,12 @@ export class GroupTable<V> {
     return this.#cache.dirtyCount;
   }
 
-  // Returns a row. Throws `MissSignal` if it is not in memory.
+  // Returns a row. Throws `CacheMissSignal` if it is not in memory.
 
   get(parent: string, key: string): V | undefined {
     const group = this.#group(parent);
     if (!group.isWhole && !group.rows.has(key)) {
-      throw new MissSignal({ load: () => this.#loadRow(parent, key) });
+      throw new CacheMissSignal({ load: () => this.#loadRow(parent, key) });
     }
     return group.rows.get(key);
   }
@@ -98,7 +98,7 @@ export class GroupTable<V> {
   /** All rows, in no order. */
   entries(parent: string): ReadonlyMap<string, V> {
     const group = this.#group(parent);
-    if (!group.isWhole) throw new MissSignal({ load: () => this.#loadAll(parent) });
+    if (!group.isWhole) throw new CacheMissSignal({ load: () => this.#loadAll(parent) });
     return group.rows as ReadonlyMap<string, V>;
   }
 
@@ -140,7 +140,7 @@ export class GroupTable<V> {
     this.#released.push(parent);
   }
 
-  /** Throws `MissSignal` until the rows that `clear` will need are in memory. */
+  /** Throws `CacheMissSignal` until the rows that `clear` will need are in memory. */
   expectClear(parent: string): void {
     this.#hasMoreThan(CLEARED_ONE_BY_ONE_MAX, this.#group(parent));
   }
@@ -151,7 +151,7 @@ export class GroupTable<V> {
     // Read more than `count` rows, since some of the stored rows may already be cached, or deleted
     // in memory.
     const limit = count + 1 + 2 * group.rows.size;
-    throw new MissSignal({ load: () => this.#loadFirst(group.name, limit) });
+    throw new CacheMissSignal({ load: () => this.#loadFirst(group.name, limit) });
   }
 
   /** Clears a group in constant time, with one range deletion in the engine. */

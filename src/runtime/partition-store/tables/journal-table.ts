@@ -12,11 +12,11 @@ import {
 } from "#core/state-machine/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
 import { type CacheBudget, GenerationalCache } from "../cache/generational-cache.ts";
-import { MissSignal } from "../cache/miss.ts";
+import { CacheMissSignal } from "../cache/miss.ts";
 import { type InFlightLoad, SharedLoads } from "../cache/shared-loads.ts";
 import { type CachedUnit, WriteBehindCache } from "../cache/write-behind-cache.ts";
-import { invocationKey, keyAfter, numberedKey, numberOfKey, prefixEnd } from "../keys.ts";
-import { entriesIn } from "../rows/ended-rows.ts";
+import { invocationKey, keyAfter, numberedInvocationKey, numberOfKey, prefixEnd } from "../keys.ts";
+import { journalEntriesInRow } from "../rows/ended-rows.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 
@@ -124,8 +124,8 @@ export class JournalTable {
     return this.#cache.dirtyCount + this.#deleted.size;
   }
 
-  // Returns a lookup for a journal's notifications and entries. Throws `MissSignal` if the journal
-  // is not in memory.
+  // Returns a lookup for a journal's notifications and entries. Throws `CacheMissSignal` if the
+  // journal is not in memory.
 
   index(id: InvocationId): JournalIndex {
     const journal = this.#loaded(id);
@@ -226,7 +226,9 @@ export class JournalTable {
   }
 
   #miss(id: InvocationId): never {
-    throw new MissSignal({ load: () => this.#loads.share(id, (load) => this.#load(id, load)) });
+    throw new CacheMissSignal({
+      load: () => this.#loads.share(id, (load) => this.#load(id, load)),
+    });
   }
 
   /**
@@ -260,7 +262,7 @@ export class JournalTable {
     // Invocations that have not started have only their input in the journal. Read that by a point
     // lookup, which is much cheaper than a scan.
     if (this.#hasInputAlone(id)) {
-      const row = await this.#reader.get(numberedKey(this.#prefix, id, 0));
+      const row = await this.#reader.get(numberedInvocationKey(this.#prefix, id, 0));
       const entries = row === undefined ? [] : decode(journalChunkCodec, row).entries;
       if (entries.length === 1) return { entries, rows: [0], isWhole: true };
     }
@@ -283,7 +285,7 @@ export class JournalTable {
     }
     if (entries.length > 0) return { entries, rows, isWhole };
     const row = await this.#reader.get(invocationKey(this.#invocationPrefix, id));
-    return { entries: row === undefined ? [] : entriesIn(row), rows, isWhole };
+    return { entries: row === undefined ? [] : journalEntriesInRow(row), rows, isWhole };
   }
 
   #startEarlier(journal: Journal): EarlierEntries {
@@ -324,7 +326,7 @@ export class JournalTable {
     for (const [id, rows] of this.#deleted) {
       const start = invocationKey(this.#prefix, id);
       if (rows.length > REMOVED_ONE_BY_ONE_MAX) batch.deleteRange(start, prefixEnd(start));
-      else for (const first of rows) batch.delete(numberedKey(this.#prefix, id, first));
+      else for (const first of rows) batch.delete(numberedInvocationKey(this.#prefix, id, first));
     }
     this.#deleting = this.#deleted;
     this.#deleted = new Map();
@@ -342,7 +344,7 @@ export class JournalTable {
         end++;
       }
       const chunk = { entries: recent.slice(first, end) };
-      const key = numberedKey(this.#prefix, journal.name, journal.writtenLength);
+      const key = numberedInvocationKey(this.#prefix, journal.name, journal.writtenLength);
       batch.put(key, encodeShared(journalChunkCodec, chunk));
       noteRow(journal.rows, journal.writtenLength);
       journal.writtenLength = end + recentFrom;

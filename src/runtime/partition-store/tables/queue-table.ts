@@ -1,6 +1,6 @@
 import { type KeyValueReader, SCAN_LIMIT_MAX, type WriteBatch } from "#engine";
 import type { CacheBudget } from "../cache/generational-cache.ts";
-import { MissSignal } from "../cache/miss.ts";
+import { CacheMissSignal } from "../cache/miss.ts";
 import { type CachedUnit, NEW_UNIT_FLAGS, WriteBehindCache } from "../cache/write-behind-cache.ts";
 import { concat, prefixEnd, readUint64, uint64Key } from "../keys.ts";
 import type { RowAssertion } from "./row-assertion.ts";
@@ -75,7 +75,7 @@ export class QueueTable<V> {
     if (this.#cache.get(name) === undefined) this.#add(name).knownUpTo = Number.POSITIVE_INFINITY;
   }
 
-  /** First item; throws `MissSignal` if it is not in memory. */
+  /** First item; throws `CacheMissSignal` if it is not in memory. */
   head(name: string): SequencedItem<V> | undefined {
     const queue = this.#queue(name);
     const head = queue.front[queue.first];
@@ -83,7 +83,9 @@ export class QueueTable<V> {
     return head;
   }
 
-  /** All items in their order, or the first ones; throws `MissSignal` if one is not in memory. */
+  /**
+   * All items in their order, or the first ones; throws `CacheMissSignal` if one is not in memory.
+   */
   items(name: string, countMax = Number.POSITIVE_INFINITY): ReadonlyMap<number, V> {
     const queue = this.#queue(name);
     const items = new Map<number, V>();
@@ -182,7 +184,7 @@ export class QueueTable<V> {
   }
 
   #miss(name: string): never {
-    throw new MissSignal({ load: () => this.#load(name) });
+    throw new CacheMissSignal({ load: () => this.#load(name) });
   }
 
   /** Reads the next page of items. Pages grow with the number of items in memory. */

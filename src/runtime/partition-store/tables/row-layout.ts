@@ -33,11 +33,14 @@ export interface RowLayout<K, V> extends KeyForm<K>, ValueForm<V> {
   readonly table: keyof typeof TABLES;
 }
 
-export const BY_NUMBER: KeyForm<number> = { key: sequenceKey, readKey: timeOfKey };
+export const KEYED_BY_NUMBER: KeyForm<number> = { key: sequenceKey, readKey: timeOfKey };
 
-export const BY_ID: KeyForm<InvocationId> = { key: invocationKey, readKey: invocationIdOfKey };
+export const KEYED_BY_ID: KeyForm<InvocationId> = {
+  key: invocationKey,
+  readKey: invocationIdOfKey,
+};
 
-export const BY_TEXT: KeyForm<string> = {
+export const KEYED_BY_TEXT: KeyForm<string> = {
   key: (prefix, text) => concat(prefix, textKey(text)),
   readKey: (key) => readTextKey(key.subarray(TABLE_PREFIX_BYTES)),
 };
@@ -49,7 +52,7 @@ export const NUMBER_VALUES: ValueForm<number> = {
 };
 
 /** Values that a codec of `core/records` encodes. */
-export function valuesOf<V>(codec: Codec<V>): ValueForm<V> {
+export function valueFormOfCodec<V>(codec: Codec<V>): ValueForm<V> {
   return { encode: (value) => encodeShared(codec, value), decode: (bytes) => decode(codec, bytes) };
 }
 

@@ -1,6 +1,6 @@
 import type { KeyValueReader, WriteBatch } from "#engine";
 import { type CacheBudget, GenerationalCache } from "../cache/generational-cache.ts";
-import { type MissingRows, MissSignal } from "../cache/miss.ts";
+import { CacheMissSignal, type MissingRows } from "../cache/miss.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 
@@ -21,7 +21,7 @@ export interface WrittenRow<V> {
 }
 
 /** A listener for all rows that a table writes, in order. */
-export interface RowFollower<V> {
+export interface RowWriteListener<V> {
   /** If false, the table skips the calls of `onWritten`. */
   readonly isFollowing: boolean;
   onWritten(row: WrittenRow<V>): void;
@@ -35,7 +35,7 @@ interface RowIndex<V> {
 
 /** The key layout, codec and cache budget of one `RowTable`. */
 export interface RowFormat<V> {
-  readonly follower?: RowFollower<V> | undefined;
+  readonly follower?: RowWriteListener<V> | undefined;
   readonly assert: RowAssertion;
   /** The cache budget, counted in rows. */
   readonly budget: CacheBudget;
@@ -104,10 +104,10 @@ export class RowTable<V extends object> {
     return this.#dirty.length;
   }
 
-  /** Throws `MissSignal` if the row is not in memory. */
+  /** Throws `CacheMissSignal` if the row is not in memory. */
   get(name: string): V | undefined {
     const row = this.#cache.get(name);
-    if (row === undefined) throw new MissSignal(this.missing(name));
+    if (row === undefined) throw new CacheMissSignal(this.missing(name));
     return row.value;
   }
 
@@ -147,10 +147,10 @@ export class RowTable<V extends object> {
     return { load: () => this.loadMany([name]) };
   }
 
-  /** Throws one `MissSignal` for all of these rows that are not in memory. */
+  /** Throws one `CacheMissSignal` for all of these rows that are not in memory. */
   require(names: readonly string[]): void {
     if (names.every((name) => this.isLoaded(name))) return;
-    throw new MissSignal({ load: () => this.loadMissing(names) });
+    throw new CacheMissSignal({ load: () => this.loadMissing(names) });
   }
 
   /** Loads those of the rows that are not in memory, with one read. */

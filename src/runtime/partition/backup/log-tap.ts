@@ -1,6 +1,6 @@
 import { ByteWriter } from "#base/byte-writer";
 import type { CommittedEntry } from "#cluster";
-import { blockOf, IMAGE_BLOCK_KINDS } from "#runtime/partition-store/index";
+import { encodeImageBlock, IMAGE_BLOCK_KINDS } from "#runtime/partition-store/index";
 import { writeEntries } from "./log-blocks.ts";
 
 /** Most bytes that are buffered for the archive. Beyond this, the archive reads the log instead. */
@@ -45,6 +45,6 @@ export class LogTap {
     this.#indexes = this.#indexes.slice(count);
     this.#ends = this.#ends.slice(count).map((each) => each - end);
     this.#after = upTo;
-    return blockOf(IMAGE_BLOCK_KINDS.records, all.subarray(0, end));
+    return encodeImageBlock(IMAGE_BLOCK_KINDS.records, all.subarray(0, end));
   }
 }

@@ -1,5 +1,5 @@
 import { ByteWriter } from "#base/byte-writer";
-import { blockOf, IMAGE_BLOCK_KINDS } from "#runtime/partition-store/index";
+import { encodeImageBlock, IMAGE_BLOCK_KINDS } from "#runtime/partition-store/index";
 import type { PartitionProcessor } from "../processor.ts";
 import { writeEntries } from "./log-blocks.ts";
 import { LogTap } from "./log-tap.ts";
@@ -33,7 +33,7 @@ export function* readLog(
     const page = processor.log.read(index, end);
     if (page === undefined) return yield undefined;
     writeEntries(writer, page.entries);
-    yield blockOf(IMAGE_BLOCK_KINDS.records, writer.finish());
+    yield encodeImageBlock(IMAGE_BLOCK_KINDS.records, writer.finish());
     index = page.lastIndex;
   }
   if (isUsable) yield tapped;

@@ -6,8 +6,8 @@ import { decodeRecord } from "#core/records/command-codec";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import { apply, type LogRecord, type RecordPosition } from "#core/state-machine/index";
 import {
-  blockOf,
   createCacheBudgets,
+  encodeImageBlock,
   IMAGE_BLOCK_KINDS,
   type ImageBlock,
   PartitionStore,
@@ -16,7 +16,7 @@ import {
   restorePartition,
   StoreFlusher,
 } from "#runtime/partition-store/index";
-import { loadNamedRows } from "../named-rows.ts";
+import { preloadReferencedRows } from "../named-rows.ts";
 import { readAhead } from "../read-ahead.ts";
 import { readEntries } from "./log-blocks.ts";
 
@@ -28,16 +28,16 @@ const BATCH_RECORDS = 256;
 const FLUSH_BYTES = 2 * 1024 * 1024;
 
 /** Returns the block that precedes an image at `index` if blocks of records follow that image. */
-export function baseBlock(index: number): Uint8Array {
+export function baseImageHeaderBlock(index: number): Uint8Array {
   const writer = new ByteWriter();
   writer.writeVarint(index);
-  return blockOf(IMAGE_BLOCK_KINDS.base, writer.finish());
+  return encodeImageBlock(IMAGE_BLOCK_KINDS.base, writer.finish());
 }
 
 /**
  * Durably replaces the tables of a partition with the state at `index`. The chunks hold either an
- * image of that index, or a `baseBlock`, an earlier image and records. The records may overlap and
- * may extend past `index`.
+ * image of that index, or a `baseImageHeaderBlock`, an earlier image and records. The records may
+ * overlap and may extend past `index`.
  *
  * @throws WireFormatError if the chunks are damaged
  */
@@ -94,7 +94,7 @@ async function replay(
 /** Applies entries and drops their effects, which the first leader derives from the tables. */
 async function applyAll(store: PartitionStore, entries: readonly CommittedEntry[]): Promise<void> {
   const records = entries.map((entry) => ({ ...entry, record: decodeRecord(entry.data) }));
-  await loadNamedRows(records, store);
+  await preloadReferencedRows(records, store);
   const commands = records.map(({ record }) => record.command);
   await readAhead(commands, store);
   for (const { index, term, record } of records) {

@@ -20,7 +20,7 @@ const VERIFY_SERVICE = "partitions.verify";
  * Request and response are JSON. The request may select `partitionIds`. The response lists
  * `partitions` with their verdicts, and omits partitions without a verdict.
  */
-export function registerVerify({ calls, ledPartitions, check }: VerifyOptions): void {
+export function registerVerifyService({ calls, ledPartitions, check }: VerifyOptions): void {
   calls.register(VERIFY_SERVICE, async (payload) => {
     const { partitionIds } = decodeJson(payload) as {
       readonly partitionIds?: unknown;

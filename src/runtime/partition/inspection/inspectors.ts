@@ -10,7 +10,7 @@ import type { InvokerStatus } from "#runtime/invoker/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
 import {
   type LeaderQueryContext,
-  notLeader,
+  notLeaderError,
   type PartitionQueryRequest,
   requireLeader,
 } from "./leader-query.ts";
@@ -81,7 +81,7 @@ export async function runInspector(
   { node, processor }: LeaderQueryContext,
 ): Promise<{ readonly answer: Uint8Array | undefined }> {
   const inspector = node.inspectors.get(name);
-  if (inspector === undefined) throw notLeader(partitionId);
+  if (inspector === undefined) throw notLeaderError(partitionId);
   await requireLeader(processor).confirm();
   const partition: InspectedPartition = {
     partitionId,

@@ -17,7 +17,7 @@ import {
 } from "../sql-index-feed/watch-codec.ts";
 import { type InspectionRequest, runInspector } from "./inspectors.ts";
 import type { LeaderQuery, PartitionQueryRequest } from "./leader-query.ts";
-import { LINK_QUERY } from "./link-query.ts";
+import { SIGNED_LINK_QUERY } from "./link-query.ts";
 import { ROWS_QUERY } from "./rows-query.ts";
 import { STREAM_QUERY } from "./stream-query.ts";
 
@@ -87,7 +87,7 @@ export const INSPECTION_QUERY: LeaderQuery<
 export const LEADER_QUERIES: readonly LeaderQuery<PartitionQueryRequest, unknown>[] = [
   ATTEMPTS_QUERY,
   INSPECTION_QUERY,
-  LINK_QUERY,
+  SIGNED_LINK_QUERY,
   PROGRESS_QUERY,
   ROWS_QUERY,
   SCOPES_QUERY,

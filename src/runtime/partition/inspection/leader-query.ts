@@ -63,10 +63,10 @@ export interface LeaderQueryContext {
  */
 export function requireLeader({ leader, partitionId }: PartitionProcessor): PartitionLeader {
   if (leader !== undefined) return leader;
-  throw notLeader(partitionId);
+  throw notLeaderError(partitionId);
 }
 
-export function notLeader(partitionId: number): ServerError {
+export function notLeaderError(partitionId: number): ServerError {
   const text = `Partition ${partitionId} is led elsewhere`;
   return new ServerError("PARTITION_NOT_LEADER", text, { details: { partitionId } });
 }

@@ -4,18 +4,18 @@ import { bool, field, message, optional, string, uint, word } from "#base/wire-c
 import type { InvocationId, InvocationResult } from "#core/model/index";
 import { invocationIdCodec } from "#core/records/model-codec";
 import { type AwaitedState, resultOfAwaited, stateOfAwaited } from "#core/state-machine/index";
-import { checkId } from "../routing/incoming-check.ts";
+import { checkInvocationId } from "../routing/incoming-check.ts";
 import { type LeaderQuery, type PartitionQueryRequest, requireLeader } from "./leader-query.ts";
-import { type EndedWait, findEndedWait } from "./link-wait.ts";
+import { findLinkWaitEndReason, type LinkWaitEndReason } from "./link-wait.ts";
 
-export interface LinkSubject {
+export interface SignedLinkTarget {
   readonly invocationId: InvocationId;
   /** The index of an awakeable. */
   readonly signal: number | undefined;
   readonly promise: string | undefined;
 }
 
-export interface LinkRequest extends LinkSubject {
+export interface LinkRequest extends SignedLinkTarget {
   /**
    * Creation time of the signed link. If set, the leader also checks whether the handler has
    * stopped waiting (`endedWait`).
@@ -42,10 +42,10 @@ export interface LinkStatus {
   readonly key: string | undefined;
   /** True if the awakeable or promise was already completed with exactly this result. */
   readonly isRepeat: boolean | undefined;
-  readonly endedWait: EndedWait | undefined;
+  readonly endedWait: LinkWaitEndReason | undefined;
 }
 
-export const LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkRequest, LinkStatus> = {
+export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkRequest, LinkStatus> = {
   service: "partition.link",
   request: message({
     partitionId: field(1, uint),
@@ -67,10 +67,10 @@ export const LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkRequest, LinkSt
   async find(request, context) {
     const { invocationId, madeAtMs, digest } = request;
     const { processor } = context;
-    checkId(invocationId);
+    checkInvocationId(invocationId);
     await requireLeader(processor).confirm();
     const endedWait =
-      madeAtMs === undefined ? undefined : await findEndedWait(request, madeAtMs, context);
+      madeAtMs === undefined ? undefined : await findLinkWaitEndReason(request, madeAtMs, context);
     const { state, metadata } = await processor.store.readStored((stored) => ({
       state: stateOfAwaited(stored, request),
       metadata: stored.invocations.get(invocationId)?.metadata,

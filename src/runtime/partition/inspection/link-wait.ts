@@ -26,7 +26,7 @@ import type { LeaderQueryContext, LeaderQueryNode } from "./leader-query.ts";
  * How a handler stopped waiting for a signed link's result. With `left`, it waits for other things
  * or was cancelled. With `busy`, it may wait again.
  */
-export type EndedWait = "left" | "busy";
+export type LinkWaitEndReason = "left" | "busy";
 
 /** Most journal events that one request reads. */
 const EVENTS_MAX = 10_000;
@@ -35,11 +35,11 @@ const EVENTS_MAX = 10_000;
  * Returns how the wait has ended. Returns undefined if the handler is still waiting, has not waited
  * yet, or does not report what it waits for.
  */
-export async function findEndedWait(
+export async function findLinkWaitEndReason(
   awaited: AwakeableOrPromise,
   madeAtMs: number,
   { node, processor }: LeaderQueryContext,
-): Promise<EndedWait | undefined> {
+): Promise<LinkWaitEndReason | undefined> {
   const { invocationId: id } = awaited;
   const isPending = (future: Future) =>
     processor.store.readStored(

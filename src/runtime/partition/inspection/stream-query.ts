@@ -33,11 +33,11 @@ import {
   type StreamView,
   unknownOffsetRefusal,
 } from "#core/state-machine/streams/read-page";
-import { notFound } from "#core/state-machine/streams/stream-edit";
+import { streamNotFoundRefusal } from "#core/state-machine/streams/stream-edit";
 import { isExpired } from "#core/state-machine/streams/stream-rows";
 import type { PartitionStore } from "#runtime/partition-store/index";
-import { aborted } from "../leadership/refusals.ts";
-import { checkId } from "../routing/incoming-check.ts";
+import { requestAbortedError } from "../leadership/refusals.ts";
+import { checkInvocationId } from "../routing/incoming-check.ts";
 import { type LeaderQuery, type PartitionQueryRequest, requireLeader } from "./leader-query.ts";
 
 export interface StreamReadRequest {
@@ -111,7 +111,7 @@ export const STREAM_QUERY: LeaderQuery<
   }),
   answer: answerCodec,
   async find(request, { processor, node, signal }) {
-    checkId(request.id);
+    checkInvocationId(request.id);
     const { clock, scheduler } = node;
     const read = () => readStream(processor.store, request, { clock, scheduler, signal });
     const leader = requireLeader(processor);
@@ -172,13 +172,13 @@ async function waitFor(
     timer.cancel();
     signal?.removeEventListener("abort", end);
   }
-  if (signal?.aborted === true) throw aborted();
+  if (signal?.aborted === true) throw requestAbortedError();
 }
 
 function readNow(store: PartitionStore, request: StreamReadRequest, clock: Clock) {
   const { id, address, offset, edge, view, bytesMax, position } = request;
   const query = store.streams.reader<StoredStreamPage | StreamRefusal>(id, (head, fetch) => {
-    if (head === undefined || isExpired(head, clock.nowMs())) return notFound(address);
+    if (head === undefined || isExpired(head, clock.nowMs())) return streamNotFoundRefusal(address);
     const { contentType, born, touchedAtMs, ttlMs, expiresAtMs } = head;
     if (born !== (request.born ?? born)) return unknownOffsetRefusal(head);
     const isKept =

@@ -1,8 +1,8 @@
 import { hasCode, ServerError } from "#core/errors/index";
 import { findStaleState } from "#core/journal/index";
 import {
-  type ContentOwner,
-  contentScopeOf,
+  type EncryptionContext,
+  encryptionScopeOf,
   type InvocationId,
   type InvocationTarget,
   instanceOf,
@@ -10,15 +10,15 @@ import {
   shortenText,
 } from "#core/model/index";
 import {
+  eventsIncludeResultOf,
   keepsLineages,
   lineageOf,
   type PartitionState,
-  sendsResultOf,
 } from "#core/state-machine/index";
 import type { AttemptInput } from "#runtime/invoker/index";
 import type { Encryption } from "#security/encryption/index";
 
-export const NO_SCOPE: ContentOwner = { scope: undefined };
+export const UNSCOPED_CONTENT_OWNER: EncryptionContext = { scope: undefined };
 
 const MESSAGE_LENGTH_MAX = 1_000;
 
@@ -72,13 +72,13 @@ export function decryptedInput(
   const input = attemptInput(encryption.decrypt(stored), id);
   if (input instanceof Error) return input;
   const problem =
-    encryption.problemOf(input.target.scope) ?? problemOfEvent(stored, id, encryption);
+    encryption.problemOf(input.target.scope) ?? findEventDecryptionError(stored, id, encryption);
   const metadata = stored.invocations.get(id)?.metadata;
   if (problem !== undefined || metadata === undefined) return problem ?? input;
-  const scope = contentScopeOf(metadata);
+  const scope = encryptionScopeOf(metadata);
   if (!keepsLineages(stored))
     return scope === input.target.scope ? input : { ...input, owner: { scope } };
-  const sendsResult = sendsResultOf(stored.rules(), input.target);
+  const sendsResult = eventsIncludeResultOf(stored.rules(), input.target);
   return {
     ...input,
     owner: { ...input.owner, scope, lineage: lineageOf(id, metadata), sendsResult },
@@ -89,7 +89,7 @@ export function decryptedInput(
  * Returns an error if the invocation delivers an event whose encryption key was destroyed,
  * otherwise undefined.
  */
-export function problemOfEvent(
+export function findEventDecryptionError(
   stored: PartitionState,
   id: InvocationId,
   { decryptor }: Encryption,

@@ -1,5 +1,5 @@
 import type { AttemptEvent } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 
 /**
  * The `end` event with its format flag set. It is shared, because nearly every call ends this way
@@ -15,14 +15,14 @@ export function adaptEventsToFormat(
   reported: readonly AttemptEvent[],
   format: number,
 ): readonly AttemptEvent[] {
-  const traced = allows(format, "trace-contexts") ? reported : reported.map(withoutTrace);
-  const sided = allows(format, "release-sides") ? traced : traced.map(withoutSide);
-  const events = allows(format, "waits") ? sided : sided.map(withoutRejection);
+  const traced = formatAllows(format, "trace-contexts") ? reported : reported.map(withoutTrace);
+  const sided = formatAllows(format, "release-sides") ? traced : traced.map(withoutSide);
+  const events = formatAllows(format, "waits") ? sided : sided.map(withoutRejection);
   const last = events.at(-1);
-  if (last?.kind === "suspend" && last.earlierRaces && !allows(format, "short-links")) {
+  if (last?.kind === "suspend" && last.earlierRaces && !formatAllows(format, "short-links")) {
     return events.with(-1, { ...last, earlierRaces: undefined });
   }
-  if (last === undefined || !allows(format, "event-notes")) return events;
+  if (last === undefined || !formatAllows(format, "event-notes")) return events;
   if (last.kind === "fail-attempt") return events.with(-1, { ...last, isOwnEvent: true });
   if (last.kind === "end") return events.with(-1, END);
   return last.kind === "fail" ? events.with(-1, { ...last, notesCancel: true }) : events;

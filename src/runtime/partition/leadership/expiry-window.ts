@@ -1,4 +1,4 @@
-import type { QueuedObject } from "#core/state-machine/objects/catalogue";
+import type { ExpiryQueueEntry } from "#core/state-machine/objects/catalogue";
 
 const PAGE = 256;
 const NEVER = Number.POSITIVE_INFINITY;
@@ -8,8 +8,8 @@ const NEVER = Number.POSITIVE_INFINITY;
  */
 export class ExpiryWindow {
   /** All entries up to and including this entry have been taken. */
-  #after: QueuedObject = { timeMs: 0, instance: "" };
-  #page: QueuedObject[] = [];
+  #after: ExpiryQueueEntry = { timeMs: 0, instance: "" };
+  #page: ExpiryQueueEntry[] = [];
   /** Lower bound on the time of any entry that is not in `#page`. */
   #unknownFromMs = 0;
 
@@ -34,8 +34,8 @@ export class ExpiryWindow {
    */
   async take(
     { upToMs, countMax }: { readonly upToMs: number; readonly countMax: number },
-    read: (after: QueuedObject, limit: number) => Promise<QueuedObject[]>,
-  ): Promise<readonly QueuedObject[]> {
+    read: (after: ExpiryQueueEntry, limit: number) => Promise<ExpiryQueueEntry[]>,
+  ): Promise<readonly ExpiryQueueEntry[]> {
     if (this.#page.length === 0 && this.#unknownFromMs <= upToMs) {
       this.#unknownFromMs = NEVER;
       const page = await read(this.#after, PAGE);

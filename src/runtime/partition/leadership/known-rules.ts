@@ -13,7 +13,7 @@ interface Replica {
  * Holds this node's copy of the rules (such as limits and event rules), and decides when its
  * leaders may propose them to their partitions.
  */
-export class KnownRules {
+export class PartitionRuleCache {
   /** Fetches the current rules, however long that takes. Returns false if the node stops first. */
   refresh = async (): Promise<boolean> => true;
   #rules: readonly PartitionRule[] | undefined;

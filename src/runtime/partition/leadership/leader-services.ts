@@ -13,7 +13,7 @@ import type { PartitionInspection } from "../inspection/inspectors.ts";
 import type { PartitionMetrics } from "../partition-metrics.ts";
 import type { PartitionTracer } from "../partition-tracer.ts";
 import type { BackgroundPace } from "./background-pace.ts";
-import type { KnownRules } from "./known-rules.ts";
+import type { PartitionRuleCache } from "./known-rules.ts";
 import type { DeliveryAcceptance, DeliveryOutcome } from "./outbox-shuffle.ts";
 
 /** Dependencies that all partition leaders on a node share. */
@@ -51,7 +51,7 @@ export interface LeaderServices {
    * returns undefined.
    */
   released(): ReadonlySet<string> | undefined;
-  readonly rules: KnownRules;
+  readonly rules: PartitionRuleCache;
   replicaNodes(partitionId: number): readonly number[];
   /** Sends messages to the leader of another partition, on any node. */
   deliver(

@@ -4,7 +4,7 @@ import type { ProposeResult } from "#cluster";
 import type { ServerError } from "#core/errors/index";
 import {
   type AttemptEvent,
-  type ContentOwner,
+  type EncryptionContext,
   failureOf,
   type InvocationId,
   type InvocationTarget,
@@ -33,9 +33,9 @@ import type { PartitionReply, PartitionRequest } from "../client.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
 import { type BuiltCommand, buildCommand, type LoggedRequest } from "../rpc/build-command.ts";
 import { submitSignal } from "../rpc/encrypt-request.ts";
-import { readReply } from "../rpc/read-reply.ts";
+import { serveReadRequest } from "../rpc/read-reply.ts";
 import { encryptRequest } from "../rpc/request-kinds.ts";
-import { attemptInput, decryptedInput, NO_SCOPE } from "./attempt-input.ts";
+import { attemptInput, decryptedInput, UNSCOPED_CONTENT_OWNER } from "./attempt-input.ts";
 import { decryptEffect } from "./decrypt-effect.ts";
 import type { DigestCheck } from "./digest-check.ts";
 import { dispatchToInvoker } from "./dispatch-to-invoker.ts";
@@ -44,23 +44,27 @@ import type { LeaderServices } from "./leader-services.ts";
 import type { LeaderStatistics } from "./leader-statistics.ts";
 import type { LeaderTask, TaskContext } from "./leader-task.ts";
 import type { DeliveryOutcome, OutboxShuffle } from "./outbox-shuffle.ts";
-import { PausedServices, UnusedGrants } from "./paused-services.ts";
+import { PausedServices, UnusedLimitGrants } from "./paused-services.ts";
 import { PendingReplies } from "./pending-replies.ts";
-import { LARGE_BYTES, ProposalBacklog } from "./proposal-backlog.ts";
-import { type AttemptRecovery, drainStoredQueues, recoverAttempts } from "./recover-attempts.ts";
-import { aborted, notPaused, refusalOf } from "./refusals.ts";
-import { selectState } from "./select-state.ts";
-import { ClaimReviewTask } from "./tasks/claim-review-task.ts";
+import { LARGE_PROPOSAL_BYTES, ProposalBacklog } from "./proposal-backlog.ts";
+import {
+  type AttemptRecoveryContext,
+  drainStoredQueues,
+  recoverAttempts,
+} from "./recover-attempts.ts";
+import { notPausedError, proposalRefusalError, requestAbortedError } from "./refusals.ts";
+import { selectEagerState } from "./select-state.ts";
+import { LimitClaimReviewTask } from "./tasks/claim-review-task.ts";
 import { cleanerTask } from "./tasks/cleaner-task.ts";
 import { digestTask } from "./tasks/digest-task.ts";
-import { LimitTask } from "./tasks/limit-task.ts";
-import { ObjectTask } from "./tasks/object-task.ts";
+import { LimitTimerTask } from "./tasks/limit-task.ts";
+import { ObjectMaintenanceTask } from "./tasks/object-task.ts";
 import { outboxTask } from "./tasks/outbox-task.ts";
 import { type ScheduleTask, scheduleTask } from "./tasks/schedule-task.ts";
 import { streamTask } from "./tasks/stream-task.ts";
 import { TicketRepairTask } from "./tasks/ticket-repair-task.ts";
 import { TimerTask } from "./tasks/timer-task.ts";
-import { WindowReviewTask } from "./tasks/window-review-task.ts";
+import { ObsoleteGroupFlushTask } from "./tasks/window-review-task.ts";
 import { findHoldersToSuspend } from "./wanted-slots.ts";
 
 /** The caller of a request that needs a record. */
@@ -101,8 +105,8 @@ export class PartitionLeader implements InvokerHost {
   readonly #tasks: readonly LeaderTask[];
   readonly #taskOfEffect = new Map<Effect["kind"], LeaderTask>();
   readonly #timers: TimerTask;
-  readonly #limits: LimitTask;
-  readonly #objects: ObjectTask;
+  readonly #limits: LimitTimerTask;
+  readonly #objects: ObjectMaintenanceTask;
   readonly #schedules: ScheduleTask;
   readonly #outbox: OutboxShuffle;
   readonly #digestCheck: DigestCheck;
@@ -110,7 +114,7 @@ export class PartitionLeader implements InvokerHost {
   readonly #backlog = new ProposalBacklog();
   /** Undefined unless the cluster is paused. */
   #hold: PausedServices | undefined;
-  readonly #unusedGrants = new UnusedGrants();
+  readonly #unusedGrants = new UnusedLimitGrants();
   readonly #recovered = Promise.withResolvers<void>();
   #isClosed = false;
   // These are passed to `buildCommand` for every request, so they are created only once.
@@ -140,8 +144,8 @@ export class PartitionLeader implements InvokerHost {
     this.#digestCheck = digestTask(context);
     this.#schedules = scheduleTask(context);
     this.#timers = new TimerTask(context, this.#schedules.runner);
-    this.#limits = new LimitTask(context);
-    this.#objects = new ObjectTask(context);
+    this.#limits = new LimitTimerTask(context);
+    this.#objects = new ObjectMaintenanceTask(context);
     const cleaner = cleanerTask(context);
     this.#tasks = [
       outbox,
@@ -152,8 +156,8 @@ export class PartitionLeader implements InvokerHost {
       this.#limits,
       this.#objects,
       new TicketRepairTask(context),
-      new ClaimReviewTask(context, this.#unusedGrants),
-      new WindowReviewTask(context),
+      new LimitClaimReviewTask(context, this.#unusedGrants),
+      new ObsoleteGroupFlushTask(context),
       streamTask(context, options.logger),
     ];
     for (const task of this.#tasks) {
@@ -279,7 +283,7 @@ export class PartitionLeader implements InvokerHost {
     caller: Caller | undefined,
   ): Promise<PartitionReply> {
     if (request.kind === "import-rows" && this.#hold?.released.size !== 0)
-      return Promise.reject(notPaused(this.partitionId));
+      return Promise.reject(notPausedError(this.partitionId));
     if (this.#hold === undefined) return this.#answer(request, deduplicationId, caller);
     return this.#hold.admit(request).then(() => this.#answer(request, deduplicationId, caller));
   }
@@ -291,7 +295,7 @@ export class PartitionLeader implements InvokerHost {
   ): Promise<PartitionReply> {
     const { services, store } = this.#options;
     if (request.kind === "get-invocation-output" || request.kind === "peek-promise") {
-      const read = () => store.read((state) => readReply(state, request));
+      const read = () => store.read((state) => serveReadRequest(state, request));
       return Promise.resolve(this.#options.confirm()?.then(read) ?? read());
     }
     const encryption = services.encryption?.();
@@ -408,7 +412,7 @@ export class PartitionLeader implements InvokerHost {
 
   readState(target: InvocationTarget, selection: StateSelection): EagerState | Promise<EagerState> {
     return this.#options.store.read((state) =>
-      selectState(state.objects.stateValues(instanceOf(target)), selection),
+      selectEagerState(state.objects.stateValues(instanceOf(target)), selection),
     );
   }
 
@@ -416,7 +420,7 @@ export class PartitionLeader implements InvokerHost {
     invocationId: InvocationId,
     token: AttemptToken,
     reported: readonly AttemptEvent[],
-    owner: ContentOwner = NO_SCOPE,
+    owner: EncryptionContext = UNSCOPED_CONTENT_OWNER,
   ): void {
     const { invoker, format, encryption } = this.#options.services;
     const events = adaptEventsToFormat(
@@ -463,7 +467,7 @@ export class PartitionLeader implements InvokerHost {
       result === "accepted" ||
       (result === "overloaded" && this.#waitForCapacity(requested, requestId, onApplied));
     if (isTaken) {
-      caller?.onAbandoned(() => this.#replies.refuse(requestId, aborted()));
+      caller?.onAbandoned(() => this.#replies.refuse(requestId, requestAbortedError()));
       return reply;
     }
     this.#replies.withdraw(requestId);
@@ -487,7 +491,7 @@ export class PartitionLeader implements InvokerHost {
     // may reach the log while this copy waits.
     const command = requested.kind === "invoke" ? { ...requested, isFresh: undefined } : requested;
     const bytes = payloadBytesOf(command);
-    if (bytes <= LARGE_BYTES || !waitingRequests.takeEvenIfOversized(bytes)) return false;
+    if (bytes <= LARGE_PROPOSAL_BYTES || !waitingRequests.takeEvenIfOversized(bytes)) return false;
     const propose = () => {
       const result = this.#options.propose(command, onApplied);
       if (result === "overloaded") return false;
@@ -501,7 +505,10 @@ export class PartitionLeader implements InvokerHost {
   }
 
   #refusalOf(result: Exclude<ProposeResult, "accepted">): ServerError {
-    return refusalOf(result, { partitionId: this.partitionId, isAlone: !this.#isReplicated() });
+    return proposalRefusalError(result, {
+      partitionId: this.partitionId,
+      isAlone: !this.#isReplicated(),
+    });
   }
 
   /**
@@ -570,7 +577,7 @@ export class PartitionLeader implements InvokerHost {
     );
   }
 
-  #recoveryOf(includes: (service: string) => boolean): AttemptRecovery {
+  #recoveryOf(includes: (service: string) => boolean): AttemptRecoveryContext {
     const { services, store } = this.#options;
     const isClosed = () => this.#isClosed;
     return { leader: this, services, store, includes, unusedGrants: this.#unusedGrants, isClosed };

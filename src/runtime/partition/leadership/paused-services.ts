@@ -79,7 +79,7 @@ const UNUSED_GRANTS_MAX = 100_000;
  * Keeps the limit grants of attempts that a cluster pause holds back, so they are charged only
  * once.
  */
-export class UnusedGrants {
+export class UnusedLimitGrants {
   readonly #grants = new Map<InvocationId, LimitGrant>();
 
   /** Remembers the grant in an effect that is being held back, if it has one. */

@@ -11,7 +11,7 @@ export interface WaitingProposal {
 }
 
 /** A proposal above this size is large, and does not delay the small proposals of other senders. */
-export const LARGE_BYTES = 64 * 1024;
+export const LARGE_PROPOSAL_BYTES = 64 * 1024;
 
 /**
  * Queues the proposals that the log has refused because it was full.
@@ -75,6 +75,6 @@ export class ProposalBacklog {
 
   /** Puts a sender at the end of the rotation for small or for large proposals. */
   #queue(sender: string, { bytes }: WaitingProposal): void {
-    (bytes > LARGE_BYTES ? this.#large : this.#small).add(sender);
+    (bytes > LARGE_PROPOSAL_BYTES ? this.#large : this.#small).add(sender);
   }
 }

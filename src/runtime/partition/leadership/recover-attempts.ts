@@ -3,7 +3,7 @@ import type { InvocationId } from "#core/model/index";
 import type { InvokerHost } from "#runtime/invoker/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { LeaderServices } from "./leader-services.ts";
-import type { UnusedGrants } from "./paused-services.ts";
+import type { UnusedLimitGrants } from "./paused-services.ts";
 
 /** Poll interval for handlers that an earlier leader left running. They get five seconds to end. */
 const BUSY_POLL_MS = 50;
@@ -21,11 +21,11 @@ const CAPACITY_POLL_MS = 100;
 const PUT_BACK_PER_MS = 2;
 
 /** Dependencies of the functions that recover attempts. */
-export interface AttemptRecovery {
+export interface AttemptRecoveryContext {
   readonly leader: InvokerHost;
   readonly services: LeaderServices;
   readonly store: PartitionStore;
-  readonly unusedGrants: UnusedGrants;
+  readonly unusedGrants: UnusedLimitGrants;
   /** Returns true if the attempts of a service should start now. */
   includes(service: string): boolean;
   /** Returns true once the leadership has ended. */
@@ -36,7 +36,7 @@ export interface AttemptRecovery {
  * Starts an attempt for each invocation that is stored as running. If an earlier leader is still
  * alive and running an invocation's handler, the new attempt waits for that handler to end.
  */
-export async function recoverAttempts(recovery: AttemptRecovery): Promise<void> {
+export async function recoverAttempts(recovery: AttemptRecoveryContext): Promise<void> {
   const { services, leader } = recovery;
   const tables = services.tables(leader.partitionId);
   const busy = await services.busyElsewhere(leader.partitionId);
@@ -50,7 +50,7 @@ export async function recoverAttempts(recovery: AttemptRecovery): Promise<void> 
 }
 
 /** Hands the invoker the invocations that it left in the store, as it gets capacity for them. */
-export async function drainStoredQueues(recovery: AttemptRecovery): Promise<void> {
+export async function drainStoredQueues(recovery: AttemptRecoveryContext): Promise<void> {
   const { services, store, leader, isClosed } = recovery;
   const { invoker, scheduler, random } = services;
   // Add jitter. Otherwise the same partition would always come first and take all the capacity.
@@ -82,7 +82,7 @@ export async function drainStoredQueues(recovery: AttemptRecovery): Promise<void
 }
 
 async function recoverWhenIdle(
-  recovery: AttemptRecovery,
+  recovery: AttemptRecoveryContext,
   ids: readonly InvocationId[],
 ): Promise<void> {
   const { services, leader } = recovery;
@@ -97,7 +97,7 @@ async function recoverWhenIdle(
 }
 
 async function recoverAttempt(
-  recovery: AttemptRecovery,
+  recovery: AttemptRecoveryContext,
   id: InvocationId,
   isFromPass = false,
 ): Promise<void> {

@@ -5,7 +5,7 @@ import { ServerError } from "#core/errors/index";
 /**
  * Returns the error for a proposal that the log refused. `isAlone` means there is no other replica.
  */
-export function refusalOf(
+export function proposalRefusalError(
   result: Exclude<ProposeResult, "accepted">,
   { partitionId, isAlone }: { readonly partitionId: number; readonly isAlone: boolean },
 ): ServerError {
@@ -41,13 +41,13 @@ export function pausedRefusal(partitionId: number, service: string | undefined):
  * Returns the error for an import into a partition that is not paused, where invocations would
  * start immediately. It is retryable, since the leader may not have learned of the pause yet.
  */
-export function notPaused(partitionId: number): ServerError {
+export function notPausedError(partitionId: number): ServerError {
   const text = `Partition ${partitionId} is not paused for the import`;
   return new ServerError("PARTITION_OVERLOADED", text, { details: { partitionId } });
 }
 
 /** Returns the error for a request whose caller has stopped waiting. */
-export function aborted(): ServerError {
+export function requestAbortedError(): ServerError {
   return new ServerError("REQUEST_ABORTED", "The caller does not wait for the answer any more");
 }
 

@@ -2,14 +2,14 @@ import { sleep } from "#async/sleep";
 import type { Clock, Scheduler } from "#base/clock";
 import {
   type InvocationId,
-  mayStartWaiting,
+  mayStartQueuedFiring,
   type ScheduleStatus,
   wakeTimeOf,
 } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { planWake } from "#core/schedules/index";
 import type { CommandOf, ScheduleWakeUp, Timer } from "#core/state-machine/index";
-import { type CalleeSources, resolveCallee } from "#runtime/calls/scheduled-call";
+import { type CalleeDependencies, resolveCallee } from "#runtime/calls/scheduled-call";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { Encryption } from "#security/encryption/index";
@@ -117,7 +117,7 @@ export class ScheduleRunner {
       const wakeMs = status && wakeTimeOf(status);
       // A schedule that was changed meanwhile has set a new timer.
       if (status === undefined || wakeMs === undefined || wakeMs > nowMs) continue;
-      turns.push({ scheduleId: id, wakeMs, ...planScheduleTurn(status, nowMs, sources) });
+      turns.push({ scheduleId: id, wakeMs, ...planScheduleWakeUp(status, nowMs, sources) });
       bytes += status.definition.call.payload.length;
     }
     return turns;
@@ -125,15 +125,15 @@ export class ScheduleRunner {
 }
 
 /** Decides what a due schedule does, and resolves the call that it may start. */
-export function planScheduleTurn(
+export function planScheduleWakeUp(
   status: ScheduleStatus,
   nowMs: number,
-  sources: CalleeSources,
+  sources: CalleeDependencies,
 ): Omit<ScheduleWakeUp, "scheduleId" | "wakeMs"> {
   const { incarnation, definition, waiting } = status;
-  const isStrict = allows(sources.format, "strict-schedules") ? true : undefined;
-  const revision = allows(sources.format, "read-firings") ? status.revision : undefined;
-  const startsWaiting = mayStartWaiting(status) || undefined;
+  const isStrict = formatAllows(sources.format, "strict-schedules") ? true : undefined;
+  const revision = formatAllows(sources.format, "read-firings") ? status.revision : undefined;
+  const startsWaiting = mayStartQueuedFiring(status) || undefined;
   const plan = startsWaiting ? NO_PLAN : planWake(status, nowMs, isStrict);
   // A plan contains at most one due time at which the schedule makes its call.
   const [firing] = startsWaiting ? waiting : plan.firings;

@@ -2,7 +2,7 @@ import { compareCodePoints } from "#core/state-machine/index";
 import type { EagerState, StateSelection } from "#runtime/invoker/index";
 
 /** Selects the state of an instance that is sent eagerly with the protocol's Start message. */
-export function selectState(
+export function selectEagerState(
   values: ReadonlyMap<string, Uint8Array>,
   { bytesMax, keys: wanted }: StateSelection,
 ): EagerState {

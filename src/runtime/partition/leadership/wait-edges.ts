@@ -9,12 +9,12 @@ import {
   type SuspendedStatus,
 } from "#core/model/index";
 import { findPause } from "#core/state-machine/flow-control/paused-queues";
-import { ownPaths } from "#core/state-machine/flow-control/ticket-plan";
+import { scopeAndLimitPaths } from "#core/state-machine/flow-control/ticket-plan";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import type { Inspector } from "../inspection/inspectors.ts";
-import { completionsOf, type OpenCall, OpenCallSearch } from "../lost-waits/open-calls.ts";
+import { awaitedCompletionIds, type OpenCall, OpenCallSearch } from "../lost-waits/open-calls.ts";
 
 /**
  * A request for wait edges. Nodes of different versions exchange it, so fields may only be added.
@@ -59,17 +59,17 @@ export const inspectWaitEdges: Inspector = async ({ readStored, attemptOf }, req
   const budget = { entries: ENTRIES_MAX };
   const answer: WaitEdges[] = [];
   // Read sequentially, so that only one journal is loaded at a time.
-  for (const id of rotate(ids, offset)) {
+  for (const id of rotateList(ids, offset)) {
     const reader = { id, budget, awaitingOn: attemptOf(id)?.lastAwaitingOn };
     const edges = await readStored((state) => edgesOf(state, reader));
     if (edges === undefined) continue;
-    const next = rotate(edges.next, offset).slice(0, Math.ceil(NEXT_MAX / ids.length));
+    const next = rotateList(edges.next, offset).slice(0, Math.ceil(NEXT_MAX / ids.length));
     answer.push({ ...edges, id, next });
   }
   return answer;
 };
 
-export function rotate<T>(items: readonly T[], offset: number): readonly T[] {
+export function rotateList<T>(items: readonly T[], offset: number): readonly T[] {
   const start = offset % Math.max(1, items.length);
   return [...items.slice(start), ...items.slice(0, start)];
 }
@@ -99,7 +99,7 @@ function edgesOf(state: PartitionState, reader: Reader): Edges | undefined {
   // The invocation's next attempt is queued at its limits, so it waits only for slots.
   if (claims?.awaited !== undefined) return { levels: neededLevels(state, id, status), next: [] };
   const future = status.kind === "suspended" ? status.awaiting : reader.awaitingOn;
-  const completions = future && completionsOf(future);
+  const completions = future && awaitedCompletionIds(future);
   if (completions?.size === 0) return undefined;
   const isAwaited = ({ completionId }: { readonly completionId: number | undefined }) =>
     completionId !== undefined && completions?.has(completionId) !== false;
@@ -153,7 +153,7 @@ function neededLevels(
   // Include the limits of the invocation's permits: it may have freed their slots, and will then
   // request them again.
   const paths = claims?.permits.map(({ path }) => path) ?? [];
-  return [...new Set([...ownPaths(state.rules(), metadata), ...paths].flatMap(levelsOf))];
+  return [...new Set([...scopeAndLimitPaths(state.rules(), metadata), ...paths].flatMap(levelsOf))];
 }
 
 function openCallsOf(

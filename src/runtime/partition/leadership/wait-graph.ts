@@ -10,11 +10,11 @@
 import { decodeJson } from "#base/json-bytes";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
-import { queryGrants } from "../limit-usage/holder-queries.ts";
+import { querySlotGrants } from "../limit-usage/holder-queries.ts";
 import type { LeaderServices } from "./leader-services.ts";
-import { rotate, type WaitEdges, type WaitEdgesRequest } from "./wait-edges.ts";
+import { rotateList, type WaitEdges, type WaitEdgesRequest } from "./wait-edges.ts";
 
-export const WAIT_EDGES = "limits.wait-edges";
+export const WAIT_EDGES_QUERY = "limits.wait-edges";
 
 const DEPTH_MAX = 32;
 /** Most invocations queried at one depth. */
@@ -62,7 +62,7 @@ export class WaitGraph {
     let unseen = roots;
     for (let depth = 0; depth < DEPTH_MAX && unseen.length > 0; depth++) {
       const offset = services.random.nextBelow(2 ** 30);
-      const batch = rotate(unseen, offset).slice(0, WIDTH_MAX);
+      const batch = rotateList(unseen, offset).slice(0, WIDTH_MAX);
       for (const id of batch) seen.add(id);
       const answers = Array.from(
         Map.groupBy(batch, (id) => services.partitionOf(id)),
@@ -70,7 +70,7 @@ export class WaitGraph {
           const request: WaitEdgesRequest = { ids, offset };
           return queryLeaderForList<WaitEdges>(services, {
             partitionId,
-            name: WAIT_EDGES,
+            name: WAIT_EDGES_QUERY,
             request,
           });
         },
@@ -124,9 +124,9 @@ export class WaitGraph {
     offset: number,
   ): Promise<readonly InvocationId[]> {
     const unknown = this.levels.filter((level) => !this.#holdersOf.has(level));
-    const levels = rotate(unknown, offset).slice(0, LEVELS_MAX);
+    const levels = rotateList(unknown, offset).slice(0, LEVELS_MAX);
     const query = { levels, grantsMax: HOLDERS_MAX, onlyFull: true };
-    const full = await queryGrants(services, query).catch((error: unknown) => {
+    const full = await querySlotGrants(services, query).catch((error: unknown) => {
       if (error instanceof ServerError) return undefined;
       throw error;
     });

@@ -9,7 +9,7 @@ const REQUEST_BYTES_MAX = 256 * 1024 * 1024;
 const OUTBOX_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The budgets that all leaders of a node share. */
-export function leaderBudgets(time: ConstructorParameters<typeof BackgroundPace>[0]) {
+export function createSharedLeaderBudgets(time: ConstructorParameters<typeof BackgroundPace>[0]) {
   return {
     pace: new BackgroundPace(time),
     waitingRequests: new ByteBudget(REQUEST_BYTES_MAX),

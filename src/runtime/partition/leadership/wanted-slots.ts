@@ -10,7 +10,7 @@ import type { Inspector } from "../inspection/inspectors.ts";
 import { inspectWaitEdges } from "./wait-edges.ts";
 import {
   queryLeaderForList,
-  WAIT_EDGES,
+  WAIT_EDGES_QUERY,
   WaitGraph,
   type WaitSearchServices,
 } from "./wait-graph.ts";
@@ -48,7 +48,7 @@ const inspectSpentBudgets: Inspector = ({ read }, levels) =>
 export const SLOT_INSPECTORS: ReadonlyMap<string, Inspector> = new Map([
   [WANTED_SLOTS, inspectWantedSlots],
   [SPENT_BUDGETS, inspectSpentBudgets],
-  [WAIT_EDGES, inspectWaitEdges],
+  [WAIT_EDGES_QUERY, inspectWaitEdges],
 ]);
 
 /**

@@ -1,6 +1,6 @@
 /** Describes what a call is doing, for the stall search and for lists of slot holders. */
 import { calledStream } from "#core/journal/called-stream";
-import { flattenFuture, type Step, type StepReader, stepsIn } from "#core/journal/index";
+import { cachedStepReaderOf, flattenFuture, type Step, type StepReader } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
   type Future,
@@ -47,13 +47,13 @@ export interface CallStatus extends Partial<Activity> {
   readonly holds: readonly HeldSlots[];
 }
 
-export interface CallQuery {
+export interface CallStatusQuery {
   readonly ids: readonly InvocationId[];
   /** Omits what the calls are doing, which would require reading their journals. */
   readonly isBrief: boolean;
 }
 
-export interface CallContext {
+export interface CallStatusContext {
   /** Returns true if the cluster is paused and this service has not been resumed. */
   isHeld(service: string): boolean;
   /** Yields to other work. */
@@ -70,10 +70,10 @@ const NEEDS_MAX = 20;
 const TURN_ENTRIES = 1_000;
 
 /** Reads the status of calls. Omits calls that have ended. */
-export async function readCalls(
+export async function readCallStatuses(
   partition: InspectedPartition,
-  { ids, isBrief }: CallQuery,
-  context: CallContext,
+  { ids, isBrief }: CallStatusQuery,
+  context: CallStatusContext,
 ): Promise<readonly CallStatus[]> {
   const calls: CallStatus[] = [];
   for (const id of ids) {
@@ -97,11 +97,15 @@ export async function readCalls(
   return calls;
 }
 
-async function readSteps(partition: InspectedPartition, id: InvocationId, context: CallContext) {
+async function readSteps(
+  partition: InspectedPartition,
+  id: InvocationId,
+  context: CallStatusContext,
+) {
   const entries = await partition.read((state) =>
     waitOf(state, id) === undefined ? [] : state.journals.view(id).entries,
   );
-  const steps = stepsIn(id, entries, TURN_ENTRIES);
+  const steps = cachedStepReaderOf(id, entries, TURN_ENTRIES);
   while (steps.length < entries.length) {
     await context.pause();
     steps.readOn(entries, TURN_ENTRIES);

@@ -1,7 +1,7 @@
 /** Reads what a call waits for in its group, from the group's coordinator partition. */
 import { type InvocationId, partitionKeyOf, withUuid } from "#core/model/index";
 import type { Group } from "#core/state-machine/index";
-import { GROUPS } from "#runtime/partition-store/rows/group-rows";
+import { CALL_GROUP_LAYOUT } from "#runtime/partition-store/rows/group-rows";
 import type { CoordinatorReader } from "./level-use.ts";
 
 /** A call that waits in a group, with the id of the group's row. */
@@ -61,7 +61,7 @@ async function* rowsOf(
   if (own !== undefined) yield own;
   let count = 0;
   const first = withUuid(groupId, new Uint8Array(16));
-  for await (const [id, group] of (await coordinator.tables()).scan(GROUPS, first)) {
+  for await (const [id, group] of (await coordinator.tables()).scan(CALL_GROUP_LAYOUT, first)) {
     if (count++ === RUNS_MAX || partitionKeyOf(id) !== partitionKeyOf(groupId)) return;
     yield group;
   }

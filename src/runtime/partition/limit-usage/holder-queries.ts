@@ -4,19 +4,24 @@
  */
 import type { SlotHolder } from "#core/api-types/limit-usage";
 import { formatTarget, formatTime, type InvocationId } from "#core/model/index";
-import { type LimitLevel, ruledLevels } from "#core/state-machine/flow-control/levels";
+import { type LimitLevel, limitLevelsWithRules } from "#core/state-machine/flow-control/levels";
 import { blockName } from "#core/state-machine/flow-control/limit-tables";
 import { hasFairQueueing } from "#core/state-machine/flow-control/slots-and-rules";
 import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
 import { askLeader, type Inspector, type PartitionInspection } from "../inspection/inspectors.ts";
-import { type CallContext, type CallQuery, type CallStatus, readCalls } from "./call-status.ts";
+import {
+  type CallStatus,
+  type CallStatusContext,
+  type CallStatusQuery,
+  readCallStatuses,
+} from "./call-status.ts";
 import { type GroupWait, type GroupWaiter, readGroupWaits } from "./group-wait.ts";
-import { type LimitCoordinators, queryPages } from "./limit-queries.ts";
+import { type LimitCoordinators, queryPartitionPages } from "./limit-queries.ts";
 import {
   type LevelGrants,
-  readDirectGrants,
-  readGrants,
+  readSlotGrants,
   readTicketGrants,
+  readTicketlessGrants,
   type SlotGrant,
 } from "./slot-holders.ts";
 
@@ -50,9 +55,9 @@ interface GrantQuery {
   readonly onlyFull?: boolean;
 }
 
-export function holderInspectors(context: CallContext): Readonly<Record<string, Inspector>> {
+export function holderInspectors(context: CallStatusContext): Readonly<Record<string, Inspector>> {
   return {
-    [CALLS]: (partition, query) => readCalls(partition, query as CallQuery, context),
+    [CALLS]: (partition, query) => readCallStatuses(partition, query as CallStatusQuery, context),
     async [GRANTS](coordinator, query) {
       const { levels: requested, grantsMax, onlyFull } = query as GrantQuery;
       const levels = await coordinator.read(({ limits }) =>
@@ -60,11 +65,12 @@ export function holderInspectors(context: CallContext): Readonly<Record<string, 
       );
       const search = { grantsMax, rowsMax: Math.ceil(ROWS_MAX / levels.length) };
       const found: [string, LevelGrants][] = [];
-      for (const level of levels) found.push([level, await readGrants(coordinator, level, search)]);
+      for (const level of levels)
+        found.push([level, await readSlotGrants(coordinator, level, search)]);
       return found;
     },
     [TICKET_GRANTS]: (coordinator, after) => readTicketGrants(coordinator, after as string),
-    [DIRECT_GRANTS]: (coordinator, after) => readDirectGrants(coordinator, after as string),
+    [DIRECT_GRANTS]: (coordinator, after) => readTicketlessGrants(coordinator, after as string),
     [GROUP_WAITS]: (coordinator, waiters) =>
       readGroupWaits(coordinator, waiters as readonly GroupWaiter[]),
   };
@@ -89,9 +95,9 @@ async function queryEach<Item, Row>(
 }
 
 /** Queries the status of calls in any partition. Omits calls that have ended. */
-export async function queryCalls(
+export async function queryCallStatuses(
   partitions: PartitionInspection,
-  { ids, isBrief }: CallQuery,
+  { ids, isBrief }: CallStatusQuery,
 ): Promise<ReadonlyMap<InvocationId, CallStatus>> {
   const calls = await queryEach<InvocationId, CallStatus>(
     partitions,
@@ -102,7 +108,7 @@ export async function queryCalls(
   return new Map(calls.map((call) => [call.id, call]));
 }
 
-export async function queryGrants(
+export async function querySlotGrants(
   partitions: Pick<PartitionInspection, "inspect" | "partitionOf">,
   query: GrantQuery,
 ): Promise<ReadonlyMap<string, LevelGrants>> {
@@ -130,14 +136,14 @@ export async function queryGroupWaits(
  * Returns some holders of each level, with what they are doing. Omits calls that the client may not
  * see.
  */
-export async function queryHolders(
+export async function querySlotHolders(
   partitions: PartitionInspection,
   query: GrantQuery,
   isSeen: IsTargetVisible,
 ): Promise<ReadonlyMap<string, readonly SlotHolder[]>> {
-  const found = [...(await queryGrants(partitions, query))];
+  const found = [...(await querySlotGrants(partitions, query))];
   const ids = found.flatMap(([, { grants }]) => grants.map(({ invocationId }) => invocationId));
-  const calls = await queryCalls(partitions, { ids, isBrief: false });
+  const calls = await queryCallStatuses(partitions, { ids, isBrief: false });
   const holdersOf = ({ grants }: LevelGrants) =>
     grants.flatMap((grant) => {
       const call = calls.get(grant.invocationId);
@@ -152,23 +158,23 @@ export async function queryHolders(
  * Yields every concurrency slot that is held in the cluster, page by page. Yields nothing unless
  * the rules use fair queueing.
  */
-export async function* scanHolders(
+export async function* scanSlotHolders(
   partitions: LimitCoordinators,
 ): AsyncIterable<readonly LimitHolderRow[]> {
   const rules = partitions.rules.known ?? [];
   for (const name of hasFairQueueing(rules) ? [TICKET_GRANTS, DIRECT_GRANTS] : []) {
-    for await (const grants of queryPages<SlotGrant>(
+    for await (const grants of queryPartitionPages<SlotGrant>(
       partitions,
       name,
       partitions.allPartitionIds,
     )) {
       const ids = grants.map(({ invocationId }) => invocationId);
-      const calls = await queryCalls(partitions, { ids, isBrief: true });
+      const calls = await queryCallStatuses(partitions, { ids, isBrief: true });
       yield grants.flatMap((grant) => {
         const call = calls.get(grant.invocationId);
         if (call === undefined) return [];
         return grant.levels.map((level) => {
-          const { rule } = ruledLevels(rules, level).at(-1) as LimitLevel;
+          const { rule } = limitLevelsWithRules(rules, level).at(-1) as LimitLevel;
           return { ...holderOf(grant, call), level, rule: rule?.pattern, call: call.target };
         });
       });

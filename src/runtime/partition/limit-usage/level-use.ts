@@ -1,22 +1,22 @@
 /** Reads the usage of the limit levels in one coordinator partition. */
-import type { LevelUse, QuotaUsage } from "#core/api-types/limit-usage";
+import type { LimitPathUsage, QuotaUsage } from "#core/api-types/limit-usage";
 import { printBudget, printRate } from "#core/model/flow/rate-text";
-import { ANY_CONCURRENCY, formatTime } from "#core/model/index";
+import { formatTime, UNLIMITED_CONCURRENCY } from "#core/model/index";
 import {
   backOffOf,
   EMPTY_METER,
   isIdle,
   type Meter,
   type MeterReading,
-  usedOfRate,
+  unitsUsedOfRate,
   useOfBudget,
 } from "#core/state-machine/flow-control/coordinator/meter";
 import { pathOfNode } from "#core/state-machine/flow-control/coordinator/queue-names";
-import { type LimitLevel, ruledLevels } from "#core/state-machine/flow-control/levels";
+import { type LimitLevel, limitLevelsWithRules } from "#core/state-machine/flow-control/levels";
 import { blockName, isTagBlock } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
-import { METERS } from "#runtime/partition-store/rows/limit-rows";
+import { LIMIT_METER_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import type { InspectedPartition } from "../inspection/inspectors.ts";
 
 /** A page of rows, sorted by name. */
@@ -50,15 +50,15 @@ const listings = new WeakMap<object, Listing>();
  * Reads a page of usage for the limit paths that are in use. A path is in use if it has taken slots
  * or queued calls, which are in memory, or a stored meter of its rates and budgets.
  */
-export async function readLevels(
+export async function readLimitLevelUsage(
   coordinator: CoordinatorReader,
   after: string,
   nowMs: number,
   pageRows = PAGE_ROWS,
-): Promise<UsagePage<LevelUse>> {
+): Promise<UsagePage<LimitPathUsage>> {
   const meters = new Map<string, Meter>();
   let end: string | undefined;
-  for await (const [path, meter] of (await coordinator.tables()).scan(METERS, after)) {
+  for await (const [path, meter] of (await coordinator.tables()).scan(LIMIT_METER_LAYOUT, after)) {
     if (meters.set(path, meter).size < pageRows) continue;
     end = path;
     break;
@@ -71,7 +71,7 @@ export async function readLevels(
       .filter((path) => path > after && (end === undefined || path <= end))
       .sort();
     const rows = paths.slice(0, pageRows).flatMap((path) => {
-      const level = ruledLevels(state.rules(), path).at(-1) as LimitLevel;
+      const level = limitLevelsWithRules(state.rules(), path).at(-1) as LimitLevel;
       const reading = { meter: meters.get(path) ?? EMPTY_METER, limits: level.limits, nowMs };
       const use = levelUse(state, level, reading, oldest.get(path));
       const isCounting = level.isMetered && !isIdle(reading.meter, nowMs);
@@ -86,7 +86,7 @@ export async function readLevels(
 function listingFor(state: PartitionState, after: string, nowMs: number): Listing {
   const kept = after === "" ? undefined : listings.get(state.limits.nodes);
   if (kept !== undefined && Math.abs(nowMs - kept.atMs) < LISTING_MS_MAX) return kept;
-  const oldest = oldestByLevel(state);
+  const oldest = oldestWaitByLevel(state);
   const paths = [...new Set([...state.flow.pathsInUse(), ...oldest.keys()])].sort();
   const listing = { atMs: nowMs, paths, oldest };
   listings.set(state.limits.nodes, listing);
@@ -94,7 +94,7 @@ function listingFor(state: PartitionState, after: string, nowMs: number): Listin
 }
 
 /** Returns, for each level, the time since which the oldest ticket at or below it has waited. */
-export function oldestByLevel({ limits }: PartitionState): ReadonlyMap<string, number> {
+export function oldestWaitByLevel({ limits }: PartitionState): ReadonlyMap<string, number> {
   const oldest = new Map<string, number>();
   for (const [name, { lane: queue }] of limits.nodes.rows) {
     if (queue === undefined) continue;
@@ -110,8 +110,8 @@ function levelUse(
   { path, rule }: LimitLevel,
   reading: MeterReading,
   oldestMs: number | undefined,
-): LevelUse {
-  const { concurrency = ANY_CONCURRENCY, pattern = null } = rule ?? {};
+): LimitPathUsage {
+  const { concurrency = UNLIMITED_CONCURRENCY, pattern = null } = rule ?? {};
   const waiting = limits.order.waitingAt(path);
   const blocks = ["budget", "units", "slots"].map((lack) => blockName(path, lack));
   const lacks =
@@ -128,7 +128,7 @@ function levelUse(
   return {
     path,
     rule: pattern,
-    concurrency: concurrency === ANY_CONCURRENCY ? null : concurrency,
+    concurrency: concurrency === UNLIMITED_CONCURRENCY ? null : concurrency,
     running: flow.slotsInUse(path),
     waiting,
     oldest_at: oldestMs === undefined || waiting === 0 ? null : formatTime(oldestMs),
@@ -144,7 +144,7 @@ function levelUse(
 
 function amountsOf(reading: MeterReading): readonly QuotaUsage[] {
   const rates = reading.limits.rates.map((rate): QuotaUsage => {
-    const used = usedOfRate(reading, rate);
+    const used = unitsUsedOfRate(reading, rate);
     return { kind: "rate", name: printRate(rate), count: rate.count, used, resets_at: null };
   });
   const budgets = reading.limits.budgets.map((budget): QuotaUsage => {

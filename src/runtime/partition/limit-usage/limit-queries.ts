@@ -1,6 +1,6 @@
 /** Queries to the coordinator partitions of limits, and the inspectors that handle them. */
 import type { Clock } from "#base/clock";
-import type { LevelUse, LimitQueuePosition } from "#core/api-types/limit-usage";
+import type { LimitPathUsage, LimitQueuePosition } from "#core/api-types/limit-usage";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
 import {
@@ -12,13 +12,13 @@ import { hasFairQueueing } from "#core/state-machine/flow-control/slots-and-rule
 import {
   coordinatorOf,
   levelsOf,
-  rootOf,
+  limitRootOf,
   type Ticket,
 } from "#core/state-machine/flow-control/tickets";
 import type { PartitionRule, PartitionState } from "#core/state-machine/index";
-import { QUEUED } from "#runtime/partition-store/rows/limit-rows";
+import { QUEUED_TICKET_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import { askLeader, type Inspector, type PartitionInspection } from "../inspection/inspectors.ts";
-import { type CoordinatorReader, readLevels, type UsagePage } from "./level-use.ts";
+import { type CoordinatorReader, readLimitLevelUsage, type UsagePage } from "./level-use.ts";
 import { QueueForecast } from "./queue-forecast.ts";
 import { estimateTicketWait, type ForecastContext } from "./ticket-wait.ts";
 
@@ -48,7 +48,7 @@ const POSITION_TIMEOUT_MS = 300;
 export function limitInspectors(clock: Clock): Readonly<Record<string, Inspector>> {
   const nowMs = () => Math.floor(clock.nowMs());
   return {
-    [LEVELS]: (coordinator, after) => readLevels(coordinator, after as string, nowMs()),
+    [LEVELS]: (coordinator, after) => readLimitLevelUsage(coordinator, after as string, nowMs()),
     [WAITS]: (coordinator, after) => readWaits(coordinator, after as string, nowMs()),
     [POSITIONS]: ({ read }, names) =>
       read((state) => readPositions(state, names as string[], nowMs())),
@@ -94,7 +94,7 @@ async function readWaits(
 ): Promise<UsagePage<LimitWaitRow>> {
   const waiting: Waiting[] = [];
   let next: string | null = null;
-  for await (const [name, row] of (await coordinator.tables()).scan(QUEUED, after)) {
+  for await (const [name, row] of (await coordinator.tables()).scan(QUEUED_TICKET_LAYOUT, after)) {
     const end = name.lastIndexOf("/");
     const position = { lane: name.slice(0, end), number: Number(name.slice(end + 1)) };
     if (waiting.push({ ...row, ...position }) < WAITS_PER_PAGE) continue;
@@ -121,12 +121,12 @@ function readPositions(state: PartitionState, names: readonly string[], nowMs: n
 export function coordinatorPartitions(coordinators: LimitCoordinators): readonly number[] {
   const rules = coordinators.rules.known ?? [];
   if (!hasFairQueueing(rules)) return [];
-  const roots = rules.flatMap((rule) => (rule.kind === "limit" ? [rootOf(rule.pattern)] : []));
+  const roots = rules.flatMap((rule) => (rule.kind === "limit" ? [limitRootOf(rule.pattern)] : []));
   if (roots.includes("*")) return coordinators.allPartitionIds;
   return [...new Set(roots.map((root) => coordinators.partitionOf(coordinatorOf(root))))];
 }
 
-export async function* queryPages<Row>(
+export async function* queryPartitionPages<Row>(
   coordinators: LimitCoordinators,
   name: string,
   partitionIds: readonly number[],
@@ -148,16 +148,20 @@ export async function* queryPages<Row>(
  * Yields all levels in use, even those without a rule. Yields no page unless the rules use fair
  * turns.
  */
-export function scanLevels(coordinators: LimitCoordinators): AsyncIterable<readonly LevelUse[]> {
-  return queryPages(
+export function scanLimitLevels(
+  coordinators: LimitCoordinators,
+): AsyncIterable<readonly LimitPathUsage[]> {
+  return queryPartitionPages(
     coordinators,
     LEVELS,
     hasFairQueueing(coordinators.rules.known ?? []) ? coordinators.allPartitionIds : [],
   );
 }
 
-export function scanWaits(coordinators: LimitCoordinators): AsyncIterable<readonly LimitWaitRow[]> {
-  return queryPages(coordinators, WAITS, coordinatorPartitions(coordinators));
+export function scanLimitWaits(
+  coordinators: LimitCoordinators,
+): AsyncIterable<readonly LimitWaitRow[]> {
+  return queryPartitionPages(coordinators, WAITS, coordinatorPartitions(coordinators));
 }
 
 /**

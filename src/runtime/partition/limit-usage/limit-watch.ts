@@ -1,11 +1,11 @@
 /** Samples the limits whose coordinator partitions this node leads. */
 import type { Clock } from "#base/clock";
-import type { LevelUse, RuleHistory, RuleUse } from "#core/api-types/limit-usage";
+import type { LimitPathUsage, LimitRuleUsage, RuleHistory } from "#core/api-types/limit-usage";
 import { askLeader, type Inspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
-import { readLevels, type UsagePage } from "./level-use.ts";
+import { readLimitLevelUsage, type UsagePage } from "./level-use.ts";
 import { coordinatorPartitions } from "./limit-queries.ts";
-import { RuleUses } from "./rule-use.ts";
+import { RuleUsageAggregator } from "./rule-use.ts";
 import { localCoordinator, Sampler } from "./sampler.ts";
 
 export const HISTORY_STEP_MS = 10_000;
@@ -27,7 +27,7 @@ const NAMED_MAX = 5;
 
 interface Sample {
   readonly step: number;
-  readonly uses: readonly RuleUse[];
+  readonly uses: readonly LimitRuleUsage[];
 }
 
 /**
@@ -40,7 +40,7 @@ export class LimitWatch {
   #samples = new Map<number, readonly Sample[]>();
   readonly #sampler: Sampler;
   /** Usage by rule of all levels that this node coordinates, as of the last sample. */
-  uses: readonly RuleUse[] = [];
+  uses: readonly LimitRuleUsage[] = [];
   /** Some of the limit paths that have been backing off for too long. */
   stuck: readonly string[] = [];
   /**
@@ -67,16 +67,20 @@ export class LimitWatch {
   async #sample(nowMs: number): Promise<void> {
     const step = Math.floor(nowMs / HISTORY_STEP_MS);
     const samples = new Map<number, readonly Sample[]>();
-    const all = new RuleUses(0);
+    const all = new RuleUsageAggregator(0);
     const stuck: string[] = [];
     const spent: string[] = [];
     let unnamed = 0;
     for (const partitionId of coordinatorPartitions(this.#host)) {
       const coordinator = localCoordinator(this.#host, partitionId);
       if (coordinator === undefined) continue;
-      const own = new RuleUses(0);
+      const own = new RuleUsageAggregator(0);
       for (let after: string | null = ""; after !== null; ) {
-        const { rows, next }: UsagePage<LevelUse> = await readLevels(coordinator, after, nowMs);
+        const { rows, next }: UsagePage<LimitPathUsage> = await readLimitLevelUsage(
+          coordinator,
+          after,
+          nowMs,
+        );
         for (const uses of [own, all]) uses.add(rows);
         const found = rows.filter((level) => isStuck(level, nowMs));
         stuck.push(...found.slice(0, NAMED_MAX - stuck.length).map(({ path }) => path));
@@ -127,7 +131,11 @@ interface Series extends RuleHistory {
   readonly used: Record<string, number[]>;
 }
 
-function addUse(rules: Map<string, Series>, { pattern, waiting, amounts }: RuleUse, at: number) {
+function addUse(
+  rules: Map<string, Series>,
+  { pattern, waiting, amounts }: LimitRuleUsage,
+  at: number,
+) {
   const zeros = () => new Array<number>(HISTORY_STEPS).fill(0);
   const series = rules.get(pattern) ?? { pattern, waiting: zeros(), used: {} };
   rules.set(pattern, series);
@@ -143,7 +151,7 @@ function addUse(rules: Map<string, Series>, { pattern, waiting, amounts }: RuleU
  * Returns true if a limit has been backing off for too long. Time after the last back-off pause
  * does not count, since possibly no call has been tried since.
  */
-function isStuck({ back_off }: LevelUse, nowMs: number): boolean {
+function isStuck({ back_off }: LimitPathUsage, nowMs: number): boolean {
   if (back_off === null) return false;
   const lastMs = Math.min(nowMs, Date.parse(back_off.until));
   return lastMs - Date.parse(back_off.since) >= BACK_OFF_MS_MAX;

@@ -4,17 +4,17 @@
  */
 
 import {
-  AGAIN_WEIGHT,
+  RESUMED_CALL_WEIGHT,
   weightOfClass,
 } from "#core/state-machine/flow-control/coordinator/fair-queueing";
 import {
   kindOfQueue,
   PATH_END_MARK,
+  parseQueueTag,
+  parseTicketClass,
   pathOfNode,
-  readClass,
-  readTag,
 } from "#core/state-machine/flow-control/coordinator/queue-names";
-import { ruledLevels } from "#core/state-machine/flow-control/levels";
+import { limitLevelsWithRules } from "#core/state-machine/flow-control/levels";
 import { blockName, type QueuePosition } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
@@ -75,7 +75,7 @@ interface Tree {
 }
 
 function isDeferred(queue: string): boolean {
-  return readTag(queue)?.unit !== undefined;
+  return parseQueueTag(queue)?.unit !== undefined;
 }
 
 /**
@@ -178,10 +178,10 @@ export class QueueForecast {
 
   #weightOf(name: string): number {
     const components = name.split("/");
-    if (components.length === 2) return weightOfClass(readClass(components[1] as string));
+    if (components.length === 2) return weightOfClass(parseTicketClass(components[1] as string));
     const kind = kindOfQueue(name);
     if (components.includes(PATH_END_MARK))
-      return kind === "again" || kind === "yielded" ? AGAIN_WEIGHT : 1;
-    return ruledLevels(this.#state.rules(), pathOfNode(name)).at(-1)?.limits.weight ?? 1;
+      return kind === "again" || kind === "yielded" ? RESUMED_CALL_WEIGHT : 1;
+    return limitLevelsWithRules(this.#state.rules(), pathOfNode(name)).at(-1)?.limits.weight ?? 1;
   }
 }

@@ -1,25 +1,26 @@
-import type { LevelUse, RuleUse } from "#core/api-types/limit-usage";
+import type { LimitPathUsage, LimitRuleUsage } from "#core/api-types/limit-usage";
 
 /** Aggregates the usage of levels by rule, and keeps only the busiest levels of each rule. */
-export class RuleUses {
-  readonly #byPattern = new Map<string, RuleUse>();
+export class RuleUsageAggregator {
+  readonly #byPattern = new Map<string, LimitRuleUsage>();
   readonly #levelsMax: number;
 
   constructor(levelsMax: number) {
     this.#levelsMax = levelsMax;
   }
 
-  get all(): readonly RuleUse[] {
+  get all(): readonly LimitRuleUsage[] {
     return [...this.#byPattern.values()].sort((a, b) => (a.pattern < b.pattern ? -1 : 1));
   }
 
   /** The rules with the most waiting calls, and then with the fullest rates and budgets. */
-  busiest(count: number): readonly RuleUse[] {
-    const order = (a: RuleUse, b: RuleUse) => b.waiting - a.waiting || fillOf(b) - fillOf(a);
+  busiest(count: number): readonly LimitRuleUsage[] {
+    const order = (a: LimitRuleUsage, b: LimitRuleUsage) =>
+      b.waiting - a.waiting || fillOf(b) - fillOf(a);
     return this.all.toSorted(order).slice(0, count);
   }
 
-  add(page: readonly LevelUse[]): void {
+  add(page: readonly LimitPathUsage[]): void {
     for (const [pattern, levels] of Map.groupBy(page, ({ rule }) => rule)) {
       if (pattern === null) continue;
       const known = this.#byPattern.get(pattern);
@@ -44,15 +45,15 @@ export class RuleUses {
   }
 }
 
-function busiestFirst(a: LevelUse, b: LevelUse): number {
+function busiestFirst(a: LimitPathUsage, b: LimitPathUsage): number {
   return b.waiting - a.waiting || shareOf(b) - shareOf(a) || (a.path < b.path ? -1 : 1);
 }
 
-function shareOf(level: LevelUse): number {
+function shareOf(level: LimitPathUsage): number {
   const slots = level.concurrency === null ? 0 : level.running / level.concurrency;
   return Math.max(slots, fillOf(level));
 }
 
-function fillOf({ amounts }: LevelUse | RuleUse): number {
+function fillOf({ amounts }: LimitPathUsage | LimitRuleUsage): number {
   return Math.max(0, ...amounts.map(({ used, count }) => used / count));
 }

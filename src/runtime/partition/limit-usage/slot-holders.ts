@@ -3,7 +3,7 @@ import { type InvocationId, partitionKeyOf } from "#core/model/index";
 import { type CoordinatorTicket, ticketName } from "#core/state-machine/flow-control/limit-tables";
 import { coordinatorOf, hasLevel, levelsOf } from "#core/state-machine/flow-control/tickets";
 import { type PartitionState, waitOf } from "#core/state-machine/index";
-import { TICKETS } from "#runtime/partition-store/rows/limit-rows";
+import { LIMIT_TICKET_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import type { CoordinatorReader, UsagePage } from "./level-use.ts";
 
 /** The slots that one call holds through one ticket, or without a ticket. */
@@ -26,7 +26,7 @@ export interface LevelGrants {
   readonly newestMs: number;
 }
 
-export interface GrantSearch {
+export interface GrantSearchOptions {
   readonly grantsMax: number;
   /**
    * Most rows to read. Granted tickets are stored among waiting ones, so finding a few may take
@@ -42,10 +42,10 @@ const PAGE_ROWS = 500;
 /**
  * Finds the holders of a level: first among its tickets, then among running calls without a ticket.
  */
-export async function readGrants(
+export async function readSlotGrants(
   coordinator: CoordinatorReader,
   level: string,
-  { grantsMax, rowsMax, recentMs }: GrantSearch,
+  { grantsMax, rowsMax, recentMs }: GrantSearchOptions,
 ): Promise<LevelGrants> {
   const grants: SlotGrant[] = [];
   let [missing, newestMs, rows] = [
@@ -62,7 +62,7 @@ export async function readGrants(
   const isDone = () =>
     missing <= 0 || (recentMs === undefined ? grants.length >= grantsMax : newestMs > recentMs);
   const tables = await coordinator.tables();
-  for await (const [name, row] of tables.scan(TICKETS, `${level}/`)) {
+  for await (const [name, row] of tables.scan(LIMIT_TICKET_LAYOUT, `${level}/`)) {
     if (isDone() || !name.startsWith(`${level}/`) || rows++ >= rowsMax) break;
     take(grantOf(row));
   }
@@ -81,7 +81,7 @@ export async function readGrants(
 }
 
 /** Returns true if these grants are still all the holders of a level, which saves a new search. */
-export async function areAllHolders(
+export async function areSlotHoldersUnchanged(
   coordinator: CoordinatorReader,
   level: string,
   grants: readonly SlotGrant[],
@@ -105,7 +105,7 @@ export async function readTicketGrants(
 ): Promise<UsagePage<SlotGrant>> {
   const rows: SlotGrant[] = [];
   let count = 0;
-  for await (const [name, row] of (await coordinator.tables()).scan(TICKETS, after)) {
+  for await (const [name, row] of (await coordinator.tables()).scan(LIMIT_TICKET_LAYOUT, after)) {
     const grant = grantOf(row);
     if (grant !== undefined) rows.push(grant);
     if (++count === PAGE_ROWS) return { rows, next: name };
@@ -114,7 +114,7 @@ export async function readTicketGrants(
 }
 
 /** Reads a page of a partition's calls that hold slots without a ticket. */
-export async function readDirectGrants(
+export async function readTicketlessGrants(
   coordinator: CoordinatorReader,
   after: string,
 ): Promise<UsagePage<SlotGrant>> {

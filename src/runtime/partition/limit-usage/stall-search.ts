@@ -3,17 +3,17 @@ import { ServerError } from "#core/errors/index";
 import type { InvocationId, InvocationTarget } from "#core/model/index";
 import { headOf } from "#core/state-machine/flow-control/coordinator/fair-queueing";
 import { pathOfNode } from "#core/state-machine/flow-control/coordinator/queue-names";
-import { type LimitLevel, ruledLevels } from "#core/state-machine/flow-control/levels";
+import { type LimitLevel, limitLevelsWithRules } from "#core/state-machine/flow-control/levels";
 import { shortageOf } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
-import { GROUPS } from "#runtime/partition-store/rows/group-rows";
+import { CALL_GROUP_LAYOUT } from "#runtime/partition-store/rows/group-rows";
 import type { PartitionInspection } from "../inspection/inspectors.ts";
 import type { CallStatus } from "./call-status.ts";
-import { queryCalls } from "./holder-queries.ts";
-import { type CoordinatorReader, oldestByLevel } from "./level-use.ts";
-import { areAllHolders, type LevelGrants, readGrants } from "./slot-holders.ts";
-import { findStandstill, HOLDERS_MAX, STALL_MS } from "./standstill.ts";
+import { queryCallStatuses } from "./holder-queries.ts";
+import { type CoordinatorReader, oldestWaitByLevel } from "./level-use.ts";
+import { areSlotHoldersUnchanged, type LevelGrants, readSlotGrants } from "./slot-holders.ts";
+import { EXAMINED_HOLDERS_MAX, findStalledCalls, STALL_MS } from "./standstill.ts";
 
 /** A level or a group at which calls have made no progress for five minutes. */
 export interface Stall {
@@ -137,11 +137,15 @@ export class StallSearch {
   async #grantsAt(level: string, nowMs: number): Promise<LevelGrants> {
     const last = this.#searched.get(level);
     if (last !== undefined) {
-      if (last.grants.length === HOLDERS_MAX && nowMs - last.atMs < REUSE_MS) return last;
-      if (await areAllHolders(this.#coordinator, level, last.grants)) return last;
+      if (last.grants.length === EXAMINED_HOLDERS_MAX && nowMs - last.atMs < REUSE_MS) return last;
+      if (await areSlotHoldersUnchanged(this.#coordinator, level, last.grants)) return last;
     }
-    const search = { grantsMax: HOLDERS_MAX, rowsMax: Infinity, recentMs: nowMs - STALL_MS };
-    const found = await readGrants(this.#coordinator, level, search);
+    const search = {
+      grantsMax: EXAMINED_HOLDERS_MAX,
+      rowsMax: Infinity,
+      recentMs: nowMs - STALL_MS,
+    };
+    const found = await readSlotGrants(this.#coordinator, level, search);
     this.#searched.set(level, { ...found, atMs: nowMs });
     return found;
   }
@@ -155,7 +159,7 @@ export class StallSearch {
     const candidates: Candidate[] = [];
     const first = this.#after.group;
     let count = 0;
-    for await (const [name, group] of (await this.#coordinator.tables()).scan(GROUPS)) {
+    for await (const [name, group] of (await this.#coordinator.tables()).scan(CALL_GROUP_LAYOUT)) {
       const { service, runner, followers, sources } = group;
       if (sources !== undefined) continue;
       const waiting = followers.length + group.waiting.length;
@@ -181,7 +185,7 @@ export class StallSearch {
   }
 
   async #stillHolders({ ids, count }: Holders, nowMs: number) {
-    const calls = await findStandstill(this.#partitions, ids, nowMs);
+    const calls = await findStalledCalls(this.#partitions, ids, nowMs);
     if (calls === undefined) return undefined;
     const holders = ids.slice(0, NAMED_HOLDERS_MAX).map((id) => {
       const [need] = calls.get(id)?.needs ?? [];
@@ -192,7 +196,7 @@ export class StallSearch {
   }
 
   async #brief(id: InvocationId): Promise<CallStatus | undefined> {
-    return (await queryCalls(this.#partitions, { ids: [id], isBrief: true })).get(id);
+    return (await queryCallStatuses(this.#partitions, { ids: [id], isBrief: true })).get(id);
   }
 }
 
@@ -203,7 +207,7 @@ export class StallSearch {
 function longFullLevels(state: PartitionState, nowMs: number): ReadonlyMap<string, number> {
   const { blocks, order } = state.limits;
   const full = [...blocks.rows.values()].filter((block) => shortageOf(block) === "slots");
-  const oldest = full.length === 0 ? undefined : oldestByLevel(state);
+  const oldest = full.length === 0 ? undefined : oldestWaitByLevel(state);
   const long = full.filter(({ path }) => {
     const sinceMs = oldest?.get(path);
     // If a rule refuses calls that wait too long, even a stalled limit may have no old call in its
@@ -211,7 +215,7 @@ function longFullLevels(state: PartitionState, nowMs: number): ReadonlyMap<strin
     const refuses = ({ limits }: LimitLevel) =>
       limits.maxWaitMs !== undefined || limits.dropsOldest;
     if (sinceMs === undefined) return false;
-    return nowMs - sinceMs >= STALL_MS || ruledLevels(state.rules(), path).some(refuses);
+    return nowMs - sinceMs >= STALL_MS || limitLevelsWithRules(state.rules(), path).some(refuses);
   });
   return new Map(long.map(({ path }) => [path, order.waitingAt(path)]));
 }

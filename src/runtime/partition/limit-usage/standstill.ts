@@ -13,7 +13,7 @@ import { ticketName } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionInspection } from "../inspection/inspectors.ts";
 import type { CallDependency, CallStatus } from "./call-status.ts";
-import { queryCalls, queryGrants, queryGroupWaits } from "./holder-queries.ts";
+import { queryCallStatuses, queryGroupWaits, querySlotGrants } from "./holder-queries.ts";
 import { queryTicketPositions } from "./limit-queries.ts";
 
 /**
@@ -21,7 +21,7 @@ import { queryTicketPositions } from "./limit-queries.ts";
  */
 export const STALL_MS = 300_000;
 /** Most holders of one level that are examined. */
-export const HOLDERS_MAX = 200;
+export const EXAMINED_HOLDERS_MAX = 200;
 /**
  * Most calls to examine. If none of them makes progress, the search assumes that the rest are
  * stalled too.
@@ -32,7 +32,7 @@ const CALLS_MAX = 1_000;
  * Returns the examined calls if all are stalled, or undefined if any makes progress. Rejects if a
  * partition does not respond.
  */
-export async function findStandstill(
+export async function findStalledCalls(
   partitions: PartitionInspection,
   holders: readonly InvocationId[],
   nowMs: number,
@@ -41,7 +41,7 @@ export async function findStandstill(
   const seen = new Set(holders);
   let isUnderPermit = false;
   for (let ids = holders; ids.length > 0 && found.size < CALLS_MAX; ) {
-    const calls = [...(await queryCalls(partitions, { ids, isBrief: false })).values()];
+    const calls = [...(await queryCallStatuses(partitions, { ids, isBrief: false })).values()];
     for (const call of calls) {
       isUnderPermit ||= call.holds.some(({ kind }) => kind === "permit");
       found.set(call.id, call);
@@ -98,8 +98,12 @@ async function callsBehind(
     else if (position?.cause === "concurrency") wanted.push([position.path]);
     else return undefined;
   }
-  const query = { levels: [...new Set(wanted.flat())], grantsMax: HOLDERS_MAX, onlyFull: true };
-  const full = await queryGrants(partitions, query);
+  const query = {
+    levels: [...new Set(wanted.flat())],
+    grantsMax: EXAMINED_HOLDERS_MAX,
+    onlyFull: true,
+  };
+  const full = await querySlotGrants(partitions, query);
   if (!wanted.every((levels) => levels.some((level) => full.has(level)))) return undefined;
   for (const { grants, newestMs } of full.values()) {
     // The query may find no slot holders if their rows are stored behind a long queue. That limit's

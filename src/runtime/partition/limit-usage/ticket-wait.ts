@@ -2,21 +2,24 @@
 import type { LimitCause, LimitQueuePosition } from "#core/api-types/limit-usage";
 import { printBudget, printRate } from "#core/model/flow/rate-text";
 import { type Budget, formatTime, type Rate } from "#core/model/index";
-import { opensAtMs } from "#core/state-machine/flow-control/coordinator/back-off";
+import { nextGrantTimeMs } from "#core/state-machine/flow-control/coordinator/back-off";
 import { periodEndMs } from "#core/state-machine/flow-control/coordinator/calendar";
-import { findBlock, readingOf } from "#core/state-machine/flow-control/coordinator/capacity";
+import {
+  findCapacityBlock,
+  meterReadingOf,
+} from "#core/state-machine/flow-control/coordinator/capacity";
 import {
   backOffOf,
   burstOf,
   type MeterReading,
-  neededOf,
-  usedOfRate,
+  unitsNeededFor,
+  unitsUsedOfRate,
   useOfBudget,
   useOfRate,
 } from "#core/state-machine/flow-control/coordinator/meter";
 import { findObstacle } from "#core/state-machine/flow-control/coordinator/obstacles";
-import { readTag } from "#core/state-machine/flow-control/coordinator/queue-names";
-import { type LimitLevel, ruledLevels } from "#core/state-machine/flow-control/levels";
+import { parseQueueTag } from "#core/state-machine/flow-control/coordinator/queue-names";
+import { type LimitLevel, limitLevelsWithRules } from "#core/state-machine/flow-control/levels";
 import {
   blockName,
   isTagBlock,
@@ -56,7 +59,7 @@ export function estimateTicketWait(
   ticket: Ticket,
   queuePosition: QueuePosition,
 ): LimitQueuePosition {
-  const levels = ruledLevels(context.state.rules(), ticket.path);
+  const levels = limitLevelsWithRules(context.state.rules(), ticket.path);
   const heldBack = behindPlaceholders(context, ticket, queuePosition);
   if (heldBack !== undefined) return heldBack;
   const positions = context.forecast.positionsOf(queuePosition);
@@ -93,13 +96,14 @@ function behindPlaceholders(
   const { nextLimit: path } = ticket;
   if (path === undefined) return undefined;
   const rules = context.state.rules();
-  const block = findObstacle(context, ticket, ruledLevels(rules, ticket.path));
+  const block = findObstacle(context, ticket, limitLevelsWithRules(rules, ticket.path));
   const isHeldBack =
     block === undefined
-      ? readTag(queue)?.tag.startsWith("next.")
+      ? parseQueueTag(queue)?.tag.startsWith("next.")
       : block.cause === "concurrency" && isTagBlock(block);
   if (isHeldBack !== true) return undefined;
-  const rule = ruledLevels(rules, path).findLast((level) => level.rule)?.rule?.pattern ?? null;
+  const rule =
+    limitLevelsWithRules(rules, path).findLast((level) => level.rule)?.rule?.pattern ?? null;
   const unknown = { cause: null, allows: null, position: null, expected_at: null };
   return { path, rule, ...unknown, held_in: ticket.path };
 }
@@ -111,21 +115,26 @@ function delaysAt(
   position: number,
 ): readonly Delay[] {
   const delays: Delay[] = [];
-  if (findBlock(context, { ...ticket, charge: [] }, [level]) !== undefined) {
+  if (findCapacityBlock(context, { ...ticket, charge: [] }, [level]) !== undefined) {
     const allows = `${level.rule?.concurrency}`;
     delays.push({ level, cause: "concurrency", allows, untilMs: UNKNOWN });
   }
   if (!level.isMetered || ticket.charge.length === 0) return delays;
-  const reading = readingOf(context, level);
+  const reading = meterReadingOf(context, level);
   for (const rate of level.limits.rates) {
-    const untilMs = rateAllowsAtMs(reading, rate, position, neededOf(ticket.charge, rate));
+    const untilMs = rateAllowsAtMs(reading, rate, position, unitsNeededFor(ticket.charge, rate));
     delays.push({ level, cause: "rate", allows: printRate(rate), untilMs });
   }
   // A budget with less than 1 % left blocks all calls until it resets, even those that would still
   // fit.
   const spent = context.state.limits.blocks.get(blockName(level.path, "budget"));
   for (const budget of ticket.mayOverspend === true ? [] : level.limits.budgets) {
-    const fitsMs = budgetAllowsAtMs(reading, budget, position, neededOf(ticket.charge, budget));
+    const fitsMs = budgetAllowsAtMs(
+      reading,
+      budget,
+      position,
+      unitsNeededFor(ticket.charge, budget),
+    );
     const resetsAtMs = useOfBudget(reading, budget).untilMs;
     const isSpent = spent?.unit === budget.unit && spent.untilMs === resetsAtMs;
     const untilMs = Math.max(fitsMs, isSpent ? resetsAtMs : 0);
@@ -137,7 +146,7 @@ function delaysAt(
   if (backOff !== undefined) {
     const isNext = position <= backOff.allowance;
     const untilMs = isNext ? backOff.closedUntilMs : UNKNOWN;
-    const isClosed = opensAtMs(backOff) > context.nowMs;
+    const isClosed = nextGrantTimeMs(backOff) > context.nowMs;
     if (isClosed) delays.push({ level, cause: "back-off", allows: null, untilMs });
   }
   return delays;
@@ -154,7 +163,7 @@ function rateAllowsAtMs(reading: MeterReading, rate: Rate, position: number, cos
   const spread = amount - Math.max(cost, burstOf(rate));
   const pacedMs = Math.max(paceMs, reading.nowMs) + (spread * periodMs) / count;
   const periods = Math.ceil(amount / count) - 1;
-  let excess = usedOfRate(reading, rate) + amount - (periods + 1) * count;
+  let excess = unitsUsedOfRate(reading, rate) + amount - (periods + 1) * count;
   let freeMs = reading.nowMs;
   for (const [returnsAtMs, returned] of slices) {
     if (excess > 0) freeMs = returnsAtMs;

@@ -1,10 +1,10 @@
 import { type InvocationId, partitionKeyHigh32 } from "#core/model/index";
 import { askLeader, type PartitionInspection } from "../inspection/inspectors.ts";
 import {
-  WAITS_OPEN,
-  WAITS_PAGE,
-  WAITS_UNKNOWN,
-  WAITS_UNMOVED,
+  NOT_IN_TRANSIT_QUERY,
+  STILL_OPEN_WAITS_QUERY,
+  UNKNOWN_TO_CALLEE_QUERY,
+  WAITS_PAGE_QUERY,
   type WaitList,
   type WaitsPage,
 } from "./inspectors.ts";
@@ -38,7 +38,7 @@ export async function* findLostWaits(
       if (next !== undefined) onProgress(partitionKeyHigh32(next) / 2 ** 32);
       // Nearly all callees list their waiting callers, so few waits remain suspect after this
       // filter.
-      suspects.push(...(await askCallees(inspection, WAITS_UNKNOWN, waits)));
+      suspects.push(...(await askCallees(inspection, UNKNOWN_TO_CALLEE_QUERY, waits)));
       if (suspects.length < CHECKED_MAX) continue;
       yield* await confirm(inspection, partitionId, suspects);
       suspects = [];
@@ -55,7 +55,7 @@ async function* pagesOf(
   do {
     const page = await askLeader<WaitsPage>(inspection, {
       partitionId,
-      name: WAITS_PAGE,
+      name: WAITS_PAGE_QUERY,
       request: { after },
     });
     yield page;
@@ -68,10 +68,18 @@ async function confirm(
   partitionId: number,
   suspects: readonly CallWait[],
 ): Promise<readonly InvocationId[]> {
-  const unsent = await filter(inspection, { partitionId, name: WAITS_UNMOVED, waits: suspects });
-  const unknown = await askCallees(inspection, WAITS_UNKNOWN, unsent);
-  const unanswered = await askCallees(inspection, WAITS_UNMOVED, unknown);
-  const lost = await filter(inspection, { partitionId, name: WAITS_OPEN, waits: unanswered });
+  const unsent = await filter(inspection, {
+    partitionId,
+    name: NOT_IN_TRANSIT_QUERY,
+    waits: suspects,
+  });
+  const unknown = await askCallees(inspection, UNKNOWN_TO_CALLEE_QUERY, unsent);
+  const unanswered = await askCallees(inspection, NOT_IN_TRANSIT_QUERY, unknown);
+  const lost = await filter(inspection, {
+    partitionId,
+    name: STILL_OPEN_WAITS_QUERY,
+    waits: unanswered,
+  });
   return lost.map(({ callerId }) => callerId);
 }
 

@@ -19,23 +19,23 @@ interface WaitList {
   readonly waits: readonly CallWait[];
 }
 
-export const WAITS_PAGE = "waits.page";
-export const WAITS_UNKNOWN = "waits.unknown";
-export const WAITS_UNMOVED = "waits.unmoved";
-export const WAITS_OPEN = "waits.open";
+export const WAITS_PAGE_QUERY = "waits.page";
+export const UNKNOWN_TO_CALLEE_QUERY = "waits.unknown";
+export const NOT_IN_TRANSIT_QUERY = "waits.unmoved";
+export const STILL_OPEN_WAITS_QUERY = "waits.open";
 
 /** All inspectors of the search by name, for a node to register. */
 export const WAIT_INSPECTORS: ReadonlyMap<string, Inspector> = new Map<string, Inspector>([
   [
-    WAITS_PAGE,
+    WAITS_PAGE_QUERY,
     async (partition, request) => {
       const { after } = request as WaitsPageRequest;
       return readWaits(await partition.tables(), after);
     },
   ],
-  [WAITS_UNKNOWN, filtered(filterUnknownToCallee)],
-  [WAITS_UNMOVED, filtered(filterNotInTransit)],
-  [WAITS_OPEN, filtered(filterStillOpen)],
+  [UNKNOWN_TO_CALLEE_QUERY, filtered(filterUnknownToCallee)],
+  [NOT_IN_TRANSIT_QUERY, filtered(filterNotInTransit)],
+  [STILL_OPEN_WAITS_QUERY, filtered(filterStillOpen)],
 ]);
 
 function filtered(filter: typeof filterUnknownToCallee): Inspector {

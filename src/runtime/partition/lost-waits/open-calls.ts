@@ -10,16 +10,19 @@ import {
   parseInvocationId,
 } from "#core/model/index";
 import { type AttachTarget, decodeCommand } from "#core/service-protocol/index";
-import { type CallSubject, invocationIdOf } from "#runtime/calls/call-subject";
+import { type InvocationLookupKey, invocationIdOf } from "#runtime/calls/call-subject";
 import type { CallWait } from "./wait.ts";
 
 export interface OpenCall extends Pick<CallWait, "completionId" | "calleeId"> {
   /** The target of an attach command, if the handler gave it by name and without a scope. */
-  readonly named?: CallSubject | undefined;
+  readonly named?: InvocationLookupKey | undefined;
 }
 
-export function completionsOf({ completions, nested }: Future): Set<number> {
-  return new Set([...completions, ...nested.flatMap((future) => [...completionsOf(future)])]);
+export function awaitedCompletionIds({ completions, nested }: Future): Set<number> {
+  return new Set([
+    ...completions,
+    ...nested.flatMap((future) => [...awaitedCompletionIds(future)]),
+  ]);
 }
 
 /**

@@ -11,7 +11,7 @@ import { statusCodec } from "#core/records/row-codec";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import type { PartitionTables, StoredInvocation } from "#runtime/partition-store/index";
 import { filterUnknownToCallee } from "./answers.ts";
-import { completionsOf, type OpenCall, OpenCallSearch } from "./open-calls.ts";
+import { awaitedCompletionIds, type OpenCall, OpenCallSearch } from "./open-calls.ts";
 import type { CallWait } from "./wait.ts";
 
 /** A page of the waits of a partition. */
@@ -82,7 +82,7 @@ async function waitsOf(
   if (started === undefined) return [];
   // A suspended invocation records which results it awaits. For any other invocation, check all
   // calls without a result, since it may await them later.
-  const awaited = status.kind === "suspended" ? completionsOf(status.awaiting) : undefined;
+  const awaited = status.kind === "suspended" ? awaitedCompletionIds(status.awaiting) : undefined;
   if (awaited?.size === 0) return [];
   const callerId = invocationIdFromBytes(id);
   const { scope } = status.metadata.target;

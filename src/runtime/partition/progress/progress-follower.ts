@@ -1,6 +1,6 @@
 import type { InvocationId } from "#core/model/index";
 import type { PartitionClient } from "../client.ts";
-import { type InvocationProgress, type KnownProgress, progressMarkOf } from "./progress.ts";
+import { type InvocationProgress, type KnownProgress, progressTokenOf } from "./progress.ts";
 
 /** An update that `ProgressFollower.next` returns. */
 export type ProgressUpdate =
@@ -47,7 +47,7 @@ export class ProgressFollower {
     this.#known = {
       incarnation,
       entryCount: before.entryCount + entries.length,
-      mark: hasMore ? before.mark : progressMarkOf(progress),
+      mark: hasMore ? before.mark : progressTokenOf(progress),
     };
     return { kind: "progress", progress, before };
   }

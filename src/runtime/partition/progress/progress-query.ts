@@ -23,8 +23,8 @@ import type {
   PartitionQueryRequest,
 } from "../inspection/leader-query.ts";
 import { requireLeader } from "../inspection/leader-query.ts";
-import { aborted } from "../leadership/refusals.ts";
-import { checkId } from "../routing/incoming-check.ts";
+import { requestAbortedError } from "../leadership/refusals.ts";
+import { checkInvocationId } from "../routing/incoming-check.ts";
 import {
   hasNewProgress,
   type InvocationProgress,
@@ -75,7 +75,7 @@ export const PROGRESS_QUERY: LeaderQuery<
   }),
   answer: message({ progress: optional(1, progressCodec) }),
   async find(request, context) {
-    checkId(request.invocationId);
+    checkInvocationId(request.invocationId);
     if (request.known !== undefined) return { progress: await awaitProgress(request, context) };
     await requireLeader(context.processor).confirm();
     return { progress: await readNow(request, context) };
@@ -99,7 +99,7 @@ async function awaitProgress(
     for (;;) {
       const progress = await readNow(request, context);
       if (hasNewProgress(progress, request.known)) return progress;
-      if ((await reader.next()) === undefined || signal.aborted) throw aborted();
+      if ((await reader.next()) === undefined || signal.aborted) throw requestAbortedError();
     }
   } finally {
     signal.removeEventListener("abort", close);

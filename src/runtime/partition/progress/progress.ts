@@ -21,7 +21,7 @@ export interface KnownProgress {
   readonly incarnation: number | undefined;
   /** Number of journal entries that the caller has. */
   readonly entryCount: number;
-  /** A token for the last state that the caller received; see `progressMarkOf`. */
+  /** A token for the last state that the caller received; see `progressTokenOf`. */
   readonly mark: string | undefined;
 }
 
@@ -77,7 +77,7 @@ const ENTRY_BYTES_MAX = 256 * 1024;
 /**
  * Returns a token for the current state. Callers send it back to avoid receiving that state again.
  */
-export function progressMarkOf({ state, attemptCount }: InvocationProgress): string {
+export function progressTokenOf({ state, attemptCount }: InvocationProgress): string {
   return state === "backing-off" ? `${state}-${attemptCount}` : state;
 }
 
@@ -120,7 +120,7 @@ export function hasNewProgress(
 ): boolean {
   if (progress === undefined || known === undefined) return true;
   const isOther = known.incarnation !== progress.incarnation;
-  return isOther || progress.entries.length > 0 || known.mark !== progressMarkOf(progress);
+  return isOther || progress.entries.length > 0 || known.mark !== progressTokenOf(progress);
 }
 
 const NO_ENTRIES = { entries: [], hasMore: false } as const;

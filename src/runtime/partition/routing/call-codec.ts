@@ -59,13 +59,13 @@ export interface ForwardedRequest {
 }
 
 /** Messages of another partition's outbox. */
-export interface Delivery {
+export interface OutboxDelivery {
   readonly partitionId: number;
   readonly command: CommandOf<"deliver">;
 }
 
 /** The response to a delivery. If `isApplied` is false, the messages may or may not be applied. */
-export interface DeliveryAnswer {
+export interface OutboxDeliveryResponse {
   readonly isApplied: boolean;
   /**
    * Number of the receiving partition's latest backup cut (a consistent point across partitions).
@@ -188,15 +188,16 @@ export const forwardedRequestCodec: Codec<ForwardedRequest> = message<ForwardedR
   request: field(3, requestCodec),
 });
 
-export const deliveryCodec: Codec<Delivery> = message<Delivery>({
+export const outboxDeliveryCodec: Codec<OutboxDelivery> = message<OutboxDelivery>({
   partitionId: field(1, uint),
   command: field(2, deliverCodec),
 });
 
-export const deliveryAnswerCodec: Codec<DeliveryAnswer> = message<DeliveryAnswer>({
-  isApplied: field(1, bool),
-  cut: optional(2, uint),
-});
+export const outboxDeliveryResponseCodec: Codec<OutboxDeliveryResponse> =
+  message<OutboxDeliveryResponse>({
+    isApplied: field(1, bool),
+    cut: optional(2, uint),
+  });
 
 export const digestRequestCodec: Codec<DigestRequest> = message<DigestRequest>({
   partitionId: field(1, uint),
@@ -215,7 +216,7 @@ const NOT_LEADER = 1;
 const REFUSED = 2;
 
 /** The response of a node that does not lead the partition, with a hint at the leader. */
-export interface NotLeader {
+export interface NotLeaderResponse {
   readonly leaderNode: number | undefined;
   /**
    * True if the node still led when the request arrived, and may have carried it out. Earlier
@@ -229,17 +230,17 @@ interface Refusal {
   readonly message: string;
 }
 
-const notLeaderCodec = message<NotLeader>({
+const notLeaderCodec = message<NotLeaderResponse>({
   leaderNode: optional(1, uint),
   wasTaken: optional(2, bool),
 });
 const refusalCodec = message<Refusal>({ code: field(1, string), message: field(2, string) });
 
-export function encodeAnswer<T>(codec: Codec<T>, value: T): Uint8Array {
+export function encodeLeaderResponse<T>(codec: Codec<T>, value: T): Uint8Array {
   return encodeTagged(ANSWERED, codec, value);
 }
 
-export function encodeNotLeader(notLeader: NotLeader): Uint8Array {
+export function encodeNotLeader(notLeader: NotLeaderResponse): Uint8Array {
   return encodeTagged(NOT_LEADER, notLeaderCodec, notLeader);
 }
 
@@ -253,11 +254,11 @@ export function encodeRefusal(error: ServerError): Uint8Array {
  *
  * @throws ServerError if the leader refused the request
  */
-export function decodeAnswer<T>(
+export function decodeLeaderResponse<T>(
   codec: Codec<T>,
   answer: Uint8Array,
   partitionId: number,
-): { readonly value: T } | { readonly notLeader: NotLeader } {
+): { readonly value: T } | { readonly notLeader: NotLeaderResponse } {
   const reader = new ByteReader(answer);
   const tag = reader.readVarint();
   if (tag === ANSWERED) return { value: codec.read(reader) };

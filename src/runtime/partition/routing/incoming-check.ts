@@ -20,23 +20,23 @@ export function checkDelivery({ items }: CommandOf<"deliver">): void {
 
 /** Checks a request that another node has forwarded; throws `WireFormatError`. */
 export function checkRequest(request: PartitionRequest): void {
-  for (const id of requestKindOf(request).ids(request)) checkId(id);
+  for (const id of requestKindOf(request).ids(request)) checkInvocationId(id);
 }
 
 function checkMessage(message: OutboxMessage): void {
-  checkId(receiverOf(message));
+  checkInvocationId(receiverOf(message));
   if (message.kind === "complete") checkCompletionType(message.notificationType);
   else if (message.kind === "invoke" || message.kind === "attach") checkSink(message.sink);
 }
 
 function checkSink(sink: ResponseSink | undefined): void {
   if (sink?.kind !== "invocation") return;
-  checkId(sink.invocationId);
+  checkInvocationId(sink.invocationId);
   checkCompletionType(sink.notificationType);
 }
 
 /** Checks the id of an invocation; throws `WireFormatError`. */
-export function checkId(id: InvocationId): void {
+export function checkInvocationId(id: InvocationId): void {
   if (!INVOCATION_ID.test(id)) throw new WireFormatError("An invocation id is malformed");
 }
 

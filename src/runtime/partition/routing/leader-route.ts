@@ -4,11 +4,11 @@ import type { Codec } from "#base/wire-codec";
 import { ClusterError, type NodeCalls } from "#cluster";
 import { hasCode, ServerError } from "#core/errors/index";
 import type { Caller } from "../caller.ts";
-import { aborted } from "../leadership/refusals.ts";
+import { requestAbortedError } from "../leadership/refusals.ts";
 import type { PartitionProcessor } from "../processor.ts";
-import { decodeAnswer } from "./call-codec.ts";
+import { decodeLeaderResponse } from "./call-codec.ts";
 import type { LeaderDirectory } from "./leader-directory.ts";
-import { LeaderWaits } from "./leader-waits.ts";
+import { LeaderWaitBudget } from "./leader-waits.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
 /** An operation that only the leader of a partition can perform. */
@@ -84,11 +84,11 @@ const NOT_ACCEPTED = ["PARTITION_OVERLOADED", "STORAGE_FULL", "CLUSTER_PAUSED"] 
  */
 export class LeaderRoute {
   readonly #options: LeaderRouteOptions;
-  readonly #waits: LeaderWaits;
+  readonly #waits: LeaderWaitBudget;
 
   constructor(options: LeaderRouteOptions) {
     this.#options = options;
-    this.#waits = new LeaderWaits(options.clock);
+    this.#waits = new LeaderWaitBudget(options.clock);
   }
 
   /**
@@ -109,7 +109,7 @@ export class LeaderRoute {
     // new call look like a retry. Count such a call as new.
     let isNew = !isDoubtful || this.#options.processor(partitionId)?.isLeader === true;
     for (;;) {
-      if (task.signal?.aborted === true) throw aborted();
+      if (task.signal?.aborted === true) throw requestAbortedError();
       const node = directory.candidate(partitionId, tried);
       if (node === undefined) {
         if (this.#options.isClosed() || clock.monotonicMs() >= giveUpAtMs) {
@@ -195,7 +195,7 @@ export class LeaderRoute {
       observer.onForwardFinished(outcome, clock.monotonicMs() - startedAtMs);
     try {
       const bytes = await calls.call({ nodeId: node, service }, task.payload(), { signal, caller });
-      const answer = decodeAnswer(codec, bytes, partitionId);
+      const answer = decodeLeaderResponse(codec, bytes, partitionId);
       if ("value" in answer) {
         directory.learn(partitionId, node);
         finish("answered");
@@ -209,7 +209,7 @@ export class LeaderRoute {
     } catch (error) {
       if (error instanceof ClusterError && error.code === "CALL_ABANDONED") {
         finish("abandoned");
-        throw aborted();
+        throw requestAbortedError();
       }
       const isUnanswered = error instanceof ClusterError && error.code !== "OVERLOADED";
       finish(isUnanswered ? "unreachable" : "refused");

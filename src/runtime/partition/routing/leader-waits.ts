@@ -22,7 +22,7 @@ interface Waiting {
 }
 
 /** Bounds the memory of the calls that wait for partitions to get a leader. */
-export class LeaderWaits {
+export class LeaderWaitBudget {
   readonly #clock: Clock;
   readonly #byPartition = new Map<number, Waiting>();
   #bytes = 0;

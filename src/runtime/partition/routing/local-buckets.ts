@@ -75,7 +75,7 @@ export class LocalBuckets {
     if (ledCount === 0 || ledCount === table.count) return 0;
     const { invocations, concurrentAttemptsMax } = invoker.statistics();
     if (invocations > concurrentAttemptsMax * ATTEMPT_SHARE_MAX) return 0;
-    return peers.load === undefined ? 1 : localShare(peers.load());
+    return peers.load === undefined ? 1 : localCallFraction(peers.load());
   }
 
   #bucketsOf(service: string): Uint8Array {
@@ -93,7 +93,7 @@ export class LocalBuckets {
 }
 
 /** Returns the fraction of a node's incoming calls that should stay local. */
-export function localShare({ own, others }: NodeLoads): number {
+export function localCallFraction({ own, others }: NodeLoads): number {
   const mean = others.reduce((sum, share) => sum + share, own) / (others.length + 1);
   return own <= Math.max(BUSY_SHARE_MIN, mean * BUSIER_MAX) ? 1 : mean / own;
 }

@@ -4,7 +4,7 @@ import type { NodeCalls } from "#cluster";
 import type { ContentCaches } from "#core/model/index";
 import { partitionReplyCodec } from "#core/records/reply-codec";
 import type { CommandOf } from "#core/state-machine/index";
-import type { ContentReader, PartitionTables } from "#runtime/partition-store/index";
+import type { ContentDecryptor, PartitionTables } from "#runtime/partition-store/index";
 import type { Admission } from "../admission.ts";
 import type { Caller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
@@ -28,8 +28,8 @@ import {
 import { LeaderDirectory } from "./leader-directory.ts";
 import { LeaderRoute } from "./leader-route.ts";
 import { LocalBuckets, type LocalBucketsOptions } from "./local-buckets.ts";
-import { notFresh, PartitionService } from "./partition-service.ts";
-import { RemoteDeliveries } from "./remote-deliveries.ts";
+import { PartitionService, withoutFreshFlag } from "./partition-service.ts";
+import { RemoteOutboxSender } from "./remote-deliveries.ts";
 import { ForwardScanTables, RemoteTables } from "./remote-tables.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
@@ -86,7 +86,7 @@ export class PartitionRouter {
   readonly #options: PartitionRouterOptions;
   readonly #directory: LeaderDirectory;
   readonly #route: LeaderRoute;
-  readonly #deliveries: RemoteDeliveries;
+  readonly #deliveries: RemoteOutboxSender;
   /** Decides which new calls stay on this node. */
   readonly localBuckets: LocalBuckets;
   #isClosed = false;
@@ -107,7 +107,7 @@ export class PartitionRouter {
       ...options,
       isLedHere: (partitionId) => options.processor(partitionId)?.isLeader === true,
     });
-    this.#deliveries = new RemoteDeliveries(calls, directory);
+    this.#deliveries = new RemoteOutboxSender(calls, directory);
     const service = new PartitionService({
       ...options,
       nodeId,
@@ -162,7 +162,7 @@ export class PartitionRouter {
     request: PartitionRequest,
     { deduplicationId, isRepeated, caller }: SubmissionOptions,
   ): Promise<PartitionReply> {
-    let current = isRepeated ? notFresh(request) : request;
+    let current = isRepeated ? withoutFreshFlag(request) : request;
     return this.#route.run<PartitionReply>({
       partitionId,
       service: PARTITION_SERVICES.request,
@@ -171,7 +171,7 @@ export class PartitionRouter {
       payload: () =>
         encode(forwardedRequestCodec, { partitionId, deduplicationId, request: current }),
       onRepeated: () => {
-        current = notFresh(current);
+        current = withoutFreshFlag(current);
       },
       isRepeated,
       caller,
@@ -211,7 +211,7 @@ export class PartitionRouter {
   }
 
   /** Returns the tables of a partition that another node leads. */
-  remoteTables(partitionId: number, contents?: ContentReader): PartitionTables {
+  remoteTables(partitionId: number, contents?: ContentDecryptor): PartitionTables {
     const read = (request: RowsRequest) => this.ask(ROWS_QUERY, request);
     return new ForwardScanTables(new RemoteTables(partitionId, read), partitionId, contents);
   }

@@ -9,21 +9,21 @@ import type { Caller } from "../caller.ts";
 import type { PartitionRequest } from "../client.ts";
 import { LEADER_QUERIES } from "../inspection/leader-queries.ts";
 import type { LeaderQueryNode } from "../inspection/leader-query.ts";
-import { refusalOf } from "../leadership/refusals.ts";
+import { proposalRefusalError } from "../leadership/refusals.ts";
 import { type PartitionMetrics, requestStatusOf } from "../partition-metrics.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import {
-  type DeliveryAnswer,
-  deliveryAnswerCodec,
-  deliveryCodec,
   digestReplyCodec,
   digestRequestCodec,
-  encodeAnswer,
+  encodeLeaderResponse,
   encodeNotLeader,
   encodeRefusal,
   type ForwardedRequest,
   forwardedRequestCodec,
   isRefusal,
+  type OutboxDeliveryResponse,
+  outboxDeliveryCodec,
+  outboxDeliveryResponseCodec,
   PARTITION_SERVICES,
 } from "./call-codec.ts";
 import { checkDelivery, checkRequest } from "./incoming-check.ts";
@@ -97,7 +97,7 @@ export class PartitionService {
     if (request.kind === "append-invocation") {
       if (admission.refuses("node")) {
         metrics.onRequest(partitionId, "overloaded_error");
-        const refusal = refusalOf("overloaded", { partitionId, isAlone: false });
+        const refusal = proposalRefusalError("overloaded", { partitionId, isAlone: false });
         return Promise.resolve(encodeRefusal(refusal));
       }
       turn = admission.enterCall(request.request.payload.length);
@@ -109,7 +109,7 @@ export class PartitionService {
       // Another leader may have accepted a retry of this request meanwhile.
       const isSame = processor(partitionId)?.leader === leader;
       return this.#request(
-        isSame ? forwarded : { ...forwarded, request: notFresh(request) },
+        isSame ? forwarded : { ...forwarded, request: withoutFreshFlag(request) },
         caller,
       );
     });
@@ -125,7 +125,7 @@ export class PartitionService {
     // A request that must wait for this node to lead may meanwhile be retried and accepted
     // elsewhere.
     const isOnTime = this.#options.processor(partitionId)?.isLeader === true;
-    const request = isOnTime ? received : notFresh(received);
+    const request = isOnTime ? received : withoutFreshFlag(received);
     const name = this.#answers.nameOf(request, deduplicationId);
     const known = name === undefined ? undefined : this.#answers.find(name);
     if (known !== undefined) return Promise.resolve(known);
@@ -146,10 +146,10 @@ export class PartitionService {
   }
 
   #deliver(payload: Uint8Array): Promise<Uint8Array> {
-    const { partitionId, command } = decode(deliveryCodec, payload);
+    const { partitionId, command } = decode(outboxDeliveryCodec, payload);
     checkDelivery(command);
-    return this.#asLeader(partitionId, deliveryAnswerCodec, (processor) => {
-      const { promise, resolve } = Promise.withResolvers<DeliveryAnswer>();
+    return this.#asLeader(partitionId, outboxDeliveryResponseCodec, (processor) => {
+      const { promise, resolve } = Promise.withResolvers<OutboxDeliveryResponse>();
       const isTaken = processor.deliver(command, {
         onApplied: (cut) => resolve({ isApplied: true, cut }),
         onLost: () => resolve({ isApplied: false }),
@@ -182,7 +182,7 @@ export class PartitionService {
     }
     if (processor?.isLeader !== true) return this.#notLeader(processor);
     try {
-      return encodeAnswer(codec, await run(processor));
+      return encodeLeaderResponse(codec, await run(processor));
     } catch (error) {
       if (isRefusal(error)) return encodeRefusal(error);
       if (error instanceof ServerError) return this.#notLeader(processor, true);
@@ -215,7 +215,7 @@ function isOneCall(received: PartitionRequest): boolean {
  * Clears a request's `fresh` flag, so the leader checks whether a former leader already accepted
  * the invocation.
  */
-export function notFresh(request: PartitionRequest): PartitionRequest {
+export function withoutFreshFlag(request: PartitionRequest): PartitionRequest {
   const isFresh = request.kind === "append-invocation" && request.fresh;
   return isFresh ? { ...request, fresh: false } : request;
 }

@@ -3,15 +3,15 @@ import type { NodeCalls } from "#cluster";
 import type { CommandOf } from "#core/state-machine/index";
 import type { DeliveryOutcome } from "../leadership/outbox-shuffle.ts";
 import {
-  decodeAnswer,
-  deliveryAnswerCodec,
-  deliveryCodec,
+  decodeLeaderResponse,
+  outboxDeliveryCodec,
+  outboxDeliveryResponseCodec,
   PARTITION_SERVICES,
 } from "./call-codec.ts";
 import type { LeaderDirectory } from "./leader-directory.ts";
 
 /** Sends messages of an outbox to leaders on other nodes. */
-export class RemoteDeliveries {
+export class RemoteOutboxSender {
   readonly #calls: NodeCalls;
   readonly #directory: LeaderDirectory;
   /** By partition, the nodes that were tried in vain since a leader last responded. */
@@ -30,7 +30,7 @@ export class RemoteDeliveries {
       this.#tried.delete(partitionId);
       return false;
     }
-    const payload = encode(deliveryCodec, { partitionId, command });
+    const payload = encode(outboxDeliveryCodec, { partitionId, command });
     this.#calls
       .call({ nodeId: node, service: PARTITION_SERVICES.deliver }, payload, {})
       .then((answer) => this.#takeAnswer(partitionId, { node, answer, outcome }))
@@ -47,7 +47,7 @@ export class RemoteDeliveries {
     },
   ): void {
     const { node, answer, outcome } = from;
-    const decoded = decodeAnswer(deliveryAnswerCodec, answer, partitionId);
+    const decoded = decodeLeaderResponse(outboxDeliveryResponseCodec, answer, partitionId);
     if ("notLeader" in decoded) {
       this.#takeFailure(partitionId, node, outcome);
       const { leaderNode } = decoded.notLeader;

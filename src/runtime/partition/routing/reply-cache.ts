@@ -3,7 +3,7 @@ import type { IsScopeKeyDestroyed } from "#core/model/index";
 import { partitionReplyCodec } from "#core/records/reply-codec";
 import type { Caller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
-import { encodeAnswer } from "./call-codec.ts";
+import { encodeLeaderResponse } from "./call-codec.ts";
 
 /**
  * Replies are kept for this time, which is longer than it takes to notice a lost connection and
@@ -64,7 +64,7 @@ export class ReplyCache {
 
   keep(name: string, reply: PartitionReply): void {
     const atMs = this.#clock.monotonicMs();
-    const bytes = encodeAnswer(partitionReplyCodec, reply);
+    const bytes = encodeLeaderResponse(partitionReplyCodec, reply);
     this.#forget(name);
     const scope = reply.kind === "result" ? reply.target?.scope : undefined;
     this.#answers.set(name, { bytes, atMs, scope });

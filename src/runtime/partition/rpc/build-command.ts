@@ -14,7 +14,7 @@ import {
   ulidFromParts,
   withUuid,
 } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { Command, PartitionState, PinChange, RequestId } from "#core/state-machine/index";
 import type { BuiltInCalls } from "#runtime/invoker/index";
 import type { SchemaView } from "#runtime/schema/index";
@@ -23,15 +23,15 @@ import type { Encryption } from "#security/encryption/index";
 import type { DeploymentChoice, PartitionReply, PartitionRequest } from "../client.ts";
 import { buildPutSchedule, buildScheduleChange } from "./build-schedule-command.ts";
 import { findOpenPermits } from "./open-permits.ts";
-import { findOpenWriters } from "./open-writers.ts";
+import { findOpenStreamWriters } from "./open-writers.ts";
 import type { ReadRequest } from "./read-reply.ts";
-import { findRerunFlow } from "./rerun-flow.ts";
+import { findRerunFlowControl } from "./rerun-flow.ts";
 
 /**
  * The inputs that the leader reads to build a log command, such as the registry and the clock.
  * Replicas then apply the command without them.
  */
-export interface BuildContext {
+export interface CommandBuildContext {
   read<T>(query: (state: PartitionState) => T): T | Promise<T>;
   readonly schema: SchemaView;
   readonly encryption?: Encryption | undefined;
@@ -69,7 +69,7 @@ export type LoggedRequest = Exclude<PartitionRequest, ReadRequest>;
 /** Turns a request into a command, with all that it depends on resolved. */
 export function buildCommand(
   request: LoggedRequest,
-  context: BuildContext,
+  context: CommandBuildContext,
 ): BuiltCommand | Promise<BuiltCommand> {
   switch (request.kind) {
     case "append-invocation": {
@@ -79,7 +79,7 @@ export function buildCommand(
       // Retries need to be recognized only if the partition is replicated. With a single replica
       // the request is local, so no reply can get lost.
       const plain = context.isReplicated() ? "" : undefined;
-      const isNoted = allows(context.format, "submissions");
+      const isNoted = formatAllows(context.format, "submissions");
       return ({ requestId, deduplicationId = plain }) => {
         const submission = isNoted ? deduplicationId : undefined;
         return { kind: "invoke", request: content, requestId, mode, isFresh, submission };
@@ -98,7 +98,7 @@ export function buildCommand(
     }
     case "pause-invocation": {
       const { kind, invocationId } = request;
-      const knowsSteps = allows(context.format, "pauses-after-steps");
+      const knowsSteps = formatAllows(context.format, "pauses-after-steps");
       const afterStep = knowsSteps && context.isInStep(invocationId) ? true : undefined;
       return (origin) => ({ kind, invocationId, afterStep, ...origin });
     }
@@ -137,7 +137,7 @@ export function buildCommand(
 }
 
 function withStatus(
-  context: BuildContext,
+  context: CommandBuildContext,
   id: InvocationId,
   build: (status: InvocationStatus) => BuiltCommand | Promise<BuiltCommand>,
 ): BuiltCommand | Promise<BuiltCommand> {
@@ -149,7 +149,7 @@ function withStatus(
 
 function buildResume(
   { invocationId, deployment, given }: LoggedRequest & { readonly kind: "resume-invocation" },
-  context: BuildContext,
+  context: CommandBuildContext,
   status: InvocationStatus,
 ): BuiltCommand {
   const pinChange = resolvePinChange(deployment, context.schema, status.metadata);
@@ -159,7 +159,7 @@ function buildResume(
 
 function buildRestart(
   request: LoggedRequest & { readonly kind: "restart-invocation" },
-  context: BuildContext,
+  context: CommandBuildContext,
   status: InvocationStatus,
 ): BuiltCommand | Promise<BuiltCommand> {
   const { invocationId, from, deployment, input, inputType, given, checksState } = request;
@@ -178,11 +178,12 @@ function buildRestart(
   // Only invocations created since the storage format `flow-control` can hold permits; they have
   // `hasClaims` set.
   const mayHavePermits = from > 0 && status.metadata.hasClaims === true;
-  const builtIn = from > 0 && allows(context.format, "streams") ? context.builtIn : undefined;
+  const builtIn = from > 0 && formatAllows(context.format, "streams") ? context.builtIn : undefined;
   const open = context.read((state) => ({
     permits: mayHavePermits ? findOpenPermits(state, request) : [],
-    writers: builtIn === undefined ? [] : findOpenWriters(state, request, { builtIn, schema }),
-    flow: findRerunFlow(state, request, context),
+    writers:
+      builtIn === undefined ? [] : findOpenStreamWriters(state, request, { builtIn, schema }),
+    flow: findRerunFlowControl(state, request, context),
   }));
   const encrypt = (writer: StreamRequest) =>
     context.encryption?.isActive === true
@@ -247,11 +248,11 @@ function restartRetention(
 
 function buildPatchState(
   request: LoggedRequest & { readonly kind: "patch-state" },
-  { schema, format }: BuildContext,
+  { schema, format }: CommandBuildContext,
 ): BuiltCommand {
   const { service, key, scope, expectedVersion, state } = request;
   const waits = request.waitMs !== undefined || request.awaitsOutcome === true;
-  const isAwaited = waits && allows(format, "awaited-patches");
+  const isAwaited = waits && formatAllows(format, "awaited-patches");
   const isWorkflow = schema.serviceType(service) === "workflow";
   const serviceType = isWorkflow ? ("workflow" as const) : ("virtual-object" as const);
   const mutation = { serviceType, service, key, scope, expectedVersion, state };
@@ -269,6 +270,6 @@ function buildPatchState(
  */
 function withKnownTrace(request: InvocationRequest, format: number): InvocationRequest {
   const { traceParent } = request;
-  if (traceParent === undefined || allows(format, "trace-contexts")) return request;
+  if (traceParent === undefined || formatAllows(format, "trace-contexts")) return request;
   return { ...request, traceParent: traceParentIn(traceParent) };
 }

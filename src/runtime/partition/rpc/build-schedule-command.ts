@@ -1,25 +1,25 @@
 import type { ScheduleStatus } from "#core/model/index";
 import { scheduleIdOf, unusedTriggerTime } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { dueBetween, nextDueOf, planBackfill } from "#core/schedules/index";
 import type { ScheduleChange, ScheduleRefusal } from "#core/state-machine/index";
 import { resolveCallee } from "#runtime/calls/scheduled-call";
 import type { PartitionRequest } from "../client.ts";
-import type { BuildContext, BuiltCommand } from "./build-command.ts";
+import type { BuiltCommand, CommandBuildContext } from "./build-command.ts";
 
 type RequestOf<Kind> = Extract<PartitionRequest, { readonly kind: Kind }>;
 
 /** Builds the command that creates or replaces a schedule, starting with its next due time. */
 export function buildPutSchedule(
   { definition, expected }: RequestOf<"put-schedule">,
-  { clock, format, schema, encryption }: BuildContext,
+  { clock, format, schema, encryption }: CommandBuildContext,
 ): BuiltCommand {
   // Nodes of the previous version could not read this command.
-  if (!allows(format, "schedules")) return refuse("upgrade-unfinished");
+  if (!formatAllows(format, "schedules")) return refuse("upgrade-unfinished");
   const scheduleId = scheduleIdOf(definition.name);
   const next = nextDueOf(definition, clock.nowMs());
   const put = { kind: "put-schedule", scheduleId, definition, next, expected } as const;
-  if (!allows(format, "strict-schedules")) return (origin) => ({ ...put, ...origin });
+  if (!formatAllows(format, "strict-schedules")) return (origin) => ({ ...put, ...origin });
   const callee = resolveCallee({ schema, encryption, format }, definition, undefined);
   return (origin) => ({ ...put, isStrict: true, callee, ...origin });
 }
@@ -30,13 +30,13 @@ export function buildPutSchedule(
  */
 export function buildScheduleChange(
   { kind, scheduleId, change }: RequestOf<"change-schedule">,
-  context: BuildContext,
+  context: CommandBuildContext,
   status: ScheduleStatus | undefined,
 ): BuiltCommand {
   if (status === undefined) return { reply: { kind: "not-found" } };
   const { clock, format } = context;
   const { definition } = status;
-  const isStrict = allows(format, "strict-schedules") ? true : undefined;
+  const isStrict = formatAllows(format, "strict-schedules") ? true : undefined;
   const built = (resolved: ScheduleChange): BuiltCommand => {
     return (origin) => ({ kind, scheduleId, change: resolved, isStrict, ...origin });
   };
@@ -50,7 +50,7 @@ export function buildScheduleChange(
       return built({
         kind: "trigger",
         callee: resolveCallee(context, definition, takeTriggerTime(context, status)),
-        revision: allows(format, "read-firings") ? status.revision : undefined,
+        revision: formatAllows(format, "read-firings") ? status.revision : undefined,
       });
     case "backfill": {
       const backfill = planBackfill(status, change, clock.nowMs(), isStrict);
@@ -65,7 +65,7 @@ export function buildScheduleChange(
  * Picks an unused timestamp for triggering a schedule. The leader remembers the last timestamp,
  * since the schedule's row lacks triggers that are not applied yet.
  */
-function takeTriggerTime({ clock, triggers }: BuildContext, status: ScheduleStatus): number {
+function takeTriggerTime({ clock, triggers }: CommandBuildContext, status: ScheduleStatus): number {
   triggers.lastMs = unusedTriggerTime(status, Math.max(clock.nowMs(), triggers.lastMs + 1));
   return triggers.lastMs;
 }

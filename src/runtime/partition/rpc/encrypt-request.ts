@@ -3,8 +3,8 @@
  * `KEY_DESTROYED`.
  */
 import {
-  contentScopeOf,
   decodeInput,
+  encryptionScopeOf,
   type InvocationRequest,
   instanceOf,
   stateVersion,
@@ -12,7 +12,7 @@ import {
 import { headersForNewInput } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Encryption } from "#security/encryption/index";
-import { problemOfEvent } from "../leadership/attempt-input.ts";
+import { findEventDecryptionError } from "../leadership/attempt-input.ts";
 import type { LoggedRequest } from "./build-command.ts";
 
 type RequestOf<Kind> = Extract<LoggedRequest, { readonly kind: Kind }>;
@@ -80,7 +80,7 @@ export function encryptCall<Call extends { readonly request: InvocationRequest }
  * Encrypts the result or input that an operator has entered for an invocation. A new input keeps
  * the headers of the old input.
  */
-export function encryptGiven(
+export function encryptOperatorValues(
   request: RequestOf<"resume-invocation" | "restart-invocation">,
   encryption: Encryption,
   store: Pick<PartitionStore, "readStored">,
@@ -96,8 +96,8 @@ export function encryptGiven(
       ? encryption.decrypt(stored).journals.view(invocationId).entries[0]
       : undefined;
     const headers = first === undefined ? [] : decodeInput(first.body).headers;
-    const problem = problemOfEvent(stored, invocationId, encryption);
-    return { scope: status && contentScopeOf(status.metadata), headers, problem };
+    const problem = findEventDecryptionError(stored, invocationId, encryption);
+    return { scope: status && encryptionScopeOf(status.metadata), headers, problem };
   });
   const encrypt = ({ scope, headers, problem }: Awaited<typeof found>): LoggedRequest => {
     if (problem !== undefined) throw problem;
@@ -120,7 +120,7 @@ export function encryptGiven(
  * Encrypts a state patch, and translates its expected version. Clients compute the version from the
  * plaintext, but replicas compare the version of the encrypted values.
  */
-export function encryptPatch(
+export function encryptStatePatch(
   request: RequestOf<"patch-state">,
   encryption: Encryption,
   store: Pick<PartitionStore, "readStored">,

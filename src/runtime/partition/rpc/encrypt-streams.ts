@@ -1,4 +1,4 @@
-import type { AddressedWrite } from "#core/model/index";
+import type { AddressedStreamWrite } from "#core/model/index";
 import type { Encryption } from "#security/encryption/index";
 import type { PartitionRequest } from "../client.ts";
 
@@ -9,7 +9,10 @@ type Batch = Extract<PartitionRequest, { readonly kind: "write-streams" }>;
  * rest of the batch proceeds.
  */
 export function encryptStreamWrites(batch: Batch, encryption: Encryption): Batch {
-  const encrypt = ({ address: { scope }, write }: AddressedWrite): AddressedWrite["write"] => {
+  const encrypt = ({
+    address: { scope },
+    write,
+  }: AddressedStreamWrite): AddressedStreamWrite["write"] => {
     const problem = write.kind === "delete" ? undefined : encryption.problemOf(scope);
     if (problem !== undefined) {
       return { kind: "refuse", code: problem.code, message: problem.message };

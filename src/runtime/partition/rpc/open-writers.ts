@@ -22,7 +22,7 @@ type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }
  *
  * @param state must have decrypted journals, which replicas do not see when they apply the restart
  */
-export function findOpenWriters(
+export function findOpenStreamWriters(
   state: PartitionState,
   { invocationId, from }: Restart,
   { builtIn, schema }: { readonly builtIn: BuiltInCalls; readonly schema: SchemaView },

@@ -8,7 +8,7 @@ export type ReadRequest = Extract<
   { readonly kind: "get-invocation-output" | "peek-promise" }
 >;
 
-export function readReply(state: PartitionState, request: ReadRequest): PartitionReply {
+export function serveReadRequest(state: PartitionState, request: ReadRequest): PartitionReply {
   return request.kind === "peek-promise" ? peek(state, request) : readOutput(state, request);
 }
 

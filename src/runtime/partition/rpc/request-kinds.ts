@@ -1,8 +1,8 @@
 /** A table of the properties of each request kind. A new kind does not compile without its row. */
 
 import { ServerError } from "#core/errors/index";
-import type { IfContents, InvocationId } from "#core/model/index";
-import { allows, type FormatFeature } from "#core/records/formats";
+import type { IfHasUserContents, InvocationId } from "#core/model/index";
+import { type FormatFeature, formatAllows } from "#core/records/formats";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Encryption } from "#security/encryption/index";
 import type { RestrictedTarget } from "#security/permissions/token-restrictions";
@@ -11,11 +11,11 @@ import type { LoggedRequest } from "./build-command.ts";
 import { encryptImport } from "./encrypt-import.ts";
 import {
   encryptCall,
-  encryptGiven,
-  encryptPatch,
+  encryptOperatorValues,
   encryptPromise,
   encryptSchedule,
   encryptSignal,
+  encryptStatePatch,
 } from "./encrypt-request.ts";
 import { encryptStreamWrites } from "./encrypt-streams.ts";
 
@@ -39,7 +39,7 @@ export type RequestOwner = RestrictedTarget | { readonly invocationId: Invocatio
 
 interface RequestKind<Of> {
   /** Encrypts the user data in the request. */
-  readonly contents: IfContents<Of, Encrypt<Of>, "none">;
+  readonly contents: IfHasUserContents<Of, Encrypt<Of>, "none">;
   /**
    * Returns the storage format feature that a request needs because earlier versions would not
    * fully understand it. `"first"` means that all versions understand the request. `"leader"` means
@@ -133,12 +133,12 @@ const REQUEST_KINDS: { readonly [Kind in PartitionRequest["kind"]]: RequestKind<
     "purge-journal": PLAIN_CHANGE,
     "resume-invocation": {
       ...CHANGE,
-      contents: encryptGiven,
+      contents: encryptOperatorValues,
       format: ({ given }) => given && BY_HAND,
     },
     "restart-invocation": {
       ...CHANGE,
-      contents: encryptGiven,
+      contents: encryptOperatorValues,
       format: ({ checksState, given, input }) =>
         checksState === true ? CHECKED_RERUN : (given ?? input) && BY_HAND,
     },
@@ -157,7 +157,7 @@ const REQUEST_KINDS: { readonly [Kind in PartitionRequest["kind"]]: RequestKind<
     },
     "patch-state": {
       ...CHANGE,
-      contents: encryptPatch,
+      contents: encryptStatePatch,
       format: ({ promisesOf }) => (promisesOf === undefined ? undefined : CLEARED_PROMISES),
       ids: ({ promisesOf }) => (promisesOf === undefined ? [] : [promisesOf]),
       owner: (request) => request,
@@ -213,6 +213,6 @@ export const encryptRequest: Encrypt<LoggedRequest> = (request, encryption, stor
 export function requireFormat(request: PartitionRequest, released: number): void {
   const { format } = requestKindOf(request);
   const need = typeof format === "string" ? undefined : format(request);
-  if (need === undefined || allows(released, need[0])) return;
+  if (need === undefined || formatAllows(released, need[0])) return;
   throw new ServerError("UPGRADE_UNFINISHED", `${need[1]} after "stet cluster finish-upgrade"`);
 }

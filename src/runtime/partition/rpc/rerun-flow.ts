@@ -4,10 +4,10 @@
  */
 import { ServerError } from "#core/errors/index";
 import { type CallFlow, decodeInput } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import { withInput } from "#core/state-machine/given-results";
 import type { PartitionState } from "#core/state-machine/index";
-import { buildTerms } from "#runtime/calls/build-call";
+import { buildRetentionAndFlow } from "#runtime/calls/build-call";
 import { findHandler } from "#runtime/calls/handler-cache";
 import type { SchemaView } from "#runtime/schema/index";
 import type { Encryption } from "#security/encryption/index";
@@ -25,13 +25,13 @@ interface RerunSources {
  *
  * @throws ServerError `INVALID_ARGUMENT` if a call with the new input would be refused
  */
-export function findRerunFlow(
+export function findRerunFlowControl(
   state: PartitionState,
   request: Extract<PartitionRequest, { readonly kind: "restart-invocation" }>,
   { schema, encryption, format }: RerunSources,
 ): CallFlow | undefined {
   const { tokenLimits } = request;
-  if (!allows(format, "limited-reruns")) return undefined;
+  if (!formatAllows(format, "limited-reruns")) return undefined;
   if (request.input === undefined && tokenLimits === undefined) return undefined;
   const status = state.invocations.get(request.invocationId);
   if (status?.kind !== "completed" || status.journalLength === 0) return undefined;
@@ -42,7 +42,7 @@ export function findRerunFlow(
   if (entry === undefined || input === undefined) return undefined;
   const contents = decodeInput((encryption?.decryptor.entry(input) ?? input).body);
   const call = { wayIn: "rerun", target, limitKey, tokenLimits, ...contents } as const;
-  const { flow, problem } = buildTerms(entry, call, { hasIdempotencyKey: false });
+  const { flow, problem } = buildRetentionAndFlow(entry, call, { hasIdempotencyKey: false });
   if (request.input === undefined) return before && { ...before, group: flow?.group };
   if (problem !== undefined) throw new ServerError("INVALID_ARGUMENT", problem);
   if (flow === undefined && before === undefined) return undefined;

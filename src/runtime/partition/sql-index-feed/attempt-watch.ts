@@ -86,12 +86,12 @@ export class AttemptWatch {
 function nextPage(attempts: Iterator<TrackedAttempt>): AttemptChange[] {
   const page: AttemptChange[] = [];
   for (let next = attempts.next(); next.done !== true; next = attempts.next()) {
-    if (page.push(withStatus(next.value)) === ATTEMPTS_AT_ONCE) break;
+    if (page.push(toAttemptChange(next.value)) === ATTEMPTS_AT_ONCE) break;
   }
   return page;
 }
 
-export function withStatus(attempt: TrackedAttempt): AttemptChange {
+export function toAttemptChange(attempt: TrackedAttempt): AttemptChange {
   const { invocationId, partitionId } = attempt;
   return { invocationId, partitionId, status: attempt.status() };
 }

@@ -16,7 +16,7 @@ import {
  * Bit flags for what an invocation waits for. `step` is set for any awaited journal command: a
  * timer, a call, a promise, or something that ends soon.
  */
-export const AWAITED = {
+export const AWAIT_KIND_BITS = {
   step: 1,
   timer: 2,
   call: 4,
@@ -37,7 +37,7 @@ const ENTRIES_MAX = 2_000;
 const ENTRIES_NEAR = 100;
 
 /** Searches a journal backwards for the commands that a future waits for. */
-export class AwaitedSearch {
+export class AwaitKindSearch {
   readonly #completions = new Set<number>();
   readonly #signals = new Set<number | string>();
   #bits = 0;
@@ -57,9 +57,9 @@ export class AwaitedSearch {
   }
 
   get bits(): number {
-    let bits = this.#bits | (this.#completions.size > 0 ? AWAITED.step : 0);
+    let bits = this.#bits | (this.#completions.size > 0 ? AWAIT_KIND_BITS.step : 0);
     for (const signal of this.#signals) {
-      bits |= typeof signal === "string" ? AWAITED.namedSignal : AWAITED.awakeable;
+      bits |= typeof signal === "string" ? AWAIT_KIND_BITS.namedSignal : AWAIT_KIND_BITS.awakeable;
     }
     return bits;
   }
@@ -75,7 +75,8 @@ export class AwaitedSearch {
     }
     for (const id of completionIdsOfCommand(type, body)) {
       if (this.#completions.delete(id)) {
-        this.#bits |= AWAITED.step | AWAITED[traitsOfCommand(type)?.awaits ?? "step"];
+        this.#bits |=
+          AWAIT_KIND_BITS.step | AWAIT_KIND_BITS[traitsOfCommand(type)?.awaits ?? "step"];
       }
     }
   }
@@ -95,14 +96,14 @@ export class AwaitedSearch {
 const found = new WeakMap<Future, number>();
 
 /**
- * Returns the `AWAITED` bits for a future.
+ * Returns the `AWAIT_KIND_BITS` bits for a future.
  *
  * @param entries the whole journal, or empty if it is not in memory
  */
-export function findAwaited(future: Future, entries: readonly JournalEntry[]): number {
+export function findAwaitKindBits(future: Future, entries: readonly JournalEntry[]): number {
   const known = found.get(future);
   if (known !== undefined) return known;
-  const search = new AwaitedSearch(future);
+  const search = new AwaitKindSearch(future);
   for (let index = entries.length - 1; index >= 0 && !search.isOver; index--) {
     search.add(entries[index] as JournalEntry);
   }

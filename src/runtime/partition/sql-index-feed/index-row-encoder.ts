@@ -9,20 +9,20 @@ import {
 import { statusCodec } from "#core/records/row-codec";
 import type { InvokerStatus } from "#runtime/invoker/index";
 import {
-  entriesIn,
-  hasEntries,
+  type ChangeNotePosition,
+  journalEntriesInRow,
   keepsJournal,
-  type NotedState,
   type PartitionTables,
+  rowHasJournal,
   type WrittenRow,
 } from "#runtime/partition-store/index";
 import { attemptStatusCodec } from "../attempt-codec.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import { type AttemptChange, type AttemptSource, AttemptWatch } from "./attempt-watch.ts";
-import { findAwaited } from "./awaited.ts";
+import { findAwaitKindBits } from "./awaited.ts";
 import { ChangeWriter } from "./change-buffer.ts";
 import { encodeIndexRow, WHOLE_ROW_BYTES_MAX } from "./index-rows.ts";
-import { readAwaited } from "./stored-rows.ts";
+import { readAwaitKindBits } from "./stored-rows.ts";
 
 export interface IndexRowEncoderOptions {
   /** Source of the attempt status that is encoded with the rows. */
@@ -75,7 +75,8 @@ export class IndexRowEncoder {
   #encodeStatus({ name, value, bytes, before }: WrittenRow<InvocationStatus>, partitionId: number) {
     if (value === undefined) return bytes;
     const isShort = bytes.length <= WHOLE_ROW_BYTES_MAX;
-    if (hasEntries(bytes)) return isShort ? bytes : encodeIndexRow(value, entriesIn(bytes)[0]);
+    if (rowHasJournal(bytes))
+      return isShort ? bytes : encodeIndexRow(value, journalEntriesInRow(bytes)[0]);
     const isFirst = before?.metadata.createdAtMs !== value.metadata.createdAtMs;
     const hasInput = isFirst && keepsJournal(value);
     const input = hasInput ? this.#journalOf(name as InvocationId, partitionId)?.[0] : undefined;
@@ -86,7 +87,7 @@ export class IndexRowEncoder {
    * Adds a marker which says that all of the partition's changes up to this log index have been
    * reported.
    */
-  reach(partitionId: number, { index, session }: NotedState): void {
+  reach(partitionId: number, { index, session }: ChangeNotePosition): void {
     const status = Buffer.from(session);
     const nothing = { id: EMPTY, awaits: 0, attempt: EMPTY };
     this.writer.add({ kind: "reached", partitionId, beforeMs: index, status, ...nothing });
@@ -128,7 +129,8 @@ export class IndexRowEncoder {
           beforeMs: row.metadata.createdAtMs,
           awaits: awaits.get(invocationId) ?? 0,
           status: encode(statusCodec, row),
-          attempt: status === undefined ? EMPTY : encode(attemptStatusCodec, inWholeMs(status)),
+          attempt:
+            status === undefined ? EMPTY : encode(attemptStatusCodec, floorStatusTimes(status)),
         });
         this.#options.onAdded();
       }
@@ -147,7 +149,11 @@ export class IndexRowEncoder {
       const isLoaded = this.#journalOf(id, partitionId) !== undefined;
       const bits = isLoaded
         ? this.#awaitedBy(id, partitionId, future)
-        : await readAwaited(this.#options.tables(partitionId), invocationIdToBytes(id), future);
+        : await readAwaitKindBits(
+            this.#options.tables(partitionId),
+            invocationIdToBytes(id),
+            future,
+          );
       awaits.set(id, bits);
     }
     return awaits;
@@ -159,7 +165,7 @@ export class IndexRowEncoder {
    */
   #awaitedBy(id: InvocationId, partitionId: number, future: Future | undefined): number {
     if (future === undefined) return 0;
-    return findAwaited(future, this.#journalOf(id, partitionId) ?? []);
+    return findAwaitKindBits(future, this.#journalOf(id, partitionId) ?? []);
   }
 
   /** Returns the entries of a journal if they are in memory. */
@@ -170,7 +176,7 @@ export class IndexRowEncoder {
 }
 
 /** Rounds the times in a status down to whole milliseconds, as the codec requires. */
-export function inWholeMs(status: InvokerStatus): InvokerStatus {
+export function floorStatusTimes(status: InvokerStatus): InvokerStatus {
   const { lastStartAtMs, nextRetryAtMs, failingSinceMs } = status;
   return {
     ...status,

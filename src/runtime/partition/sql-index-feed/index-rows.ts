@@ -33,7 +33,7 @@ export function encodeIndexRow(status: InvocationStatus, input: JournalEntry | u
 }
 
 /** Appends the input to a stored status, without decoding the status. */
-export function withInput(status: Uint8Array, input: JournalEntry): Uint8Array {
+export function appendInputToStatus(status: Uint8Array, input: JournalEntry): Uint8Array {
   return Buffer.concat([status, encodeShared(journalChunkCodec, { entries: [shortInput(input)] })]);
 }
 
@@ -72,7 +72,7 @@ export function readIndexRow(row: Uint8Array, wantsInput = false): IndexRowPaylo
 }
 
 /** Returns the input in a row, or undefined if the row has none. */
-export function inputIn(row: Uint8Array): Uint8Array | undefined {
+export function readIndexRowInput(row: Uint8Array): Uint8Array | undefined {
   const reader = new RowReader(row);
   reader.readBytes();
   return readInput(reader);

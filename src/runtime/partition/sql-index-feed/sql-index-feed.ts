@@ -5,13 +5,13 @@ import type { KeyValueEngine, WriteBatch } from "#engine";
 import type {
   ChangeNotes,
   CollectedWrite,
-  InvocationFollower,
+  InvocationWriteListener,
   PartitionTables,
   WrittenRow,
 } from "#runtime/partition-store/index";
 import type { PartitionProcessor } from "../processor.ts";
 import type { AttemptSource } from "./attempt-watch.ts";
-import { withStatus } from "./attempt-watch.ts";
+import { toAttemptChange } from "./attempt-watch.ts";
 import { splitChanges } from "./change-buffer.ts";
 import { IndexRowEncoder } from "./index-row-encoder.ts";
 import { type LeaderUpdate, LeaderWatch, type PollLeader } from "./leader-watch.ts";
@@ -73,7 +73,7 @@ const EMPTY = new Uint8Array(0);
  * invokers, and the rows that leaders send for partitions without a local replica. Written rows are
  * pushed continuously. Attempt status is not stored, so `catchUp` collects it on demand.
  */
-export class SqlIndexFeed implements InvocationFollower {
+export class SqlIndexFeed implements InvocationWriteListener {
   readonly #options: SqlIndexFeedOptions;
   #listener: FeedListener | undefined;
   #encoder: IndexRowEncoder;
@@ -244,7 +244,7 @@ export class SqlIndexFeed implements InvocationFollower {
   async readInFlight(): Promise<Uint8Array<ArrayBuffer>> {
     const encoder = this.#newEncoder(() => undefined);
     const attempts = Iterator.from(this.#options.invoker.attempts()).take(IN_FLIGHT_MAX);
-    await encoder.addAttempts(attempts.map(withStatus).toArray());
+    await encoder.addAttempts(attempts.map(toAttemptChange).toArray());
     return encoder.writer.take();
   }
 

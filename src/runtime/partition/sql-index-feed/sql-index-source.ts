@@ -2,11 +2,11 @@
 import { decode } from "#base/wire-codec";
 import { type InvocationStatus, invocationIdFromBytes } from "#core/model/index";
 import { openRocksDbReader } from "#engine";
-import { type NotedState, PartitionTables } from "#runtime/partition-store/index";
+import { type ChangeNotePosition, PartitionTables } from "#runtime/partition-store/index";
 import { attemptStatusCodec } from "../attempt-codec.ts";
 import type { InvocationRow } from "../client.ts";
 import { invocationRow } from "../invocation-row.ts";
-import { AWAITED } from "./awaited.ts";
+import { AWAIT_KIND_BITS } from "./awaited.ts";
 import type { RowChange } from "./change-buffer.ts";
 import {
   readStoredRows,
@@ -15,14 +15,14 @@ import {
   type StoredRowOptions,
 } from "./stored-rows.ts";
 
-export { hasEntries as hasInput } from "#runtime/partition-store/index";
+export { rowHasJournal as hasInput } from "#runtime/partition-store/index";
 export { type BufferedChange, type RowChange, readChanges } from "./change-buffer.ts";
-export { type IndexRowPayloads, inputIn, readIndexRow } from "./index-rows.ts";
-export type { NotedState, StoredRow };
-export { AWAITED };
+export { type IndexRowPayloads, readIndexRow, readIndexRowInput } from "./index-rows.ts";
+export type { ChangeNotePosition, StoredRow };
+export { AWAIT_KIND_BITS };
 
 /** Builds an invocation's introspection row from its stored status and its attempt status. */
-export function readInvocation(
+export function toInvocationRow(
   {
     id,
     partitionId,
@@ -36,7 +36,7 @@ export function readInvocation(
     attempt: attempt.length === 0 ? undefined : decode(attemptStatusCodec, attempt),
     // An invocation does not count as idle if it waits only for a plain step, such as its own
     // `ctx.run`.
-    isIdle: awaits > AWAITED.step,
+    isIdle: awaits > AWAIT_KIND_BITS.step,
   });
 }
 
@@ -46,12 +46,15 @@ export interface StoredInvocations {
   /** Reads the invocations with these ids, skipping those that do not exist. */
   some(partitionId: number, ids: readonly Uint8Array[]): AsyncIterable<readonly StoredRow[]>;
   /** Returns the state to save with a complete SQL index, or undefined if it could not resume. */
-  stateOf(partitionId: number): Promise<NotedState | undefined>;
+  stateOf(partitionId: number): Promise<ChangeNotePosition | undefined>;
   /**
    * Returns the ids of the invocations changed since `state`, or undefined if they are not known
    * for certain.
    */
-  changedSince(partitionId: number, state: NotedState): Promise<readonly Uint8Array[] | undefined>;
+  changedSince(
+    partitionId: number,
+    state: ChangeNotePosition,
+  ): Promise<readonly Uint8Array[] | undefined>;
   close(): Promise<void>;
 }
 

@@ -2,13 +2,13 @@ import { decode } from "#base/wire-codec";
 import type { Future } from "#core/model/index";
 import { isSuspended, statusCodec } from "#core/records/row-codec";
 import {
-  entriesIn,
-  hasEntries,
+  journalEntriesInRow,
   type PartitionTables,
+  rowHasJournal,
   type StoredInvocation,
 } from "#runtime/partition-store/index";
-import { AwaitedSearch } from "./awaited.ts";
-import { encodeIndexRow, WHOLE_ROW_BYTES_MAX, withInput } from "./index-rows.ts";
+import { AwaitKindSearch } from "./awaited.ts";
+import { appendInputToStatus, encodeIndexRow, WHOLE_ROW_BYTES_MAX } from "./index-rows.ts";
 
 /** The SQL index gets an invocation in this form, with its input and what it waits for. */
 export interface StoredRow extends Omit<StoredInvocation, "row"> {
@@ -73,10 +73,10 @@ async function complete(
   rows: readonly StoredInvocation[],
   { withInputs }: StoredRowOptions,
 ): Promise<Page> {
-  const lacking = withInputs ? rows.filter(({ row }) => !hasEntries(row)) : [];
+  const lacking = withInputs ? rows.filter(({ row }) => !rowHasJournal(row)) : [];
   const apart = new Map(lacking.map(({ id, row }) => [id, row]));
   for await (const [id, input] of tables.firstEntries([...apart.keys()])) {
-    apart.set(id, withInput(apart.get(id) as Uint8Array, input));
+    apart.set(id, appendInputToStatus(apart.get(id) as Uint8Array, input));
   }
   const awaits = new Map<Uint8Array, number>();
   const suspended = rows.filter(({ status }) => isSuspended(status));
@@ -84,7 +84,7 @@ async function complete(
     const reads = suspended.slice(start, start + JOURNALS_AT_ONCE).map(async (row) => {
       const status = decode(statusCodec, row.status);
       if (status.kind !== "suspended") return;
-      awaits.set(row.id, await readAwaited(tables, row.id, status.awaiting));
+      awaits.set(row.id, await readAwaitKindBits(tables, row.id, status.awaiting));
     });
     await Promise.all(reads);
   }
@@ -95,16 +95,16 @@ async function complete(
 
 function shortened(row: Uint8Array): Uint8Array {
   if (row.length <= WHOLE_ROW_BYTES_MAX) return row;
-  return encodeIndexRow(decode(statusCodec, row), entriesIn(row)[0]);
+  return encodeIndexRow(decode(statusCodec, row), journalEntriesInRow(row)[0]);
 }
 
 /** Returns the `AWAITED` bits of an invocation, from its stored journal. `id` is its 24-byte id. */
-export async function readAwaited(
+export async function readAwaitKindBits(
   tables: PartitionTables,
   id: Uint8Array,
   future: Future,
 ): Promise<number> {
-  const search = new AwaitedSearch(future);
+  const search = new AwaitKindSearch(future);
   if (search.isOver) return search.bits;
   for await (const entry of tables.latestEntries(id)) {
     search.add(entry);

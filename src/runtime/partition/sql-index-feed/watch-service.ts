@@ -1,9 +1,9 @@
 import type { Clock } from "#base/clock";
 import type { InvocationStatus } from "#core/model/index";
-import type { PartitionTables, RowFollower, WrittenRow } from "#runtime/partition-store/index";
+import type { PartitionTables, RowWriteListener, WrittenRow } from "#runtime/partition-store/index";
 import type { PartitionProcessor } from "../processor.ts";
 import { type AttemptChange, type AttemptSource, AttemptWatch } from "./attempt-watch.ts";
-import { IndexRowEncoder, inWholeMs } from "./index-row-encoder.ts";
+import { floorStatusTimes, IndexRowEncoder } from "./index-row-encoder.ts";
 import type { WatchedAttempt, WatchReply, WatchRequest } from "./watch-codec.ts";
 
 export interface WatchServiceOptions {
@@ -39,7 +39,7 @@ interface Session {
  * Serves other nodes' `LeaderWatch`. For the partitions that this node leads, it sends attempt
  * status, and also rows to nodes that have no replica.
  */
-export class WatchService implements RowFollower<InvocationStatus> {
+export class WatchService implements RowWriteListener<InvocationStatus> {
   readonly #options: WatchServiceOptions;
   readonly #sessions = new Map<string, Session>();
   #sendsRows = false;
@@ -138,5 +138,5 @@ export class WatchService implements RowFollower<InvocationStatus> {
 }
 
 function toWatched({ invocationId, status }: AttemptChange): WatchedAttempt {
-  return { invocationId, status: status && inWholeMs(status) };
+  return { invocationId, status: status && floorStatusTimes(status) };
 }

@@ -1,6 +1,6 @@
 /** An application fills an outbox while nodes are killed or frozen, and its database crashes. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { defineTable } from "#connectors/postgres-outbox/table-definition";
+import { createOutboxTableSql } from "#connectors/postgres-outbox/table-definition";
 import { Postgres } from "#fixtures/postgres";
 import { TestCluster } from "../../failover/cluster.ts";
 import { findWrongSequences } from "../ingestion/sequences.ts";
@@ -44,7 +44,7 @@ class Campaign {
   async run(): Promise<readonly string[]> {
     const { rows, keys, faults, onProgress } = this.#options;
     const postgres = this.#postgres;
-    await postgres.query(defineTable("outbox") ?? "");
+    await postgres.query(createOutboxTableSql("outbox") ?? "");
     await this.#admin("/subscriptions", { source: postgres.url("outbox") });
     for (let round = 0; round <= faults; round++) {
       const reader = await this.#reader();

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 
 import { createLogDisk } from "../../../../cluster/log-store/log-disk.ts";
 import { openDirectoryFiles } from "../../../../cluster/membership/directory-files.ts";
-import { deferTurn } from "../../../../cluster/node/runtime.ts";
+import { deferToNextLoopTurn } from "../../../../cluster/node/runtime.ts";
 import { FaultyDisk } from "../log-store/faulty-disk.ts";
 import { NodeHarness, type TestNode, until } from "./node-harness.ts";
 
@@ -34,7 +34,7 @@ async function restartOnFaultyDisk(node: TestNode): Promise<FaultyDisk> {
       files: openDirectoryFiles(node.directory),
       logDisk: disk,
       snapshotDisk: createLogDisk(join(node.directory, "snapshots")),
-      defer: deferTurn,
+      defer: deferToNextLoopTurn,
     },
   });
   return disk;

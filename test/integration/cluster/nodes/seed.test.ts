@@ -4,7 +4,7 @@ import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type Conditions, NOOP_CONDITIONS } from "#base/conditions";
-import type { ClusterOptions, ClusterSeed, PartitionSeed, SeedSource } from "#cluster";
+import type { ClusterOptions, ClusterSeed, PartitionSeed, RestoreDataSource } from "#cluster";
 import { openRocksDbEngine, WriteBatch } from "#engine";
 import { CountingMachine } from "./counting-machine.ts";
 import { NodeHarness, type TestNode, until } from "./node-harness.ts";
@@ -53,7 +53,7 @@ function seed(onChunk: (partitionId: number) => void = () => undefined): Cluster
   };
 }
 
-function from(find: () => ClusterSeed | Promise<ClusterSeed>): SeedSource {
+function from(find: () => ClusterSeed | Promise<ClusterSeed>): RestoreDataSource {
   return { find: async () => find(), write: CountingMachine.plant };
 }
 
@@ -170,7 +170,7 @@ test("nodes that are all to start from the same seed make one cluster of it", as
 
 test("a node that was too late with its images keeps nothing of them", async () => {
   const [first, second] = harness.add("n1", "n2") as [TestNode, TestNode];
-  const write: SeedSource["write"] = async (engine, image) => {
+  const write: RestoreDataSource["write"] = async (engine, image) => {
     await CountingMachine.plant(engine, image);
     if (first.cluster !== undefined) return;
     await first.start({ autoProvision: true, seedAddresses: [], seed: from(seed) });
@@ -184,7 +184,7 @@ test("a node that was too late with its images keeps nothing of them", async () 
 
 test("images that are given up leave the disk, where the node needs room for its copies", async () => {
   const [first, second] = harness.add("n1", "n2") as [TestNode, TestNode];
-  const write: SeedSource["write"] = async (engine, { partitionId }) => {
+  const write: RestoreDataSource["write"] = async (engine, { partitionId }) => {
     const batch = new WriteBatch();
     // Small values and large ones are in different files.
     for (let i = 0; i < 40; i++) {

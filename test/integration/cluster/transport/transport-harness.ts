@@ -3,7 +3,7 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
 import { systemScheduler } from "#async/timers";
 import { HttpServer } from "#platform/listener/http-server";
-import { unread } from "#platform/listener/http2-connection";
+import { pushBackReadBytes } from "#platform/listener/http2-connection";
 import { Listener } from "#platform/listener/listener";
 import { createMessage, type Message, type MessageDraft } from "#raft";
 import {
@@ -148,7 +148,9 @@ export class TestNode {
       port: "node",
       servers: {
         http1: http.http1,
-        http2: { accept: (socket, first) => this.transport.accept(unread(socket, first)) },
+        http2: {
+          accept: (socket, first) => this.transport.accept(pushBackReadBytes(socket, first)),
+        },
       },
     });
   }

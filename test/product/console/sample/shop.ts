@@ -1,6 +1,6 @@
 /** A node with the shop, and runs in every state. */
 
-import { defineTable } from "#connectors/postgres-outbox/table-definition";
+import { createOutboxTableSql } from "#connectors/postgres-outbox/table-definition";
 import { NodeProcess } from "../../../fixtures/node-process.ts";
 import { Postgres } from "../../../fixtures/postgres.ts";
 import { orderOf, SLOW_ORDER } from "./courier.ts";
@@ -89,7 +89,7 @@ export async function openShop(steps = 10_000): Promise<Shop> {
 /** One outbox that is read, and one that is paused while rows wait. */
 async function subscribe(admin: string, postgres: Postgres): Promise<void> {
   for (const table of ["returns", "newsletters"]) {
-    await postgres.query(defineTable(table) ?? "");
+    await postgres.query(createOutboxTableSql(table) ?? "");
     const created = await post(`${admin}/subscriptions`, { source: postgres.url(table) });
     const { id } = created as { readonly id: string };
     if (table === "newsletters") await post(`${admin}/stet/subscriptions/${id}/pause`);

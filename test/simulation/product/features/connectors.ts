@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
-import type { PageEnd } from "#core/api-types/change-feed";
+import type { FeedPageTrailer } from "#core/api-types/change-feed";
 import { SECRETS } from "../../features/key-operator.ts";
 import { WebhookReceiver } from "../../features/webhook-receiver.ts";
 import { mayBeStopped } from "../client.ts";
@@ -161,7 +161,7 @@ interface Change {
 
 async function readFeed(run: Run): Promise<Change[]> {
   const changes: Change[] = [];
-  for (let end = { cursor: "oldest", is_current: false } as PageEnd; !end.is_current; ) {
+  for (let end = { cursor: "oldest", is_current: false } as FeedPageTrailer; !end.is_current; ) {
     const { text } = await run.ask("admin", `GET /stet/change-feed/changes?cursor=${end.cursor}`);
     const lines = text.trimEnd().split("\n");
     end = JSON.parse(lines.pop() as string);

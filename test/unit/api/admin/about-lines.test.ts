@@ -1,7 +1,7 @@
 import { expect, test, vi } from "vitest";
 import type { InspectorContext } from "#api/admin/views/invocation-view";
 import { readPayloadSummaries, summarisePayloads } from "#api/admin/views/payload-summaries";
-import { encodeInput, parseAboutFields, searchedText } from "#core/model/index";
+import { encodeInput, parseAboutFields, toSearchableText } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 
 const NOTHING = { input: [], result: [] };
@@ -81,5 +81,5 @@ test.each([
   [String.raw`"\\u00fc \u0022 \u000a"`, String.raw`"\\u00fc \u0022 \u000a"`],
   ["\b\u0001\u0012\u0004sofa", " sofa"],
 ])("%j is searched as %j", (payload, text) => {
-  expect(searchedText(Buffer.from(payload))).toBe(text);
+  expect(toSearchableText(Buffer.from(payload))).toBe(text);
 });

@@ -1,6 +1,6 @@
 // What operators keep for everyone: two nodes on the same documents.
 import { expect, test } from "vitest";
-import { KNOWN_CAUSES_MAX, OperatorBoard, VIEWS_MAX } from "#api/admin/board/board";
+import { KNOWN_CAUSES_MAX, OperatorBoard, SAVED_VIEWS_MAX } from "#api/admin/board/board";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { MemoryDocuments, SILENT_LOGGER } from "../../../integration/admin/admin-harness.ts";
 
@@ -58,7 +58,7 @@ test("a view is deleted once", async () => {
 
 test("one view more than fit is refused, and a change of one is not", async () => {
   const { one } = twoNodes();
-  const names = Array.from({ length: VIEWS_MAX }, (_, index) => `v${index}`);
+  const names = Array.from({ length: SAVED_VIEWS_MAX }, (_, index) => `v${index}`);
   await Promise.all(names.map((name) => one.saveView(viewOf(name), KEEP)));
 
   await expect(one.saveView(viewOf("more"), KEEP)).rejects.toMatchObject({ code: "BOARD_FULL" });

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseBounded, parseLongStrings } from "#api/admin/bounded-json";
+import { parseBoundedJson, parseJsonWithLongStrings } from "#api/admin/bounded-json";
 import { ANY_CHARACTER } from "#fixtures/any-character";
 
 function piecesOf(text: string, length: number): string[] {
@@ -27,8 +27,10 @@ test("JSON in pieces is read like JSON as a whole, and so is what is almost JSON
     fc.asyncProperty(texts, fc.integer({ min: 1, max: 9 }), async (text, length) => {
       const expected = await outcomeOf(() => JSON.parse(text));
 
-      expect(await outcomeOf(() => parseLongStrings(piecesOf(text, length), 999))).toBe(expected);
-      expect(await outcomeOf(() => parseBounded(text, 999))).toBe(expected);
+      expect(await outcomeOf(() => parseJsonWithLongStrings(piecesOf(text, length), 999))).toBe(
+        expected,
+      );
+      expect(await outcomeOf(() => parseBoundedJson(text, 999))).toBe(expected);
     }),
     { numRuns: 200 },
   );
@@ -37,8 +39,8 @@ test("JSON in pieces is read like JSON as a whole, and so is what is almost JSON
 test("levels and values are counted outside of strings only", () => {
   const nested = (levels: number) => `${"[".repeat(levels)}${"]".repeat(levels)}`;
 
-  expect(parseBounded(String.raw`["\"[[[,,,", "\\", 1]`, 3)).toHaveLength(3);
-  expect(() => parseBounded("[1,2,3,4]", 3)).toThrow("at most 3 values");
-  expect(parseBounded(nested(129), 999)).toHaveLength(1);
-  expect(() => parseBounded(nested(130), 999)).toThrow("nested deeper than 128 levels");
+  expect(parseBoundedJson(String.raw`["\"[[[,,,", "\\", 1]`, 3)).toHaveLength(3);
+  expect(() => parseBoundedJson("[1,2,3,4]", 3)).toThrow("at most 3 values");
+  expect(parseBoundedJson(nested(129), 999)).toHaveLength(1);
+  expect(() => parseBoundedJson(nested(130), 999)).toThrow("nested deeper than 128 levels");
 });

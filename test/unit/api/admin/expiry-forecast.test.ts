@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { forecastExpiry } from "#api/admin/expiry-forecast";
-import { countExpiring, type ExpiryQuery } from "#api/admin/views/object-expiry";
+import { countExpiringObjects, type ExpiryQuery } from "#api/admin/views/object-expiry";
 import { encodeJson } from "#base/json-bytes";
 import { finishForecast } from "#core/api-types/expiry";
 import { NEWEST_FORMAT } from "#core/records/formats";
@@ -29,7 +29,7 @@ const partition = {
 
 function forecast(after?: string, format = NEWEST_FORMAT) {
   const inspect = async ({ request }: { readonly request: ExpiryQuery }) =>
-    encodeJson(await countExpiring(partition, request, { nowMs: NOW_MS }));
+    encodeJson(await countExpiringObjects(partition, request, { nowMs: NOW_MS }));
   const inspection = { allPartitionIds: [0, 1], inspect };
   const services = { inspection, clock: { monotonicMs: () => 0 }, format: () => format };
   const question = { service: "Chat", expiresAfterMs: 2 * HOUR_MS, handler: undefined, after };

@@ -1,11 +1,11 @@
 // Many pages with the same question cost what one costs.
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { type LiveClient, LiveResponses } from "#api/admin/views/live-responses";
+import { LongPollCache, type LongPollClient } from "#api/admin/views/live-responses";
 import type { InvocationId } from "#core/model/index";
 import { InvocationNotifier } from "#runtime/partition/changed-ids/invocation-notifier";
 
 let feed: InvocationNotifier;
-let live: LiveResponses;
+let live: LongPollCache;
 let leaving: AbortController;
 let value: number;
 let madeCount: number;
@@ -20,7 +20,7 @@ const question = {
 
 beforeEach(() => {
   feed = new InvocationNotifier();
-  live = new LiveResponses(feed);
+  live = new LongPollCache(feed);
   leaving = new AbortController();
   value = 1;
   madeCount = 0;
@@ -28,7 +28,7 @@ beforeEach(() => {
 
 afterEach(() => leaving.abort());
 
-const clientOf = (known: string, waitMs = 10_000): LiveClient => {
+const clientOf = (known: string, waitMs = 10_000): LongPollClient => {
   return { known, waitMs, signal: leaving.signal };
 };
 const change = () => feed.notify(["inv_1" as InvocationId], true);

@@ -1,7 +1,7 @@
 // Which changes of metadata miss unfinished calls, and what Stet says if it cannot count them.
 import { expect, test } from "vitest";
-import { withMissedCalls } from "#api/admin/missed-calls";
-import { printReports } from "#core/api-types/registry";
+import { withCallsOnOldLimits } from "#api/admin/missed-calls";
+import { formatMetadataReports } from "#core/api-types/registry";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { findFlowChanges, SchemaSnapshot, type StoredDeployment } from "#runtime/schema/index";
 
@@ -42,12 +42,12 @@ test.each([
   const services = { introspection, clock: { nowMs: () => 0 } } as never;
   const change = { before: schemaOf({}), after: schemaOf({ priority: "1" }) };
 
-  const bodies = await withMissedCalls(services, [{ name: "Model" }], change);
+  const bodies = await withCallsOnOldLimits(services, [{ name: "Model" }], change);
 
   expect(bodies).toEqual([
     { name: "Model", missed_calls: { metadata: ["stet.priority"], count: null } },
   ]);
-  expect(printReports(bodies).warnings).toEqual([
+  expect(formatMetadataReports(bodies).warnings).toEqual([
     "Warning: Any unfinished calls of Model keep their earlier stet.priority; Stet could not count them",
   ]);
 });

@@ -4,9 +4,9 @@ import type { AdminServices } from "#api/admin/admin-services";
 import { jsonResponse } from "#api/admin/exchange";
 import { parseBody } from "#api/admin/request-body";
 import type { Route, RouteRequest } from "#api/admin/route";
-import { callHandler } from "#api/admin/routes/call-handler";
+import { callHandlerRoute } from "#api/admin/routes/call-handler";
 import { scheduleRoutes } from "#api/admin/routes/schedules";
-import { printDefinition } from "#api/admin/schedules/print-schedule";
+import { toScheduleDefinitionJson } from "#api/admin/schedules/print-schedule";
 import { readSchedule } from "#api/admin/schedules/read-schedule";
 import type { ScheduleBody } from "#api/admin/schedules/schedule-body";
 import { printJson } from "#base/json-text";
@@ -29,9 +29,9 @@ test("a call gets its input as it was written", async () => {
     return Promise.resolve({ invocationId: "inv_1", isNew: true });
   };
   const call = async (input: string) => {
-    const body = await bodyOf(callHandler, `{"service":"S","handler":"h"${input}}`);
+    const body = await bodyOf(callHandlerRoute, `{"service":"S","handler":"h"${input}}`);
     const services = { sendCall } as unknown as AdminServices;
-    return callHandler.handle({ body } as RouteRequest<unknown, unknown>, services);
+    return callHandlerRoute.handle({ body } as RouteRequest<unknown, unknown>, services);
   };
 
   for (const input of [`,"input": ${INPUT} `, ',"input":null', ""]) await call(input);
@@ -46,7 +46,7 @@ describe("a schedule", () => {
 
   test.each(["create_schedule", "put_schedule"])("of %s keeps its input", async (operation) => {
     const definition = read(await bodyOf(find(operation), `${START}:${INPUT}}`));
-    const answer = jsonResponse(200, { definition: printDefinition(definition) });
+    const answer = jsonResponse(200, { definition: toScheduleDefinitionJson(definition) });
 
     expect(Buffer.from(definition.call.payload).toString()).toBe(INPUT);
     expect(Buffer.from(answer.body).toString()).toContain(`"json":${INPUT}`);
@@ -63,6 +63,6 @@ describe("a schedule", () => {
     const headers = { "content-type": "application/json" };
     const body = { name: "n", call: "S/h", every: "1h", body: "{", headers };
 
-    expect(printDefinition(read(body))).toMatchObject({ body: "{", headers });
+    expect(toScheduleDefinitionJson(read(body))).toMatchObject({ body: "{", headers });
   });
 });

@@ -2,13 +2,17 @@ import { expect, test, vi } from "vitest";
 import type { AllAdminServices } from "#api/admin/admin-services";
 import { handleWithAudit } from "#api/admin/record-request";
 import type { Route, RouteRequest } from "#api/admin/route";
-import type { Access } from "#base/operation";
+import type { OperationAccess } from "#base/operation";
 import { NO_AUDIT } from "#security/audit/no-audit";
 
 const connection = { port: "admin", localPort: 9_070, remoteAddress: "10.0.0.1" } as const;
 
 /** Whether the queries of a route see payloads. */
-async function seesAll(role: "admin" | "reader", isOn: boolean, access: Access): Promise<boolean> {
+async function seesAll(
+  role: "admin" | "reader",
+  isOn: boolean,
+  access: OperationAccess,
+): Promise<boolean> {
   const query = vi.fn();
   const audit = { ...NO_AUDIT, isOn };
   const services = { audit, introspection: { query } } as unknown as AllAdminServices;

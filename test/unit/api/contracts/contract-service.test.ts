@@ -1,7 +1,7 @@
 import type { FileDescriptorProto } from "@bufbuild/protobuf/wkt";
 import { beforeEach, describe, expect, test } from "vitest";
 import { ContractRegistry, type ContractRequest, ContractService } from "#api/contracts/index";
-import { readRawFiles } from "#api/contracts/raw-files";
+import { readRawDescriptorFiles } from "#api/contracts/raw-files";
 import { hasCode } from "#core/errors/index";
 import { changedSet, DESCRIPTOR_SET } from "#fixtures/contracts/descriptor-set";
 import type { StoredDeployment } from "#runtime/schema/index";
@@ -105,7 +105,7 @@ describe("a contract", () => {
     await service.set({ ...ORDERS, service: "Meter" }, false);
 
     const stored = contracts.find("acme.edition.Meter")?.stored;
-    const files = readRawFiles(Buffer.from(stored?.descriptorSet ?? "", "base64"));
+    const files = readRawDescriptorFiles(Buffer.from(stored?.descriptorSet ?? "", "base64"));
 
     expect(files.map(({ name }) => name)).toEqual(["edition.proto"]);
   });

@@ -2,16 +2,16 @@
 import { create } from "@bufbuild/protobuf";
 import { FieldDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 import { describe, expect, test } from "vitest";
-import { aboutPathsOf, summarisePayloads } from "#api/admin/views/payload-summaries";
+import { businessFieldPathsOf, summarisePayloads } from "#api/admin/views/payload-summaries";
 import { ContractRegistry, ContractService } from "#api/contracts/index";
 import { readContract } from "#api/contracts/read-contract";
 import { assertPresent } from "#base/assert";
 import type { ManifestService } from "#core/model/index";
 import { changedSet } from "#fixtures/contracts/descriptor-set";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { unmatchedTemplates } from "#node/partition-rules";
-import { buildTerms } from "#runtime/calls/build-call";
-import { readUsed } from "#runtime/calls/call-flow";
+import { findTemplateMismatches } from "#node/partition-rules";
+import { buildRetentionAndFlow } from "#runtime/calls/build-call";
+import { readUsedUnits } from "#runtime/calls/call-flow";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import { SchemaRegistry, ServiceReports } from "#runtime/schema/index";
 import {
@@ -85,7 +85,11 @@ async function start(metadata: Metadata, ofService: Metadata = {}) {
     assertPresent(cache.handler(assertPresent(cache.service("Orders"), ""), "placeOrder"), "");
   const termsOf = (payload: Uint8Array) => {
     const call = { target: entry().plainTarget, limitKey: undefined, headers: [], payload };
-    return buildTerms(entry(), { ...call, wayIn: "contract" }, { hasIdempotencyKey: false });
+    return buildRetentionAndFlow(
+      entry(),
+      { ...call, wayIn: "contract" },
+      { hasIdempotencyKey: false },
+    );
   };
   /** The input that the handler gets when a gRPC client sends this message. */
   const overGrpc = (message: object) => {
@@ -167,7 +171,8 @@ describe("a template", () => {
 
   test("reads a result in both spellings, where 0 is an amount", async () => {
     const { entry } = await withContract({ "stet.used": "cents={$.total_cents}" });
-    const usedBy = (result: object) => readUsed(entry().flow?.used ?? [], [json(result)], () => {});
+    const usedBy = (result: object) =>
+      readUsedUnits(entry().flow?.used ?? [], [json(result)], () => {});
 
     expect(usedBy({ totalCents: "7" })).toEqual([["cents", 7]]);
     expect(usedBy({ total_cents: 0 })).toEqual([["cents", 0]]);
@@ -187,7 +192,10 @@ describe("a template", () => {
 
   test("of stet.about finds both spellings, and leaves out unset fields", async () => {
     const { registry, overGrpc } = await withContract({ "stet.about": "order_id, weight, speed" });
-    const paths = aboutPathsOf(registry.view(), { service: "Orders", handler: "placeOrder" });
+    const paths = businessFieldPathsOf(registry.view(), {
+      service: "Orders",
+      handler: "placeOrder",
+    });
     const payloads = { input: overGrpc({ orderId: "o1" }), result: json(null) };
 
     expect(summarisePayloads(payloads, paths, { input: [], result: [] }).about).toEqual([
@@ -210,12 +218,12 @@ describe("the check against the contract", () => {
     const named = expect.stringContaining(problem);
 
     expect((await check()).remarks).toContainEqual(named);
-    expect(unmatchedTemplates(registry.view())).toEqual([]);
+    expect(findTemplateMismatches(registry.view())).toEqual([]);
     await set();
     const schema = registry.view();
     const reports = new ServiceReports(schema, undefined);
     expect(schema.latestRevisions().map((each) => reports.of(each).warnings)).toEqual([[named]]);
-    expect(unmatchedTemplates(schema)).toEqual([{ service: "Orders", detail: named }]);
+    expect(findTemplateMismatches(schema)).toEqual([{ service: "Orders", detail: named }]);
   });
 
   test("is silent about templates that fit", async () => {
@@ -228,7 +236,7 @@ describe("the check against the contract", () => {
       { "stet.about": "order.id, order_id" },
     );
 
-    expect(unmatchedTemplates(registry.view())).toEqual([]);
+    expect(findTemplateMismatches(registry.view())).toEqual([]);
   });
 });
 

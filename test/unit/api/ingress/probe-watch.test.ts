@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ProbeWatch } from "#api/ingress/probe-watch";
+import { LoadBalancerDetector } from "#api/ingress/probe-watch";
 
 test.each([
   ["a load balancer that asks every 2 s", [0, 2_000, 4_000], 5_000, true],
@@ -13,7 +13,7 @@ test.each([
   ],
   ["nothing", [], 1_000, false],
 ])("%s", (_, questions, nowMs, isWatched) => {
-  const watch = new ProbeWatch();
+  const watch = new LoadBalancerDetector();
   for (const atMs of questions) watch.note(atMs);
 
   expect(watch.isWatched(nowMs)).toBe(isWatched);

@@ -3,16 +3,16 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { RouteEnvironment } from "#api/ingress/http/environment";
 import type { StreamOptions } from "#api/ingress/index";
-import { PortShares } from "#api/ingress/streams/port-shares";
-import { StreamRequests } from "#api/ingress/streams/stream-requests";
+import { PortReaderQuotas } from "#api/ingress/streams/port-shares";
+import { StreamRequestHandler } from "#api/ingress/streams/stream-requests";
 import { ByteBudget } from "#async/byte-budget";
 import { ServerError } from "#core/errors/index";
 import { readPage } from "#core/state-machine/streams/read-page";
 import type { StreamChunk, StreamHead } from "#core/state-machine/streams/stream-rows";
 import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import type { ServerExchange } from "#platform/listener/server-exchange";
-import { type StreamedResponse, sendParts } from "#platform/listener/streamed-response";
-import type { StreamRead } from "#runtime/streams/stream-service";
+import { type StreamedResponse, sendResponseParts } from "#platform/listener/streamed-response";
+import type { StreamReadOptions } from "#runtime/streams/stream-service";
 import { Authorizer } from "#security/auth/authorizer";
 import { SigningKeys } from "#security/signing/signing-keys";
 import { MemoryDocuments } from "../../../integration/admin/admin-harness.ts";
@@ -44,7 +44,7 @@ class HandTime {
 }
 
 class MemoryStream {
-  readonly reads: StreamRead[] = [];
+  readonly reads: StreamReadOptions[] = [];
   contentType = "application/json";
   failure: ServerError | undefined;
   /** Appends before it are trimmed. */
@@ -59,7 +59,7 @@ class MemoryStream {
     this.#changed = Promise.withResolvers();
   }
 
-  async read(request: StreamRead) {
+  async read(request: StreamReadOptions) {
     this.reads.push(request);
     const isAtEnd =
       typeof request.from !== "string" && request.from.position === this.#chunks.length;
@@ -115,7 +115,7 @@ class Client {
       return this.stall?.promise;
     };
     try {
-      await sendParts(response, { signal: this.left.signal, send });
+      await sendResponseParts(response, { signal: this.left.signal, send });
       this.end = "proper";
     } catch (error) {
       this.end = "cut";
@@ -153,12 +153,12 @@ async function open(readersMax = 1_000) {
     ...{ appendBytesMax: 1024, readersMax, longPollMs: 20_000 },
     metrics: { onAppended() {}, onRefused() {}, onReaders() {}, onFeeds() {} },
   };
-  const requests = new StreamRequests(
+  const requests = new StreamRequestHandler(
     options,
     { clock: time } as unknown as RouteEnvironment,
     logger,
   );
-  const port = new PortShares({
+  const port = new PortReaderQuotas({
     connectionsMax: 100,
     answers: new ByteBudget(1),
     answersBytesMax: 1,

@@ -4,7 +4,7 @@ import { answerRequest } from "#api/ingress/answer-request";
 import type { Route } from "#api/ingress/http/environment";
 import type { IngressMetrics } from "#api/ingress/ingress-metrics";
 import { RequestHandler } from "#api/ingress/request-handler";
-import { PortShares } from "#api/ingress/streams/port-shares";
+import { PortReaderQuotas } from "#api/ingress/streams/port-shares";
 import { ByteBudget } from "#async/byte-budget";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
@@ -256,7 +256,7 @@ export class Harness {
       },
       concurrentRequestsMax: options.concurrentRequestsMax,
       answers: this.answers,
-      readerShares: new PortShares({
+      readerShares: new PortReaderQuotas({
         connectionsMax: 1,
         answers: this.answers,
         answersBytesMax: ANSWERS_BYTES_MAX,

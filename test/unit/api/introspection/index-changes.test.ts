@@ -4,7 +4,7 @@ import { foldCase } from "#api/introspection/sql-index/payload-table";
 import { PendingChanges } from "#api/introspection/sql-index/pending-changes";
 import { lowerPlainText } from "#api/introspection/sql-index/plain-text";
 import { encode, string } from "#base/wire-codec";
-import { searchedText } from "#core/model/index";
+import { toSearchableText } from "#core/model/index";
 import {
   BufferedChange,
   ChangeWriter,
@@ -19,7 +19,7 @@ test("every byte at every place is lowered as a search expects, or left to the s
   const isPlain = (byte: number) => byte >= 0x20 && byte < 0x80 && byte !== 0x5c;
 
   expect(texts.map(lowerPlainText).map((bytes) => bytes && Buffer.from(bytes).toString())).toEqual(
-    texts.map((text) => (text.every(isPlain) ? foldCase(searchedText(text)) : undefined)),
+    texts.map((text) => (text.every(isPlain) ? foldCase(toSearchableText(text)) : undefined)),
   );
 });
 

@@ -7,9 +7,9 @@ import { filterSql } from "#api/introspection/lists/conditions";
 import { matchesPatternSql } from "#api/introspection/pattern-sql";
 import { prepareStatement } from "#api/introspection/queries/statement";
 import { restrictionsSql } from "#api/introspection/restrictions-sql";
-import { fitsPattern } from "#base/fits-pattern";
+import { matchesWildcard } from "#base/fits-pattern";
 import { parseFilter } from "#core/filter-words/index";
-import { createTrust } from "#security/tls/trust";
+import { createPeerClassifier } from "#security/tls/trust";
 
 let engine: QueryEngine;
 let connection: EngineConnection;
@@ -43,9 +43,9 @@ test("a pattern with stars fits the same texts as it does in a token", async () 
   );
   const [found = []] = await connection.read(`SELECT ${conditions.join(", ")}`);
 
-  expect(cases.filter(({ pattern, each }, at) => fitsPattern(pattern, each) !== found[at])).toEqual(
-    [],
-  );
+  expect(
+    cases.filter(({ pattern, each }, at) => matchesWildcard(pattern, each) !== found[at]),
+  ).toEqual([]);
 });
 
 test.each(["LIKE", "NOT ILIKE"])("%s finds what the engine's own does", async (operator) => {
@@ -93,7 +93,7 @@ test.each(["LIKE", "ILIKE"])("and in %s", async (operator) => {
 });
 
 test("and in the names of certificates", () => {
-  const trustOf = createTrust({ nodes: [STARS], tools: ["ORDER_*"] });
+  const trustOf = createPeerClassifier({ nodes: [STARS], tools: ["ORDER_*"] });
 
   expect(trustOf({ subject: { CN: TEXT } } as never)).toBe("tool");
 });

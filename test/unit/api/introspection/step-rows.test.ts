@@ -10,7 +10,7 @@ import {
   NOTIFICATION_TYPES,
 } from "#core/model/index";
 import type { JournalEventRow, PartitionScanner } from "#runtime/partition/index";
-import { runOf } from "#runtime/partition/stored-runs";
+import { encodeJournalRun } from "#runtime/partition/stored-runs";
 
 const ID = new Uint8Array(24);
 const [RESULT_COMPLETION, NAME] = [0x58, 0x62];
@@ -37,7 +37,7 @@ async function stepsOf(pages: readonly JournalEntry[][], failures: readonly numb
       let first = 0;
       for (const entries of pages) {
         readCount++;
-        yield [runOf(ID, first, entries)];
+        yield [encodeJournalRun(ID, first, entries)];
         first += entries.length;
       }
     },

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Row } from "#api/introspection/lists/row-source";
-import { summarize } from "#api/introspection/lists/summarize";
+import { summarizeInvocations } from "#api/introspection/lists/summarize";
 
 const RUNNING = { service: "Shop", handler: "buy", state: "running", deployment: null, count: 2 };
 
@@ -14,7 +14,7 @@ test.each<[readonly Row[], boolean, string]>([
   const read = async () => answers.shift() ?? [];
 
   const source = { table: "runs", isWhole, read, readAfter: read, recall: async () => [] };
-  const summary = await summarize(source);
+  const summary = await summarizeInvocations(source);
 
   expect(summary.sentence).toBe(sentence);
 });

@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
-import { KEY_DOCUMENT, NewestDocumentsWriter } from "#backup/backups/newest-documents";
-import { partBounds } from "#backup/backups/part-bounds";
+import { ENCRYPTION_KEYS_DOCUMENT, NewestDocumentsWriter } from "#backup/backups/newest-documents";
+import { createPartSplitter } from "#backup/backups/part-bounds";
 import { PartSpool } from "#backup/backups/part-spool";
 import { readPart, writePart } from "#backup/backups/parts";
 import { KEY_DOCUMENT_NAME } from "#security/encryption/key-document";
@@ -13,7 +13,7 @@ import { MemoryStore } from "../snapshots/memory-store.ts";
 
 /** The parts of an image with rows of 1 KiB, each as the numbers of its first and last row. */
 function partsOf(rows: readonly number[]): string[] {
-  const startsPart = partBounds();
+  const startsPart = createPartSplitter();
   const parts: number[][] = [[]];
   for (const row of rows) {
     if (startsPart(Buffer.from(`\u0002row ${row}`), 1_024)) parts.push([]);
@@ -55,7 +55,7 @@ test("parts that do not fit into memory come back in order, and leave no files",
 test("the store has the keys of the cluster, whatever a node knew, and after a recovery", async () => {
   const store = new MemoryStore();
   const read = (version: number) => async (name: string) => {
-    return name === KEY_DOCUMENT
+    return name === ENCRYPTION_KEYS_DOCUMENT
       ? { name, version, contents: Buffer.from(`"v${version}"`) }
       : undefined;
   };
@@ -67,7 +67,7 @@ test("the store has the keys of the cluster, whatever a node knew, and after a r
   };
 
   expect([await save(3, 3), await save(1, 3), await save(2, 2)]).toEqual(["v3", "v3", "v2"]);
-  expect([KEY_DOCUMENT, store.keys()]).toEqual([KEY_DOCUMENT_NAME, ["keys.json"]]);
+  expect([ENCRYPTION_KEYS_DOCUMENT, store.keys()]).toEqual([KEY_DOCUMENT_NAME, ["keys.json"]]);
 });
 
 test.each([2_000, 2_000_000])(

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { readRows } from "#backup/import/check-rows";
+import { decodeImportRows } from "#backup/import/check-rows";
 import { encode } from "#base/wire-codec";
 import { IMPORT_ROWS_MAX } from "#core/api-types/import";
 import { type InvocationId, mintInvocationId, NOTIFICATION_TYPES } from "#core/model/index";
@@ -11,7 +11,7 @@ import { bytes, local, objectTarget, run, target } from "#fixtures/partition-com
 const id = local("one");
 const started = imported(id, SUSPENDED);
 const keyed = { target: objectTarget() };
-const read = (...rows: ImportedRow[]) => readRows(encode(importBatchCodec, { rows }));
+const read = (...rows: ImportedRow[]) => decodeImportRows(encode(importBatchCodec, { rows }));
 const withEntry = (type: number, ...body: number[]) => {
   return { ...started, entries: [INPUT, { ...INPUT, type, body: Uint8Array.from(body) }] };
 };

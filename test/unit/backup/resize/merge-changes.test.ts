@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
 import { encodeJson } from "#base/json-bytes";
 import { decode } from "#base/wire-codec";
-import { eventOf, type FeedEvent, printEvent } from "#connectors/change-feed/feed-event";
-import { sinkOf } from "#connectors/change-feed/feed-partitions";
-import { DEFAULT_FEED_SETTINGS, SETTINGS_DOCUMENT } from "#connectors/change-feed/settings";
+import { encodeFeedEvent, type FeedEvent, toFeedEvent } from "#connectors/change-feed/feed-event";
+import { findChangeSink } from "#connectors/change-feed/feed-partitions";
+import { DEFAULT_FEED_SETTINGS, FEED_DOCUMENT_NAME } from "#connectors/change-feed/settings";
 import { changeRowCodec } from "#core/records/change-codec";
 import { type ChangeLogHead, type ChangeSink, endOfChanges } from "#core/state-machine/index";
 import type { TestPartition } from "#fixtures/partition";
@@ -23,7 +23,7 @@ async function withFeed(partitionCount: number) {
   };
   const settings = { ...DEFAULT_FEED_SETTINGS, feedId: SETTINGS.feedId, ...destinations };
   const contents = encodeJson({ version: 1, revision: 5, settings });
-  cluster.documents = [{ name: SETTINGS_DOCUMENT, contents }];
+  cluster.documents = [{ name: FEED_DOCUMENT_NAME, contents }];
   await cluster.applyEverywhere(configure(5, SETTINGS));
   const workload = new Workload(partitionCount);
   await workload.begin(cluster, 6);
@@ -42,7 +42,7 @@ function configure(revision: number, settings: typeof SETTINGS | undefined) {
 }
 
 async function moveSink(partition: TestPartition, name: string, change: Partial<ChangeSink>) {
-  const from = sinkOf(headOf(partition), name);
+  const from = findChangeSink(headOf(partition), name);
   const move = { feedId: SETTINGS.feedId, from, to: { ...from, ...change } };
   await partition.apply({ kind: "move-change-sink", ...move, requestId: undefined });
 }
@@ -57,7 +57,7 @@ async function eventsOf(cluster: PlainCluster, name = "a new destination"): Prom
   for (const [id, partition] of cluster.partitions.entries()) {
     await partition.flush();
     const head = headOf(partition);
-    const { position } = sinkOf(head, name);
+    const { position } = findChangeSink(head, name);
     const rows = (await partition.store.changes.page(position.number)).map((row) =>
       decode(changeRowCodec, row),
     );
@@ -65,7 +65,7 @@ async function eventsOf(cluster: PlainCluster, name = "a new destination"): Prom
       rows.slice(0, -1).map((row) => row.mark),
     );
     expect(position.number + rows.length).toBe(endOfChanges(head).number);
-    events.push(...rows.flatMap((row) => eventOf(id, row, undefined) ?? []));
+    events.push(...rows.flatMap((row) => toFeedEvent(id, row, undefined) ?? []));
   }
   return events;
 }
@@ -74,7 +74,7 @@ const idsOf = (events: readonly FeedEvent[]) => events.map(({ id }) => id).sort(
 const byKey = (events: readonly FeedEvent[]) =>
   Map.groupBy(events, ({ key, invocationId }) => key ?? invocationId);
 const printed = (events: readonly FeedEvent[]) =>
-  new Map([...byKey(events)].map(([key, own]) => [key, own.map(printEvent)]));
+  new Map([...byKey(events)].map(([key, own]) => [key, own.map(encodeFeedEvent)]));
 
 test.each([[[2, 5]], [[5, 2]], [[4, 3, 1]]])(
   "with %j partitions, changes keep their ids and order, and each is exported once",

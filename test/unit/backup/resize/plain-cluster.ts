@@ -6,7 +6,7 @@ import { type InvocationId, partitionKeyOf } from "#core/model/index";
 import type { Command } from "#core/state-machine/index";
 import { MemoryEngine } from "#engine";
 import { PARTITION_ID, ROOMY, START_MS, TestPartition } from "#fixtures/partition";
-import { equalPartitionOf } from "#partitioning";
+import { uniformPartitionOfKey } from "#partitioning";
 import { PartitionImage, readBlocks, restorePartition } from "#runtime/partition-store/index";
 
 export async function all<T>(rows: AsyncIterable<T>): Promise<T[]> {
@@ -39,7 +39,7 @@ export class PlainCluster {
           blocks: readBlocks(image.chunks()),
         });
       const isLocal = (id: InvocationId) =>
-        equalPartitionOf(partitionKeyOf(id), seed.partitionCount) === partitionId;
+        uniformPartitionOfKey(partitionKeyOf(id), seed.partitionCount) === partitionId;
       const partition = await TestPartition.open(ROOMY, engine, isLocal);
       partition.epoch = (image?.term ?? 0) + 1;
       partitions.push(partition);
@@ -48,7 +48,7 @@ export class PlainCluster {
   }
 
   of(id: InvocationId): TestPartition {
-    const partitionId = equalPartitionOf(partitionKeyOf(id), this.partitions.length);
+    const partitionId = uniformPartitionOfKey(partitionKeyOf(id), this.partitions.length);
     return this.partitions[partitionId] as TestPartition;
   }
 

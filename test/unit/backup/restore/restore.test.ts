@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { encodeFile, manifestKey, segmentKey } from "#backup/backups/backup-format";
+import { encodeBackupFile, manifestKey, segmentKey } from "#backup/backups/backup-format";
 import { NodeRestore } from "#backup/restore/restore";
 import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
 import { ByteWriter } from "#base/byte-writer";
@@ -11,7 +11,7 @@ import type { ClusterSeed } from "#cluster";
 import { encodeRecord } from "#core/records/command-codec";
 import { loadConfiguration } from "#platform/config/index";
 import { writeEntries } from "#runtime/partition/backup/log-blocks";
-import { blockOf, IMAGE_BLOCK_KINDS } from "#runtime/partition-store/index";
+import { encodeImageBlock, IMAGE_BLOCK_KINDS } from "#runtime/partition-store/index";
 import { FakeLogger } from "../../api/ingress/support.ts";
 import { MemoryStore } from "../snapshots/memory-store.ts";
 
@@ -35,11 +35,11 @@ async function storeWithLongArchive(): Promise<MemoryStore> {
   const writer = new ByteWriter();
   const mark = encodeRecord({ timeMs: 1, command: { kind: "mark-cut", cut: 1 } });
   writeEntries(writer, [{ index: 2, term: 1, data: mark }]);
-  const first = blockOf(IMAGE_BLOCK_KINDS.records, writer.finish());
+  const first = encodeImageBlock(IMAGE_BLOCK_KINDS.records, writer.finish());
   const parts = [inline(first), inline(new Uint8Array(ARCHIVED_BYTES - first.length))];
   const segment = { format: 4, hasKeys: false, after: [1, 1], cuts: [cutAt(2)] };
-  await store.put(manifestKey(1), encodeFile(manifest));
-  await store.put(segmentKey(log), encodeFile({ ...segment, records: [parts, parts] }));
+  await store.put(manifestKey(1), encodeBackupFile(manifest));
+  await store.put(segmentKey(log), encodeBackupFile({ ...segment, records: [parts, parts] }));
   return store;
 }
 

@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { ClusterSnapshotFolder } from "#backup/snapshots/cluster-snapshot-folder";
 import { SnapshotArchive } from "#backup/snapshots/snapshot-archive";
-import { type ClusterDocumentsFile, encodeFile } from "#backup/snapshots/snapshot-format";
+import { type ClusterDocumentsFile, encodeSnapshotJson } from "#backup/snapshots/snapshot-format";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { silentLogger } from "../../../integration/cluster/log-store/log-harness.ts";
 import { MemoryStore } from "./memory-store.ts";
@@ -23,7 +23,7 @@ const random = {
 };
 
 function fileOf(fingerprint: bigint): Uint8Array {
-  return encodeFile<ClusterDocumentsFile>({
+  return encodeSnapshotJson<ClusterDocumentsFile>({
     cluster_name: "c",
     cluster_fingerprint: `${fingerprint}`,
     node_name: "n",

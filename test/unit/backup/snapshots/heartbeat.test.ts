@@ -1,6 +1,6 @@
 // Whether a cluster still works whose snapshots are restored, told by its sign of life.
 import { beforeEach, expect, test } from "vitest";
-import { Heartbeat, isStillWorking } from "#backup/snapshots/heartbeat";
+import { Heartbeat, isSourceClusterAlive } from "#backup/snapshots/heartbeat";
 import type { ScheduledCall } from "#base/clock";
 import { MemoryStore } from "./memory-store.ts";
 
@@ -53,7 +53,7 @@ function heartbeatOf({ isWriting = true, hasFolder = true } = {}): Heartbeat {
   return new Heartbeat({ clock, scheduler, folder, isWriting: () => isWriting });
 }
 
-const look = () => played(isStillWorking(store, { clock, scheduler }));
+const look = () => played(isSourceClusterAlive(store, { clock, scheduler }));
 
 test("a cluster that goes on is noticed", async () => {
   const heartbeat = heartbeatOf();

@@ -2,7 +2,7 @@
 import { afterAll, beforeEach, describe, expect, test } from "vitest";
 import { DocumentBackup } from "#backup/snapshots/document-backup";
 import { PART_BYTES } from "#backup/snapshots/image-parts";
-import { readSeed } from "#backup/snapshots/restore-cluster";
+import { readSeedFromSnapshots } from "#backup/snapshots/restore-cluster";
 import { SnapshotArchive } from "#backup/snapshots/snapshot-archive";
 import type { LogFields, Logger } from "#base/logger";
 import type { ClusterSeed, PartitionSeed } from "#cluster";
@@ -102,7 +102,7 @@ async function imageOf(engine: MemoryEngine): Promise<Uint8Array[]> {
 }
 
 function restore(): Promise<ClusterSeed> {
-  return readSeed({
+  return readSeedFromSnapshots({
     store,
     isNamed: false,
     clusterName: "c",

@@ -3,7 +3,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { SnapshotArchive } from "#backup/snapshots/snapshot-archive";
 import { type ExportTriggers, SnapshotExporter } from "#backup/snapshots/snapshot-exporter";
 import type { ScheduledCall } from "#base/clock";
-import { termOfNextHistory } from "../../../../cluster/multiraft/histories.ts";
+import { firstTermAfterRecovery } from "../../../../cluster/multiraft/histories.ts";
 import { silentLogger } from "../../../integration/cluster/log-store/log-harness.ts";
 import { MemoryStore, unavailable } from "./memory-store.ts";
 
@@ -343,7 +343,7 @@ test("the log is covered up to the oldest snapshot that is kept, for followers t
 });
 
 describe("a partition that went on from a lower index, as most replicas were lost,", () => {
-  const LATER = termOfNextHistory(2);
+  const LATER = firstTermAfterRecovery(2);
 
   test.each([
     ["interval", { intervalMs: 60 * SECONDS }],

@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { CallLog, describeProgress } from "#cli/dev/call-log";
 import { exampleCall } from "#cli/dev/example-call";
-import { findCommand, givenCommand, usualCommand } from "#cli/dev/find-command";
-import { findFault } from "#cli/dev/registered-service";
+import { findServiceCommand, guessServiceCommand, toServiceCommand } from "#cli/dev/find-command";
+import { diagnoseRegistration } from "#cli/dev/registered-service";
 import { ATTEMPT_CODES } from "#core/errors/index";
 import type { RegisteredServiceInfo } from "#libraries/endpoint/registration";
 
@@ -21,7 +21,7 @@ afterAll(() => {
 
 function findIn(scripts: Readonly<Record<string, string>>) {
   writeFileSync(join(folder, "package.json"), JSON.stringify({ scripts }));
-  return findCommand(folder);
+  return findServiceCommand(folder);
 }
 
 test("a package tells how its service starts, and never with this very command", () => {
@@ -36,14 +36,14 @@ test("a package tells how its service starts, and never with this very command",
   expect(findIn({ test: "vitest" })).toBeUndefined();
   writeFileSync(join(folder, "pnpm-lock.yaml"), "");
   expect(findIn({ start: "node app.js" })?.words).toEqual(["pnpm", "run", "start"]);
-  expect(givenCommand(["python", "app.py"]).watchesSources).toBe(false);
+  expect(toServiceCommand(["python", "app.py"]).watchesSources).toBe(false);
 });
 
 test("who has named no command is shown one for the files of the folder", () => {
   const place = mkdtempSync(join(tmpdir(), "stet-usual-"));
   const commandWith = (file: string, text: string) => {
     writeFileSync(join(place, file), text);
-    return usualCommand(place, 9_081);
+    return guessServiceCommand(place, 9_081);
   };
 
   try {
@@ -77,7 +77,7 @@ test.each([
     service.isRegistered = state === "registered";
   };
 
-  expect(await findFault(service, pause)).toBe(fault);
+  expect(await diagnoseRegistration(service, pause)).toBe(fault);
 });
 
 test("the example is a call that the handler takes", () => {

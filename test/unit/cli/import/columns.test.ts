@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { parseFuture } from "#cli/import/hold";
-import { findDamage, type ImportFile } from "#cli/import/import-file";
-import { entryOf } from "#cli/import/journals";
-import { promiseOf, stateOf } from "#cli/import/read-retained";
-import { endOf, invocationOf, type StatusRow } from "#cli/import/status-row";
+import { parseAwaitedFuture } from "#cli/import/hold";
+import { findInvalidImportField, type ImportFile } from "#cli/import/import-file";
+import { parseJournalEntryRow } from "#cli/import/journals";
+import { parsePromiseRow, parseStateRow } from "#cli/import/read-retained";
+import { parseInvocationOutcome, parseInvocationRow, type StatusRow } from "#cli/import/status-row";
 import { TIME_MS_MAX } from "#core/model/index";
 import { local } from "#fixtures/partition-commands";
 
@@ -31,7 +31,7 @@ const VALUE = { scope: undefined, service_name: "Cron", service_key: "", key: ""
 const PROMISE = { ...VALUE, completion_success_value: "" };
 
 const invocation = (row: object) =>
-  invocationOf(row as StatusRow, { services: [] } as unknown as ImportFile);
+  parseInvocationRow(row as StatusRow, { services: [] } as unknown as ImportFile);
 
 test("a delayed call keeps its time, its retention and its caller", () => {
   expect(invocation(DELAYED).metadata).toMatchObject({
@@ -53,18 +53,18 @@ function without(read: Case[2], row: object, columns = Object.keys(row).slice(1)
 test.each<Case>([
   ...without(invocation, DELAYED),
   ...without(invocation, STARTED, Object.keys(STARTED).slice(-3)),
-  ...without(endOf, FAILED),
-  ...without(entryOf, ENTRY),
-  ...without(stateOf, VALUE),
-  ...without(promiseOf, PROMISE, ["completion_success_value"]),
+  ...without(parseInvocationOutcome, FAILED),
+  ...without(parseJournalEntryRow, ENTRY),
+  ...without(parseStateRow, VALUE),
+  ...without(parsePromiseRow, PROMISE, ["completion_success_value"]),
   ["status", "frozen", invocation, DELAYED],
   ["scheduled_start_at", "1", invocation, DELAYED],
   ["scheduled_start_at", "2026-13-01T00:00:00Z", invocation, DELAYED],
   ["journal_retention", "long", invocation, DELAYED],
   ["invoked_by_target", "Cron", invocation, DELAYED],
-  ["completion_failure", "killed", endOf, FAILED],
-  ["entry_type", "Command: New", entryOf, ENTRY],
-  ["value", "31zz", stateOf, VALUE],
+  ["completion_failure", "killed", parseInvocationOutcome, FAILED],
+  ["entry_type", "Command: New", parseJournalEntryRow, ENTRY],
+  ["value", "31zz", parseStateRow, VALUE],
 ])("a row whose %s is %s is refused by name", (column, value, read, row) => {
   const message = expect.stringMatching(`${column}.* for .*${"id" in row ? id : " of "}`);
   const refusal = { code: "IMPORT_REFUSED", message, advice: expect.stringContaining("repeat") };
@@ -77,10 +77,12 @@ test.each<Case>([
 
 test("a future is kept only if every part of it is understood", () => {
   const withLeaf = (Single: object) =>
-    parseFuture(JSON.stringify({ FirstCompleted: [{ Single: { SignalIndex: 1 } }, { Single }] }));
+    parseAwaitedFuture(
+      JSON.stringify({ FirstCompleted: [{ Single: { SignalIndex: 1 } }, { Single }] }),
+    );
 
   expect(withLeaf({ CompletionId: 2 })).toMatchObject({ completions: [2], signals: [1] });
-  expect([withLeaf({ Other: 2 }), parseFuture("{}"), parseFuture("{")]).toEqual(
+  expect([withLeaf({ Other: 2 }), parseAwaitedFuture("{}"), parseAwaitedFuture("{")]).toEqual(
     Array(3).fill(undefined),
   );
 });
@@ -95,5 +97,5 @@ test.each([
   const lists = { deployments: [], services: [], subscriptions: [], pausedQueues: [] };
   const file = { stetImport: 1, id: "a", ...lists, pausedInvocations: [], ...change };
 
-  expect(findDamage(file as ImportFile)).toBe(member);
+  expect(findInvalidImportField(file as ImportFile)).toBe(member);
 });

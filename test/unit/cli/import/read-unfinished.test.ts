@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { signalNameOf } from "#cli/import/hold";
-import { readWaits } from "#cli/import/read-unfinished";
+import { encodeHoldSignalName } from "#cli/import/hold";
+import { readInvocationWaits } from "#cli/import/read-unfinished";
 import type { ImportContext } from "#cli/import/stop-source";
 import { entryTypeName, type JournalEntry, NOTIFICATION_TYPES } from "#core/model/index";
 import type { ImportedRow } from "#core/state-machine/imported-rows";
@@ -14,7 +14,10 @@ const id = local("sleeper");
 
 /** A Restate that holds one invocation. */
 function holding(journal: readonly JournalEntry[]): ImportContext {
-  const SignalName = signalNameOf({ seed: { high: 1, low: 2 }, awaiting: SUSPENDED.awaiting });
+  const SignalName = encodeHoldSignalName({
+    seed: { high: 1, low: 2 },
+    awaiting: SUSPENDED.awaiting,
+  });
   const entries = journal.map(({ type, body }, index) => {
     const [raw, appended_at] = [Buffer.from(body).toString("hex"), "2026-01-01T00:00:00Z"];
     return { id, index, entry_type: entryTypeName(type), raw, appended_at };
@@ -37,7 +40,7 @@ test.each([
   const rows: ImportedRow[] = [{ ...imported(id, SUSPENDED), entries }];
   const partition = await TestPartition.open(CRAMPED);
 
-  await readWaits(holding([...entries, late]), (row) => void rows.push(row));
+  await readInvocationWaits(holding([...entries, late]), (row) => void rows.push(row));
   await partition.apply(importRows(...rows));
 
   expect(await partition.read((state) => state.invocations.get(id)?.kind)).toBe("invoked");

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { ImportRun } from "#cli/import/import-command";
-import { AttemptDrainer, attemptOf } from "#cli/import/running-attempts";
+import { AttemptDrainer, toRestateAttempt } from "#cli/import/running-attempts";
 import type { RestateClient } from "#cli/import/source";
 import { COMMAND_TYPES, entryTypeName, NOTIFICATION_TYPES } from "#core/model/index";
 import { entryOf, INPUT } from "#fixtures/imported-rows";
@@ -30,7 +30,7 @@ test.each([
   [OUTSIDE, { protocol: 6 }, [sleep(1), WOKEN]],
   [OUTSIDE, { protocol: 6 }, [sleep(1), STEP, STEP_DONE]],
 ])("the work of an attempt is %s (%#)", (work, row, entries) => {
-  expect(attemptOf({ id, target: "A/b", ...row }, [INPUT, ...entries]).work).toBe(work);
+  expect(toRestateAttempt({ id, target: "A/b", ...row }, [INPUT, ...entries]).work).toBe(work);
 });
 
 /** Drains a Restate with one sleeping attempt, whose journal has these sizes at each look. */

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import { widthOf } from "#cli/operator/fit-table";
+import { displayWidthOf } from "#cli/operator/fit-table";
 import { renderBorderedTable, renderTable } from "#cli/operator/table";
 
 test("columns are as wide as their widest cell, and numbers stand to the right", () => {
@@ -96,7 +96,7 @@ test.each([renderTable, renderBorderedTable])(
       fc.property(rows, fc.integer({ min: 20, max: 200 }), (cells, width) => {
         const text = render([..."ABCDEF"], cells, width);
 
-        expect(Math.max(...text.split("\n").map(widthOf))).toBeLessThanOrEqual(width);
+        expect(Math.max(...text.split("\n").map(displayWidthOf))).toBeLessThanOrEqual(width);
         expect(count(text)).toBe(count(cells.join()));
       }),
     );
@@ -109,7 +109,7 @@ test.each([
   ["e\u0301\u200b", 1],
   ["👩‍👩‍👧🇩🇪👍🏽❤️", 8],
 ])("%s takes %i columns", (text, width) => {
-  expect(widthOf(text)).toBe(width);
+  expect(displayWidthOf(text)).toBe(width);
 });
 
 test("in a pipe, columns line up as a terminal shows them, and a huge cell pads no others", () => {

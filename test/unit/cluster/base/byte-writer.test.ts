@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
-import { allocateShared } from "#base/shared-bytes";
+import { allocateFromSharedChunk } from "#base/shared-bytes";
 
 /** Writes a nested message whose content says which one it is. */
 function writeNested(writer: ByteWriter, mark: number, bytes: number): void {
@@ -103,9 +103,9 @@ describe("ByteWriter", () => {
   });
 });
 
-describe("allocateShared", () => {
+describe("allocateFromSharedChunk", () => {
   test("arrays are zeroed and do not overlap", () => {
-    const arrays = Array.from({ length: 5_000 }, (_, i) => allocateShared(i % 90));
+    const arrays = Array.from({ length: 5_000 }, (_, i) => allocateFromSharedChunk(i % 90));
     for (const bytes of arrays) expect(bytes.every((byte) => byte === 0)).toBe(true);
     for (const [i, bytes] of arrays.entries()) bytes.fill(i % 251);
     for (const [i, bytes] of arrays.entries()) {
@@ -115,6 +115,6 @@ describe("allocateShared", () => {
   });
 
   test("a long array has memory of its own", () => {
-    expect(allocateShared(5_000).buffer.byteLength).toBe(5_000);
+    expect(allocateFromSharedChunk(5_000).buffer.byteLength).toBe(5_000);
   });
 });

@@ -1,7 +1,7 @@
 // Which builds may read what: a newer format is read while it only added fields.
 import { describe, expect, test } from "vitest";
 import { ClusterError } from "#base/cluster-error";
-import { requireReadable } from "#base/format-version";
+import { requireReadableFormat } from "#base/format-version";
 
 const reader = { what: "The store", formatVersion: 3 };
 
@@ -11,12 +11,12 @@ describe("stored data", () => {
     ["of the same format", { formatVersion: 3, minReaderVersion: 3 }],
     ["of a newer format that this build can still read", { formatVersion: 9, minReaderVersion: 3 }],
   ])("%s is read", (_what, stored) => {
-    expect(() => requireReadable(stored, reader)).not.toThrow();
+    expect(() => requireReadableFormat(stored, reader)).not.toThrow();
   });
 
   test("that needs a newer build is refused with both versions and what to do", () => {
     const refused = errorOf(() =>
-      requireReadable({ formatVersion: 5, minReaderVersion: 4 }, reader),
+      requireReadableFormat({ formatVersion: 5, minReaderVersion: 4 }, reader),
     );
 
     expect({ ...refused, message: refused.message }).toMatchObject({

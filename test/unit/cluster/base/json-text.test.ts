@@ -1,11 +1,11 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
-  layOutJson,
   parseJsonKeepingText,
   printJson,
   readJsonText,
-  splitObject,
+  reformatJson,
+  splitJsonObject,
 } from "#base/json-text";
 
 /** What doubles, and objects of JavaScript, cannot hold. */
@@ -14,7 +14,7 @@ const EXACT =
   '"zero":-0,"twice":1,"twice":2,"10":[],"9":{},"__proto__":{"\\"}\\\\":"]\\u00e9"}}';
 
 test("texts within a value are printed as they were written", () => {
-  const spaced = ` ${layOutJson(EXACT, 2)}\n`;
+  const spaced = ` ${reformatJson(EXACT, 2)}\n`;
 
   expect(printJson({ a: [readJsonText(EXACT), undefined], b: undefined, c: new Date(0) })).toBe(
     `{"a":[${EXACT},null],"c":"1970-01-01T00:00:00.000Z"}`,
@@ -33,7 +33,7 @@ test("parts of a value stay as they were written", () => {
     all: [{ json: readJsonText(EXACT), times: 1 }, { times: 2 }, 3],
     json: "x",
   });
-  expect(splitObject(EXACT).map(([name]) => name)).toEqual([
+  expect(splitJsonObject(EXACT).map(([name]) => name)).toEqual([
     ...["id", "price", "far", "near", "zero", "twice", "twice", "10", "9", "__proto__"],
   ]);
 });
@@ -41,7 +41,7 @@ test("parts of a value stay as they were written", () => {
 test("everything is laid out as JavaScript does it, and back", () => {
   const check = (value: unknown): void => {
     const [short, long] = [JSON.stringify(value), JSON.stringify(value, undefined, 2)];
-    expect([layOutJson(long), layOutJson(short, 2), printJson(value)]).toEqual([
+    expect([reformatJson(long), reformatJson(short, 2), printJson(value)]).toEqual([
       short,
       long,
       short,

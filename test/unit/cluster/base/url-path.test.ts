@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { isSegment, PathSegmentError, urlPath } from "#base/url-path";
+import { isSafePathSegment, PathSegmentError, urlPath } from "#base/url-path";
 
 test.each(["", ".", ".."])("%j is refused", (text) => {
   expect(() => urlPath`/a/${text}/b`).toThrow(PathSegmentError);
@@ -9,7 +9,7 @@ test.each(["", ".", ".."])("%j is refused", (text) => {
 test("any other text is one segment to a parser of URLs, and comes out as it went in", () => {
   const unit = fc.constantFrom(".", "/", "\\", "%2e", "%2F", "?", "#", ";", " ", "\t", "é", "😀");
   fc.assert(
-    fc.property(fc.string({ unit }).filter(isSegment), (text) => {
+    fc.property(fc.string({ unit }).filter(isSafePathSegment), (text) => {
       const { pathname } = new URL(urlPath`/a/${text}/b`, "http://node");
 
       expect(pathname.split("/").map(decodeURIComponent)).toEqual(["", "a", text, "b"]);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { explainLibrary } from "../../../../cluster/engine/native-binding.ts";
+import { explainMissingLibrary } from "../../../../cluster/engine/native-binding.ts";
 
 function refusal(library: string): Error {
   const cause = new Error(`${library}: cannot open shared object file: No such file or directory`);
@@ -7,15 +7,17 @@ function refusal(library: string): Error {
 }
 
 test("a library that the machine lacks is named, with its package", () => {
-  expect(explainLibrary(refusal("libatomic.so.1"))?.message).toBe(
+  expect(explainMissingLibrary(refusal("libatomic.so.1"))?.message).toBe(
     "The storage engine needs libatomic.so.1, which is not installed. " +
       "On Debian and Ubuntu: apt-get install libatomic1",
   );
-  expect(explainLibrary(refusal("libuv.so.1"))?.message).toMatch(/libuv\.so\.1.*Install it$/);
+  expect(explainMissingLibrary(refusal("libuv.so.1"))?.message).toMatch(
+    /libuv\.so\.1.*Install it$/,
+  );
 });
 
 test("other errors stay as they are", () => {
-  expect(explainLibrary(new Error("Cannot load addon", { cause: new Error("GLIBC_2.99") }))).toBe(
-    undefined,
-  );
+  expect(
+    explainMissingLibrary(new Error("Cannot load addon", { cause: new Error("GLIBC_2.99") })),
+  ).toBe(undefined);
 });

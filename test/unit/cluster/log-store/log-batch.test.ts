@@ -4,7 +4,7 @@ import type { Entry } from "#raft";
 import { readBatch, readEntries } from "../../../../cluster/log-store/batch-reader.ts";
 import { LogBatch } from "../../../../cluster/log-store/log-batch.ts";
 import {
-  batchSeed,
+  batchChecksumSeed,
   decodeSegmentHeader,
   encodeSegmentHeader,
 } from "../../../../cluster/log-store/record-format.ts";
@@ -45,7 +45,7 @@ describe("a batch", () => {
     const bytes = Buffer.concat(parts);
     expect(bytes.length).toBe(Math.ceil(batch.length / 8) * 8);
     expect(readBatch(bytes, 0, SALT)?.records).toHaveLength(3);
-    const seed = batchSeed(SALT, 3);
+    const seed = batchChecksumSeed(SALT, 3);
     const [first, last] = batch.placements.map(({ offset }) =>
       readEntries({ bytes, offset, seed }),
     );
@@ -86,7 +86,7 @@ describe("a batch", () => {
     const [first, second] = batch.placements;
     if (first === undefined || second === undefined) throw new Error("Two runs");
     expect([first.firstIndex, first.lastIndex, second.firstIndex]).toEqual([41, 42, 43]);
-    const seed = batchSeed(SALT, 3);
+    const seed = batchChecksumSeed(SALT, 3);
     expect(readEntries({ bytes, offset: first.offset, seed })).toEqual([
       entry(41, 5, [1, 2, 3]),
       entry(42, 5, []),
@@ -102,7 +102,7 @@ describe("a batch", () => {
     batch.addEntries(LOG, changes);
     const offset = batch.placements[0]?.offset ?? 0;
     const bytes = sealed(batch);
-    expect(readEntries({ bytes, offset, seed: batchSeed(SALT, 3) })).toEqual(changes);
+    expect(readEntries({ bytes, offset, seed: batchChecksumSeed(SALT, 3) })).toEqual(changes);
   });
 
   test("with any bit flipped, cut short, or of another log, is not read", () => {

@@ -5,13 +5,13 @@ import type { Clock, Scheduler } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { NOOP_CONDITIONS } from "#base/conditions";
 import type { LogFields, Logger } from "#base/logger";
-import { ExistingClusterSigns } from "../../../../cluster/formation/cluster-signs.ts";
+import { ExistingClusterDetector } from "../../../../cluster/formation/cluster-signs.ts";
 import {
   ClusterSearch,
   type ClusterSearchOptions,
 } from "../../../../cluster/membership/cluster-search.ts";
 import {
-  FounderChoice,
+  FounderElection,
   type ProvisioningMode,
 } from "../../../../cluster/membership/founder-choice.ts";
 import type { NodeRegistration } from "../../../../cluster/membership/register-node.ts";
@@ -47,7 +47,7 @@ async function searchInVain(
     calls: { callAddress: () => Promise.reject(error) },
     seedAddresses: [SEED],
     registration: {} as NodeRegistration,
-    choice: new FounderChoice({ clock, silenceMs: 60_000, self: () => self }),
+    choice: new FounderElection({ clock, silenceMs: 60_000, self: () => self }),
     clock,
     scheduler,
     logger,
@@ -201,7 +201,10 @@ test.each([
 
 test("a node whose seed takes TLS only creates no cluster, even when it is asked to", async () => {
   const mute = new ClusterError("NODE_UNREACHABLE", "Ended", { details: { isMute: true } });
-  const signs = new ExistingClusterSigns({ nowMs: () => 0, monotonicMs: () => 0 }, NOOP_CONDITIONS);
+  const signs = new ExistingClusterDetector(
+    { nowMs: () => 0, monotonicMs: () => 0 },
+    NOOP_CONDITIONS,
+  );
 
   const { end, warnings } = await searchInVain(mute, 6_000, "on-request", { signs });
 

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 
 import {
   type FounderCandidate,
-  FounderChoice,
+  FounderElection,
   type ProvisioningMode,
   readIntroduction,
 } from "../../../../cluster/membership/founder-choice.ts";
@@ -21,8 +21,8 @@ function candidate(
   return { nodeName, directoryId: `of ${nodeName}`, address: `${nodeName}:5122`, provisioning };
 }
 
-function choiceOf(self: FounderCandidate): FounderChoice {
-  return new FounderChoice({ clock, silenceMs: 60_000, self: () => self });
+function choiceOf(self: FounderCandidate): FounderElection {
+  return new FounderElection({ clock, silenceMs: 60_000, self: () => self });
 }
 
 describe("the consent of a node", () => {

@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
 
-import { Incarnations } from "../../../../cluster/membership/incarnations.ts";
+import { DuplicateNodeDetector } from "../../../../cluster/membership/incarnations.ts";
 
 const greeting = { nodeId: 3, generation: 5, advertisedAddress: "http://a:5122" };
 
 test("a process may connect again, and so may the next start, wherever it is", () => {
-  const incarnations = new Incarnations();
+  const incarnations = new DuplicateNodeDetector();
 
   const answers = [
     greeting,
@@ -18,7 +18,7 @@ test("a process may connect again, and so may the next start, wherever it is", (
 });
 
 test("a second process with a copy of the data directory is sent away, and told why", () => {
-  const incarnations = new Incarnations();
+  const incarnations = new DuplicateNodeDetector();
   incarnations.refusalOf(greeting);
 
   const refusal = incarnations.refusalOf({ ...greeting, advertisedAddress: "http://b:5122" });

@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
 
-import { addressesBehind, isUnknownName } from "../../../../cluster/membership/shared-name.ts";
+import {
+  isUnknownHostName,
+  resolveNodeAddresses,
+} from "../../../../cluster/membership/shared-name.ts";
 
 const addresses: Readonly<Record<string, readonly string[]>> = {
   "stet-headless": ["10.0.0.1", "10.0.0.2", "10.0.0.3"],
@@ -22,7 +25,7 @@ test.each([
   ],
   ["stet-six:5122", ["http://[fd00::1]:5122", "http://[fd00::2]:5122"]],
 ])("a name that several nodes share stands for all of them: %s", async (address, expected) => {
-  expect(await addressesBehind(address, resolve)).toEqual(expected);
+  expect(await resolveNodeAddresses(address, resolve)).toEqual(expected);
 });
 
 test.each([
@@ -32,7 +35,7 @@ test.each([
   "http://[::1]:5122",
   "unborn:1",
 ])("the address of one node is left as it is: %s", async (address) => {
-  expect(await addressesBehind(address, resolve)).toEqual([address]);
+  expect(await resolveNodeAddresses(address, resolve)).toEqual([address]);
 });
 
 test("a name is unknown if the name service says so, not if it is out of reach", async () => {
@@ -41,9 +44,9 @@ test("a name is unknown if the name service says so, not if it is out of reach",
   };
 
   const answers = await Promise.all([
-    isUnknownName("http://stet-9:5122", failing("ENOTFOUND")),
-    isUnknownName("http://stet-9:5122", failing("EAI_AGAIN")),
-    isUnknownName("http://stet-0:5122", resolve),
+    isUnknownHostName("http://stet-9:5122", failing("ENOTFOUND")),
+    isUnknownHostName("http://stet-9:5122", failing("EAI_AGAIN")),
+    isUnknownHostName("http://stet-0:5122", resolve),
   ]);
 
   expect(answers).toEqual([true, false, false]);

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import type { Entry } from "#raft";
 import { GroupLog } from "../../../../cluster/log-store/group-log.ts";
 import type { GroupMembers } from "../../../../cluster/multiraft/group-members.ts";
-import { releaseEntries } from "../../../../cluster/multiraft/release-entries.ts";
+import { evictCachedEntries } from "../../../../cluster/multiraft/release-entries.ts";
 
 const MEBIBYTE = 1024 * 1024;
 
@@ -35,12 +35,12 @@ describe("applied entries", () => {
   test("stay in memory while a follower that answers lacks them", () => {
     const { log, reads } = logOf(4, 2 * MEBIBYTE);
 
-    releaseEntries(log, 3, { members: membersAt(4, 1), node: undefined });
+    evictCachedEntries(log, 3, { members: membersAt(4, 1), node: undefined });
     log.entries(2, 5, Number.POSITIVE_INFINITY);
     expect(reads).toEqual([]);
     log.entries(1, 2, Number.POSITIVE_INFINITY);
     expect(reads).toEqual([1]);
-    releaseEntries(log, 3, { members: membersAt(4, 4), node: undefined });
+    evictCachedEntries(log, 3, { members: membersAt(4, 4), node: undefined });
     log.entries(3, 5, Number.POSITIVE_INFINITY);
 
     expect(reads).toEqual([1, 3]);
@@ -49,10 +49,10 @@ describe("applied entries", () => {
   test("do not stay for a follower that lacks too much, nor where there is none", () => {
     const { log, reads } = logOf(4, 40 * MEBIBYTE);
 
-    releaseEntries(log, 3, { members: membersAt(0), node: undefined });
+    evictCachedEntries(log, 3, { members: membersAt(0), node: undefined });
     log.entries(1, 5, Number.POSITIVE_INFINITY);
     expect(reads).toEqual([1, 2, 3]);
-    releaseEntries(log, 4, { members: membersAt(), node: undefined });
+    evictCachedEntries(log, 4, { members: membersAt(), node: undefined });
 
     expect(log.cachedBytes).toBe(0);
   });

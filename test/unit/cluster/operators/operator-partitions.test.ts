@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 
 import { OperatorPartitions } from "../../../../cluster/operators/operator-partitions.ts";
-import type { OperatorOptions } from "../../../../cluster/operators/operator-services.ts";
+import type { OperatorServiceOptions } from "../../../../cluster/operators/operator-services.ts";
 import { planInitialTable } from "../../../../cluster/placement/initial-placement.ts";
 import type { NodeReport } from "../../../../cluster/placement/node-report.ts";
 import {
@@ -34,7 +34,7 @@ function leaderless() {
     storageState: "read-write",
   }));
   const cluster = { metadata, membership: { nodes: () => members }, calls: {} };
-  const partitions = new OperatorPartitions({ cluster } as unknown as OperatorOptions);
+  const partitions = new OperatorPartitions({ cluster } as unknown as OperatorServiceOptions);
   return { partitions, table: () => decodePartitionTable(contents, version) };
 }
 

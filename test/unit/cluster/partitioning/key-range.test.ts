@@ -1,11 +1,11 @@
 import { describe, expect, test } from "vitest";
 
 import {
-  equalKeyRange,
-  equalPartitionOf,
-  equalPartitionOfHalves,
   PARTITION_COUNT_MAX,
   PartitionTable,
+  uniformPartitionKeyRange,
+  uniformPartitionOfKey,
+  uniformPartitionOfKeyHalves,
 } from "#partitioning";
 
 const KEY_MAX = (1n << 64n) - 1n;
@@ -20,25 +20,32 @@ function equalTable(count: number): PartitionTable {
   const ids = Array.from({ length: count }, (_, partitionId) => partitionId);
   return new PartitionTable(
     1,
-    ids.map((partitionId) => ({ partitionId, keys: equalKeyRange(partitionId, count), replicas })),
+    ids.map((partitionId) => ({
+      partitionId,
+      keys: uniformPartitionKeyRange(partitionId, count),
+      replicas,
+    })),
   );
 }
 
 describe("equal ranges", () => {
   test("of 24 partitions have the bounds that stored data depends on", () => {
-    expect(equalKeyRange(0, 24)).toEqual({ start: 0n, end: 768614336404564650n });
-    expect(equalKeyRange(1, 24)).toEqual({
+    expect(uniformPartitionKeyRange(0, 24)).toEqual({ start: 0n, end: 768614336404564650n });
+    expect(uniformPartitionKeyRange(1, 24)).toEqual({
       start: 768614336404564651n,
       end: 1537228672809129301n,
     });
-    expect(equalKeyRange(23, 24)).toEqual({ start: 17678129737304986966n, end: KEY_MAX });
+    expect(uniformPartitionKeyRange(23, 24)).toEqual({
+      start: 17678129737304986966n,
+      end: KEY_MAX,
+    });
   });
 
   test.each(COUNTS)("of %i partitions are contiguous and cover every key", (count) => {
     const gaps: number[] = [];
     let next = 0n;
     for (let partitionId = 0; partitionId < count; partitionId++) {
-      const { start, end } = equalKeyRange(partitionId, count);
+      const { start, end } = uniformPartitionKeyRange(partitionId, count);
       if (start !== next) gaps.push(partitionId);
       next = end + 1n;
     }
@@ -50,12 +57,12 @@ describe("equal ranges", () => {
   test.each(COUNTS)("of %i partitions own exactly the keys that are looked up in them", (count) => {
     const misplaced: bigint[] = [];
     for (let partitionId = 0; partitionId < count; partitionId++) {
-      const { start, end } = equalKeyRange(partitionId, count);
+      const { start, end } = uniformPartitionKeyRange(partitionId, count);
       for (const key of [start, start + 1n, end - 1n, end]) {
         if (key < start || key > end) continue;
         const owners = [
-          equalPartitionOf(key, count),
-          equalPartitionOfHalves(...halves(key), count),
+          uniformPartitionOfKey(key, count),
+          uniformPartitionOfKeyHalves(...halves(key), count),
         ];
         if (owners.some((owner) => owner !== partitionId)) misplaced.push(key);
       }

@@ -1,6 +1,9 @@
 import { describe, expect, test } from "vitest";
 import type { ConfChangeOperation } from "#raft";
-import { type GroupView, nextGroupStep } from "../../../../cluster/placement/group-change.ts";
+import {
+  type LeaderGroupView,
+  nextMembershipStep,
+} from "../../../../cluster/placement/group-change.ts";
 
 /** A group of which every member has everything, led by the first voter. */
 class GroupModel {
@@ -16,7 +19,7 @@ class GroupModel {
     this.leader = voters[0] as number;
   }
 
-  view(): GroupView {
+  view(): LeaderGroupView {
     return {
       ownReplica: this.leader,
       voters: this.voters,
@@ -35,7 +38,7 @@ class GroupModel {
   /** Takes steps until there are none, or the group waits; tells which. */
   run(target: readonly number[], learners: readonly number[] = []): "none" | "wait" {
     for (;;) {
-      const step = nextGroupStep(target, this.view(), learners);
+      const step = nextMembershipStep(target, this.view(), learners);
       if (step.kind === "none" || step.kind === "wait") return step.kind;
       if (step.kind === "transfer") {
         expect(this.voters).toContain(step.replicaId);
@@ -122,7 +125,7 @@ describe("a group", () => {
 
   test("does nothing while a change or a hand-over is under way", () => {
     const { view } = { view: new GroupModel(1).view() };
-    expect(nextGroupStep([1, 2], { ...view, isJoint: true })).toEqual({ kind: "wait" });
-    expect(nextGroupStep([1, 2], { ...view, isTransferring: true })).toEqual({ kind: "wait" });
+    expect(nextMembershipStep([1, 2], { ...view, isJoint: true })).toEqual({ kind: "wait" });
+    expect(nextMembershipStep([1, 2], { ...view, isTransferring: true })).toEqual({ kind: "wait" });
   });
 });

@@ -9,8 +9,8 @@ import {
 import {
   findPlacement,
   routingTableOf,
-  withNodes,
   withPartition,
+  withReplicasOnNodes,
 } from "../../../../cluster/placement/placement-table.ts";
 import { placementNodes } from "./placement-model.ts";
 
@@ -19,7 +19,7 @@ const replication = { nodeCopies: 2, zoneCopies: 1 };
 test("a partition table comes back from its document with the document's version", () => {
   const nodes = placementNodes(3);
   let table = planInitialTable({ partitionCount: 24, nodes, replication });
-  const moved = withNodes(findPlacement(table, 5) as never, [1, 2, 9]);
+  const moved = withReplicasOnNodes(findPlacement(table, 5) as never, [1, 2, 9]);
   table = withPartition(table, { ...moved, pinnedNode: 9, isPlacementFrozen: true });
   const decoded = decodePartitionTable(encodePartitionTable(table), 9);
   expect(decoded).toEqual({ ...table, version: 9 });

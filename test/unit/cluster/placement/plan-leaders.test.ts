@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import {
   type LeaderNode,
   type LeaderTransfer,
-  type LedPartition,
+  type PartitionLeadership,
   planLeaderTransfers,
 } from "../../../../cluster/placement/plan-leaders.ts";
 
@@ -18,7 +18,7 @@ function nodesOf(count: number, change: Partial<LeaderNode> & { nodeId?: number 
 }
 
 /** Partitions led by the given nodes; all other nodes of three follow. */
-function ledBy(leaders: readonly number[], nodeIds = [1, 2, 3]): LedPartition[] {
+function ledBy(leaders: readonly number[], nodeIds = [1, 2, 3]): PartitionLeadership[] {
   return leaders.map((leaderNode, partitionId) => ({
     partitionId,
     leaderNode,
@@ -28,7 +28,7 @@ function ledBy(leaders: readonly number[], nodeIds = [1, 2, 3]): LedPartition[] 
   }));
 }
 
-function carryOut(partitions: LedPartition[], transfers: readonly LeaderTransfer[]) {
+function carryOut(partitions: PartitionLeadership[], transfers: readonly LeaderTransfer[]) {
   return partitions.map((partition) => {
     const transfer = transfers.find(({ partitionId }) => partitionId === partition.partitionId);
     if (transfer === undefined) return partition;
@@ -42,7 +42,7 @@ function carryOut(partitions: LedPartition[], transfers: readonly LeaderTransfer
   });
 }
 
-function counts(partitions: readonly LedPartition[], nodeCount: number): number[] {
+function counts(partitions: readonly PartitionLeadership[], nodeCount: number): number[] {
   return Array.from(
     { length: nodeCount },
     (_, i) => partitions.filter(({ leaderNode }) => leaderNode === i + 1).length,

@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import { planInitialTable } from "../../../../cluster/placement/initial-placement.ts";
 import type { PartitionPlacement } from "../../../../cluster/placement/placement-table.ts";
 import {
-  refusalOfReplication,
+  explainImpossibleReplication,
   replicationWarning,
   voterCountFor,
 } from "../../../../cluster/placement/replication.ts";
@@ -38,14 +38,16 @@ describe("the number of voters", () => {
   });
 
   test("is refused when nodes or zones do not suffice", () => {
-    expect(refusalOfReplication(TWO_COPIES, ["", ""])).toBeUndefined();
-    expect(refusalOfReplication({ nodeCopies: 9, zoneCopies: 1 }, ["", "", ""])).toContain(
+    expect(explainImpossibleReplication(TWO_COPIES, ["", ""])).toBeUndefined();
+    expect(explainImpossibleReplication({ nodeCopies: 9, zoneCopies: 1 }, ["", "", ""])).toContain(
       "9 replicas need as many nodes",
     );
     const zoned = { nodeCopies: 3, zoneCopies: 2 };
-    expect(refusalOfReplication(zoned, ["a", "a", "a"])).toContain("there are 1");
-    expect(refusalOfReplication(zoned, ["a", "b", "a"])).toBeUndefined();
-    expect(refusalOfReplication({ nodeCopies: 0, zoneCopies: 1 }, [""])).toContain("whole numbers");
+    expect(explainImpossibleReplication(zoned, ["a", "a", "a"])).toContain("there are 1");
+    expect(explainImpossibleReplication(zoned, ["a", "b", "a"])).toBeUndefined();
+    expect(explainImpossibleReplication({ nodeCopies: 0, zoneCopies: 1 }, [""])).toContain(
+      "whole numbers",
+    );
     expect(replicationWarning(TWO_COPIES, 2)).toContain("they tolerate 0");
     expect(replicationWarning(TWO_COPIES, 3)).toBeUndefined();
   });

@@ -6,7 +6,7 @@ import {
   encodeConfChange,
   encodedSize,
   LEAVE_JOINT,
-  takeWithin,
+  takeEntriesWithinBytes,
 } from "#raft";
 import { bytes, entry } from "./raft-group.ts";
 
@@ -31,10 +31,10 @@ describe("entry size", () => {
     const range = { from: 1, to: 3 };
     const one = encodedSize(entry(1, 2, "bbbb"));
 
-    expect(takeWithin(entries, range, 0)).toEqual([entries[1]]);
-    expect(takeWithin(entries, range, one * 2 - 1)).toEqual([entries[1]]);
-    expect(takeWithin(entries, range, one * 2)).toEqual([entries[1], entries[2]]);
-    expect(takeWithin(entries, { from: 1, to: 1 }, 0)).toEqual([]);
+    expect(takeEntriesWithinBytes(entries, range, 0)).toEqual([entries[1]]);
+    expect(takeEntriesWithinBytes(entries, range, one * 2 - 1)).toEqual([entries[1]]);
+    expect(takeEntriesWithinBytes(entries, range, one * 2)).toEqual([entries[1], entries[2]]);
+    expect(takeEntriesWithinBytes(entries, { from: 1, to: 1 }, 0)).toEqual([]);
   });
 });
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { chooseContacts } from "../../../../cluster/transport/contacts.ts";
+import { chooseMonitoredPeers } from "../../../../cluster/transport/contacts.ts";
 
 /**
  * Whom a node stays connected with, and whom it pings.
@@ -15,7 +15,7 @@ function contactsOf(nodeId: number, places: string, closeNodes?: readonly number
   const own = nodes.find((node) => node.nodeId === nodeId);
   if (own === undefined) throw new Error(`No node ${nodeId}`);
   const others = nodes.filter((node) => node !== own).reverse();
-  const { linked, watched } = chooseContacts(own, others, closeNodes && new Set(closeNodes));
+  const { linked, watched } = chooseMonitoredPeers(own, others, closeNodes && new Set(closeNodes));
   return [linked, watched].map((ids) => [...ids].sort().join(" "));
 }
 

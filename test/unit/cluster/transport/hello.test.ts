@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 
 import {
   createHello,
-  findMismatch,
+  findHelloMismatch,
   type LinkPurpose,
   type NodeIdentity,
 } from "../../../../cluster/transport/hello.ts";
@@ -44,12 +44,12 @@ describe("two nodes", () => {
       "CLUSTER_MISMATCH",
     ],
   ])("%s", (_name, own, greeting, purpose, code) => {
-    expect(findMismatch(own, createHello(greeting, 0), purpose)?.code).toBe(code);
+    expect(findHelloMismatch(own, createHello(greeting, 0), purpose)?.code).toBe(code);
   });
 
   test("refuse a greeting for another node", () => {
-    expect(findMismatch(member, createHello(other, 3), "raft")?.code).toBe("NODE_MISMATCH");
-    expect(findMismatch(member, createHello(other, 1), "raft")).toBeUndefined();
+    expect(findHelloMismatch(member, createHello(other, 3), "raft")?.code).toBe("NODE_MISMATCH");
+    expect(findHelloMismatch(member, createHello(other, 1), "raft")).toBeUndefined();
   });
 
   test.each([
@@ -59,6 +59,6 @@ describe("two nodes", () => {
   ])("of versions up to %i from %i", (protocolVersion, protocolVersionMin, code) => {
     const hello = { ...createHello(other, 1), protocolVersion, protocolVersionMin };
 
-    expect(findMismatch(member, hello, "raft")?.code).toBe(code);
+    expect(findHelloMismatch(member, hello, "raft")?.code).toBe(code);
   });
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { IdlePingNegotiation } from "../../../../cluster/transport/idle-ping-negotiation.ts";
-import { PING_NEEDS } from "../../../../cluster/transport/raft-codec.ts";
+import { REQUESTED_PING_RATES } from "../../../../cluster/transport/raft-codec.ts";
 
 const SETTINGS = { pingMs: 300, restPingMs: 10_000 };
 
@@ -13,7 +13,7 @@ function create(): { readonly rest: IdlePingNegotiation; readonly ends: string[]
 function createResting(nowMs: number): ReturnType<typeof create> {
   const created = create();
   created.rest.tell(nowMs);
-  created.rest.hear(PING_NEEDS.rest);
+  created.rest.hear(REQUESTED_PING_RATES.rest);
   return created;
 }
 
@@ -27,9 +27,9 @@ test("a node rests once both sides have said that they need nothing", () => {
 
   const own = rest.tell(5_000);
   const before = rest.isResting;
-  rest.hear(PING_NEEDS.rest);
+  rest.hear(REQUESTED_PING_RATES.rest);
 
-  expect([own, before, rest.isResting]).toEqual([PING_NEEDS.rest, false, true]);
+  expect([own, before, rest.isResting]).toEqual([REQUESTED_PING_RATES.rest, false, true]);
 });
 
 test("a build that does not say what it needs gets every ping", () => {
@@ -43,7 +43,7 @@ test("a build that does not say what it needs gets every ping", () => {
 
 test.each([
   ["this node needs pings", needPings],
-  ["the peer needs pings", (rest: IdlePingNegotiation) => rest.hear(PING_NEEDS.pings)],
+  ["the peer needs pings", (rest: IdlePingNegotiation) => rest.hear(REQUESTED_PING_RATES.pings)],
   ["the connection is a new one", (rest: IdlePingNegotiation) => rest.reset()],
 ])("a rest ends, once, when %s", (_name, end) => {
   const { rest, ends } = createResting(5_000);
@@ -59,7 +59,10 @@ test("a need lasts for ten pings", () => {
 
   rest.need(5_000);
 
-  expect([rest.tell(7_999), rest.tell(8_000)]).toEqual([PING_NEEDS.pings, PING_NEEDS.rest]);
+  expect([rest.tell(7_999), rest.tell(8_000)]).toEqual([
+    REQUESTED_PING_RATES.pings,
+    REQUESTED_PING_RATES.rest,
+  ]);
 });
 
 test("a node that has ended a rest does not rest again before it hears the peer", () => {
@@ -69,7 +72,7 @@ test("a node that has ended a rest does not rest again before it hears the peer"
   rest.tell(6_000);
   rest.tell(60_000);
   const unheard = rest.isResting;
-  rest.hear(PING_NEEDS.rest);
+  rest.hear(REQUESTED_PING_RATES.rest);
 
   expect([unheard, rest.isResting]).toEqual([false, true]);
 });

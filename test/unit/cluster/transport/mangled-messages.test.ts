@@ -9,7 +9,7 @@ import {
   decodeError,
   encodeError,
   readCallBatch,
-  writeAbandoned,
+  writeCallAbandoned,
   writeFailure,
   writeReply,
   writeRequest,
@@ -65,7 +65,7 @@ const callBatch = written((writer) => {
   writeRequest(writer, { id: 1, service: "partition.request", payload: data });
   writeReply(writer, 2, data);
   writeFailure(writer, 3, new Error("no"));
-  writeAbandoned(writer, 4);
+  writeCallAbandoned(writer, 4);
 });
 const hello = encodeHello(
   createHello(

@@ -12,7 +12,7 @@ import {
   decodeError,
   encodeError,
   readCallBatch,
-  writeAbandoned,
+  writeCallAbandoned,
   writeFailure,
   writeReply,
   writeRequest,
@@ -192,7 +192,7 @@ describe("the codec of calls", () => {
     writeRequest(writer, { id: 2 ** 40, service: "größe", payload: bytes(1, 2) });
     writeReply(writer, 7, bytes());
     writeFailure(writer, 8, error);
-    writeAbandoned(writer, 9);
+    writeCallAbandoned(writer, 9);
     const batch = writer.finish();
     const seen: unknown[] = [];
 

@@ -6,7 +6,7 @@ import { beforeEach, describe, expect, test } from "vitest";
 import { createMessage } from "#raft";
 import type { ServedStream } from "../../../../cluster/transport/grpc.ts";
 import {
-  DEFAULT_SETTINGS,
+  DEFAULT_TRANSPORT_SETTINGS,
   type LinkEnvironment,
 } from "../../../../cluster/transport/link-environment.ts";
 import {
@@ -19,7 +19,7 @@ import type { IncomingSnapshot } from "../../../../cluster/transport/snapshot-tr
 
 const quiet = () => undefined;
 const environment = {
-  settings: DEFAULT_SETTINGS,
+  settings: DEFAULT_TRANSPORT_SETTINGS,
   logger: { error: quiet, warn: quiet, info: quiet, debug: quiet },
   scheduler: { after: () => ({ cancel: quiet }) },
 } as unknown as LinkEnvironment;

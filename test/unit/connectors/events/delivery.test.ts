@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { revealedJson, Secret } from "#base/secret";
-import { DEFAULT_SETTINGS, rotateSecrets } from "#connectors/events/events-document";
-import { eventOf } from "#connectors/events/outgoing-event";
+import { jsonWithSecretsRevealed, Secret } from "#base/secret";
+import { DEFAULT_DELIVERY_SETTINGS, rotateSecrets } from "#connectors/events/events-document";
+import { toOutgoingEvent } from "#connectors/events/outgoing-event";
 import { nextDelayMs } from "#connectors/events/retry";
 import { END_NOTICE_HEADER } from "#core/model/index";
 
@@ -21,7 +21,7 @@ test.each([
 ])("the delay %s", (_name, more, progress, delayMs) => {
   const refusal = { code: 500, message: "", ...more };
 
-  expect(nextDelayMs(refusal, progress, DEFAULT_SETTINGS, NO_JITTER)).toBe(delayMs);
+  expect(nextDelayMs(refusal, progress, DEFAULT_DELIVERY_SETTINGS, NO_JITTER)).toBe(delayMs);
 });
 
 test.each([
@@ -31,7 +31,7 @@ test.each([
 ])("the result %j of a rule ends the event as %s", (result, end) => {
   const headers = [[END_NOTICE_HEADER, '{"rule":"r","endedAtMs":0}']] as const;
 
-  const { body } = eventOf(IDENTITY, { headers, payload: Buffer.from(result) });
+  const { body } = toOutgoingEvent(IDENTITY, { headers, payload: Buffer.from(result) });
 
   const start = '{"type":"invocation.completed","timestamp":"1970-01-01T00:00:00.000Z"';
   expect(Buffer.from(body).toString()).toBe(`${start},"data":{"rule":"r",${end}`);
@@ -46,7 +46,10 @@ test("a handler sets headers, except those of the node and malformed ones", () =
     x: "\n",
   };
 
-  const { headers } = eventOf(IDENTITY, { headers: Object.entries(given), payload: Buffer.of() });
+  const { headers } = toOutgoingEvent(IDENTITY, {
+    headers: Object.entries(given),
+    payload: Buffer.of(),
+  });
 
   expect(Object.fromEntries(headers)).toEqual({ "content-type": "text/plain", "x-tenant": "a" });
 });
@@ -56,6 +59,6 @@ test("a rotation drops expired secrets, and never prolongs one", () => {
   const secrets = [{ text: c }, { text: b, expiresAtMs: 150 }, { text: a, expiresAtMs: 100 }];
 
   expect(
-    JSON.parse(revealedJson(rotateSecrets(secrets, d, { nowMs: 100, overlapMs: 100 }))),
+    JSON.parse(jsonWithSecretsRevealed(rotateSecrets(secrets, d, { nowMs: 100, overlapMs: 100 }))),
   ).toEqual([{ text: "d" }, { text: "c", expiresAtMs: 200 }, { text: "b", expiresAtMs: 150 }]);
 });

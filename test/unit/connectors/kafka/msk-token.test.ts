@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { mskTokenSource } from "#connectors/kafka/client/msk-token";
-import type { AwsHost } from "#platform/aws/index";
+import type { CredentialDependencies } from "#platform/aws/index";
 
 const aws = {
   environment: {
@@ -10,7 +10,7 @@ const aws = {
   },
   clock: { nowMs: () => Date.parse("2026-03-01T09:00:00Z"), monotonicMs: () => 0 },
   readFile: () => undefined,
-} as unknown as AwsHost;
+} as unknown as CredentialDependencies;
 
 /** What aws-msk-iam-sasl-signer-js 1.0.3 gives for these keys, but for its own name. */
 const SIGNED =

@@ -1,14 +1,14 @@
 // URLs in the forms that psql takes, and that providers and frameworks print. No host is contacted.
 import { expect, test } from "vitest";
-import { readSettings } from "#connectors/postgres-outbox/outbox-settings";
+import { parseOutboxSettings } from "#connectors/postgres-outbox/outbox-settings";
 
 const BASE = "postgresql://ann:hunter2@pg.test/books";
 const STORED = "postgres://ann@pg.test:5432/books?table=stet_outbox";
 
 function read(source: string) {
-  const { source: stored, options, notes } = readSettings({ source, options: {} });
+  const { source: stored, options, notes } = parseOutboxSettings({ source, options: {} });
   // What is stored is read again at each start.
-  expect(readSettings({ source: stored, options })).toMatchObject({
+  expect(parseOutboxSettings({ source: stored, options })).toMatchObject({
     ...{ source: stored, options, notes: [] },
   });
   return { stored, options, notes };

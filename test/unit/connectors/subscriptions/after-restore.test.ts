@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import { noteOnRestore } from "#connectors/subscriptions/after-restore";
 import { LowWatermarkReporter } from "#connectors/subscriptions/low-watermarks";
-import { ProducerLink } from "#connectors/subscriptions/producer-link";
+import { PartitionBatchSender } from "#connectors/subscriptions/producer-link";
 import {
   type StoredSubscription,
   SubscriptionRegistry,
@@ -76,7 +76,8 @@ async function twoPartitions() {
     format: () => 5,
     request,
   };
-  const linkOf = (change: object = {}) => new ProducerLink({ ...topic, ...change }, partitions);
+  const linkOf = (change: object = {}) =>
+    new PartitionBatchSender({ ...topic, ...change }, partitions);
   return { both, linkOf };
 }
 

@@ -2,9 +2,12 @@
 import { expect, test } from "vitest";
 import { backgroundScheduler } from "#async/timers";
 import { encodeJson } from "#base/json-bytes";
-import { deploymentOf } from "#connectors/events/built-in-deployment";
-import { DEFAULT_SETTINGS } from "#connectors/events/events-document";
-import { RecordFeeder, type RecordFeederOptions } from "#connectors/subscriptions/feeder";
+import { deploymentForDestination } from "#connectors/events/built-in-deployment";
+import { DEFAULT_DELIVERY_SETTINGS } from "#connectors/events/events-document";
+import {
+  SourceRecordIngester,
+  type SourceRecordIngesterOptions,
+} from "#connectors/subscriptions/feeder";
 import type { PartitionAccess } from "#connectors/subscriptions/producer-link";
 import type { StoredSubscription } from "#connectors/subscriptions/subscription-registry";
 import { ServerError } from "#core/errors/index";
@@ -20,12 +23,12 @@ import type {
 } from "#runtime/partition/index";
 import { EMPTY_SCHEMA_DOCUMENT } from "#runtime/schema/schema-document";
 import { SchemaSnapshot } from "#runtime/schema/schema-snapshot";
-import { GATE_INSPECTORS } from "#runtime/submit/record-gate";
+import { RECORD_GATE_INSPECTORS } from "#runtime/submit/record-gate";
 import { NO_LEADERS } from "../../api/ingress/support.ts";
 
 const RECORDS = 600;
 const receiver = { type: "kafka", cluster: "main", topic: "out" } as const;
-const sink = deploymentOf({ ...DEFAULT_SETTINGS, name: "out", receiver });
+const sink = deploymentForDestination({ ...DEFAULT_DELIVERY_SETTINGS, name: "out", receiver });
 const schema = new SchemaSnapshot(EMPTY_SCHEMA_DOCUMENT, 1, STANDARD_SCHEMA_DEFAULTS, {
   builtIn: [sink],
 });
@@ -44,12 +47,12 @@ const records = offsets.map((offset) => ({
 
 function feederOf(
   request: PartitionAccess["request"],
-  more: Partial<RecordFeederOptions>,
+  more: Partial<SourceRecordIngesterOptions>,
   view = schema,
 ) {
   let count = 0;
   const sink = view === schema ? subscription.sink : "service://Cart/add";
-  return new RecordFeeder(
+  return new SourceRecordIngester(
     { ...subscription, sink },
     {
       wayIn: "kafka",
@@ -113,7 +116,7 @@ test("a record that has become a call is no poison when its singleton is busy wi
   };
   const inspected = { readStored: partition.store.readStored.bind(partition.store) };
   const inspect = async ({ name, request }: InspectionRequest) =>
-    encodeJson(await GATE_INSPECTORS[name]?.(inspected as InspectedPartition, request));
+    encodeJson(await RECORD_GATE_INSPECTORS[name]?.(inspected as InspectedPartition, request));
   const feeder = feederOf(request, { leaders: { ...NO_LEADERS, inspect } }, view);
   const [first, second] = [records.slice(0, 1), records.slice(0, 2)];
 

@@ -8,8 +8,8 @@ import {
 } from "#core/model/index";
 import { adaptEventsToFormat } from "#runtime/partition/leadership/event-format";
 import {
-  type BuildContext,
   buildCommand,
+  type CommandBuildContext,
   type LoggedRequest,
 } from "#runtime/partition/rpc/build-command";
 
@@ -42,7 +42,7 @@ test.for([
   async ([format, ofCall, ofRequest]) => {
     const event = { kind: "command", command: { kind: "call", call: { traceParent: PARENT } } };
     const request = { kind: "append-invocation", request: { traceParent: `${PARENT}\na=1` } };
-    const context = { format, isReplicated: () => false } as BuildContext;
+    const context = { format, isReplicated: () => false } as CommandBuildContext;
 
     const [noted] = adaptEventsToFormat([event as AttemptEvent], format) as readonly unknown[];
     const built = await buildCommand(request as LoggedRequest, context);

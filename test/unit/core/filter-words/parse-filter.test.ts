@@ -1,5 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { type FilterTerm, parseFilter, printWord, UNFINISHED } from "#core/filter-words/index";
+import {
+  type FilterTerm,
+  parseFilter,
+  printWord,
+  UNFINISHED_STATES,
+} from "#core/filter-words/index";
 
 function termsOf(text: string): readonly FilterTerm[] {
   const parsed = parseFilter(text);
@@ -31,7 +36,7 @@ describe("filter words", () => {
   test.each([
     ["failing,paused", { field: "state", values: ["failing", "paused"] }],
     ["status:suspended", { field: "state", values: ["waiting"] }],
-    ["unfinished", { field: "state", values: UNFINISHED }],
+    ["unfinished", { field: "state", values: UNFINISHED_STATES }],
     ['"failing"', { field: "text", values: [text("failing")] }],
     ["constructor", { field: "text", values: [text("constructor")] }],
     ["refused,", { field: "text", values: [text("refused")] }],

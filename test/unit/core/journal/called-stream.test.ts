@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { streamInScope } from "#core/journal/called-stream";
+import { qualifyStreamName } from "#core/journal/called-stream";
 
 test.each([
   ["chat/7", undefined, "chat/7"],
@@ -8,5 +8,5 @@ test.each([
   ["@beta/ada", "confined", "@acme/@beta/ada"],
   ["@acme/ada", "confined", "@acme/ada"],
 ])("%s of a handler of acme with the rule %s is %s", (name, rule, expected) => {
-  expect(streamInScope(name, "acme", rule)).toBe(expected);
+  expect(qualifyStreamName(name, "acme", rule)).toBe(expected);
 });

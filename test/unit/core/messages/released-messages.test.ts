@@ -14,7 +14,7 @@ import {
   string,
   uint,
 } from "#base/wire-codec";
-import { loadMessages, messageOf } from "#core/messages/message";
+import { loadMessages, protoCodecOf } from "#core/messages/message";
 
 beforeAll(loadMessages);
 
@@ -177,7 +177,7 @@ const MESSAGES: readonly (readonly [string, unknown, fc.Arbitrary<object>])[] = 
 
 test.each(MESSAGES)("%s means the same to the first release", (name, codec, messages) => {
   const released = codec as Codec<object>;
-  const today = messageOf<object>(name);
+  const today = protoCodecOf<object>(name);
 
   const check = fc.property(messages, (value) => {
     const written = encodeUnprefixed(released, { refused: [], ...value });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { allows, NEWEST_FORMAT } from "#core/records/formats";
+import { formatAllows, NEWEST_FORMAT } from "#core/records/formats";
 import { FORMAT_VERSION } from "../../../../cluster/membership/data-directory.ts";
 
 test("finish-upgrade of this build allows everything that it writes", () => {
@@ -7,7 +7,7 @@ test("finish-upgrade of this build allows everything that it writes", () => {
 });
 
 test("a cluster with nodes of the first release stores what they read", () => {
-  expect(allows(3, "schedules")).toBe(true);
-  expect(allows(3, "submissions")).toBe(false);
-  expect(allows(2, "schedules")).toBe(false);
+  expect(formatAllows(3, "schedules")).toBe(true);
+  expect(formatAllows(3, "submissions")).toBe(false);
+  expect(formatAllows(2, "schedules")).toBe(false);
 });

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { ScheduleTiming } from "#core/model/index";
-import { dueAfter, dueUpTo, findCronProblem } from "#core/schedules/index";
+import { findCronProblem, firstDueTimeAfter, lastDueTimeUpTo } from "#core/schedules/index";
 import clockChanges from "./clock-changes.json" with { type: "json" };
 
 const MINUTE_MS = 60_000;
@@ -22,7 +22,7 @@ describe("over a change of clocks, due times are those of another library", () =
     });
     let timeMs = Date.parse(from);
     for (const _ of expected) {
-      const nextMs = dueAfter(timing, timeMs) ?? Number.NaN;
+      const nextMs = firstDueTimeAfter(timing, timeMs) ?? Number.NaN;
       found.push((nextMs - timeMs) / MINUTE_MS);
       timeMs = nextMs;
     }
@@ -44,11 +44,11 @@ test.each(TIMINGS)("the last due time up to the next one is the next one: $kind"
   const time = fc.integer({ min: SOME_MS - 10_000_000, max: SOME_MS + 2_000_000_000 });
   fc.assert(
     fc.property(time, (timeMs) => {
-      const nextMs = dueAfter(timing, timeMs);
+      const nextMs = firstDueTimeAfter(timing, timeMs);
       if (nextMs === undefined) return;
       expect(nextMs).toBeGreaterThan(timeMs);
-      expect(dueUpTo(timing, nextMs)).toBe(nextMs);
-      expect(dueUpTo(timing, nextMs - 1) ?? 0).toBeLessThanOrEqual(timeMs);
+      expect(lastDueTimeUpTo(timing, nextMs)).toBe(nextMs);
+      expect(lastDueTimeUpTo(timing, nextMs - 1) ?? 0).toBeLessThanOrEqual(timeMs);
     }),
     { numRuns: 200 },
   );
@@ -56,7 +56,9 @@ test.each(TIMINGS)("the last due time up to the next one is the next one: $kind"
 
 test("an expression with a year at the end, stored by an earlier build, means what it says", () => {
   const dueOf = (expression: string) =>
-    new Date(dueAfter({ kind: "cron", expression, zone: "UTC" }, SOME_MS) ?? 0).toISOString();
+    new Date(
+      firstDueTimeAfter({ kind: "cron", expression, zone: "UTC" }, SOME_MS) ?? 0,
+    ).toISOString();
   expect(dueOf("0 10 * * ? *")).toBe("2027-03-20T10:00:00.000Z");
   expect(dueOf("0 12 1 * ? *")).toBe("2027-04-01T12:00:00.000Z");
   expect(dueOf("0 12 ? * 2 2028")).toBe("2028-01-03T12:00:00.000Z");
@@ -80,5 +82,5 @@ test.each([
 
 test("a date that no calendar has is never due", () => {
   const timing = { kind: "cron", expression: "0 0 30 2 *", zone: "UTC" } as const;
-  expect(dueAfter(timing, SOME_MS)).toBeUndefined();
+  expect(firstDueTimeAfter(timing, SOME_MS)).toBeUndefined();
 });

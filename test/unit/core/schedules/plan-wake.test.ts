@@ -16,7 +16,13 @@ const LATE_MS = START_MS + 2.5 * MINUTE_MS;
 function statusOf(change: Partial<ScheduleDefinition>): ScheduleStatus {
   const definition = schedule("report", change);
   const next = nextDueOf(definition, START_MS);
-  return { definition, next, backfill: undefined, running: [], waiting: [] } as unknown as ScheduleStatus;
+  return {
+    definition,
+    next,
+    backfill: undefined,
+    running: [],
+    waiting: [],
+  } as unknown as ScheduleStatus;
 }
 
 /** What happens when nobody could act for some minutes: minutes of due times from the start on. */

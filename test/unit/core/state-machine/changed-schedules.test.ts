@@ -1,7 +1,7 @@
 // No change of a schedule loses a call, or adds one.
 import { describe, expect, test } from "vitest";
 import {
-  SCHEDULE_RESULT,
+  SCHEDULE_RESULT_TYPE,
   type ScheduleDefinition,
   type ScheduleStatus,
   wakeTimeOf,
@@ -75,7 +75,7 @@ class Scene {
       kind: "complete",
       targetId: ID,
       completionId: number,
-      notificationType: SCHEDULE_RESULT,
+      notificationType: SCHEDULE_RESULT_TYPE,
       result: isFailed ? ({ kind: "failure", failure } as const) : ({ kind: "void" } as const),
       incarnation: (await this.read()).incarnation,
     } as const;

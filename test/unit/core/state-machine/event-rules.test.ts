@@ -1,7 +1,12 @@
 // Rules that send an event in the record that ends an invocation.
 
 import { expect, test } from "vitest";
-import { END_NOTICE_HEADER, type EndNotice, eventTargetOf, failureOf } from "#core/model/index";
+import {
+  END_NOTICE_HEADER,
+  eventTargetOf,
+  failureOf,
+  type InvocationEndNotice,
+} from "#core/model/index";
 import type { EventRule } from "#core/state-machine/index";
 import { effectsOf, TestPartition } from "#fixtures/partition";
 import {
@@ -15,7 +20,7 @@ import {
   target,
 } from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
-import { causeOf } from "#runtime/invoker/attempt/failure-cause";
+import { attemptFailureOf } from "#runtime/invoker/attempt/failure-cause";
 
 const [ONE, TWO] = [local("one"), local("two")];
 const FAIL = { kind: "fail", failure: failureOf(409, "killed") } as const;
@@ -32,7 +37,7 @@ function sent({ records }: TestPartition) {
   return messages.flatMap(({ message }) => {
     if (message.kind !== "invoke") return [];
     const { id, target, headers, payload } = message.request;
-    const notice: EndNotice = JSON.parse(new Map(headers).get(END_NOTICE_HEADER) ?? "");
+    const notice: InvocationEndNotice = JSON.parse(new Map(headers).get(END_NOTICE_HEADER) ?? "");
     return [{ id, target, notice, headerCount: headers.length, payloadBytes: payload.length }];
   });
 }
@@ -78,7 +83,7 @@ test("each pause has an event, under the rules that name pauses", async () => {
   await partition.apply({ kind: "pause-invocation", ...ids });
   await partition.apply({ kind: "pause-invocation", ...ids });
   await partition.apply({ kind: "resume-invocation", ...ids, pinChange: { kind: "keep" } });
-  await partition.attempt(ONE, { kind: "pause", cause: causeOf(undefined, "no stock") });
+  await partition.attempt(ONE, { kind: "pause", cause: attemptFailureOf(undefined, "no stock") });
 
   const events = sent(partition);
   expect(

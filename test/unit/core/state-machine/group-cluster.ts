@@ -1,5 +1,5 @@
 /** Partitions whose messages, timers and handlers a test moves itself. */
-import type { FlowTexts } from "#core/model/flow/flow-metadata";
+import type { FlowMetadataTexts } from "#core/model/flow/flow-metadata";
 import {
   type AttemptEvent,
   decodeInputPayload,
@@ -16,7 +16,7 @@ import { WAIT_RULE } from "#fixtures/limit-partitions";
 import { START_MS, type TestPartition } from "#fixtures/partition";
 import { bytes, END, output, requestId } from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
-import { GROUPS } from "#runtime/partition-store/rows/group-rows";
+import { CALL_GROUP_LAYOUT } from "#runtime/partition-store/rows/group-rows";
 import { all, PlainCluster } from "../../backup/resize/plain-cluster.ts";
 
 const decoder = new TextDecoder();
@@ -66,7 +66,7 @@ export class GroupCluster {
   /** Makes a call, and lets it arrive in its group. */
   async call(
     name: string,
-    texts: FlowTexts,
+    texts: FlowMetadataTexts,
     input = `"${name}"`,
     change: Partial<InvocationRequest> = {},
   ): Promise<void> {
@@ -168,7 +168,7 @@ export class GroupCluster {
     for (const partition of this.plain.partitions) {
       await assertPartitionInvariants(partition);
       const tables = await partition.tables();
-      left.push(...(await all(tables.scan(GROUPS))), ...(await all(tables.sinkPages())));
+      left.push(...(await all(tables.scan(CALL_GROUP_LAYOUT))), ...(await all(tables.sinkPages())));
       left.push(...(await tables.timers(undefined, 9)));
     }
     return left;

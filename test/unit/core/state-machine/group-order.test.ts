@@ -1,7 +1,7 @@
 // The order of the calls of one object key, of which some wait in groups.
 
 import { expect, test } from "vitest";
-import type { FlowTexts } from "#core/model/flow/flow-metadata";
+import type { FlowMetadataTexts } from "#core/model/flow/flow-metadata";
 import type { InvocationRequest } from "#core/model/index";
 import { KEY_GROUPS_MAX } from "#core/state-machine/groups/grouped-calls";
 import { groupedCall } from "#fixtures/grouped-calls";
@@ -19,7 +19,7 @@ const HANDLERS = {
   watch: { singleton: "replace" },
   crawl: { singleton: "join" },
   plain: {},
-} satisfies Readonly<Record<string, FlowTexts>>;
+} satisfies Readonly<Record<string, FlowMetadataTexts>>;
 
 /** A word is a handler and an item, perhaps with the handler that sends it: `add:1@cron`. */
 function requestOf(word: string, index: number): InvocationRequest {
@@ -161,7 +161,7 @@ test.each([
   [{ singleton: "join" }, objectTarget()],
 ])("with %j, each page runs that a run sends just before its end", async (texts, to) => {
   const cluster = await GroupCluster.start(1);
-  const send = (name: string, how: FlowTexts, handler = to.handler) => {
+  const send = (name: string, how: FlowMetadataTexts, handler = to.handler) => {
     const request = groupedCall(idOf(name), how, name, { target: { ...to, handler } });
     const call = { ...request, calleeId: request.id };
     const numbers = { invocationIdCompletionId: Number(name), invokeTimeMs: 0 };

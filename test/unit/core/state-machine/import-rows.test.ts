@@ -1,8 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
-import { digestOf, nameOf, readRow } from "#backup/import/row-digest";
+import { importRowDigest, importRowKeyOf, readImportedRow } from "#backup/import/row-digest";
 import type { ImportRowKey } from "#core/api-types/import";
 import { encodeSignal, type InvocationId, NOTIFICATION_TYPES } from "#core/model/index";
-import type { CopiedRow } from "#core/state-machine/imported-rows";
+import type { ComparableImportedRow } from "#core/state-machine/imported-rows";
 import {
   COMPLETED,
   EVERY_ROW,
@@ -25,7 +25,9 @@ import {
   workflowTarget,
 } from "#fixtures/partition-commands";
 
-const COPIED = EVERY_ROW.filter((row): row is CopiedRow => "instance" in row || "entries" in row);
+const COPIED = EVERY_ROW.filter(
+  (row): row is ComparableImportedRow => "instance" in row || "entries" in row,
+);
 const [id, other, third] = [local("one"), local("other"), local("third")];
 const keyed = { target: objectTarget() };
 
@@ -35,10 +37,10 @@ beforeEach(async () => {
   partition = await TestPartition.open(CRAMPED);
 });
 
-async function isStored(row: CopiedRow): Promise<boolean> {
-  const name = nameOf(row) as ImportRowKey<InvocationId>;
-  const found = await partition.read((state) => readRow(state, name));
-  return found !== undefined && digestOf(found) === digestOf(row);
+async function isStored(row: ComparableImportedRow): Promise<boolean> {
+  const name = importRowKeyOf(row) as ImportRowKey<InvocationId>;
+  const found = await partition.read((state) => readImportedRow(state, name));
+  return found !== undefined && importRowDigest(found) === importRowDigest(row);
 }
 
 test("every row is read back from the disk as it came, also after a repeat", async () => {
@@ -55,7 +57,7 @@ test("every row is read back from the disk as it came, also after a repeat", asy
   expect(await partition.read((state) => state.objects.inbox("/Object/moved").size)).toBe(1);
 });
 
-test.each<[string, CopiedRow]>([
+test.each<[string, ComparableImportedRow]>([
   ["seed", imported(id, SUSPENDED, { randomSeed: { high: 1, low: 2 } })],
   ["stage", imported(id, { kind: "paused" })],
   ["deployment", { ...imported(id, SUSPENDED), pin: undefined }],

@@ -38,7 +38,7 @@ import {
   workflowTarget,
 } from "#fixtures/partition-commands";
 import { ingest } from "#fixtures/partition-producers";
-import { loadNamedRows } from "#runtime/partition/named-rows";
+import { preloadReferencedRows } from "#runtime/partition/named-rows";
 import { INITIAL_METADATA } from "#runtime/partition-store/metadata/partition-metadata";
 
 const DAY_MS = KEPT.completionMs;
@@ -350,7 +350,7 @@ test("an event that comes again from a partition that was set back joins the fir
   const restored = await partition.crash();
   const again = { kind: "deliver", producer: 8, items: [{ sequence: 9, message }] } as const;
 
-  await loadNamedRows([{ record: { timeMs: 0, command: again } }], restored.store);
+  await preloadReferencedRows([{ record: { timeMs: 0, command: again } }], restored.store);
   await restored.apply(again);
 
   expect(await restored.status(ONE)).toBe("completed");

@@ -1,7 +1,7 @@
 // Queues that an operator has paused: nothing in them starts until they are resumed.
 import { expect, test } from "vitest";
 import { type InvocationId, type InvocationTarget, queueIdOf } from "#core/model/index";
-import { type PartitionRule, pauseOf } from "#core/state-machine/index";
+import { type PartitionRule, pauseRuleOfQueue } from "#core/state-machine/index";
 import { TestPartition } from "#fixtures/partition";
 import {
   anyOf,
@@ -24,7 +24,7 @@ async function pause(
   others: readonly PartitionRule[] = [],
 ): Promise<void> {
   const queues = targets.map((each) => queueIdOf({ id: ONE, target: each, limitKey: undefined }));
-  const pauses = queues.map(pauseOf).filter((rule) => rule !== undefined);
+  const pauses = queues.map(pauseRuleOfQueue).filter((rule) => rule !== undefined);
   await partition.apply({ kind: "update-rules", rules: [...others, ...pauses] });
   await assertPartitionInvariants(partition);
 }

@@ -1,6 +1,6 @@
 // The records of one source reach the home of their group in any order, and join it in theirs.
 import { expect, test } from "vitest";
-import type { FlowTexts } from "#core/model/flow/flow-metadata";
+import type { FlowMetadataTexts } from "#core/model/flow/flow-metadata";
 import { changeGroup } from "#core/state-machine/index";
 import { groupedCall } from "#fixtures/grouped-calls";
 import type { TestPartition } from "#fixtures/partition";
@@ -11,14 +11,18 @@ const BATCH = { batch: "max=4, max-wait=1s" };
 const MINUTE_MS = 60_000;
 
 /** Record n follows record n - 1, and its input is the list `[n]`. */
-function recordOf(offset: number, texts: FlowTexts = BATCH, source = "s") {
+function recordOf(offset: number, texts: FlowMetadataTexts = BATCH, source = "s") {
   const flow = { cost: [], refusable: "on-arrival" } as const;
   const call = groupedCall(idOf(`${source}${offset}`), texts, `[${offset}]`, { flow });
   const previous = offset > 1 ? offset - 1 : undefined;
   return changeGroup(call, { position: { source, offset, sentMs: 1, chainMs: 1, previous } });
 }
 
-async function submit(cluster: GroupCluster, offsets: readonly number[], texts?: FlowTexts) {
+async function submit(
+  cluster: GroupCluster,
+  offsets: readonly number[],
+  texts?: FlowMetadataTexts,
+) {
   for (const offset of offsets) await cluster.submit(recordOf(offset, texts));
   await cluster.settle();
 }
@@ -78,7 +82,12 @@ test("a record that never comes holds back its source for a minute, and no other
 });
 
 /** The record as a sender hands it over that has connected again, and began with `first`. */
-function inNewChain(offset: number, first: number, texts: FlowTexts, name = `again${offset}`) {
+function inNewChain(
+  offset: number,
+  first: number,
+  texts: FlowMetadataTexts,
+  name = `again${offset}`,
+) {
   const previous = offset > first ? offset - 1 : undefined;
   const position = { source: "s", offset, sentMs: 2, chainMs: 2, previous };
   return changeGroup({ ...recordOf(offset, texts), id: idOf(name) }, { position });

@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import {
-  DUE_HEADER,
-  SCHEDULE_RESULT,
+  DUE_TIME_HEADER,
+  SCHEDULE_RESULT_TYPE,
   type ScheduleStatus,
   scheduleIdOf,
   wakeTimeOf,
@@ -11,8 +11,8 @@ import {
 import type { Command } from "#core/state-machine/index";
 import { effectsOf, TestPartition } from "#fixtures/partition";
 import { requestId, schedule } from "#fixtures/partition-commands";
-import { planScheduleTurn } from "#runtime/partition/leadership/schedule-runner";
-import type { BuildContext, BuiltCommand } from "#runtime/partition/rpc/build-command";
+import { planScheduleWakeUp } from "#runtime/partition/leadership/schedule-runner";
+import type { BuiltCommand, CommandBuildContext } from "#runtime/partition/rpc/build-command";
 import {
   buildPutSchedule,
   buildScheduleChange,
@@ -55,7 +55,7 @@ class Scene {
         deployment: () => undefined,
       },
       format: 99,
-    } as unknown as BuildContext;
+    } as unknown as CommandBuildContext;
     if (action === "wake") return this.#wake(context);
     if (action === "finish") return this.#finish();
     if (action === "put") {
@@ -69,12 +69,12 @@ class Scene {
   }
 
   /** What the leader does when a timer has fired. */
-  async #wake(context: BuildContext): Promise<void> {
+  async #wake(context: CommandBuildContext): Promise<void> {
     for (;;) {
       const status = await this.read();
       const [wakeMs, nowMs] = [wakeTimeOf(status) ?? Infinity, this.#partition.nowMs];
       if (wakeMs > nowMs) return;
-      const turns = [{ scheduleId, wakeMs, ...planScheduleTurn(status, nowMs, context) }];
+      const turns = [{ scheduleId, wakeMs, ...planScheduleWakeUp(status, nowMs, context) }];
       await this.#apply({ kind: "fire-schedules", turns });
     }
   }
@@ -87,7 +87,7 @@ class Scene {
       kind: "complete",
       targetId: scheduleId,
       completionId: run.number,
-      notificationType: SCHEDULE_RESULT,
+      notificationType: SCHEDULE_RESULT_TYPE,
       result: { kind: "void" },
       incarnation,
     } as const;
@@ -103,7 +103,7 @@ class Scene {
   async #apply(command: Command): Promise<void> {
     for (const { message } of effectsOf(await this.#partition.apply(command), "enqueue-outbox")) {
       if (message.kind !== "invoke") continue;
-      const [, due = ""] = message.request.headers.find(([name]) => name === DUE_HEADER) ?? [];
+      const [, due = ""] = message.request.headers.find(([name]) => name === DUE_TIME_HEADER) ?? [];
       this.called.push(Date.parse(due));
     }
   }

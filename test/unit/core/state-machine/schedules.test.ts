@@ -3,7 +3,7 @@ import { describe, expect, test } from "vitest";
 import {
   type InvocationId,
   type ResolvedCallee,
-  SCHEDULE_RESULT,
+  SCHEDULE_RESULT_TYPE,
   type ScheduleDefinition,
   type ScheduleStatus,
   wakeTimeOf,
@@ -83,7 +83,7 @@ async function finish(partition: TestPartition, number: number, isFailed = false
     kind: "complete",
     targetId: ID,
     completionId: number,
-    notificationType: SCHEDULE_RESULT,
+    notificationType: SCHEDULE_RESULT_TYPE,
     result,
     incarnation,
   } as const;
@@ -365,7 +365,7 @@ describe("a schedule", () => {
       kind: "complete",
       targetId: ID,
       completionId: 1,
-      notificationType: SCHEDULE_RESULT,
+      notificationType: SCHEDULE_RESULT_TYPE,
       result: { kind: "void" },
       incarnation,
     } as const;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import process from "node:process";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
-import { MachineLink, WorkerProcess } from "#node/supervisor/worker-process";
+import { ParentProcessLink, WorkerProcess } from "#node/supervisor/worker-process";
 
 const MODULE = join(import.meta.dirname, "../../../../src/node/supervisor/worker-process.ts");
 
@@ -66,14 +66,14 @@ test("a node that tells a dead process something does not call that a defect", (
     onSent(error);
   };
   Object.assign(process, { send: broken });
-  const link = new MachineLink();
+  const link = new ParentProcessLink();
   expect(() => link.open(async () => undefined)).not.toThrow();
 });
 
 test("a node opens no debugger when all processes of its service get a signal", async () => {
   const program = `
-    const { MachineLink } = await import(${JSON.stringify(MODULE)});
-    new MachineLink().stopped.then(() => process.exit());
+    const { ParentProcessLink } = await import(${JSON.stringify(MODULE)});
+    new ParentProcessLink().stopped.then(() => process.exit());
     process.send("listening");
   `;
   const node = spawn(process.execPath, ["--input-type=module", "--eval", program], {

@@ -1,7 +1,7 @@
 // Which source counts, and how the files of the AWS tools are read; nothing here sends a request.
 import { expect, test } from "vitest";
 import { endpointOf, findCredentials, findRegion } from "#platform/aws/index";
-import { containerUrl, instanceUrl } from "#platform/aws/machine-roles";
+import { containerCredentialsUrl, instanceMetadataUrl } from "#platform/aws/machine-roles";
 import { FakeClock, SILENT_LOGGER } from "../../../integration/admin/admin-harness.ts";
 
 const CONFIG = `
@@ -103,13 +103,14 @@ test.each([
 ])(
   "with %j, and leave to ask it %s, the instance is at %s",
   (environment, mayAskInstance, host) => {
-    expect(instanceUrl({ environment, mayAskInstance })?.host).toBe(host);
+    expect(instanceMetadataUrl({ environment, mayAskInstance })?.host).toBe(host);
   },
 );
 
 test("the token of a container goes to its agent, and to other hosts only with TLS", () => {
   const at = (kind: string, value: string) =>
-    containerUrl({ environment: { [`AWS_CONTAINER_CREDENTIALS_${kind}_URI`]: value } })?.href;
+    containerCredentialsUrl({ environment: { [`AWS_CONTAINER_CREDENTIALS_${kind}_URI`]: value } })
+      ?.href;
 
   expect(at("RELATIVE", "/v2/x")).toBe("http://169.254.170.2/v2/x");
   expect(at("FULL", "http://169.254.170.23/v1")).toBe("http://169.254.170.23/v1");

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { revealedJson } from "#base/secret";
+import { jsonWithSecretsRevealed } from "#base/secret";
 import { dumpConfiguration, loadConfiguration } from "#platform/config/index";
 
 const FILE = `
@@ -23,7 +23,7 @@ test("a secret comes from the environment, and is in no dump", () => {
     STET_IDENTITY_PROVIDERS__COMPANY__CLIENT_SECRET: "s3cret",
   });
 
-  expect(JSON.parse(revealedJson(configuration.identityProviders))).toMatchObject([
+  expect(JSON.parse(jsonWithSecretsRevealed(configuration.identityProviders))).toMatchObject([
     {
       name: "company",
       title: "company",

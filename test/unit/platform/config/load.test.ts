@@ -1,7 +1,7 @@
 // Layers, units, foreign keys and refusals of the whole loader; nothing is read from the machine.
 
 import { describe, expect, test } from "vitest";
-import { revealedJson } from "#base/secret";
+import { jsonWithSecretsRevealed } from "#base/secret";
 import { SERVER_FLAGS } from "#cli/server-flags";
 import { dumpConfiguration } from "#platform/config/dump";
 import { IGNORED_KEYS, RENAMED_KEYS } from "#platform/config/foreign-keys";
@@ -64,7 +64,9 @@ describe("layers", () => {
       abortTimeoutMs: 600_000,
     });
     expect(configuration.invoker.messageBytesMax).toBe(33_554_432);
-    expect(JSON.parse(revealedJson(values.worker.invoker["additional-request-headers"]))).toEqual({
+    expect(
+      JSON.parse(jsonWithSecretsRevealed(values.worker.invoker["additional-request-headers"])),
+    ).toEqual({
       "x-restate-cluster-name": "localcluster",
     });
   });
@@ -165,7 +167,7 @@ describe("layers", () => {
     expect(configuration.ingress.listener.port).toBe(18_080);
     expect(configuration.invocation.serviceOptions.abortTimeoutMs).toBe(90_000);
     expect(configuration.node.roles).toEqual(["worker", "admin"]);
-    expect(JSON.parse(revealedJson(values["tracing-headers"]))).toEqual({
+    expect(JSON.parse(jsonWithSecretsRevealed(values["tracing-headers"]))).toEqual({
       authorization: "Bearer x",
     });
     expect(configuration.telemetry.logFilter).toBe("debug");
@@ -198,7 +200,7 @@ describe("layers", () => {
 
     const { configuration, values } = load({ environment });
 
-    expect(JSON.parse(revealedJson(configuration.invoker))).toMatchObject({
+    expect(JSON.parse(jsonWithSecretsRevealed(configuration.invoker))).toMatchObject({
       httpProxy: "http://proxy:1",
       httpsProxy: "me:secret@proxy:2",
       noProxy: "[::1]:80,.internal",
@@ -417,7 +419,9 @@ describe("keys of the original", () => {
       requestIdentityKeyFile: "/key.pem",
       eagerStateBytesMax: 0,
     });
-    expect(JSON.parse(revealedJson(values.worker.invoker["additional-request-headers"]))).toEqual({
+    expect(
+      JSON.parse(jsonWithSecretsRevealed(values.worker.invoker["additional-request-headers"])),
+    ).toEqual({
       "x-tenant": "a",
     });
     expect(notices.every(({ level }) => level === "warn")).toBe(true);

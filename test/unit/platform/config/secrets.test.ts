@@ -1,7 +1,7 @@
 // No secret of the configuration is printed: not in a dump, a log or an error.
 import { inspect } from "node:util";
 import { expect, test } from "vitest";
-import { revealedJson } from "#base/secret";
+import { jsonWithSecretsRevealed } from "#base/secret";
 import { dumpConfiguration, loadConfiguration } from "#platform/config/index";
 import { KNOWN_KEYS } from "#platform/config/schema";
 
@@ -42,7 +42,7 @@ test("secrets reach the node, and neither a dump nor a log", () => {
 
   const dump = dumpConfiguration(loaded.values);
 
-  expect(revealedJson(loaded.values).match(/hush\d+/g)).toHaveLength(16);
+  expect(jsonWithSecretsRevealed(loaded.values).match(/hush\d+/g)).toHaveLength(16);
   expect(dump + JSON.stringify(loaded) + inspect(loaded, { depth: null })).not.toContain("hush");
   expect(dump).toContain('tracing-endpoint = "otlp+https://***@collector/v1/traces?***"');
   expect(dump).toContain('master-key-command = [ "vault", "***" ]');

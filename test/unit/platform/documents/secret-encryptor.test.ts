@@ -2,7 +2,7 @@
 import { inspect } from "node:util";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { beforeEach, expect, test } from "vitest";
-import { revealedJson, Secret } from "#base/secret";
+import { jsonWithSecretsRevealed, Secret } from "#base/secret";
 import { KafkaClusters } from "#connectors/kafka/index";
 import { SubscriptionRegistry } from "#connectors/subscriptions/subscription-registry";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
@@ -99,7 +99,7 @@ test.each([
   const restarted = await start(5, true);
   await restarted.secrets.renew();
   expect(await stored()).toBe(after);
-  expect(secretsIn(revealedJson(restarted.view()))).toEqual(ALL);
+  expect(secretsIn(jsonWithSecretsRevealed(restarted.view()))).toEqual(ALL);
   expect(restarted.registry.view().document.deployments.map(revealUri)).toEqual([URI]);
   const views = [before.view(), restarted.view()];
   expect(secretsIn(JSON.stringify(views) + inspect(views, { depth: null }))).toEqual([]);
@@ -112,7 +112,7 @@ test("a node that has not heard of format 5 leaves encrypted secrets encrypted",
   await late.registry.deleteDeployments(late.registry.view().document.deployments.map((d) => d.id));
 
   expect(secretsIn(await stored())).toEqual([]);
-  expect(secretsIn(revealedJson((await start(5, true)).view()))).toEqual(ALL);
+  expect(secretsIn(jsonWithSecretsRevealed((await start(5, true)).view()))).toEqual(ALL);
 });
 
 test.each([4, 5])(
@@ -125,7 +125,7 @@ test.each([4, 5])(
 
     await (await start(5, true)).secrets.renew();
 
-    expect(revealedJson((await start(5, true)).view()).split(stolen)).toHaveLength(3);
+    expect(jsonWithSecretsRevealed((await start(5, true)).view()).split(stolen)).toHaveLength(3);
   },
 );
 
@@ -137,7 +137,7 @@ test("a document that a failed registration has left with its secrets is removed
   await (await start(5, true)).secrets.renew();
 
   expect(secretsIn(await stored())).toEqual([]);
-  expect(secretsIn(revealedJson((await start(5, true)).view()))).toEqual(ALL);
+  expect(secretsIn(jsonWithSecretsRevealed((await start(5, true)).view()))).toEqual(ALL);
 });
 
 test("a registration under way survives when its document is taken for a leftover", async () => {

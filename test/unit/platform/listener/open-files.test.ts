@@ -1,7 +1,7 @@
 import type { Socket } from "node:net";
 import { expect, test } from "vitest";
 import { parseOpenFilesMax } from "#async/operating-system";
-import { areFilesShort, connectionsMaxOf } from "#platform/listener/open-files";
+import { connectionsMaxOf, isNearOpenFileLimit } from "#platform/listener/open-files";
 
 test.each([
   [undefined, 65_536, 4_096],
@@ -36,5 +36,5 @@ test.each([
 ])("connection number %i of %s files says whether they run out: %s", (fd, filesMax, isShort) => {
   const socket = { _handle: { fd } } as unknown as Socket;
 
-  expect(areFilesShort(socket, filesMax)).toBe(isShort);
+  expect(isNearOpenFileLimit(socket, filesMax)).toBe(isShort);
 });

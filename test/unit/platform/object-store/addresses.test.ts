@@ -1,11 +1,14 @@
 // Which addresses a node would use; nothing is sent.
 import { expect, test } from "vitest";
-import type { AwsHost } from "#platform/aws/index";
+import type { CredentialDependencies } from "#platform/aws/index";
 import { azureIdentityUrl, findAzureAccess } from "#platform/object-store/azure-access";
 import { findGoogleAccess, googleMetadataUrl } from "#platform/object-store/google-access";
 import { FakeClock, SILENT_LOGGER } from "../../../integration/admin/admin-harness.ts";
 
-function hostOf(environment: AwsHost["environment"], mayAskInstance = false): AwsHost {
+function hostOf(
+  environment: CredentialDependencies["environment"],
+  mayAskInstance = false,
+): CredentialDependencies {
   const readFile = () => undefined;
   return { environment, mayAskInstance, clock: new FakeClock(), logger: SILENT_LOGGER, readFile };
 }
@@ -47,7 +50,7 @@ test("a destination that names its account is never looked for in another one", 
   const other = "https://other.blob.core.windows.net/";
   // As the portal prints it for a SAS token: only the endpoint names the account.
   const AZURE_STORAGE_CONNECTION_STRING = `BlobEndpoint=${other};SharedAccessSignature=sv=1&sig=2`;
-  const find = (variables: AwsHost["environment"], account: string) =>
+  const find = (variables: CredentialDependencies["environment"], account: string) =>
     findAzureAccess(hostOf({ AZURE_STORAGE_TOKEN: "t", ...variables }), account).endpoint.href;
 
   expect(find({ AZURE_STORAGE_CONNECTION_STRING }, "other")).toBe(other);

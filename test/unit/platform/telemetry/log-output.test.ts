@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
-import { LogOutput, WAITING_BYTES_MAX } from "#platform/telemetry/log-output";
+import { LOG_BUFFER_BYTES_MAX, LogOutput } from "#platform/telemetry/log-output";
 
 beforeEach(() => {
   vi.useFakeTimers();
@@ -103,7 +103,7 @@ describe("the output of a log", () => {
     Object.assign(reader, { room: 0, code });
     const line = `${"x".repeat(1023)}\n`;
 
-    const keptCount = WAITING_BYTES_MAX / line.length;
+    const keptCount = LOG_BUFFER_BYTES_MAX / line.length;
     for (let i = 0; i < keptCount; i++) output.write(line);
     expect(dropped).toEqual([]);
     output.write(line);

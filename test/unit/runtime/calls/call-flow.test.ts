@@ -3,16 +3,16 @@ import { describe, expect, test } from "vitest";
 import { assertPresent } from "#base/assert";
 import { requestOfRecord } from "#connectors/subscriptions/source-call";
 import {
-  ANY_CONCURRENCY,
   type Header,
   type ManifestService,
+  UNLIMITED_CONCURRENCY,
   UNREADABLE_COST,
 } from "#core/model/index";
 import type { CallRequest } from "#core/service-protocol/index";
 import { schedule } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { declaredRules, ignoredMetadata } from "#node/partition-rules";
-import { readUsed } from "#runtime/calls/call-flow";
+import { findInvalidFlowMetadata, limitRulesFromMetadata } from "#node/partition-rules";
+import { readUsedUnits } from "#runtime/calls/call-flow";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import { resolveCallee } from "#runtime/calls/scheduled-call";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
@@ -175,7 +175,9 @@ describe("a call", () => {
     const template = registry.view().resolveHandler("Model", "ask")?.flow?.used ?? [];
     const reported: string[] = [];
 
-    const used = readUsed(template, [Buffer.from(result)], (_, detail) => reported.push(detail));
+    const used = readUsedUnits(template, [Buffer.from(result)], (_, detail) =>
+      reported.push(detail),
+    );
 
     expect(used.join(" ")).toBe(units);
     expect(reported).toEqual(reports.map((text) => expect.stringContaining(text)));
@@ -286,16 +288,16 @@ describe("registration", () => {
 
     expect(flowOf(json({}))?.limit).toBe("Model/ask");
     const rates = [{ count: 5, periodMs: 1_000 }, { unit: "tokens" }];
-    const ofHandler = { pattern: "Model/ask", concurrency: ANY_CONCURRENCY, flow: { rates } };
-    expect(declaredRules(NO_RULES, registry.view())).toMatchObject([
+    const ofHandler = { pattern: "Model/ask", concurrency: UNLIMITED_CONCURRENCY, flow: { rates } };
+    expect(limitRulesFromMetadata(NO_RULES, registry.view())).toMatchObject([
       { pattern: "Model", concurrency: 2 },
       ofHandler,
     ]);
     const book = { rules: [{ pattern: "Model" }] } as unknown as RuleDocument;
-    expect(declaredRules(book, registry.view())).toMatchObject([ofHandler]);
+    expect(limitRulesFromMetadata(book, registry.view())).toMatchObject([ofHandler]);
 
     await register({}, { "stet.concurrency": "2" }, "L".repeat(50));
-    expect(declaredRules(NO_RULES, registry.view())[0]?.pattern).toMatch(/^L{27}-\w{8}$/);
+    expect(limitRulesFromMetadata(NO_RULES, registry.view())[0]?.pattern).toMatch(/^L{27}-\w{8}$/);
   });
 
   test("can be overridden by an operator", async () => {
@@ -320,8 +322,8 @@ describe("registration", () => {
     const schema = new SchemaSnapshot(document, 1, registry.view().defaults);
 
     expect(schema.resolveHandler("Model", "ask")?.flow).toEqual({ cost: [], priority: 2 });
-    expect(declaredRules(NO_RULES, schema)).toEqual([]);
-    expect(ignoredMetadata(schema)[0]?.detail).toContain("stet.limit of the service Model");
+    expect(limitRulesFromMetadata(NO_RULES, schema)).toEqual([]);
+    expect(findInvalidFlowMetadata(schema)[0]?.detail).toContain("stet.limit of the service Model");
   });
 });
 

@@ -8,7 +8,7 @@ import type { ManifestService } from "#core/model/index";
 import type { WireCommand } from "#core/service-protocol/index";
 import { schedule } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { ignoredMetadata } from "#node/partition-rules";
+import { findInvalidFlowMetadata } from "#node/partition-rules";
 import { invocationIdOf } from "#runtime/calls/call-subject";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import { resolveCallee } from "#runtime/calls/scheduled-call";
@@ -102,7 +102,7 @@ test("stored metadata applies only if it is right, and once the upgrade is finis
   expect(schemas.map((schema) => resolve(schema, SEND))).toMatchObject(
     ["acme", undefined, undefined].map((scope) => ({ command: { call: { target: { scope } } } })),
   );
-  expect(schemas.map((schema) => ignoredMetadata(schema).length)).toEqual([0, 0, 1]);
+  expect(schemas.map((schema) => findInvalidFlowMetadata(schema).length)).toEqual([0, 0, 1]);
 });
 
 test("confined is refused until the cluster has format 6, and the other values are not", async () => {

@@ -7,7 +7,7 @@ import { splitInstance } from "#core/model/index";
 import { ANY_CHARACTER } from "#fixtures/any-character";
 import { listsOf, ObjectPartition, placeOf } from "#fixtures/object-partition";
 import { CRAMPED, TestPartition } from "#fixtures/partition";
-import type { ListRange } from "#runtime/objects/object-lists";
+import type { ListedScopes } from "#runtime/objects/object-lists";
 import { instancePartitionKey } from "#runtime/partition-store/keys";
 
 type Plain = string | number | boolean | null;
@@ -26,7 +26,7 @@ const number = fc.oneof(
   fc.double({ noNaN: true, noDefaultInfinity: true }).map((value) => value + 0),
 );
 const plain: fc.Arbitrary<Plain> = fc.oneof(text, number, fc.constantFrom(true, false, null));
-const range: fc.Arbitrary<ListRange> = fc.constantFrom<ListRange>(
+const range: fc.Arbitrary<ListedScopes> = fc.constantFrom<ListedScopes>(
   "all-scopes",
   ...[undefined, "a", "a-b"].map((scope) => ({ scope })),
 );
@@ -83,7 +83,7 @@ function meets(value: Plain, conditions: Conditions): boolean {
 
 function select(
   all: Iterable<ListedObject>,
-  range: ListRange,
+  range: ListedScopes,
   { where, sort }: { readonly where: Readonly<Record<string, Conditions>>; readonly sort: string },
 ): ListedObject[] {
   const valueIn = ({ values }: ListedObject, name: string) => values[name as Field] ?? null;

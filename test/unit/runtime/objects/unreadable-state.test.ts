@@ -1,6 +1,6 @@
 // Lists of objects whose state is Python's JSON, or no JSON at all.
 import { expect, test } from "vitest";
-import { fieldReader } from "#core/model/services/object-settings";
+import { indexFieldReader } from "#core/model/services/object-settings";
 import type { ObjectRule } from "#core/state-machine/objects/catalogue";
 import { listsOf, noteRule, ObjectPartition } from "#fixtures/object-partition";
 import { TestPartition } from "#fixtures/partition";
@@ -58,7 +58,7 @@ test("an index of format 5 reads its objects again after the upgrade", async () 
 
 test("a field is read alike whatever the process has parsed before", () => {
   const read = (text: string, ...path: string[]) =>
-    fieldReader(() => Buffer.from(text))(JSON.stringify(["s", ...path]));
+    indexFieldReader(() => Buffer.from(text))(JSON.stringify(["s", ...path]));
   // Node 24 would now take the escaped name below for this one.
   JSON.parse('{"zq":1,"gr\\\\u0":1}');
 

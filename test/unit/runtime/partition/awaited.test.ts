@@ -6,7 +6,7 @@ import {
   type Future,
   NOTIFICATION_TYPES,
 } from "#core/model/index";
-import { AWAITED, findAwaited } from "#runtime/partition/sql-index-feed/awaited";
+import { AWAIT_KIND_BITS, findAwaitKindBits } from "#runtime/partition/sql-index-feed/awaited";
 
 const RESULT_COMPLETION = 11 << 3;
 const NOTHING = { completions: [], signals: [], namedSignals: [], nested: [] };
@@ -28,24 +28,28 @@ const called = command(COMMAND_TYPES.call, 2);
 const promised = command(COMMAND_TYPES.getPromise, 3);
 
 test.each([
-  ["a timer", all(1), [slept, called], AWAITED.timer],
+  ["a timer", all(1), [slept, called], AWAIT_KIND_BITS.timer],
   ["all of several", all(1, 2, 3), [slept, called, promised], 2 + 4 + 8],
-  ["what has not come", all(1, 2), [slept, called, done(1)], AWAITED.call],
+  ["what has not come", all(1, 2), [slept, called, done(1)], AWAIT_KIND_BITS.call],
   ["a step whose journal is not there", all(1), [], 0],
 ])("%s", (_name, future, entries, kinds) => {
-  expect(findAwaited(future, entries)).toBe(AWAITED.step | kinds);
+  expect(findAwaitKindBits(future, entries)).toBe(AWAIT_KIND_BITS.step | kinds);
 });
 
 test("signals, in whatever they are combined, but not the one that cancels", () => {
   const nested = [{ ...all(), signals: [1, 17] }];
-  expect(findAwaited({ ...all(), signals: [1] }, [])).toBe(0);
-  expect(findAwaited({ ...all(), nested }, [])).toBe(AWAITED.awakeable);
-  expect(findAwaited({ ...all(), namedSignals: ["wake"] }, [])).toBe(AWAITED.namedSignal);
+  expect(findAwaitKindBits({ ...all(), signals: [1] }, [])).toBe(0);
+  expect(findAwaitKindBits({ ...all(), nested }, [])).toBe(AWAIT_KIND_BITS.awakeable);
+  expect(findAwaitKindBits({ ...all(), namedSignals: ["wake"] }, [])).toBe(
+    AWAIT_KIND_BITS.namedSignal,
+  );
 });
 
 test("is found once for a journal whose end is far away", () => {
   const later = Array.from({ length: 200 }, () => command(COMMAND_TYPES.run, 9));
   const future = all(2);
-  expect(findAwaited(future, [called, ...later])).toBe(AWAITED.step | AWAITED.call);
-  expect(findAwaited(future, [])).toBe(AWAITED.step | AWAITED.call);
+  expect(findAwaitKindBits(future, [called, ...later])).toBe(
+    AWAIT_KIND_BITS.step | AWAIT_KIND_BITS.call,
+  );
+  expect(findAwaitKindBits(future, [])).toBe(AWAIT_KIND_BITS.step | AWAIT_KIND_BITS.call);
 });

@@ -1,7 +1,7 @@
 // Method: the model is a sorted list. Entries come at any time, also while a page is read.
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import type { QueuedObject } from "#core/state-machine/objects/catalogue";
+import type { ExpiryQueueEntry } from "#core/state-machine/objects/catalogue";
 import { ExpiryWindow } from "#runtime/partition/leadership/expiry-window";
 
 const time = fc.nat(12);
@@ -15,7 +15,7 @@ const turn = fc.record({
   countMax: fc.constantFrom(1, 32, 1_000),
 });
 
-function compare(left: QueuedObject, right: QueuedObject): number {
+function compare(left: ExpiryQueueEntry, right: ExpiryQueueEntry): number {
   if (left.timeMs !== right.timeMs) return left.timeMs - right.timeMs;
   return left.instance === right.instance ? 0 : left.instance < right.instance ? -1 : 1;
 }
@@ -23,7 +23,7 @@ function compare(left: QueuedObject, right: QueuedObject): number {
 test("a window gives out the first entries of its queue, each once, and misses none", async () => {
   const property = fc.asyncProperty(fc.array(turn, { minLength: 5 }), async (turns) => {
     const window = new ExpiryWindow();
-    const queue: QueuedObject[] = [];
+    const queue: ExpiryQueueEntry[] = [];
     let number = 0;
     const add = (added: readonly { timeMs: number; count: number }[]) => {
       for (const { timeMs, count } of added) {

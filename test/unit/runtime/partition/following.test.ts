@@ -2,7 +2,7 @@
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
-import { ProgressFollower, progressMarkOf } from "#runtime/partition/index";
+import { ProgressFollower, progressTokenOf } from "#runtime/partition/index";
 
 const SIGNALS = 12;
 const NOTHING_KNOWN = { incarnation: undefined, entryCount: 0, mark: undefined };
@@ -62,7 +62,7 @@ test("one who leaves frees what waits for news", async () => {
   });
   if (first === undefined) throw new Error("The invocation is gone");
   const client = new AbortController();
-  const known = { incarnation: first.incarnation, entryCount: 1, mark: progressMarkOf(first) };
+  const known = { incarnation: first.incarnation, entryCount: 1, mark: progressTokenOf(first) };
   const waiting = host.progress({ invocationId: id, known }, client.signal);
   client.abort();
   await expect(waiting).rejects.toMatchObject({ code: "REQUEST_ABORTED" });

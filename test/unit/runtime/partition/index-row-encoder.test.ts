@@ -3,10 +3,10 @@ import { expect, test } from "vitest";
 import { CRAMPED, PARTITION_ID, ROOMY, TestPartition } from "#fixtures/partition";
 import { command, invoke, local, PIN, workflowTarget } from "#fixtures/partition-commands";
 import type { InvokerStatus } from "#runtime/invoker/index";
-import { AWAITED } from "#runtime/partition/sql-index-feed/awaited";
+import { AWAIT_KIND_BITS } from "#runtime/partition/sql-index-feed/awaited";
 import { type RowChange, readChanges } from "#runtime/partition/sql-index-feed/change-buffer";
 import { IndexRowEncoder } from "#runtime/partition/sql-index-feed/index-row-encoder";
-import { readIndexRow, readInvocation } from "#runtime/partition/sql-index-feed/sql-index-source";
+import { readIndexRow, toInvocationRow } from "#runtime/partition/sql-index-feed/sql-index-source";
 
 const WAITING: InvokerStatus = {
   phase: "running",
@@ -49,8 +49,8 @@ test.each([
   const told: RowChange[] = [];
   readChanges(teller.writer.take(), (change) => told.push(change));
   expect(partition.store.journals.isLoaded(id)).toBe(limits === ROOMY);
-  expect(told).toMatchObject([{ awaits: AWAITED.step | AWAITED.promise }]);
+  expect(told).toMatchObject([{ awaits: AWAIT_KIND_BITS.step | AWAIT_KIND_BITS.promise }]);
   expect(
-    told.map((change) => readInvocation(change, readIndexRow(change.status).status)),
+    told.map((change) => toInvocationRow(change, readIndexRow(change.status).status)),
   ).toMatchObject([{ state: "waiting" }]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { PartitionRule } from "#core/state-machine/index";
-import { KnownRules } from "#runtime/partition/leadership/known-rules";
+import { PartitionRuleCache } from "#runtime/partition/leadership/known-rules";
 
 const WAITS: PartitionRule = { kind: "waits", handlerLimits: [], released: [] };
 const LIMIT: PartitionRule = { kind: "limit", pattern: "a", concurrency: 1 };
@@ -12,7 +12,7 @@ test.each([
   ["does nothing if the partition has its book", [WAITS, LIMIT], [WAITS, LIMIT], []],
 ])("a new leader %s", async (_, known, stored, expected) => {
   const steps: string[] = [];
-  const rules = new KnownRules();
+  const rules = new PartitionRuleCache();
   rules.set(known, []);
   rules.refresh = async () => steps.push("read") > 0;
 

@@ -1,7 +1,7 @@
 // Looking at the use of limits must not grow faster than their keys and rules.
 import { expect, test, vi } from "vitest";
 import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
-import { readLevels, type UsagePage } from "#runtime/partition/limit-usage/level-use";
+import { readLimitLevelUsage, type UsagePage } from "#runtime/partition/limit-usage/level-use";
 import { HISTORY_RULES_MAX, LimitWatch } from "#runtime/partition/limit-usage/limit-watch";
 
 test("a scan lists the levels in memory once, however many pages it has", async () => {
@@ -15,7 +15,12 @@ test("a scan lists the levels in memory once, however many pages it has", async 
   const scan = async () => {
     const found: string[] = [];
     for (let after: string | null = ""; after !== null; ) {
-      const page: UsagePage<{ path: string }> = await readLevels(home, after, home.nowMs, 2);
+      const page: UsagePage<{ path: string }> = await readLimitLevelUsage(
+        home,
+        after,
+        home.nowMs,
+        2,
+      );
       found.push(...page.rows.map(({ path }) => path));
       after = page.next;
     }

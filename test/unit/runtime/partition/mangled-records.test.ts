@@ -7,7 +7,7 @@ import { type Codec, decode, encode } from "#base/wire-codec";
 import { decodeRecord, encodeRecord } from "#core/records/command-codec";
 import { journalChunkCodec, statusCodec } from "#core/records/row-codec";
 import { mangled, RUNS, readOrRefused } from "#fixtures/mangled";
-import { deliveryCodec } from "#runtime/partition/routing/call-codec";
+import { outboxDeliveryCodec } from "#runtime/partition/routing/call-codec";
 import { TABLES } from "#runtime/partition-store/keys";
 import { readFixtures } from "../../../simulation/stored-data/fixture.ts";
 
@@ -23,7 +23,7 @@ const rows = (table: number) =>
 const deliveries = records
   .map((data) => decodeRecord(data).command)
   .filter((command) => command.kind === "deliver")
-  .map((command) => encode(deliveryCodec, { partitionId: 1, command }));
+  .map((command) => encode(outboxDeliveryCodec, { partitionId: 1, command }));
 
 describe("a mangled message", () => {
   test("of the log is refused, or means the same once it is written again", () => {
@@ -39,7 +39,7 @@ describe("a mangled message", () => {
   test.each<[string, Codec<unknown>, readonly Uint8Array[]]>([
     ["status row", statusCodec as Codec<unknown>, rows(TABLES.invocation)],
     ["journal row", journalChunkCodec as Codec<unknown>, rows(TABLES.journal)],
-    ["delivery", deliveryCodec as Codec<unknown>, deliveries],
+    ["delivery", outboxDeliveryCodec as Codec<unknown>, deliveries],
   ])("that is a %s is refused, or means the same once it is written again", (_, codec, samples) => {
     expect(samples.length).toBeGreaterThan(0);
     fc.assert(

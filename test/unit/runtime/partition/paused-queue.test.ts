@@ -1,7 +1,7 @@
 // A paused queue stays paused with the next leader, which lets it go on when it is resumed.
 import { expect, test } from "vitest";
 import { queueIdOf } from "#core/model/index";
-import { type PartitionRule, pauseOf } from "#core/state-machine/index";
+import { type PartitionRule, pauseRuleOfQueue } from "#core/state-machine/index";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { request, target } from "#fixtures/partition-commands";
 
@@ -18,7 +18,7 @@ test("a new leader starts nothing in a paused queue, until it is resumed", async
     const store = cluster.node(nodeId).host.processor(0)?.store;
     return store?.read((state) => state.invocations.get(id)?.kind);
   };
-  const pause = pauseOf(queueIdOf(content));
+  const pause = pauseRuleOfQueue(queueIdOf(content));
 
   await setRules(pause === undefined ? [] : [pause]);
   const asked = { kind: "append-invocation", request: content, mode: "send", fresh: true } as const;

@@ -1,5 +1,5 @@
 import { expect, expectTypeOf, test } from "vitest";
-import type { Failure, IfContents } from "#core/model/index";
+import type { Failure, IfHasUserContents } from "#core/model/index";
 import { payloadBytesOf } from "#core/records/command-kinds";
 import type { Command } from "#core/state-machine/index";
 import { ingest, listProducers } from "#fixtures/partition-producers";
@@ -7,7 +7,7 @@ import type { PartitionRequest } from "#runtime/partition/index";
 import { requestKindOf, requireFormat } from "#runtime/partition/rpc/request-kinds";
 
 test("a type has contents wherever bytes or a failure are in it", () => {
-  type Has<T> = IfContents<T, "yes", "no">;
+  type Has<T> = IfHasUserContents<T, "yes", "no">;
 
   expectTypeOf<Has<{ items: readonly { chunk?: Uint8Array }[] }>>().toEqualTypeOf<"yes">();
   expectTypeOf<Has<{ read(): ReadonlyMap<string, Failure> }>>().toEqualTypeOf<"yes">();

@@ -7,9 +7,9 @@ import { waitOf } from "#core/state-machine/index";
 import { ASK, DAY_MS, daily, failed, STARTED, tokens } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
 import { invoke, local, target } from "#fixtures/partition-commands";
-import { readLevels } from "#runtime/partition/limit-usage/level-use";
+import { readLimitLevelUsage } from "#runtime/partition/limit-usage/level-use";
 import { limitInspectors } from "#runtime/partition/limit-usage/limit-queries";
-import { readGrants } from "#runtime/partition/limit-usage/slot-holders";
+import { readSlotGrants } from "#runtime/partition/limit-usage/slot-holders";
 
 const wait = (world: LimitPartitions, name: string) =>
   world.calls.read((state) => waitOf(state, local(name)));
@@ -24,7 +24,7 @@ async function placeOf(world: LimitPartitions, name: string): Promise<unknown> {
 }
 
 async function holdersOf(world: LimitPartitions, level: string): Promise<string[]> {
-  const { grants } = await readGrants(world.home, level, { grantsMax: 10, rowsMax: 100 });
+  const { grants } = await readSlotGrants(world.home, level, { grantsMax: 10, rowsMax: 100 });
   return grants.map(({ invocationId }) => world.nameOf(invocationId)).sort();
 }
 
@@ -51,7 +51,7 @@ test("a slot is a lease, then a placeholder, and the calls behind it wait for th
   expect(await placeOf(world, "a")).toMatchObject({ path: "m", cause: "concurrency" });
   expect(await placeOf(world, "c")).toMatchObject({ path: "m", cause: null, held_in: "s" });
   expect(await holdersOf(world, "s")).toEqual(["other"]);
-  expect((await readLevels(world.home, "", world.nowMs)).rows).toMatchObject([
+  expect((await readLimitLevelUsage(world.home, "", world.nowMs)).rows).toMatchObject([
     { path: "m", cause: "concurrency", waiting: 2 },
     { path: "s", cause: null, waiting: 1 },
   ]);
@@ -66,7 +66,7 @@ test("a deferred call waits for the budget, and is not ahead of small calls", as
 
   expect(await placeOf(world, "large")).toMatchObject({ cause: "budget", position: 1 });
   expect(await placeOf(world, "second")).toMatchObject({ cause: "concurrency", position: 2 });
-  expect((await readLevels(world.home, "", world.nowMs)).rows).toMatchObject([
+  expect((await readLimitLevelUsage(world.home, "", world.nowMs)).rows).toMatchObject([
     { cause: "concurrency", resets_at: midnight(world) },
   ]);
   expect(await placeOf(world, "large")).toMatchObject({ resets_at: midnight(world) });

@@ -10,21 +10,21 @@ import {
 import { command } from "#fixtures/partition-commands";
 import type { AttemptInput, InvokerOptions } from "#runtime/invoker/index";
 import { adaptEventsToFormat } from "#runtime/partition/leadership/event-format";
-import { TrialCounts } from "#runtime/releases/trial-counts";
+import { ReleaseCallCounter } from "#runtime/releases/trial-counts";
 import { judgeRelease } from "#runtime/releases/verdict";
-import { DEFAULT_POLICY, type Release, releaseNameOf } from "#runtime/schema/release";
+import { DEFAULT_RELEASE_POLICY, type Release, releaseNameOf } from "#runtime/schema/release";
 import { DEPLOYMENT, entryOf, FakeNode, OTHER_DEPLOYMENT, SERVICE } from "../invoker/fake-node.ts";
 import { call, END, error, suspension } from "../invoker/messages.ts";
 import { answer } from "../invoker/outage.ts";
 
 function open(percent = 100, options: Partial<InvokerOptions> = {}) {
-  const trials = new TrialCounts({ nowMs: () => node.nowMs, monotonicMs: () => node.nowMs });
+  const trials = new ReleaseCallCounter({ nowMs: () => node.nowMs, monotonicMs: () => node.nowMs });
   const node: FakeNode = new FakeNode({ trials, ...options });
   node.schema.addDeployment({ id: OTHER_DEPLOYMENT });
   node.schema.latest = OTHER_DEPLOYMENT;
   const release = {
     ...{ deploymentId: DEPLOYMENT, services: ["Svc", "Obj"], history: [{ atMs: 0, percent }] },
-    policy: { ...DEFAULT_POLICY, callsMin: 1 },
+    policy: { ...DEFAULT_RELEASE_POLICY, callsMin: 1 },
   } as unknown as Release;
   Object.assign(node.schema, { splitOf: () => ({ release, oldId: OTHER_DEPLOYMENT }) });
   const cohorts = () => trials.cohortsOf(releaseNameOf(release));

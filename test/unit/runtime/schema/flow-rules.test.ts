@@ -1,6 +1,6 @@
 // Rates, budgets and caps in the rule book, and what partitions get of them.
 import { describe, expect, test } from "vitest";
-import { ANY_CONCURRENCY, type FlowChanges, parseRate, printRate } from "#core/model/index";
+import { type FlowChanges, parseRate, printRate, UNLIMITED_CONCURRENCY } from "#core/model/index";
 import { partitionRules } from "#node/partition-rules";
 import { type RuleDocument, type RuleWrite, zoneOffsets } from "#runtime/schema/index";
 import {
@@ -131,7 +131,7 @@ describe("partitions", () => {
     expect(first).toEqual({
       kind: "limit",
       pattern: "a/*",
-      concurrency: ANY_CONCURRENCY,
+      concurrency: UNLIMITED_CONCURRENCY,
       flow: {
         rates: [
           { unit: "calls", count: 10, periodMs: 1_000, burst: 10 },

@@ -4,13 +4,13 @@ import { assertPresent } from "#base/assert";
 import type { DeploymentId, InvocationId } from "#core/model/index";
 import { cart, type Registering, register } from "#fixtures/release-registry";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { declaredRules } from "#node/partition-rules";
+import { limitRulesFromMetadata } from "#node/partition-rules";
 import { planAttempt } from "#runtime/invoker/execution/attempt-plan";
 import type { AttemptInput } from "#runtime/invoker/invoker-contract";
 import { deleteDeployments } from "#runtime/schema/deployment-changes";
 import { SchemaSnapshot } from "#runtime/schema/index";
 import { objectSettingText } from "#runtime/schema/object-settings";
-import { lastChangeOf } from "#runtime/schema/release";
+import { lastReleaseChange } from "#runtime/schema/release";
 import {
   adjustRelease,
   applyReleaseDecision,
@@ -21,7 +21,7 @@ import {
 import { EMPTY_RULE_DOCUMENT } from "#runtime/schema/rule-document";
 import { EMPTY_SCHEMA_DOCUMENT, type SchemaDocument } from "#runtime/schema/schema-document";
 import { modifyService } from "#runtime/schema/service-changes";
-import { drawSide } from "#runtime/schema/split";
+import { chooseReleaseSide } from "#runtime/schema/split";
 
 const old = register(EMPTY_SCHEMA_DOCUMENT, "old");
 const start = (more: Registering = {}, before = old.document) =>
@@ -33,7 +33,7 @@ const view = (document: SchemaDocument) =>
 const takerOf = (document: SchemaDocument, handler = "add") =>
   view(document).resolveHandler("Cart", handler)?.deploymentId;
 const stateOf = (document: SchemaDocument, id = running.id) =>
-  lastChangeOf(requireRelease(document, id)).state;
+  lastReleaseChange(requireRelease(document, id)).state;
 const refusal = (code: string, text = "") =>
   expect.objectContaining({ code, message: expect.stringContaining(text) });
 
@@ -52,7 +52,7 @@ function newOnes(document: SchemaDocument, runningAtMs: number, hasKeys = true):
   const isNew = (number: number) => {
     const target = { scope: undefined, key: hasKeys ? `${number}` : undefined };
     const id = `inv_${hasKeys ? runningAtMs : number}` as InvocationId;
-    return drawSide(split, id, target, runningAtMs).deploymentId === running.id;
+    return chooseReleaseSide(split, id, target, runningAtMs).deploymentId === running.id;
   };
   return new Set(Array.from({ length: 10_000 }, (_, number) => number).filter(isNew));
 }
@@ -290,7 +290,7 @@ test("a new handler has its own limit, and stays private if its deployment says 
   const schema = view(start({ services: [service] }).document);
 
   expect(schema.resolveHandler("Cart", "getAll")?.options.public).toBe(false);
-  expect(declaredRules(EMPTY_RULE_DOCUMENT, schema)).toMatchObject([
+  expect(limitRulesFromMetadata(EMPTY_RULE_DOCUMENT, schema)).toMatchObject([
     { pattern: "Cart/getAll", concurrency: 1 },
   ]);
 });

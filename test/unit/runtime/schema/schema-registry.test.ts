@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { revealedJson, Secret } from "#base/secret";
+import { jsonWithSecretsRevealed, Secret } from "#base/secret";
 import type { ManifestService } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import {
@@ -471,7 +471,7 @@ describe("updates", () => {
       uri: "http://b/",
       additionalHeaders: update.additionalHeaders,
     });
-    expect(revealedJson(moved.deployment.additionalHeaders)).toBe('[["x-a","1"]]');
+    expect(jsonWithSecretsRevealed(moved.deployment.additionalHeaders)).toBe('[["x-a","1"]]');
     const replaced = await registry.updateDeployment({ ...update, isOverwriting: true }, false);
     expect(replaced.deployment).toMatchObject({
       createdAtMs: deployment.createdAtMs,

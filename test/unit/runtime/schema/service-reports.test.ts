@@ -4,7 +4,7 @@ import { getService } from "#api/admin/routes/services";
 import { hashPattern } from "#core/model/flow/rule-pattern";
 import type { ManifestOptions } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { unknownMetadata, unmatchedLimits } from "#node/partition-rules";
+import { findUnknownMetadata, unmatchedLimitFindings } from "#node/partition-rules";
 import {
   type FlowRule,
   SchemaSnapshot,
@@ -129,7 +129,7 @@ describe("a name without effect", () => {
     const many = Object.fromEntries(Array.from({ length: 60 }, (_, at) => [`stet.x${at}`, ""]));
     const schema = schemaOf([service("A", many), service("B", {}), jobs({ "stet.costs": "" })]);
 
-    expect(unknownMetadata(schema)).toEqual([
+    expect(findUnknownMetadata(schema)).toEqual([
       { service: "A", detail: expect.stringMatching(/^"stet.x0".*\(and 59 more\)$/) },
       { service: "Jobs", detail: expect.stringContaining("did you mean stet.cost?") },
     ]);
@@ -361,7 +361,9 @@ describe("a unit that only one side names", () => {
   test("has a notice, also if it concerns no service", () => {
     const rules = [rule("api", { rates: ["5req/1m"] }), rule("model", tokens)];
 
-    expect(unmatchedLimits({ version: 1, rules, pausedQueues: [] }, schemaOf([api()]))).toEqual([
+    expect(
+      unmatchedLimitFindings({ version: 1, rules, pausedQueues: [] }, schemaOf([api()])),
+    ).toEqual([
       { service: "Jobs", detail: expect.stringContaining("5req/1m") },
       { detail: expect.stringMatching(/100tokens\/1d.*put the word "permits"/) },
     ]);

@@ -6,7 +6,7 @@ import {
 } from "#api/admin/route-audit-details";
 import { Secret } from "#base/secret";
 import { printAuditFields } from "#security/audit/audit-fields";
-import { eventText } from "#security/audit/entry";
+import { auditEventJson } from "#security/audit/entry";
 import { toolAuditFields } from "#security/audit/tool-audit-fields";
 
 test("facts become a target and details", () => {
@@ -24,7 +24,11 @@ test("an entry stays small, and says what it leaves out", () => {
   const operation = { port: "admin", name: "a", access: "change" } as const;
   const facts = printAuditFields({ ...many, target: [long, long] });
 
-  const text = eventText({ operation, identity: undefined, address: undefined, ...facts }, 0, 1);
+  const text = auditEventJson(
+    { operation, identity: undefined, address: undefined, ...facts },
+    0,
+    1,
+  );
 
   expect(text.length).toBeLessThan(10_000);
   expect(facts.details?.["fact0"]).toMatch(/^x+… and 999 more$/);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { ScheduledCall } from "#base/clock";
 import { NOOP_CONDITIONS } from "#base/conditions";
-import type { Access } from "#base/operation";
+import type { OperationAccess } from "#base/operation";
 import type { AuditRow } from "#core/api-types/audit";
 import type { AuditBatch } from "#core/state-machine/index";
 import { AuditLog } from "#security/audit/audit-log";
@@ -69,7 +69,7 @@ class Stage {
   }
 
   ask(
-    access: Access,
+    access: OperationAccess,
     name: string,
     work = async () => "answer",
     port: "admin" | "ingress" = "admin",

@@ -5,13 +5,13 @@ import { Authorizer, type AuthorizerOptions } from "#security/auth/authorizer";
 import {
   type Authenticator,
   type Identity,
-  NEVER_MS,
+  NEVER_EXPIRES_MS,
   type RequestCredentials,
   type VerifiedIdentity,
 } from "#security/auth/identity";
-import { knownTokens } from "#security/auth/known-tokens";
-import { LOCAL_SOCKET } from "#security/auth/local-socket";
-import { type StoredToken, TOKEN_FORMAT } from "#security/auth/token-list";
+import { tokenAuthenticator } from "#security/auth/known-tokens";
+import { UNIX_SOCKET_AUTHENTICATOR } from "#security/auth/local-socket";
+import { type StoredToken, TOKEN_DOCUMENT_FORMAT } from "#security/auth/token-list";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { parseRate, perSecond } from "#security/permissions/rate";
 import { FAKE_CLOCK, FakeLogger } from "../../api/ingress/support.ts";
@@ -28,7 +28,7 @@ const BOB: VerifiedIdentity = {
   name: "bob",
   proof: "token",
   roles: ["reader"],
-  expiresAtMs: NEVER_MS,
+  expiresAtMs: NEVER_EXPIRES_MS,
   secret: new Secret("slow"),
 };
 const connection = { port: "admin", localPort: 9_070, remoteAddress: "10.0.0.1" } as const;
@@ -45,7 +45,7 @@ function createAuthorizer(
     identify: ({ headers }) =>
       headers.authorization === "slow" ? Promise.resolve(BOB) : undefined,
   };
-  const authenticators = [slow, knownTokens({ find })];
+  const authenticators = [slow, tokenAuthenticator({ find })];
   const authorizer = new Authorizer({
     isProtected: () => true,
     authenticators,
@@ -92,10 +92,10 @@ test("a token with limits gets only what keeps to them", () => {
 test("tokens of the first documents have one role", () => {
   const stored = { name: "ada", role: "admin", hash: "00", createdAtMs: 1 };
   const document = Buffer.from(JSON.stringify({ version: 1, tokens: [stored] }));
-  const [token] = TOKEN_FORMAT.decode(document);
+  const [token] = TOKEN_DOCUMENT_FORMAT.decode(document);
   expect(token).toEqual({ name: "ada", roles: ["admin"], hash: "00", createdAtMs: 1 });
-  const written = TOKEN_FORMAT.encode(TOKEN_FORMAT.decode(document));
-  expect(TOKEN_FORMAT.decode(written)).toEqual([token]);
+  const written = TOKEN_DOCUMENT_FORMAT.encode(TOKEN_DOCUMENT_FORMAT.decode(document));
+  expect(TOKEN_DOCUMENT_FORMAT.decode(written)).toEqual([token]);
 });
 
 test("the token of a browser counts behind a proxy that adds one of its own", async () => {
@@ -137,7 +137,7 @@ test("the rate of a token replaces that of the port, which holds for others", as
 test("no rate applies to probes, handlers that dial in, and the socket", async () => {
   const { countAdmitted } = createRatedAuthorizer({});
   const socket = { port: "admin", localPort: undefined, remoteAddress: undefined } as const;
-  const local = createRatedAuthorizer({}, { authenticators: [LOCAL_SOCKET] });
+  const local = createRatedAuthorizer({}, { authenticators: [UNIX_SOCKET_AUTHENTICATOR] });
 
   expect([
     await countAdmitted(INGRESS_OPERATIONS.health),

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { clientOf } from "#platform/listener/client-counts";
+import { clientKeyOf } from "#platform/listener/client-counts";
 import { RequestRates } from "#security/auth/request-rates";
 import { perSecond } from "#security/permissions/rate";
 
@@ -51,5 +51,5 @@ test.each([
   ["2001:db8::6", "2001:db8:0:0"],
   ["::1", "0:0:0:0"],
 ])("the client of %s is %s", (address, client) => {
-  expect(clientOf(address)).toBe(client);
+  expect(clientKeyOf(address)).toBe(client);
 });

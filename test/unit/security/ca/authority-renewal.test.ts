@@ -10,8 +10,8 @@ import {
 import { CertificateAuthority, createAuthority } from "#security/ca/authority";
 import { AuthorityRenewal } from "#security/ca/authority-renewal";
 import { watchAuthority } from "#security/ca/authority-watch";
-import { answerTrust } from "#security/ca/node-trust";
-import { listPending } from "#security/ca/renewal-status";
+import { handleTrustRequest } from "#security/ca/node-trust";
+import { describePendingNodes } from "#security/ca/renewal-status";
 import { createKey, createRequest } from "#security/ca/x509";
 import { FakeLogger } from "../../api/ingress/support.ts";
 
@@ -88,7 +88,7 @@ class TestNode {
       toolsOf: ({ subject }: X509Certificate) => this.tools[subject] ?? [],
       renew: (certificate: string) => issuer().renew(certificate),
     };
-    return answerTrust(options, announcement);
+    return handleTrustRequest(options, announcement);
   }
 }
 
@@ -147,7 +147,7 @@ test("nodes trust both authorities, get new certificates, and drop the old one",
   for (const [index, step] of STEPS.entries()) {
     await step();
     const files = new Map(first.files);
-    expect(listPending(await step())).toBe("");
+    expect(describePendingNodes(await step())).toBe("");
     expect(first.files).toEqual(files);
     expect(states()).toEqual(nodes.map(() => expected[index]));
   }
@@ -165,7 +165,7 @@ test.each([0, 1, 2, 3, 4, 5])("a crash at write %i leaves all nodes connected", 
     await step().catch((error: Error) => expect(error.message).toBe("crashed"));
     expect(canAllConnect()).toBe(true);
     await step();
-    expect(listPending(await step())).toBe("");
+    expect(describePendingNodes(await step())).toBe("");
   }
   expect(Math.max(first.writesLeft, second.writesLeft)).toBeLessThan(0);
   expect(states()).toEqual(nodes.map(() => [[NEW], NEW]));
@@ -174,11 +174,13 @@ test.each([0, 1, 2, 3, 4, 5])("a crash at write %i leaves all nodes connected", 
 
 test("a node that is down holds up the next step, and follows when it is back", async () => {
   third.isDown = true;
-  expect(listPending(await first.renewal.begin())).toBe('"c" is down');
+  expect(describePendingNodes(await first.renewal.begin())).toBe('"c" is down');
   await expect(first.renewal.switch()).rejects.toThrow('trust the new authority: "c" is down');
 
   third.isDown = false;
-  expect(listPending(await second.renewal.status())).toContain("does not trust Stet authority 2");
+  expect(describePendingNodes(await second.renewal.status())).toContain(
+    "does not trust Stet authority 2",
+  );
   await first.renewal.catchUp();
   expect(third.trusted).toEqual([OLD, NEW]);
 });
@@ -188,7 +190,7 @@ test("a revoked node gets no new certificate, and the old authority stays", asyn
   revoked.set("c", nowMs);
 
   const reason = '"c" has a certificate of Stet authority: The certificate of "c" is revoked';
-  expect(listPending(await first.renewal.switch())).toBe(reason);
+  expect(describePendingNodes(await first.renewal.switch())).toBe(reason);
   await expect(first.renewal.retire(true)).rejects.toThrow(reason);
 });
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { revealedJson } from "#base/secret";
+import { jsonWithSecretsRevealed } from "#base/secret";
 import { SessionRegistry } from "#security/oidc/session-registry";
 import {
   FakeClock,
@@ -46,9 +46,9 @@ test("a session counts on every node, also before its news has come", async () =
   const { secret } = await first.sessions.start(ada, how);
 
   const expiresAtMs = new FakeClock().nowMs() + HOUR_MS;
-  const known = revealedJson({ ...ada, proof: "provider", expiresAtMs, secret });
-  expect(revealedJson(first.identify(secret))).toBe(known);
-  expect(revealedJson(await second.identify(secret))).toBe(known);
+  const known = jsonWithSecretsRevealed({ ...ada, proof: "provider", expiresAtMs, secret });
+  expect(jsonWithSecretsRevealed(first.identify(secret))).toBe(known);
+  expect(jsonWithSecretsRevealed(await second.identify(secret))).toBe(known);
   expect(await second.identify(`${secret}x`)).toBeUndefined();
 });
 

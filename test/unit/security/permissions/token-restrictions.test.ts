@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { fitsPattern } from "#base/fits-pattern";
+import { matchesWildcard } from "#base/fits-pattern";
 import { seesLimit, seesRule } from "#security/permissions/rule-visibility";
 import {
+  allowedKeyPatterns,
   isWithinRestrictions,
-  keysWithin,
-  mayList,
+  mayListObjects,
 } from "#security/permissions/token-restrictions";
 
 test.each([
@@ -20,7 +20,7 @@ test.each([
   ["", "x", false],
   ["*", "", true],
 ])("the pattern %j and the name %j: %s", (pattern, name, fits) => {
-  expect(fitsPattern(pattern, name)).toBe(fits);
+  expect(matchesWildcard(pattern, name)).toBe(fits);
 });
 
 test("everything has to fit, and what has no key fits only patterns that say so", () => {
@@ -46,7 +46,7 @@ test.each([
 ])("a token with %j may list only what it sees whole", (limits, allowed) => {
   const ranges = [{ scope: "acme" }, { scope: "us" }, { scope: undefined }, "all-scopes"] as const;
 
-  expect(ranges.map((range) => mayList(limits, "Chat", range))).toEqual(allowed);
+  expect(ranges.map((range) => mayListObjects(limits, "Chat", range))).toEqual(allowed);
 });
 
 const MIXED = { anyOf: [{ scopes: ["acme"] }, { services: ["Chat"], keys: ["bob*", "ada*"] }] };
@@ -57,7 +57,10 @@ test("of several roles, only those for the service and scope of a call give it k
     ...each,
   }));
 
-  expect(calls.map((call) => keysWithin(MIXED, call))).toEqual([undefined, ["ada*", "bob*"]]);
+  expect(calls.map((call) => allowedKeyPatterns(MIXED, call))).toEqual([
+    undefined,
+    ["ada*", "bob*"],
+  ]);
 });
 
 test("a role for some keys adds no rules and no counters to a role for one scope", () => {

@@ -1,12 +1,15 @@
 import { randomBytes } from "node:crypto";
 import { expect, test } from "vitest";
 import { hideSignedTokens } from "#core/model/index";
-import { FOLLOWED_DOCUMENTS, restoresNewestVersion } from "#platform/documents/document-table";
+import {
+  LATEST_BACKED_UP_DOCUMENTS,
+  restoresNewestVersion,
+} from "#platform/documents/document-table";
 import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import type { DocumentStore } from "#platform/documents/versioned-document";
 import { Encryption } from "#security/encryption/encryption";
 import { createKeyDocument, keyRingOf } from "#security/encryption/key-document";
-import { isPrefixWithin } from "#security/permissions/token-restrictions";
+import { isKeyPrefixAllowed } from "#security/permissions/token-restrictions";
 import type { SignedGrant } from "#security/signing/grant";
 import { SigningKeys } from "#security/signing/signing-keys";
 import {
@@ -144,7 +147,10 @@ test("a cluster that begins to encrypt encrypts both keys, and its tokens stay",
 });
 
 test("backups follow the keys, and a restore takes the newest", () => {
-  expect([FOLLOWED_DOCUMENTS.includes(NAME), restoresNewestVersion(NAME)]).toEqual([true, true]);
+  expect([LATEST_BACKED_UP_DOCUMENTS.includes(NAME), restoresNewestVersion(NAME)]).toEqual([
+    true,
+    true,
+  ]);
 });
 
 test("tokens are hidden in a text, also in part or with escaped punctuation", async () => {
@@ -167,5 +173,7 @@ test.each([
   [{ scopes: ["other"] }, "", false],
   [{ anyOf: [{ keys: ["a"] }, { scopes: ["other"] }] }, "a", false],
 ])("the limits %j have all names that begin with %j: %s", (limits, key, isWithin) => {
-  expect(isPrefixWithin(limits, { service: "stet.streams", scope: "acme", key })).toBe(isWithin);
+  expect(isKeyPrefixAllowed(limits, { service: "stet.streams", scope: "acme", key })).toBe(
+    isWithin,
+  );
 });

@@ -10,7 +10,7 @@ import type { Conditions } from "#core/conditions/condition-table";
 import { type Issued, issueCertificate, type Order } from "#fixtures/company-certificates";
 import { Certificates } from "#security/tls/certificates";
 import { readCredentials } from "#security/tls/credentials";
-import { checkOutsideCertificate, type SelfCheckOptions } from "#security/tls/self-check";
+import { checkExternalCertificate, type SelfCheckOptions } from "#security/tls/self-check";
 
 const folder = mkdtempSync(join(tmpdir(), "company-certificates-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -60,7 +60,7 @@ async function start(files: ReturnType<typeof save>, changes: Partial<SelfCheckO
   const options = { files, refreshIntervalMs: 3_600_000, logger, conditions };
   const certificates = new Certificates(options);
   onTestFinished(() => certificates.close());
-  await checkOutsideCertificate(certificates, {
+  await checkExternalCertificate(certificates, {
     ...options,
     mode: "require",
     requiresCertificate: true,

@@ -11,7 +11,7 @@ import {
 import { expect, onTestFinished, test } from "vitest";
 import { createLinkSecurity } from "#security/tls/link-security";
 import { Revocations } from "#security/tls/revocations";
-import { createTrust } from "#security/tls/trust";
+import { createPeerClassifier } from "#security/tls/trust";
 
 const FOLDER = join(import.meta.dirname, "../../../fixtures/certificates");
 const read = (name: string): string => readFileSync(join(FOLDER, name), "utf8");
@@ -63,7 +63,7 @@ test("a certificate counts by its names, and by who has issued it", async () => 
 });
 
 test("a certificate that is not for servers belongs to a tool, whatever its name", () => {
-  const trust = createTrust({ nodes: ["*"], tools: [] });
+  const trust = createPeerClassifier({ nodes: ["*"], tools: [] });
   const certificateFor = (...ext_key_usage: string[]) =>
     ({ subject: { CN: "node-1.stet.test" }, ext_key_usage }) as unknown as PeerCertificate;
   const [forServers, forClients] = ["1.3.6.1.5.5.7.3.1", "1.3.6.1.5.5.7.3.2"] as const;

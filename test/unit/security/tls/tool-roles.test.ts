@@ -2,13 +2,13 @@ import { Socket } from "node:net";
 import { type PeerCertificate, TLSSocket } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { ALL_ROUTES } from "#api/admin/index";
-import { SERVICES } from "#base/service-table";
+import { NODE_RPC_SERVICES } from "#base/service-table";
 import { ROLE_NAMES } from "#core/model/security/role-names";
 import { NODE_PAGES } from "#security/permissions/node-pages";
 import { mayUse } from "#security/permissions/roles";
-import { createPersonNames } from "#security/tls/person-names";
-import { createFindHolder } from "#security/tls/tool-roles";
-import { createTrust, SERVER_PURPOSE } from "#security/tls/trust";
+import { createClientNameReader } from "#security/tls/person-names";
+import { createCertificateHolderFinder } from "#security/tls/tool-roles";
+import { createPeerClassifier, SERVER_PURPOSE } from "#security/tls/trust";
 
 const allowedNames = { nodes: ["*"], tools: [] };
 
@@ -38,7 +38,10 @@ test.each([
   [{ CN: "stet-1" }, [SERVER_PURPOSE], ["admin"], false],
   [undefined, [], [], false],
 ])("the certificate of %j for %j has the roles %j", (subject, purposes, roles, lacksRole) => {
-  const findHolder = createFindHolder({ allowedNames, toolRoles: { "prom*": "metrics" } });
+  const findHolder = createCertificateHolderFinder({
+    allowedNames,
+    toolRoles: { "prom*": "metrics" },
+  });
   expect(findHolder(showing(subject, purposes))).toMatchObject({ roles, lacksRole });
 });
 
@@ -49,7 +52,7 @@ test.each([
   ["prometheus.internal", [], ["admin"], true],
   ["stet-1.internal", ["prometheus.internal", "*"], ["admin"], false],
 ])("among nodes, %s with the tools %j has the roles %j", (CN, tools, roles, lacksRole) => {
-  const findHolder = createFindHolder({
+  const findHolder = createCertificateHolderFinder({
     allowedNames: { nodes: ["*.internal"], tools },
     toolRoles: { "prometheus.*": "metrics", "*.internal": "metrics" },
   });
@@ -58,7 +61,7 @@ test.each([
 
 test("each role may call the same services on the node port as on the admin port", () => {
   const pairs = ALL_ROUTES.flatMap(({ operation }) => {
-    const service = SERVICES.get(operation.name);
+    const service = NODE_RPC_SERVICES.get(operation.name);
     return service === undefined ? [] : [[service, operation] as const];
   });
   expect(pairs.length).toBeGreaterThan(30);
@@ -71,13 +74,13 @@ test("each role may call the same services on the node port as on the admin port
 });
 
 test("on the admin port, a name gives no role that its certificate does not carry", () => {
-  const namesIn = createPersonNames(createTrust(allowedNames), { "*": "operator" });
+  const namesIn = createClientNameReader(createPeerClassifier(allowedNames), { "*": "operator" });
   const namesWith = (role: string) => namesIn(showing({ CN: "ada", OU: `stet-role:${role}` }));
   expect(["metrics", "operator", "admin"].map(namesWith)).toEqual([undefined, ["ada"], ["ada"]]);
 });
 
 test("a resumed session without a certificate gets no role, not even that of *", () => {
-  const namesIn = createPersonNames(createTrust(allowedNames), { "*": "operator" });
+  const namesIn = createClientNameReader(createPeerClassifier(allowedNames), { "*": "operator" });
   const resumed = Object.assign(showing(undefined), { getPeerCertificate: () => ({}) });
   expect(namesIn(resumed)).toBeUndefined();
 });

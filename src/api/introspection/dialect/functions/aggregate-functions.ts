@@ -1,4 +1,4 @@
-import type { FunctionRow } from "./function-row.ts";
+import type { SqlFunctionSpec } from "./function-row.ts";
 
 /** Two-argument aggregate functions that have the same name in DuckDB. */
 const OF_PAIRS = (
@@ -6,8 +6,10 @@ const OF_PAIRS = (
   "regr_sxy regr_syy"
 ).split(" ");
 
-export const AGGREGATE_FUNCTIONS: readonly FunctionRow[] = [
-  ...OF_PAIRS.map((name): FunctionRow => [`${name}(float, float)`, "Float64", `@${name}($1, $2)`]),
+export const AGGREGATE_FUNCTIONS: readonly SqlFunctionSpec[] = [
+  ...OF_PAIRS.map(
+    (name): SqlFunctionSpec => [`${name}(float, float)`, "Float64", `@${name}($1, $2)`],
+  ),
   ["any_value(any)", "$1", "@any_value($1)"],
   // `approx_distinct` is translated to an exact count, since DuckDB has enough memory for all
   // values.
@@ -51,7 +53,7 @@ export const AGGREGATE_FUNCTIONS: readonly FunctionRow[] = [
 ];
 
 /** Functions that need OVER. */
-export const WINDOW_FUNCTIONS: readonly FunctionRow[] = [
+export const WINDOW_FUNCTIONS: readonly SqlFunctionSpec[] = [
   ["cume_dist()", "Float64", "@cume_dist()"],
   ["dense_rank()", "UInt64", "@dense_rank()"],
   ["first_value(any)", "$1", "@first_value($1)"],

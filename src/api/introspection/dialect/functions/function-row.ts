@@ -27,4 +27,4 @@
  * In the SQL, `$1` stands for an argument and `$*` for all of them. `@` marks the call to which
  * DISTINCT, ORDER BY, FILTER and OVER belong.
  */
-export type FunctionRow = readonly [signature: string, result: string, sql: string];
+export type SqlFunctionSpec = readonly [signature: string, result: string, sql: string];

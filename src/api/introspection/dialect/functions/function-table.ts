@@ -1,6 +1,7 @@
 import { invalidStatement, planningError } from "../../query-error.ts";
 import {
   type ArrowType,
+  arrowListType,
   BOOLEAN,
   DATE,
   decimal,
@@ -10,18 +11,17 @@ import {
   INT64,
   INTERVAL,
   LARGE_UTF8,
-  listOf,
   NULL,
   parseArrowType,
   TIMESTAMP,
   timestamp,
   UTF8,
 } from "../arrow-type.ts";
-import { commonText, commonType, isNumeric } from "../coercion.ts";
+import { commonTextType, commonType, isNumeric } from "../coercion.ts";
 import { asFloat, asText, convert } from "../conversion.ts";
 import { type TypedExpression, withExactType } from "../typed.ts";
 import { AGGREGATE_FUNCTIONS, WINDOW_FUNCTIONS } from "./aggregate-functions.ts";
-import type { FunctionRow } from "./function-row.ts";
+import type { SqlFunctionSpec } from "./function-row.ts";
 import { LIST_FUNCTIONS } from "./list-functions.ts";
 import { NUMBER_FUNCTIONS } from "./number-functions.ts";
 import { TEXT_FUNCTIONS } from "./text-functions.ts";
@@ -37,7 +37,7 @@ interface Definition {
 
 type Table = ReadonlyMap<string, readonly Definition[]>;
 
-function tableOf(rows: readonly FunctionRow[]): Table {
+function tableOf(rows: readonly SqlFunctionSpec[]): Table {
   const table = new Map<string, Definition[]>();
   for (const [signature, result, sql] of rows) {
     const [, name = "", list = ""] = /^(\w+)\((.*)\)$/.exec(signature) ?? [];
@@ -141,7 +141,7 @@ function commonList(
       common = commonType(common, type.item);
     } else if (kind === "item") common = commonType(common, type);
   }
-  return common === undefined ? undefined : listOf(common);
+  return common === undefined ? undefined : arrowListType(common);
 }
 
 type Acceptance = (value: TypedExpression) => TypedExpression | undefined;
@@ -186,7 +186,7 @@ const ACCEPTANCE: Readonly<Record<string, Acceptance>> = {
       : undefined,
   floats: (value) =>
     value.type.kind === "list" && isNumeric(value.type.item ?? NULL)
-      ? withExactType(convert(value, listOf(FLOAT64)))
+      ? withExactType(convert(value, arrowListType(FLOAT64)))
       : undefined,
 };
 
@@ -221,7 +221,7 @@ function resultOf(
 ): ArrowType {
   const inList = /^List\((text|\$1)\)$/.exec(result)?.[1];
   if (inList !== undefined) {
-    return listOf(resultOf({ result: inList, isVariadic } as Definition, given, accepted));
+    return arrowListType(resultOf({ result: inList, isVariadic } as Definition, given, accepted));
   }
   const list = accepted.find(({ type }) => type.kind === "list")?.type;
   const texts = given.map(({ type }) => type).filter(({ kind }) => kind === "text");
@@ -230,7 +230,7 @@ function resultOf(
     case "$1":
       return accepted[0]?.type ?? NULL;
     case "text":
-      return commonText(isVariadic ? texts : texts.slice(0, 1));
+      return commonTextType(isVariadic ? texts : texts.slice(0, 1));
     case "length":
       return isLarge || given[0]?.type.name === "LargeBinary" ? INT64 : INT32;
     case "float":

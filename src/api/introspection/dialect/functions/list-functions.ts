@@ -1,4 +1,4 @@
-import type { FunctionRow } from "./function-row.ts";
+import type { SqlFunctionSpec } from "./function-row.ts";
 
 /**
  * Returns the SQL that removes duplicates from a list. It keeps the first of equal items, and their
@@ -16,7 +16,7 @@ function zipped(operator: string): string {
 const NOT_NULL = "list_filter($1, lambda item: item IS NOT NULL)";
 const LENGTH = "sqrt(list_inner_product($1, $1))";
 
-export const LIST_FUNCTIONS: readonly FunctionRow[] = [
+export const LIST_FUNCTIONS: readonly SqlFunctionSpec[] = [
   ["array_add(floats, floats)", "List(Float64)", zipped("+")],
   ["array_any_value(list)", "item", `${NOT_NULL}[1]`],
   ["array_append(list, item)", "list", "list_append($1, $2)"],

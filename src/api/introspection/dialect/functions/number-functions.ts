@@ -1,4 +1,4 @@
-import type { FunctionRow } from "./function-row.ts";
+import type { SqlFunctionSpec } from "./function-row.ts";
 
 /** One-argument math functions that have the same name in DuckDB. */
 const SAME = "asinh atan cos cosh cot degrees exp radians sin sinh sqrt tan tanh".split(" ");
@@ -9,12 +9,12 @@ function logarithm(name: string): string {
 }
 
 /** Defines a function whose result is NaN outside the range from -1 to 1. */
-function bounded(name: string): FunctionRow {
+function bounded(name: string): SqlFunctionSpec {
   return [`${name}(float)`, "float", `CASE WHEN abs($1) > 1 THEN 0e0 / 0 ELSE ${name}($1) END`];
 }
 
-export const NUMBER_FUNCTIONS: readonly FunctionRow[] = [
-  ...SAME.map((name): FunctionRow => [`${name}(float)`, "float", `${name}($1)`]),
+export const NUMBER_FUNCTIONS: readonly SqlFunctionSpec[] = [
+  ...SAME.map((name): SqlFunctionSpec => [`${name}(float)`, "float", `${name}($1)`]),
   ...["acos", "asin", "atanh"].map(bounded),
   ["abs(number)", "$1", "abs($1)"],
   ["acosh(float)", "float", "CASE WHEN $1 < 1 THEN 0e0 / 0 ELSE acosh($1) END"],

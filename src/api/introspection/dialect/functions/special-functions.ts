@@ -1,13 +1,13 @@
 import { executionError, notImplemented, planningError } from "../../query-error.ts";
 import {
   type ArrowType,
+  arrowListType,
   BINARY,
   BOOLEAN,
   DATE,
   FLOAT64,
   INT32,
   INT64,
-  listOf,
   NULL,
   parseArrowType,
   TIME,
@@ -18,23 +18,24 @@ import {
   UTF8,
   UTF8_VIEW,
 } from "../arrow-type.ts";
-import { alignForComparison, commonText, unify } from "../coercion.ts";
+import { alignForComparison, commonTextType, convertToCommonType } from "../coercion.ts";
 import { asText, convert } from "../conversion.ts";
 import { JSON_FUNCTIONS } from "../json-path.ts";
-import { exactSql, quoteText, type TypedExpression, withExactType } from "../typed.ts";
+import { quoteText, sqlWithExactType, type TypedExpression, withExactType } from "../typed.ts";
 import { engineTimeFormat } from "./time-format.ts";
 
 /**
  * A translated SQL function call. It has `print` only if the function overrides how the call
  * appears in a result column's name.
  */
-export type CallValue = Omit<TypedExpression, "print"> & Partial<Pick<TypedExpression, "print">>;
+export type TranslatedCall = Omit<TypedExpression, "print"> &
+  Partial<Pick<TypedExpression, "print">>;
 
 type SpecialFunction = (
   parameters: readonly [TypedExpression, ...TypedExpression[]],
   name: string,
   nowMs: number,
-) => CallValue;
+) => TranslatedCall;
 
 /** Returns the text of an argument that must be a string constant. */
 function constantOf(value: TypedExpression | undefined, name: string, what: string): string {
@@ -46,7 +47,7 @@ function constantOf(value: TypedExpression | undefined, name: string, what: stri
  * Translates coalesce, nvl, greatest and least. The engine ignores nulls in them, as Restate does.
  */
 const choose: SpecialFunction = (parameters, name) => {
-  const values = unify(parameters, `'${name}'`);
+  const values = convertToCommonType(parameters, `'${name}'`);
   const type = name === "nvl" ? viewOf(values[0]?.type ?? NULL) : (values[0]?.type ?? NULL);
   const engineName = name === "nvl" ? "coalesce" : name;
   const sql = `${engineName}(${values.map((value) => value.sql).join(", ")})`;
@@ -78,7 +79,7 @@ const PARTS: Readonly<Record<string, string>> = {
  * zone.
  */
 function withoutZone(time: TypedExpression): string {
-  const sql = exactSql(time);
+  const sql = sqlWithExactType(time);
   return time.type.zone === undefined ? sql : `make_timestamp(epoch_us(${sql}))`;
 }
 
@@ -126,14 +127,14 @@ const toTimestamp: SpecialFunction = ([value, format], name) => {
   const type = timestamp(TIMESTAMP_UNITS[name] ?? "ns");
   if (format === undefined) {
     const options = { countsSeconds: name === "to_timestamp" };
-    return { sql: exactSql(convert(value, type, options)), type, isExact: true };
+    return { sql: sqlWithExactType(convert(value, type, options)), type, isExact: true };
   }
   const text = quoteText(engineTimeFormat(constantOf(format, name, "format")));
   return { sql: `strptime(${asText(value).sql}, ${text})`, type };
 };
 
 const toDate: SpecialFunction = ([value, format], name) => {
-  if (format === undefined) return { sql: exactSql(convert(value, DATE)), type: DATE };
+  if (format === undefined) return { sql: sqlWithExactType(convert(value, DATE)), type: DATE };
   const text = quoteText(engineTimeFormat(constantOf(format, name, "format")));
   return { sql: `strptime(${asText(value).sql}, ${text})`, type: DATE };
 };
@@ -155,7 +156,7 @@ const regexpReplace: SpecialFunction = ([text, pattern, replacement, flags], nam
   const bySql = by === undefined ? asText(replacement ?? text).sql : quoteText(by);
   const patternSql = asText(pattern ?? text).sql;
   const sql = `regexp_replace(${asText(text).sql}, ${patternSql}, ${bySql}${flagsOf(flags, name)})`;
-  return { sql, type: text.type.name === "LargeUtf8" ? UTF8_VIEW : commonText([text.type]) };
+  return { sql, type: text.type.name === "LargeUtf8" ? UTF8_VIEW : commonTextType([text.type]) };
 };
 
 const regexpMatch: SpecialFunction = ([text, pattern, flags], name) => {
@@ -169,8 +170,8 @@ const regexpMatch: SpecialFunction = ([text, pattern, flags], name) => {
     (groupNumber) => `regexp_extract(${textSql}, ${patternSql}, ${groupNumber}${options})`,
   );
   const matches = `regexp_matches(${textSql}, ${patternSql}${options})`;
-  const item = text.type.name === "LargeUtf8" ? UTF8_VIEW : commonText([text.type]);
-  return { sql: `CASE WHEN ${matches} THEN [${parts.join(", ")}] END`, type: listOf(item) };
+  const item = text.type.name === "LargeUtf8" ? UTF8_VIEW : commonTextType([text.type]);
+  return { sql: `CASE WHEN ${matches} THEN [${parts.join(", ")}] END`, type: arrowListType(item) };
 };
 
 /**
@@ -179,7 +180,7 @@ const regexpMatch: SpecialFunction = ([text, pattern, flags], name) => {
  */
 function tailOf(text: TypedExpression, start: TypedExpression | undefined): string {
   const { sql } = asText(text);
-  return start === undefined ? sql : `substr(${sql}, ${exactSql(start)})`;
+  return start === undefined ? sql : `substr(${sql}, ${sqlWithExactType(start)})`;
 }
 
 const regexpCount: SpecialFunction = ([text, pattern, start, flags], name) => {
@@ -199,7 +200,7 @@ const regexpInstr: SpecialFunction = ([text, pattern, start, ...others], name) =
   const patternSql = asText(pattern ?? text).sql;
   // The position of the first match follows from the length of the text before it.
   const before = `regexp_extract(${tail}, '(?s)^(.*?)(?:' || ${patternSql} || ')', 1)`;
-  const offset = start === undefined ? "1" : exactSql(start);
+  const offset = start === undefined ? "1" : sqlWithExactType(start);
   const matches = `regexp_matches(${tail}, ${patternSql})`;
   const position = `length(${before}) + ${offset}`;
   return {
@@ -210,9 +211,9 @@ const regexpInstr: SpecialFunction = ([text, pattern, start, ...others], name) =
 
 const encode: SpecialFunction = ([value, format], name) => {
   const word = constantOf(format, name, "format");
-  const bytes = exactSql(convert(value, BINARY));
+  const bytes = sqlWithExactType(convert(value, BINARY));
   const isLarge = value.type.name.startsWith("Large");
-  const type = isLarge ? parseArrowType("LargeUtf8") : commonText([value.type]);
+  const type = isLarge ? parseArrowType("LargeUtf8") : commonTextType([value.type]);
   if (word === "hex") return { sql: `lower(hex(${bytes}))`, type, isExact: true };
   if (word === "base64pad") return { sql: `to_base64(${bytes})`, type, isExact: true };
   if (word === "base64") return { sql: `rtrim(to_base64(${bytes}), '=')`, type, isExact: true };
@@ -238,11 +239,11 @@ const digest: SpecialFunction = ([value, method], name) => {
   if (word !== "md5" && word !== "sha256") {
     throw executionError(`${name} knows md5 and sha256, not ${word}`);
   }
-  return { sql: `unhex(${word}(${exactSql(value)}))`, type: BINARY, isExact: true };
+  return { sql: `unhex(${word}(${sqlWithExactType(value)}))`, type: BINARY, isExact: true };
 };
 
 const element: SpecialFunction = ([list, index]) => {
-  const position = index === undefined ? "" : exactSql(convert(index, INT64));
+  const position = index === undefined ? "" : sqlWithExactType(convert(index, INT64));
   const type = list.type.item;
   if (type === undefined) throw notAList(list.type);
   return { sql: `list_extract(${list.sql}, ${position})`, type, isExact: true };
@@ -250,7 +251,7 @@ const element: SpecialFunction = ([list, index]) => {
 
 const slice: SpecialFunction = ([list, ...bounds]) => {
   if (list.type.item === undefined) throw notAList(list.type);
-  const indexes = bounds.map((bound) => exactSql(convert(bound, INT64)));
+  const indexes = bounds.map((bound) => sqlWithExactType(convert(bound, INT64)));
   const sql = `list_slice(${[list.sql, ...indexes].join(", ")})`;
   return { sql, type: list.type, isExact: true };
 };
@@ -260,15 +261,15 @@ function notAList(type: ArrowType): Error {
 }
 
 const makeArray: SpecialFunction = (parameters) => {
-  const items = unify(parameters, "'make_array'");
-  const type = listOf(items[0]?.type ?? NULL);
+  const items = convertToCommonType(parameters, "'make_array'");
+  const type = arrowListType(items[0]?.type ?? NULL);
   return { sql: `[${items.map(({ sql }) => sql).join(", ")}]`, type, isExact: true };
 };
 
 /** Translates array_to_string, which prints whole floats without a decimal point. */
 const joinItems: SpecialFunction = ([list, separator, forNull]) => {
   if (list.type.item === undefined) throw notAList(list.type);
-  const items = exactSql(convert(list, listOf(UTF8)));
+  const items = sqlWithExactType(convert(list, arrowListType(UTF8)));
   const texts = list.type.item.kind === "float" ? withoutPoint(items) : items;
   const all =
     forNull === undefined
@@ -311,7 +312,7 @@ export const SPECIAL_FUNCTIONS: ReadonlyMap<string, SpecialFunction> = new Map<
     "nullif",
     ([value, other]) => {
       const [left, right] = alignForComparison(value, other ?? value, "=");
-      const sql = `CASE WHEN ${left} = ${right} THEN NULL ELSE ${exactSql(value)} END`;
+      const sql = `CASE WHEN ${left} = ${right} THEN NULL ELSE ${sqlWithExactType(value)} END`;
       return { sql, type: value.type };
     },
   ],
@@ -319,7 +320,7 @@ export const SPECIAL_FUNCTIONS: ReadonlyMap<string, SpecialFunction> = new Map<
   [
     "nvl2",
     ([value, ...others]) => {
-      const [then, otherwise] = unify(others, "'nvl2'");
+      const [then, otherwise] = convertToCommonType(others, "'nvl2'");
       const sql = `CASE WHEN ${value.sql} IS NOT NULL THEN ${then?.sql} ELSE ${otherwise?.sql} END`;
       return { sql, type: then?.type ?? NULL };
     },
@@ -347,7 +348,7 @@ export const SPECIAL_FUNCTIONS: ReadonlyMap<string, SpecialFunction> = new Map<
   ]),
 ]);
 
-function unnest(list: TypedExpression): CallValue {
+function unnest(list: TypedExpression): TranslatedCall {
   if (list.type.item === undefined) throw notAList(list.type);
   const print: TypedExpression["print"] = (style) => `UNNEST(${list.print(style)})`;
   return { sql: `unnest(${withExactType(list).sql})`, type: list.type.item, print };
@@ -357,7 +358,7 @@ function unnest(list: TypedExpression): CallValue {
  * Translates `now()` and the other functions that return the current time. Returns undefined for
  * any other name.
  */
-export function translateCurrentTime(name: string, nowMs: number): CallValue | undefined {
+export function translateCurrentTime(name: string, nowMs: number): TranslatedCall | undefined {
   const time = new Date(nowMs).toISOString().slice(0, -1);
   const [day = "", hour = ""] = time.split("T");
   switch (name) {

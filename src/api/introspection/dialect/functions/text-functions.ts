@@ -1,8 +1,8 @@
-import type { FunctionRow } from "./function-row.ts";
+import type { SqlFunctionSpec } from "./function-row.ts";
 
 const WORDS = "regexp_extract_all($1, '[\\p{L}\\p{N}]+|[^\\p{L}\\p{N}]+')";
 
-export const TEXT_FUNCTIONS: readonly FunctionRow[] = [
+export const TEXT_FUNCTIONS: readonly SqlFunctionSpec[] = [
   ["ascii(text)", "Int32", "CASE WHEN $1 = '' THEN 0 ELSE unicode($1) END"],
   ["bit_length(text)", "length", "(8 * strlen($1))"],
   ["btrim(text)", "text", "trim($1, ' ')"],

@@ -1,8 +1,8 @@
-import type { FunctionRow } from "./function-row.ts";
+import type { SqlFunctionSpec } from "./function-row.ts";
 
 const ORIGIN = "TIMESTAMP '1970-01-01'";
 
-export const TIME_FUNCTIONS: readonly FunctionRow[] = [
+export const TIME_FUNCTIONS: readonly SqlFunctionSpec[] = [
   ["date_bin(interval, time)", "instant", `time_bucket($1, $2, ${ORIGIN})`],
   ["date_bin(interval, time, time)", "instant", "time_bucket($1, $2, $3)"],
   ["from_unixtime(int)", "Timestamp(s)", "make_timestamp($1 * 1000000)"],

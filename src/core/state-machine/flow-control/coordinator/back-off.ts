@@ -33,11 +33,11 @@ export function isBackOffOver({ closedUntilMs }: BackOff, nowMs: number): boolea
 }
 
 /** Returns the time at which the next call may be granted. */
-export function opensAtMs({ closedUntilMs, allowance, lastGrantMs }: BackOff): number {
+export function nextGrantTimeMs({ closedUntilMs, allowance, lastGrantMs }: BackOff): number {
   return allowance > 0 ? closedUntilMs : Math.max(closedUntilMs, lastGrantMs + PROBE_TIMEOUT_MS);
 }
 
-export function afterGrant(backOff: BackOff, nowMs: number): BackOff {
+export function backOffAfterGrant(backOff: BackOff, nowMs: number): BackOff {
   return { ...backOff, allowance: Math.max(0, backOff.allowance - 1), lastGrantMs: nowMs };
 }
 
@@ -45,7 +45,7 @@ export function afterGrant(backOff: BackOff, nowMs: number): BackOff {
  * Starts a back-off delay after a back-off error. Does nothing if another delay has begun since the
  * failed call was granted.
  */
-export function afterRejection(
+export function backOffAfterError(
   backOff: BackOff | undefined,
   rejected: { readonly grantedMs: number; readonly delayMs: number | undefined },
   nowMs: number,
@@ -67,7 +67,7 @@ export function afterRejection(
  * Updates the back-off after a probe call has ended without a back-off error. A success doubles the
  * number of calls allowed in flight. Returns undefined once the back-off is over.
  */
-export function afterProbe(
+export function backOffAfterProbe(
   backOff: BackOff,
   { grantedMs, kind }: { readonly grantedMs: number; readonly kind: TicketOutcome["kind"] },
 ): BackOff | undefined {

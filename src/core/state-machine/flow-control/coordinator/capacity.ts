@@ -1,10 +1,10 @@
 /** Checks whether a ticket fits its levels, and takes and frees their slots and units. */
 import type { Turn } from "../../turn.ts";
-import { type LimitLevel, ruledLevels } from "../levels.ts";
+import { type LimitLevel, limitLevelsWithRules } from "../levels.ts";
 import { blockName, type CoordinatorTicket, type LevelBlock, ticketName } from "../limit-tables.ts";
 import { hasLevel, type Ticket, type TicketMessageOf } from "../tickets.ts";
 import { hasWaitRule } from "../wait-rule.ts";
-import { afterProbe, afterRejection } from "./back-off.ts";
+import { backOffAfterError, backOffAfterProbe } from "./back-off.ts";
 import {
   backOffOf,
   EMPTY_METER,
@@ -14,7 +14,7 @@ import {
   type MeterReading,
   withGrant,
   withoutGrant,
-  withoutPace,
+  withoutPacingDelay,
   withSettlement,
   withStart,
 } from "./meter.ts";
@@ -28,7 +28,7 @@ type Report = TicketMessageOf<"report-ticket">;
  */
 const WAKE_MS = 10;
 
-export function readingOf(
+export function meterReadingOf(
   { state, nowMs }: Pick<Turn, "state" | "nowMs">,
   { path, limits }: LimitLevel,
 ): MeterReading {
@@ -39,7 +39,7 @@ export function readingOf(
  * Finds the longest prefix of a ticket's limit path that lacks capacity for the ticket, and returns
  * the reason as a block. Returns undefined if the ticket fits.
  */
-export function findBlock(
+export function findCapacityBlock(
   turn: Pick<Turn, "state" | "nowMs">,
   { slotLevels, charge, mayOverspend }: Ticket,
   levels: readonly LimitLevel[],
@@ -47,7 +47,7 @@ export function findBlock(
   for (const level of levels.toReversed()) {
     const { path, depth, rule } = level;
     const isCharged = level.isMetered && charge.length > 0;
-    const shortage = isCharged && findShortage(readingOf(turn, level), charge, mayOverspend);
+    const shortage = isCharged && findShortage(meterReadingOf(turn, level), charge, mayOverspend);
     if (shortage) {
       const untilMs = shortage.untilMs && Math.ceil(shortage.untilMs / WAKE_MS) * WAKE_MS;
       return { ...shortage, path, untilMs };
@@ -76,7 +76,7 @@ export function takeCapacity(
     const { path, depth } = level;
     countSlot(turn, ticket, level, 1);
     if (!level.isMetered || ticket.charge.length === 0) continue;
-    const meter = withGrant(readingOf(turn, level), ticket.charge);
+    const meter = withGrant(meterReadingOf(turn, level), ticket.charge);
     limits.meters.set(path, meter);
     pendingLevels |= 1 << depth;
     if (meter.backOff !== undefined) probeLevels |= 1 << depth;
@@ -113,11 +113,11 @@ export function freeCapacity(
   granted: CoordinatorTicket | undefined,
 ): void {
   const { limits } = turn.state;
-  for (const level of ruledLevels(turn.state.rules(), report.path)) {
+  for (const level of limitLevelsWithRules(turn.state.rules(), report.path)) {
     const { path, depth } = level;
     if (report.ends && granted !== undefined) countSlot(turn, granted.ticket, level, -1);
     if (!level.isMetered && !hasLevel(granted?.pendingLevels ?? 0, depth)) continue;
-    const before = readingOf(turn, level);
+    const before = meterReadingOf(turn, level);
     let { meter } = before;
     if (hasLevel(granted?.pendingLevels ?? 0, depth)) {
       meter = afterStart(turn, before, report, granted as CoordinatorTicket);
@@ -147,7 +147,7 @@ function afterStart(
   // Undo the pacing delay only if no attempt used the grant. An attempt that failed to reach its
   // deployment has an outcome, and keeps the delay.
   const isUnused = report.outcome === undefined && hasWaitRule(turn.state);
-  return isUnused ? withoutPace({ ...reading, meter }, charge, granted.sinceMs) : meter;
+  return isUnused ? withoutPacingDelay({ ...reading, meter }, charge, granted.sinceMs) : meter;
 }
 
 function afterOutcome(
@@ -161,9 +161,12 @@ function afterOutcome(
   const backOff = backOffOf(reading);
   const grantedMs = granted.sinceMs;
   if (outcome?.kind === "rejected" && limits.backOffOn.includes(outcome.word)) {
-    return { ...meter, backOff: afterRejection(backOff, { ...outcome, grantedMs }, nowMs) };
+    return { ...meter, backOff: backOffAfterError(backOff, { ...outcome, grantedMs }, nowMs) };
   }
   const isProbeOver = hasLevel(granted.probeLevels, depth) && (ends || outcome !== undefined);
   if (backOff === undefined || !isProbeOver) return meter;
-  return { ...meter, backOff: afterProbe(backOff, { grantedMs, kind: outcome?.kind ?? "failed" }) };
+  return {
+    ...meter,
+    backOff: backOffAfterProbe(backOff, { grantedMs, kind: outcome?.kind ?? "failed" }),
+  };
 }

@@ -8,7 +8,13 @@ import {
   shortageOf,
 } from "../limit-tables.ts";
 import { hasLevel, levelsOf } from "../tickets.ts";
-import { isRefusableQueue, PATH_END_MARK, pathOfNode, readClass, readTag } from "./queue-names.ts";
+import {
+  isRefusableQueue,
+  PATH_END_MARK,
+  parseQueueTag,
+  parseTicketClass,
+  pathOfNode,
+} from "./queue-names.ts";
 
 interface Entry {
   readonly name: string;
@@ -222,7 +228,7 @@ const DEFERRED = "deferred";
  * listed under that budget's path.
  */
 function ageKeysOf(queue: string): readonly string[] {
-  const tag = readTag(queue);
+  const tag = parseQueueTag(queue);
   return [
     ...(isRefusableQueue(queue) ? levelsOf(pathOfNode(queue)) : []),
     ...(tag?.unit === undefined ? [] : [blockName(tag.path, DEFERRED)]),
@@ -236,12 +242,12 @@ function setMember<T>(sets: Map<string, Set<T>>, key: string, item: T, isMember:
 }
 
 function tagBlocksOf(name: string): readonly string[] {
-  const tag = readTag(name);
+  const tag = parseQueueTag(name);
   return tag === undefined ? [] : [blockName(tag.path, tag.tag)];
 }
 
 function blockNamesOf(path: string, components: readonly string[]): readonly string[] {
-  const { slotLevels, needsUnits, needsBudget } = readClass(components[1] ?? "");
+  const { slotLevels, needsUnits, needsBudget } = parseTicketClass(components[1] ?? "");
   return [
     ...(hasLevel(slotLevels, components.length - 2) ? [blockName(path, "slots")] : []),
     ...(needsUnits ? [blockName(path, "units")] : []),

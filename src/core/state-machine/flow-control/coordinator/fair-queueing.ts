@@ -9,7 +9,7 @@ import { PRIORITIES } from "#core/model/index";
 import type { PartitionRule } from "../../command.ts";
 import type { PartitionState } from "../../partition-state.ts";
 import type { Turn } from "../../turn.ts";
-import { type LimitLevel, ruledLevels } from "../levels.ts";
+import { type LimitLevel, limitLevelsWithRules } from "../levels.ts";
 import {
   type FairQueueNode,
   type QueuedTicket,
@@ -18,7 +18,7 @@ import {
   type TicketQueue,
 } from "../limit-tables.ts";
 import { ALL_LEVELS, levelsOf, type Ticket } from "../tickets.ts";
-import { countOf } from "../units.ts";
+import { unitCountOf } from "../units.ts";
 import { isRefusableQueue, pathOfNode, queueName, type TicketClass } from "./queue-names.ts";
 
 /** Each priority has this many times the weight of the next lower priority. */
@@ -27,12 +27,12 @@ const PRIORITY_FACTOR = 10;
  * The fair-queueing weight of invocations that have run before. They go ahead of new calls with the
  * same limit path, without starving those.
  */
-export const AGAIN_WEIGHT = 1_000;
+export const RESUMED_CALL_WEIGHT = 1_000;
 
 /** Appends a ticket to its queue, or to the side queue with that `tag` if one is given. */
 export function enqueue(turn: Turn, ticket: Ticket, sinceMs: number, tag?: string): QueuePosition {
   const { nodes, queued } = turn.state.limits;
-  const levels = ruledLevels(turn.state.rules(), ticket.path);
+  const levels = limitLevelsWithRules(turn.state.rules(), ticket.path);
   const name = queueName(ticket, needsUnits(ticket, levels), tag);
   const steps = stepsOf(ticket, levels);
   const before = nodes.get(name)?.lane;
@@ -75,7 +75,8 @@ export function dequeue(turn: Turn, position: QueuePosition, how: "served" | "re
   const queue = unlink(turn, position);
   const names = levelsOf(position.lane);
   const rows = names.map((name) => assertPresent(limits.nodes.get(name), "a node has a row"));
-  const steps = how === "served" && stepsOf(ticket, ruledLevels(turn.state.rules(), ticket.path));
+  const steps =
+    how === "served" && stepsOf(ticket, limitLevelsWithRules(turn.state.rules(), ticket.path));
   const sequence = steps ? turn.state.nextSequence() : 0;
   for (const [depth, name] of names.entries()) {
     const row = rows[depth] as FairQueueNode;
@@ -109,7 +110,7 @@ export function dequeue(turn: Turn, position: QueuePosition, how: "served" | "re
 export function resetVirtualTimes({ state }: Turn, before: readonly PartitionRule[]): void {
   const { nodes } = state.limits;
   const scaleOf = (rules: readonly PartitionRule[], name: string): string =>
-    ruledLevels(rules, pathOfNode(name))
+    limitLevelsWithRules(rules, pathOfNode(name))
       .map(({ limits: { weight, rates } }) => {
         return [weight, ...rates.map(({ count, unit, periodMs }) => `${count}${unit}/${periodMs}`)];
       })
@@ -155,21 +156,22 @@ function newQueue(
   name: string,
   { number, sinceMs }: { readonly number: number; readonly sinceMs: number },
 ): TicketQueue {
-  return { first: number, last: number, sinceMs, dueMs: dueMsOf(turn, name, sinceMs) };
+  return { first: number, last: number, sinceMs, dueMs: maxWaitDeadlineOf(turn, name, sinceMs) };
 }
 
 /**
  * Returns when a ticket that arrived at `sinceMs` exceeds its maximum wait, if the queue has one.
  */
-export function dueMsOf(turn: Turn, queue: string, sinceMs: number): number | undefined {
+export function maxWaitDeadlineOf(turn: Turn, queue: string, sinceMs: number): number | undefined {
   if (!isRefusableQueue(queue)) return undefined;
-  const waitMs = strictestWait(ruledLevels(turn.state.rules(), pathOfNode(queue)))?.limits
-    .maxWaitMs;
+  const waitMs = levelWithShortestMaxWait(
+    limitLevelsWithRules(turn.state.rules(), pathOfNode(queue)),
+  )?.limits.maxWaitMs;
   return waitMs === undefined ? undefined : sinceMs + waitMs;
 }
 
 /** Returns the level with the shortest `maxWaitMs`. */
-export function strictestWait(levels: readonly LimitLevel[]): LimitLevel | undefined {
+export function levelWithShortestMaxWait(levels: readonly LimitLevel[]): LimitLevel | undefined {
   let strictest: LimitLevel | undefined;
   for (const level of levels) {
     const { maxWaitMs = Number.POSITIVE_INFINITY } = level.limits;
@@ -202,7 +204,7 @@ function stepsOf(ticket: Ticket, levels: readonly LimitLevel[]): readonly number
     weightOfClass({ priority, slotLevels, needsBudget }),
     ...levels.slice(1).map(({ limits }) => limits.weight ?? 1),
     1,
-    ticket.kind === "again" || ticket.isYielded === true ? AGAIN_WEIGHT : 1,
+    ticket.kind === "again" || ticket.isYielded === true ? RESUMED_CALL_WEIGHT : 1,
   ];
   // Each tree node is charged by the rates that it shares with its siblings: the root and class
   // nodes by those of the first path component, and lower nodes by those of the prefixes above
@@ -219,7 +221,7 @@ function shareOf({ charge }: Ticket, levels: readonly LimitLevel[], levelCount: 
   for (const { limits, depth } of levels) {
     if (depth >= levelCount) break;
     for (const { unit, count, periodMs } of limits.rates) {
-      const cost = Math.max(1, countOf(charge, unit));
+      const cost = Math.max(1, unitCountOf(charge, unit));
       share = Math.max(share, (Math.min(cost, count) * periodMs) / count);
     }
   }

@@ -10,7 +10,7 @@ import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "../../command.ts";
 import { send, sendLater } from "../../messages.ts";
 import type { Turn } from "../../turn.ts";
-import { type LimitLevel, ruledLevels } from "../levels.ts";
+import { type LimitLevel, limitLevelsWithRules } from "../levels.ts";
 import {
   blockName,
   type CoordinatorTicket,
@@ -21,15 +21,21 @@ import {
   shortageOf,
   ticketName,
 } from "../limit-tables.ts";
-import { levelsOf, rootOf, type Ticket, type TicketMessageOf } from "../tickets.ts";
+import { levelsOf, limitRootOf, type Ticket, type TicketMessageOf } from "../tickets.ts";
 import { hasWaitRule } from "../wait-rule.ts";
 import { freeCapacity, takeCapacity } from "./capacity.ts";
-import { dequeue, dueMsOf, enqueue, headOf, strictestWait } from "./fair-queueing.ts";
+import {
+  dequeue,
+  enqueue,
+  headOf,
+  levelWithShortestMaxWait,
+  maxWaitDeadlineOf,
+} from "./fair-queueing.ts";
 import { isIdle } from "./meter.ts";
-import { findDeferredFirst, findObstacle, stillBlocks } from "./obstacles.ts";
-import { pathOfNode, placeholderTag, readTag, withTag } from "./queue-names.ts";
-import { expectGrants } from "./read-ahead.ts";
-import { capRefusal, findRefusal, sendRefusal, type TicketRefusal } from "./refusals.ts";
+import { findDeferredQueueToServe, findObstacle, tagBlockStillApplies } from "./obstacles.ts";
+import { parseQueueTag, pathOfNode, placeholderTag, withTag } from "./queue-names.ts";
+import { prefetchNextGrants } from "./read-ahead.ts";
+import { findRefusal, queueLimitRefusal, sendRefusal, type TicketRefusal } from "./refusals.ts";
 
 /** The most tickets or blocks that one pass processes. A later record processes the rest. */
 const MOVES_MAX = 256;
@@ -49,7 +55,7 @@ export function applyAskTicket(turn: Turn, request: TicketMessageOf<"ask-ticket"
     else if (request.wantsReceipt) sendReceipt(turn, ticket);
     return;
   }
-  const levels = ruledLevels(turn.state.rules(), ticket.path);
+  const levels = limitLevelsWithRules(turn.state.rules(), ticket.path);
   // An ingested record that is not acknowledged yet may be refused on arrival like a new call. Once
   // queued, its `patient` ticket is never refused.
   const isUnconfirmed =
@@ -60,7 +66,7 @@ export function applyAskTicket(turn: Turn, request: TicketMessageOf<"ask-ticket"
     sendRefusal(turn, ticket, refusal);
     return;
   }
-  const root = rootOf(ticket.path);
+  const root = limitRootOf(ticket.path);
   if (isForced || (order.waitingAt(root) === 0 && !findObstacle(turn, ticket, levels))) {
     tickets.set(name, takeCapacity(turn, ticket, levels));
     sendGrant(turn, ticket, turn.nowMs);
@@ -107,7 +113,7 @@ function enforceCap(turn: Turn, level: LimitLevel, newest: PositionedTicket): vo
   const queue = dropsOldest === true ? order.oldestQueue(level.path) : undefined;
   const refused = queue === undefined ? newest : headOf(turn.state, queue);
   const isNewest = refused.lane === newest.lane && refused.number === newest.number;
-  refuseWaiting(turn, refused, capRefusal(isNewest ? "max-waiting" : "dropped", level));
+  refuseWaiting(turn, refused, queueLimitRefusal(isNewest ? "max-waiting" : "dropped", level));
   unblockPath(turn, refused.ticket.path);
 }
 
@@ -137,11 +143,12 @@ export function unblockPath(turn: Turn, path: string): void {
       if (blocks.get(name) !== undefined) blocks.set(name, undefined);
     }
     for (const name of order.tagBlocksAt(level)) {
-      const holds = order.hasTaggedQueue(name) && stillBlocks(turn, blocks.get(name) as LevelBlock);
+      const holds =
+        order.hasTaggedQueue(name) && tagBlockStillApplies(turn, blocks.get(name) as LevelBlock);
       if (!holds) blocks.set(name, undefined);
     }
   }
-  grantWaiting(turn, rootOf(path));
+  grantWaiting(turn, limitRootOf(path));
 }
 
 /** Grants tickets in fair order until blocks skip all that remain. Returns how many it examined. */
@@ -157,7 +164,7 @@ function grantWaiting(turn: Turn, root: string): number {
     }
     const head = nextHead(turn, queue);
     const { ticket } = head;
-    const levels = ruledLevels(state.rules(), ticket.path);
+    const levels = limitLevelsWithRules(state.rules(), ticket.path);
     const refusal = findRefusal(turn, ticket, levels);
     if (refusal === undefined && holdBackIfBlocked(turn, head, levels)) continue;
     if (state.isLocal(ticket.invocationId)) local.push(ticket.invocationId);
@@ -179,8 +186,8 @@ type Head = QueuePosition & QueuedTicket;
 
 function nextHead(turn: Turn, queue: string): Head {
   const head = headOf(turn.state, queue);
-  const levels = ruledLevels(turn.state.rules(), head.ticket.path);
-  const deferred = findDeferredFirst(turn, head.ticket, levels);
+  const levels = limitLevelsWithRules(turn.state.rules(), head.ticket.path);
+  const deferred = findDeferredQueueToServe(turn, head.ticket, levels);
   return deferred === undefined ? head : headOf(turn.state, deferred);
 }
 
@@ -196,7 +203,7 @@ function holdBackIfBlocked(turn: Turn, head: Head, levels: readonly LimitLevel[]
   }
   const tag = block?.tag ?? findEarlierTag(turn, head, levels);
   if (tag === undefined) return false;
-  if (tag !== readTag(head.lane)?.tag) moveAside(turn, head, tag);
+  if (tag !== parseQueueTag(head.lane)?.tag) moveAside(turn, head, tag);
   if (block !== undefined) setBlock(turn, block);
   return true;
 }
@@ -206,7 +213,7 @@ function holdBackIfBlocked(turn: Turn, head: Head, levels: readonly LimitLevel[]
  * ticket's call. The ticket must join that queue instead of overtaking them.
  */
 function findEarlierTag(turn: Turn, { ticket, lane: queue }: Head, levels: readonly LimitLevel[]) {
-  if (ticket.nextLimit === undefined || readTag(queue) !== undefined) return undefined;
+  if (ticket.nextLimit === undefined || parseQueueTag(queue) !== undefined) return undefined;
   return levels
     .map(({ depth }) => placeholderTag(depth, ticket))
     .find((tag) => turn.state.limits.nodes.get(withTag(queue, tag)) !== undefined);
@@ -230,7 +237,7 @@ function moveAside(turn: Turn, head: Head, tag: string): void {
     probeLevels: 0,
   };
   turn.state.limits.tickets.set(ticketName(ticket), row);
-  const { unit, count = 0 } = readTag(position.lane) ?? {};
+  const { unit, count = 0 } = parseQueueTag(position.lane) ?? {};
   if (unit !== undefined) sendReceipt(turn, ticket, { lacks: [unit, count] });
 }
 
@@ -239,7 +246,7 @@ function moveAside(turn: Turn, head: Head, tag: string): void {
  * ticket may fit.
  */
 function endTagBlock({ state: { limits } }: Turn, queue: string): void {
-  const tag = readTag(queue);
+  const tag = parseQueueTag(queue);
   const name = tag && blockName(tag.path, tag.tag);
   if (name !== undefined && limits.blocks.get(name) !== undefined)
     limits.blocks.set(name, undefined);
@@ -279,11 +286,11 @@ export function applyWakeLimits(turn: Turn, { idle }: CommandOf<"wake-limits">):
   for (let moves = 0; moves < MOVES_MAX; moves++) {
     const due = order.firstDue;
     if (due === undefined || due.dueMs > turn.nowMs) break;
-    roots.add(rootOf(due.name));
+    roots.add(limitRootOf(due.name));
     if (blocks.get(due.name) === undefined) expired.add(expireHead(turn, due.name));
     else blocks.set(due.name, undefined);
   }
-  expectGrants(turn.state, roots);
+  prefetchNextGrants(turn.state, roots);
   for (const path of expired) unblockPath(turn, path);
   let moves = 0;
   for (const path of roots) {
@@ -300,9 +307,9 @@ export function applyWakeLimits(turn: Turn, { idle }: CommandOf<"wake-limits">):
 /** Refuses the first ticket of a queue because it has waited too long, and returns its path. */
 function expireHead(turn: Turn, queue: string): string {
   const path = pathOfNode(queue);
-  const levels = ruledLevels(turn.state.rules(), path);
+  const levels = limitLevelsWithRules(turn.state.rules(), path);
   const head = headOf(turn.state, queue);
-  const refusal = capRefusal("max-wait", strictestWait(levels) as LimitLevel);
+  const refusal = queueLimitRefusal("max-wait", levelWithShortestMaxWait(levels) as LimitLevel);
   const block = hasWaitRule(turn.state) ? findObstacle(turn, head.ticket, levels) : undefined;
   const resetMs = block?.tag === "budget" ? block.untilMs : undefined;
   const retryAfterMs = resetMs === undefined ? refusal.retryAfterMs : resetMs - turn.nowMs;
@@ -319,7 +326,7 @@ export function reviewQueues(turn: Turn): void {
   for (const [name, block] of blocks.rows) blocks.set(name, { ...block, untilMs: turn.nowMs });
   for (const [name, node] of nodes.rows) {
     if (node.lane === undefined) continue;
-    const dueMs = dueMsOf(turn, name, node.lane.sinceMs);
+    const dueMs = maxWaitDeadlineOf(turn, name, node.lane.sinceMs);
     if (dueMs !== node.lane.dueMs) nodes.set(name, { ...node, lane: { ...node.lane, dueMs } });
   }
 }

@@ -8,9 +8,9 @@
  */
 import { type Budget, CALLS_UNIT, type FlowLimits, type Rate, type Units } from "#core/model/index";
 import type { LevelBlock } from "../limit-tables.ts";
-import type { Settlement } from "../tickets.ts";
-import { addUnits, clampCount, countOf } from "../units.ts";
-import { afterGrant, type BackOff, isBackOffOver, opensAtMs } from "./back-off.ts";
+import type { UsageSettlement } from "../tickets.ts";
+import { addUnits, clampCount, unitCountOf } from "../units.ts";
+import { type BackOff, backOffAfterGrant, isBackOffOver, nextGrantTimeMs } from "./back-off.ts";
 import { periodEndMs } from "./calendar.ts";
 
 export interface Meter {
@@ -76,14 +76,14 @@ export function findShortage(
   };
   for (const rate of limits.rates) note("rate", rate.unit, fitsAtMs(reading, rate, charge));
   const backOff = backOffOf(reading);
-  if (backOff !== undefined) note("back-off", undefined, opensAtMs(backOff));
+  if (backOff !== undefined) note("back-off", undefined, nextGrantTimeMs(backOff));
   return worst;
 }
 
 /** Returns the first budget that cannot cover a charge in the current period. */
 export function findSpentBudget(reading: MeterReading, charge: Units): Budget | undefined {
   return reading.limits.budgets.find(
-    (budget) => useOfBudget(reading, budget).spent + neededOf(charge, budget) > budget.count,
+    (budget) => useOfBudget(reading, budget).spent + unitsNeededFor(charge, budget) > budget.count,
   );
 }
 
@@ -92,8 +92,8 @@ export function findSpentBudget(reading: MeterReading, charge: Units): Budget | 
  * since a call that reserves nothing may report its usage later. It is at most the whole capacity,
  * so an oversized call that cannot be refused still runs, and overdraws.
  */
-export function neededOf(charge: Units, { unit, count }: Rate | Budget): number {
-  return Math.min(Math.max(1, countOf(charge, unit)), count);
+export function unitsNeededFor(charge: Units, { unit, count }: Rate | Budget): number {
+  return Math.min(Math.max(1, unitCountOf(charge, unit)), count);
 }
 
 export function burstOf({ burst, count }: Rate): number {
@@ -105,10 +105,10 @@ export function burstOf({ burst, count }: Rate): number {
  */
 function fitsAtMs(reading: MeterReading, rate: Rate, charge: Units): number {
   const { slices, paceMs } = useOfRate(reading, rate);
-  const needed = neededOf(charge, rate);
+  const needed = unitsNeededFor(charge, rate);
   const burst = burstOf(rate);
   const pacedMs = paceMs - (Math.max(0, burst - needed) * rate.periodMs) / rate.count;
-  let excess = usedOfRate(reading, rate) + needed - rate.count;
+  let excess = unitsUsedOfRate(reading, rate) + needed - rate.count;
   if (excess <= 0) return pacedMs;
   for (const [returnsAtMs, count] of slices) {
     excess -= count;
@@ -118,8 +118,8 @@ function fitsAtMs(reading: MeterReading, rate: Rate, charge: Units): number {
 }
 
 /** Returns the units that count against a rate now, both pending and started. */
-export function usedOfRate(reading: MeterReading, rate: Rate): number {
-  let used = countOf(reading.meter.pending, rate.unit);
+export function unitsUsedOfRate(reading: MeterReading, rate: Rate): number {
+  let used = unitCountOf(reading.meter.pending, rate.unit);
   for (const [, count] of useOfRate(reading, rate).slices) used += count;
   return used;
 }
@@ -155,13 +155,13 @@ export function withGrant(reading: MeterReading, charge: Units): Meter {
   return {
     pending: addUnits(meter.pending, charge),
     rates: limits.rates.map((rate) =>
-      paced(useOfRate(reading, rate), rate, { count: countOf(charge, rate.unit), nowMs }),
+      paced(useOfRate(reading, rate), rate, { count: unitCountOf(charge, rate.unit), nowMs }),
     ),
     budgets: limits.budgets.map((budget) => {
       const use = useOfBudget(reading, budget);
-      return { ...use, spent: clampCount(use.spent + countOf(charge, budget.unit)) };
+      return { ...use, spent: clampCount(use.spent + unitCountOf(charge, budget.unit)) };
     }),
-    backOff: backOff && afterGrant(backOff, nowMs),
+    backOff: backOff && backOffAfterGrant(backOff, nowMs),
   };
 }
 
@@ -185,7 +185,7 @@ interface Amount {
 export function withStart(reading: MeterReading, charge: Units): Meter {
   const { meter, limits, nowMs } = reading;
   const rates = limits.rates.map((rate) =>
-    taken(useOfRate(reading, rate), { count: countOf(charge, rate.unit), nowMs }),
+    taken(useOfRate(reading, rate), { count: unitCountOf(charge, rate.unit), nowMs }),
   );
   return { ...meter, pending: addUnits(meter.pending, charge, -1), rates };
 }
@@ -212,17 +212,17 @@ export function withoutGrant(reading: MeterReading, charge: Units, grantedMs: nu
 }
 
 /** Reverts the pacing delay that a charge has caused, so that the next charge need not wait. */
-export function withoutPace(reading: MeterReading, charge: Units, grantedMs: number): Meter {
+export function withoutPacingDelay(reading: MeterReading, charge: Units, grantedMs: number): Meter {
   const { meter, limits, nowMs } = reading;
   const rates = limits.rates.map((rate) => {
     const use = useOfRate(reading, rate);
-    const count = grantedMs < use.fromMs ? 0 : -countOf(charge, rate.unit);
+    const count = grantedMs < use.fromMs ? 0 : -unitCountOf(charge, rate.unit);
     return paced(use, rate, { count, nowMs });
   });
   return { ...meter, rates };
 }
 
-export function withSettlement(reading: MeterReading, settlement: Settlement): Meter {
+export function withSettlement(reading: MeterReading, settlement: UsageSettlement): Meter {
   const { meter, limits, nowMs } = reading;
   const rates = limits.rates.map((rate) => {
     const use = useOfRate(reading, rate);
@@ -255,7 +255,10 @@ function returned(use: RateUse, count: number, earliestMs: number): RateUse {
  * Corrects budgets by the difference between the units used and reserved. Skips a budget whose
  * period began after the grant.
  */
-function settledBudgets({ meter }: MeterReading, settlement: Settlement): readonly BudgetUse[] {
+function settledBudgets(
+  { meter }: MeterReading,
+  settlement: UsageSettlement,
+): readonly BudgetUse[] {
   return meter.budgets.map((use) =>
     settlement.grantedMs < use.fromMs
       ? use
@@ -263,8 +266,10 @@ function settledBudgets({ meter }: MeterReading, settlement: Settlement): readon
   );
 }
 
-function differenceOf({ reserved, used }: Settlement, unit: string): number {
-  return used.some(([name]) => name === unit) ? countOf(used, unit) - countOf(reserved, unit) : 0;
+function differenceOf({ reserved, used }: UsageSettlement, unit: string): number {
+  return used.some(([name]) => name === unit)
+    ? unitCountOf(used, unit) - unitCountOf(reserved, unit)
+    : 0;
 }
 
 /** Returns whether a meter counts nothing any more, so that its row can be deleted. */

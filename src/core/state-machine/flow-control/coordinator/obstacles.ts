@@ -7,15 +7,15 @@
  */
 import type { Budget, Units } from "#core/model/index";
 import type { Turn } from "../../turn.ts";
-import { type LimitLevel, ruledLevels } from "../levels.ts";
+import { type LimitLevel, limitLevelsWithRules } from "../levels.ts";
 import { blockName, type LevelBlock } from "../limit-tables.ts";
 import { hasLevel, levelsOf, type Ticket } from "../tickets.ts";
-import { countOf } from "../units.ts";
+import { unitCountOf } from "../units.ts";
 import { hasWaitRule } from "../wait-rule.ts";
-import { findBlock, readingOf } from "./capacity.ts";
+import { findCapacityBlock, meterReadingOf } from "./capacity.ts";
 import { headOf } from "./fair-queueing.ts";
-import { findSpentBudget, type MeterReading, neededOf, useOfBudget } from "./meter.ts";
-import { deferralTag, placeholderTag, readTag, splitCost } from "./queue-names.ts";
+import { findSpentBudget, type MeterReading, unitsNeededFor, useOfBudget } from "./meter.ts";
+import { deferralTag, parseQueueTag, placeholderTag, splitTagAndMinCost } from "./queue-names.ts";
 
 type StateAtTime = Pick<Turn, "state" | "nowMs">;
 
@@ -34,10 +34,10 @@ export function findObstacle(
   ticket: Ticket,
   levels: readonly LimitLevel[],
 ): LevelBlock | undefined {
-  if (!hasWaitRule(turn.state)) return findBlock(turn, ticket, levels);
+  if (!hasWaitRule(turn.state)) return findCapacityBlock(turn, ticket, levels);
   return (
     findBudgetBlock(turn, ticket, levels) ??
-    findBlock(turn, { ...ticket, mayOverspend: true }, levels) ??
+    findCapacityBlock(turn, { ...ticket, mayOverspend: true }, levels) ??
     findPlaceholderBlock(turn, ticket, levels)
   );
 }
@@ -50,14 +50,14 @@ function findBudgetBlock(
   if (charge.length === 0 || mayOverspend === true) return undefined;
   for (const level of levels.toReversed()) {
     if (level.limits.budgets.length === 0) continue;
-    const reading = readingOf(turn, level);
+    const reading = meterReadingOf(turn, level);
     const budget = findSpentBudget(reading, charge);
     if (budget === undefined) continue;
     const { unit, count } = budget;
     const { untilMs } = useOfBudget(reading, budget);
     const block = { path: level.path, cause: "budget", unit, untilMs } as const;
     if (leftOf(reading, budget) * BUDGET_STEPS < count) return { ...block, tag: "budget" };
-    const [needs, step] = [neededOf(charge, budget), Math.ceil(count / BUDGET_STEPS)];
+    const [needs, step] = [unitsNeededFor(charge, budget), Math.ceil(count / BUDGET_STEPS)];
     return { ...block, needs, tag: deferralTag(level.depth, unit, needs - (needs % step)) };
   }
   return undefined;
@@ -78,7 +78,7 @@ function findPlaceholderBlock(
     if (!hasLevel(ticket.slotLevels, depth)) continue;
     const common = placeholderTag(depth, ticket);
     const ofDeferred = minCostsAt(turn, blockName(path, common))
-      .filter(([unit, count]) => count <= countOf(ticket.nextCost ?? ticket.charge, unit))
+      .filter(([unit, count]) => count <= unitCountOf(ticket.nextCost ?? ticket.charge, unit))
       .map((minCost) => placeholderTag(depth, ticket, minCost));
     const tag = [common, ...ofDeferred].find((each) => isFilled(turn, level, each));
     if (tag === undefined) continue;
@@ -96,7 +96,7 @@ function minCostsAt({ state }: StateAtTime, name: string): readonly Units[number
   return state.flow
     .costedPlaceholders(name)
     .toSorted()
-    .map((each) => splitCost(each)[1] as Units[number])
+    .map((each) => splitTagAndMinCost(each)[1] as Units[number])
     .sort(([, left], [, right]) => left - right);
 }
 
@@ -109,10 +109,10 @@ function isFilled(
   { path, rule }: LimitLevel,
   tag: string,
 ): boolean {
-  const [common, [unit, cost] = ["", 0]] = splitCost(blockName(path, tag));
+  const [common, [unit, cost] = ["", 0]] = splitTagAndMinCost(blockName(path, tag));
   let taken = flow.slotsInUse(path) + flow.slotsInUse(common);
   for (const name of flow.costedPlaceholders(common)) {
-    const [ownUnit, minCost] = splitCost(name)[1] as Units[number];
+    const [ownUnit, minCost] = splitTagAndMinCost(name)[1] as Units[number];
     if (ownUnit === unit && minCost <= cost) taken += flow.slotsInUse(name);
   }
   return rule !== undefined && taken >= rule.concurrency;
@@ -122,13 +122,13 @@ function isFilled(
  * Returns whether the reason for blocking a side queue (tagged queue) still holds. Removing the
  * block needlessly would touch every queue with that tag.
  */
-export function stillBlocks(
+export function tagBlockStillApplies(
   turn: StateAtTime,
   { path, tag = "", unit, needs }: LevelBlock,
 ): boolean {
-  const level = ruledLevels(turn.state.rules(), path).at(-1) as LimitLevel;
+  const level = limitLevelsWithRules(turn.state.rules(), path).at(-1) as LimitLevel;
   if (needs === undefined) return isFilled(turn, level, tag);
-  const reading = readingOf(turn, level);
+  const reading = meterReadingOf(turn, level);
   return level.limits.budgets.some((each) => each.unit === unit && leftOf(reading, each) < needs);
 }
 
@@ -137,7 +137,7 @@ export function stillBlocks(
  * While a budget is completely unused, its oldest deferred ticket goes first, since even one small
  * ticket could make it wait for another period.
  */
-export function findDeferredFirst(
+export function findDeferredQueueToServe(
   turn: StateAtTime,
   ticket: Ticket,
   levels: readonly LimitLevel[],
@@ -148,12 +148,12 @@ export function findDeferredFirst(
     const { budgets } = level.limits;
     const queue = budgets.length > 0 ? state.limits.order.oldestDeferred(level.path) : undefined;
     if (queue === undefined) continue;
-    const reading = readingOf(turn, level);
-    const unit = readTag(queue)?.unit;
+    const reading = meterReadingOf(turn, level);
+    const unit = parseQueueTag(queue)?.unit;
     if (!budgets.some((each) => each.unit === unit && leftOf(reading, each) === each.count))
       continue;
     const first = headOf(state, queue).ticket;
-    const block = findObstacle(turn, first, ruledLevels(state.rules(), first.path));
+    const block = findObstacle(turn, first, limitLevelsWithRules(state.rules(), first.path));
     // A rate that both tickets share also blocks `ticket`, so the deferred ticket stays first. If
     // anything else blocks the deferred ticket, `ticket` may pass.
     const isShared = block?.cause === "rate" && levelsOf(ticket.path).includes(block.path);

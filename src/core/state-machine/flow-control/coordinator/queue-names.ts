@@ -5,7 +5,7 @@
  * has a tag after the kind: `new~over.1.5000.tokens`.
  */
 import type { Units } from "#core/model/index";
-import { ALL_LEVELS, rootOf, type Ticket } from "../tickets.ts";
+import { ALL_LEVELS, limitRootOf, type Ticket } from "../tickets.ts";
 
 /**
  * A marker in the names of fair-queueing nodes. No component of a limit path can contain it, or the
@@ -32,7 +32,7 @@ const NEEDS = { nothing: 0, all: 1, rates: 2 };
 
 export function queueName(ticket: Ticket, needsUnits: boolean, tag?: string): string {
   const { path, priority, slotLevels } = ticket;
-  const root = rootOf(path);
+  const root = limitRootOf(path);
   const units = !needsUnits ? NEEDS.nothing : ticket.mayOverspend ? NEEDS.rates : NEEDS.all;
   const needs = slotLevels === ALL_LEVELS && units === NEEDS.all ? "" : `-${slotLevels}-${units}`;
   const queue =
@@ -53,7 +53,7 @@ export function withTag(queue: string, tag: string): string {
   return `${queue.split(TAG_MARK)[0]}${TAG_MARK}${tag}`;
 }
 
-export function readClass(component: string): TicketClass {
+export function parseTicketClass(component: string): TicketClass {
   const [priority = 0, slotLevels = ALL_LEVELS, units = NEEDS.all] = component
     .split("-")
     .map(Number);
@@ -102,7 +102,7 @@ export function placeholderTag(depth: number, ticket: Ticket, minCost?: Units[nu
 }
 
 /** Splits a placeholder tag or counter name into its base and its optional minimum cost. */
-export function splitCost(name: string): readonly [base: string, minCost?: Units[number]] {
+export function splitTagAndMinCost(name: string): readonly [base: string, minCost?: Units[number]] {
   const [base = "", unit, count] = name.split(COST_MARK);
   return unit === undefined ? [base] : [base, [unit, Number(count)]];
 }
@@ -121,7 +121,7 @@ export interface QueueTag {
 }
 
 /** Parses the tag in a node's name. Returns undefined if there is no tag. */
-export function readTag(name: string): QueueTag | undefined {
+export function parseQueueTag(name: string): QueueTag | undefined {
   const tag = name.split(TAG_MARK)[1];
   if (tag === undefined) return undefined;
   const [kind, depth, count, unit] = tag.split(".");

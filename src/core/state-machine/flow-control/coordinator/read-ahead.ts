@@ -4,9 +4,9 @@
  */
 import type { OutboxMessage } from "../../outbox-message.ts";
 import type { PartitionState } from "../../partition-state.ts";
-import { ruledLevels } from "../levels.ts";
+import { limitLevelsWithRules } from "../levels.ts";
 import { type LimitTables, queuedTicketName, ticketName } from "../limit-tables.ts";
-import { levelsOf, rootOf } from "../tickets.ts";
+import { levelsOf, limitRootOf } from "../tickets.ts";
 import { pathOfNode } from "./queue-names.ts";
 
 /** Returns the names of the queued tickets and the meters that a limit's next grants will read. */
@@ -30,14 +30,14 @@ export function upcomingRows(
  * Prefetches the rows for the next grant of several limits. The store's own prefetching covers only
  * one limit at a time.
  */
-export function expectGrants({ limits }: PartitionState, roots: ReadonlySet<string>): void {
+export function prefetchNextGrants({ limits }: PartitionState, roots: ReadonlySet<string>): void {
   if (roots.size < 2) return;
   const upcoming = Array.from(roots, (root) => upcomingRows(limits, root, 1));
   limits.queued.expect(upcoming.flatMap(({ ticketNames }) => ticketNames));
   limits.meters.expect(upcoming.flatMap(({ paths }) => paths));
 }
 
-export function expectTicketRows(
+export function prefetchTicketRows(
   state: PartitionState,
   items: readonly { readonly message: OutboxMessage }[],
 ): void {
@@ -52,11 +52,11 @@ export function expectTicketRows(
     if (message.kind === "report-ticket") names.push(ticketName(message));
     if (RESPONSE_KINDS.includes(message.kind) && "targetId" in message) ids.push(message.targetId);
   }
-  const levels = [...paths].flatMap((path) => ruledLevels(state.rules(), path));
+  const levels = [...paths].flatMap((path) => limitLevelsWithRules(state.rules(), path));
   state.limits.claims.expect(ids);
   state.limits.tickets.expect(names);
   state.limits.meters.expect(levels.flatMap(({ path, isMetered }) => (isMetered ? path : [])));
-  expectGrants(state, new Set(Array.from(paths, rootOf)));
+  prefetchNextGrants(state, new Set(Array.from(paths, limitRootOf)));
 }
 
 const RESPONSE_KINDS: readonly string[] = ["grant-ticket", "queue-ticket", "refuse-ticket"];

@@ -3,11 +3,11 @@ import { CALLS_UNIT, type InvocationRequest, UNREADABLE_COST, type Units } from 
 import type { PartitionRule } from "../../command.ts";
 import { send, sendLater } from "../../messages.ts";
 import type { Turn } from "../../turn.ts";
-import { type LimitLevel, ruledLevels } from "../levels.ts";
-import { ownPaths } from "../ticket-plan.ts";
+import { type LimitLevel, limitLevelsWithRules } from "../levels.ts";
+import { scopeAndLimitPaths } from "../ticket-plan.ts";
 import type { RefusalCause, Ticket } from "../tickets.ts";
-import { countOf } from "../units.ts";
-import { readingOf } from "./capacity.ts";
+import { unitCountOf } from "../units.ts";
+import { meterReadingOf } from "./capacity.ts";
 import { findSpentBudget, useOfBudget } from "./meter.ts";
 
 export interface TicketRefusal {
@@ -50,7 +50,9 @@ export function findExcessiveCost(
   rules: readonly PartitionRule[],
   call: Pick<InvocationRequest, "target" | "limitKey" | "flow">,
 ): string | undefined {
-  for (const level of ownPaths(rules, call).flatMap((path) => ruledLevels(rules, path))) {
+  for (const level of scopeAndLimitPaths(rules, call).flatMap((path) =>
+    limitLevelsWithRules(rules, path),
+  )) {
     const refusal = findExcess(call.flow?.cost ?? [], level);
     if (refusal !== undefined) return refusal.message;
   }
@@ -59,12 +61,12 @@ export function findExcessiveCost(
 
 function findExcess(charge: Units, level: LimitLevel): TicketRefusal | undefined {
   const { rates, budgets } = level.limits;
-  const small = [...rates, ...budgets].find(({ unit, count }) => countOf(charge, unit) > count);
+  const small = [...rates, ...budgets].find(({ unit, count }) => unitCountOf(charge, unit) > count);
   if (small === undefined) return undefined;
   const { unit, count } = small;
   const what = "per" in small ? `budget of ${count} per ${small.per}` : `rate of ${count}`;
-  const cost = `${countOf(charge, unit)} ${unit}`;
-  const isUnknown = countOf(charge, unit) === UNREADABLE_COST;
+  const cost = `${unitCountOf(charge, unit)} ${unit}`;
+  const isUnknown = unitCountOf(charge, unit) === UNREADABLE_COST;
   const problem = isUnknown
     ? `in ${unit} cannot be read from the input`
     : `of ${cost} can never fit`;
@@ -74,7 +76,7 @@ function findExcess(charge: Units, level: LimitLevel): TicketRefusal | undefined
 
 function findSpent(turn: Turn, ticket: Ticket, level: LimitLevel): TicketRefusal | undefined {
   if (level.limits.refusesWhenSpent !== true && ticket.refusesWhenSpent !== true) return undefined;
-  const reading = readingOf(turn, level);
+  const reading = meterReadingOf(turn, level);
   const budget = findSpentBudget(reading, ticket.charge);
   if (budget === undefined) return undefined;
   const { count, unit, per } = budget;
@@ -84,7 +86,7 @@ function findSpent(turn: Turn, ticket: Ticket, level: LimitLevel): TicketRefusal
 }
 
 /** Builds the refusal for a level whose queue is full, or for a ticket that has waited too long. */
-export function capRefusal(
+export function queueLimitRefusal(
   cause: "max-waiting" | "dropped" | "max-wait",
   level: LimitLevel,
 ): TicketRefusal {

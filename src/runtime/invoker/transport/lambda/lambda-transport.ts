@@ -8,8 +8,8 @@ import { type CredentialProvider, CredentialsError, signRequest } from "#platfor
 import { deploymentPath, deploymentTargetOf } from "../deployment-target.ts";
 import { type FetchedResponse, fetchOnce } from "../fetch-once.ts";
 import {
-  hasRunNothing,
   type OpenRequest,
+  provesHandlerNeverRan,
   type RequestStream,
   type StreamHandlers,
   type Transport,
@@ -168,7 +168,7 @@ export class LambdaTransport implements Transport {
   }
 
   #explain(error: unknown, { isSent }: BufferedStream): TransportError {
-    const retrySafe = !isSent || (error instanceof TransportError && hasRunNothing(error));
+    const retrySafe = !isSent || (error instanceof TransportError && provesHandlerNeverRan(error));
     const reason = errorMessage(error);
     const message = `error when calling '${this.#options.arn}': ${reason}`;
     if (error instanceof CredentialsError && !error.isTemporary) {

@@ -9,7 +9,7 @@
 
 import { backgroundScheduler } from "#async/timers";
 import type { ScheduledCall } from "#base/clock";
-import { orNever } from "../or-never.ts";
+import { zeroAsInfinity } from "../or-never.ts";
 import type { TransportOptions } from "../transport-options.ts";
 
 /** Pings come up to this part of the interval early, so that they do not all coincide. */
@@ -84,10 +84,10 @@ export class KeepAlive {
   }) {
     const { keepAliveIntervalMs, keepAliveTimeoutMs, idleCloseMs } = options.transport;
     const early = ((options.serial * GOLDEN_RATIO) % 1) * JITTER;
-    this.#pingAfterMs = orNever(keepAliveIntervalMs) * (1 - early);
+    this.#pingAfterMs = zeroAsInfinity(keepAliveIntervalMs) * (1 - early);
     this.#pingPauseMs = options.transport.pingPauseMs;
-    this.#timeoutMs = orNever(keepAliveTimeoutMs);
-    this.#idleCloseMs = orNever(idleCloseMs);
+    this.#timeoutMs = zeroAsInfinity(keepAliveTimeoutMs);
+    this.#idleCloseMs = zeroAsInfinity(idleCloseMs);
     this.#nowMs = options.nowMs;
     this.heardAtMs = options.nowMs();
     this.#sendPing = options.sendPing;

@@ -13,7 +13,7 @@ import {
 import type { ByteSocket } from "#platform/http2/socket-writer";
 import { guardedLookup } from "../address-guard.ts";
 import type { DeploymentTarget } from "../deployment-target.ts";
-import { connectToProxy, isForwarding, ProxyTunnel } from "../proxy-tunnel.ts";
+import { connectToProxy, isForwardingProxy, ProxyTunnel } from "../proxy-tunnel.ts";
 import { TransportError } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
 
@@ -55,7 +55,7 @@ export function openSocket(
 
 /** A connection to an http deployment through a proxy; emits "connect". */
 export function openPlain(target: DeploymentTarget, proxy: URL): ByteSocket {
-  return isForwarding(proxy) ? connectToProxy(proxy) : new ProxyTunnel(target, proxy);
+  return isForwardingProxy(proxy) ? connectToProxy(proxy) : new ProxyTunnel(target, proxy);
 }
 
 /** Starts a TLS connection to an https deployment, through its proxy if it has one. */

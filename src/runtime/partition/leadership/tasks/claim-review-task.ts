@@ -1,12 +1,12 @@
 import { sleep } from "#async/sleep";
 import type { InvocationId } from "#core/model/index";
-import { needsReview } from "#core/state-machine/flow-control/claim-review";
+import { claimsNeedReview } from "#core/state-machine/flow-control/claim-review";
 import type { Claims } from "#core/state-machine/flow-control/tickets";
 import { hasWaitRule } from "#core/state-machine/flow-control/wait-rule";
 import { isTargetLimited } from "#core/state-machine/index";
-import { CLAIMS } from "#runtime/partition-store/rows/limit-rows";
+import { LIMIT_CLAIMS_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
-import type { UnusedGrants } from "../paused-services.ts";
+import type { UnusedLimitGrants } from "../paused-services.ts";
 
 /**
  * Invocations read between two pauses of the scan, which is also the most that one log record
@@ -26,10 +26,10 @@ type Row = readonly [InvocationId, Claims | undefined];
  * limits, or when paused services resume. Proposes a review for those that the current rules would
  * change; see `flow-control/claim-review.ts`.
  */
-export class ClaimReviewTask implements LeaderTask {
+export class LimitClaimReviewTask implements LeaderTask {
   readonly effectKinds = ["limits-changed"] as const;
   readonly #context: TaskContext;
-  readonly #unusedGrants: UnusedGrants;
+  readonly #unusedGrants: UnusedLimitGrants;
   #isWalking = false;
   /**
    * True if another scan is needed, since the running scan may have passed rows that a change
@@ -38,7 +38,7 @@ export class ClaimReviewTask implements LeaderTask {
   #isDue = false;
   #isClosed = false;
 
-  constructor(context: TaskContext, unusedGrants: UnusedGrants) {
+  constructor(context: TaskContext, unusedGrants: UnusedLimitGrants) {
     this.#context = context;
     this.#unusedGrants = unusedGrants;
   }
@@ -88,7 +88,7 @@ export class ClaimReviewTask implements LeaderTask {
   async #readClaims(after: InvocationId | undefined): Promise<readonly Row[]> {
     const { services, partitionId } = this.#context;
     const page: Row[] = [];
-    for await (const row of services.tables(partitionId).scan(CLAIMS, after)) {
+    for await (const row of services.tables(partitionId).scan(LIMIT_CLAIMS_LAYOUT, after)) {
       if (page.push(row) === PAGE_ROWS) break;
     }
     return page;
@@ -105,7 +105,7 @@ export class ClaimReviewTask implements LeaderTask {
     const released = paused()?.released;
     const held = holders.flatMap(([id, service]) => (released?.has(service) === false ? id : []));
     const reviewed = page.flatMap(([id, claims]) =>
-      claims !== undefined && needsReview(store.rules(), claims) ? id : [],
+      claims !== undefined && claimsNeedReview(store.rules(), claims) ? id : [],
     );
     if (held.length + reviewed.length === 0) return true;
     const neverStarted = held.filter((id) => this.#unusedGrants.forget(id));

@@ -1,7 +1,7 @@
 import type { ScheduledCall } from "#base/clock";
 import { isIdle } from "#core/state-machine/flow-control/coordinator/meter";
 import type { Effect } from "#core/state-machine/index";
-import { METERS } from "#runtime/partition-store/rows/limit-rows";
+import { LIMIT_METER_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
 /** Longest delay of a system timer. For later due times, the timer is re-armed. */
@@ -14,7 +14,7 @@ const IDLE_MAX = 256;
  * Wakes a partition's flow control when a blocked limit is due to reopen or a wait ends. Also
  * removes the usage counters (meters) of idle limits.
  */
-export class LimitTask implements LeaderTask {
+export class LimitTimerTask implements LeaderTask {
   readonly effectKinds = ["limits-due", "limit-refused"] as const;
   readonly #context: TaskContext;
   #timer: ScheduledCall | undefined;
@@ -89,7 +89,7 @@ export class LimitTask implements LeaderTask {
   async #removeIdle(): Promise<void> {
     const { services, partitionId, apply } = this.#context;
     let idle: string[] = [];
-    for await (const [path, meter] of services.tables(partitionId).scan(METERS)) {
+    for await (const [path, meter] of services.tables(partitionId).scan(LIMIT_METER_LAYOUT)) {
       if (this.#isClosed) return;
       if (!isIdle(meter, services.clock.nowMs()) || idle.push(path) < IDLE_MAX) continue;
       if (!(await apply({ kind: "wake-limits", idle }))) return;

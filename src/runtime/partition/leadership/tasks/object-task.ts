@@ -1,15 +1,15 @@
 import { sleep } from "#async/sleep";
 import type { ScheduledCall } from "#base/clock";
-import { withoutInput } from "#core/model/flow/flow-metadata";
+import { flowForCallWithoutInput } from "#core/model/flow/flow-metadata";
 import { splitInstance } from "#core/model/index";
-import { allows } from "#core/records/formats";
+import { formatAllows } from "#core/records/formats";
 import type { Effect } from "#core/state-machine/index";
 import type {
   CataloguedService,
   CatalogueStep,
-  DueObject,
+  DueExpiryEntry,
 } from "#core/state-machine/objects/catalogue";
-import { EXPIRY_HANDLERS_MAX, runningHandlers } from "#core/state-machine/objects/expiry";
+import { EXPIRY_HANDLERS_MAX, runningExpiryHandlers } from "#core/state-machine/objects/expiry";
 import { findUnappliedRules } from "#core/state-machine/objects/follow-rules";
 import { buildCall } from "#runtime/calls/build-call";
 import { findHandler, type HandlerEntry } from "#runtime/calls/handler-cache";
@@ -58,7 +58,7 @@ class ServiceState {
  * Maintains a partition's objects in the background. It walks all objects of a service whose rules
  * have changed, and expires objects that have been idle for too long.
  */
-export class ObjectTask implements LeaderTask {
+export class ObjectMaintenanceTask implements LeaderTask {
   readonly effectKinds = ["objects-due", "object-expired"] as const;
   readonly #context: TaskContext;
   readonly #tended = new Map<string, ServiceState>();
@@ -209,7 +209,7 @@ export class ObjectTask implements LeaderTask {
     // Mark expiry as blocked before the read, since a handler that ends during the read must be
     // able to clear the mark.
     tended.blockedAtMs = services.clock.monotonicMs();
-    const running = await store.readStored((state) => runningHandlers(state, row).length);
+    const running = await store.readStored((state) => runningExpiryHandlers(state, row).length);
     const countMax = callee === undefined ? STEP_OBJECTS : EXPIRY_HANDLERS_MAX - running;
     if (countMax <= 0) return;
     tended.blockedAtMs = undefined;
@@ -248,7 +248,10 @@ export class ObjectTask implements LeaderTask {
    * Builds the call of the expiry handler. If the object's encryption key is destroyed, the object
    * expires without its handler, which could only fail.
    */
-  #callOf(entry: HandlerEntry | undefined, instance: string): Pick<DueObject, "callId" | "flow"> {
+  #callOf(
+    entry: HandlerEntry | undefined,
+    instance: string,
+  ): Pick<DueExpiryEntry, "callId" | "flow"> {
     const { services } = this.#context;
     const { scope, key } = splitInstance(instance);
     if (entry === undefined || services.encryption?.()?.problemOf(scope)) {
@@ -256,9 +259,12 @@ export class ObjectTask implements LeaderTask {
     }
     const { clock, random } = services;
     const call = { ...EXPIRY_CALL, target: { ...entry.plainTarget, key, scope } };
-    const inputless = { ...entry, flow: entry.flow && withoutInput(entry.flow) };
+    const inputless = { ...entry, flow: entry.flow && flowForCallWithoutInput(entry.flow) };
     const { id, flow } = buildCall(inputless, call, { clock, random });
-    return { callId: id, flow: allows(services.format(), "limited-expiry") ? flow : undefined };
+    return {
+      callId: id,
+      flow: formatAllows(services.format(), "limited-expiry") ? flow : undefined,
+    };
   }
 
   /**

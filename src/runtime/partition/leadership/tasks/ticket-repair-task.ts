@@ -1,7 +1,7 @@
 import type { ScheduledCall } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
 import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
-import { CLAIMS, TICKETS } from "#runtime/partition-store/rows/limit-rows";
+import { LIMIT_CLAIMS_LAYOUT, LIMIT_TICKET_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import type { RowLayout } from "#runtime/partition-store/tables/row-layout";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
@@ -64,13 +64,16 @@ export class TicketRepairTask implements LeaderTask {
   async #repeatPage(): Promise<number> {
     const { store, apply } = this.#context;
     const [claims, tickets] = [{ ...this.#claims }, { ...this.#tickets }];
-    const claimants = await this.#readPage(CLAIMS, claims, (row) =>
+    const claimants = await this.#readPage(LIMIT_CLAIMS_LAYOUT, claims, (row) =>
       row.tickets.some(({ ticket }) => !store.isLocal(coordinatorOf(ticket.path)))
         ? row.tickets.length
         : 0,
     );
-    const granted = await this.#readPage(TICKETS, tickets, ({ place: queuePosition, ticket }) =>
-      queuePosition === undefined && !store.isLocal(ticket.invocationId) ? 1 : 0,
+    const granted = await this.#readPage(
+      LIMIT_TICKET_LAYOUT,
+      tickets,
+      ({ place: queuePosition, ticket }) =>
+        queuePosition === undefined && !store.isLocal(ticket.invocationId) ? 1 : 0,
     );
     const command = { kind: "wake-limits", idle: [], claimants, granted } as const;
     // Wait while the outbox is backed up: resent tickets would only pile up in it.

@@ -1,6 +1,6 @@
 import { sleep } from "#async/sleep";
 import type { Effect, Timer } from "#core/state-machine/index";
-import { GROUPS } from "#runtime/partition-store/rows/group-rows";
+import { CALL_GROUP_LAYOUT } from "#runtime/partition-store/rows/group-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
 const TIMERS_MAX = 256;
@@ -13,7 +13,7 @@ const RETRY_MS = 20;
  * The task fires the timers of those call groups: after an election, after each registry change,
  * and when a call that was accepted before the change arrives after it.
  */
-export class WindowReviewTask implements LeaderTask {
+export class ObsoleteGroupFlushTask implements LeaderTask {
   readonly effectKinds = ["window-opened"] as const;
   readonly #context: TaskContext;
   /** The registry version for which the last scan of the call groups was queued. */
@@ -56,7 +56,7 @@ export class WindowReviewTask implements LeaderTask {
     await services.flush();
     if (this.#isClosed || version !== this.#version) return;
     const timers: Timer[] = [];
-    for await (const [groupId, group] of services.tables(partitionId).scan(GROUPS)) {
+    for await (const [groupId, group] of services.tables(partitionId).scan(CALL_GROUP_LAYOUT)) {
       const { service, handler, window, waiting } = group;
       if (window === undefined || handler === undefined) continue;
       const mode = waiting[0]?.call === undefined ? "debounce" : "batch";

@@ -1,6 +1,6 @@
 // What is printed of a schedule can be sent back, whatever its input is.
 import { expect, test } from "vitest";
-import { printDefinition } from "#api/admin/schedules/print-schedule";
+import { toScheduleDefinitionJson } from "#api/admin/schedules/print-schedule";
 import { readSchedule } from "#api/admin/schedules/read-schedule";
 import { scheduleSchema } from "#api/admin/schedules/schedule-body";
 
@@ -17,7 +17,7 @@ test.each([
   { body: "text" },
 ])("%o", (input) => {
   const read = readSchedule({ name: "a", call: "S/run", cron: "0 9 * * *", ...input }, CONTEXT);
-  expect(readSchedule(printDefinition(read), CONTEXT)).toEqual(read);
+  expect(readSchedule(toScheduleDefinitionJson(read), CONTEXT)).toEqual(read);
 });
 
 test.each([".", "..", "a\nb"])("a schedule cannot be called %j", (name) => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { CauseTrends } from "#api/admin/views/cause-trends";
+import { FailureCauseTrends } from "#api/admin/views/cause-trends";
 import type { ProblemCause, Summary } from "#core/api-types/lists";
 
 const MINUTE_MS = 60_000;
@@ -24,7 +24,7 @@ function causeOf(
 }
 
 function judge(
-  trends: CauseTrends,
+  trends: FailureCauseTrends,
   minute: number,
   ...causes: ProblemCause[]
 ): readonly ProblemCause[] {
@@ -43,11 +43,11 @@ test.each<[ProblemCause["state"], readonly number[], ProblemCause["trend"]]>([
   ["failed", [9, 1, 1, 0, 0, 0], "recovering"],
   ["failed", [1, 0, 0, 0, 0, 0], "recovering"],
 ])("%s with %j is %s", (state, recent, trend) => {
-  expect(judge(new CauseTrends(), 0, causeOf(state, recent))[0]?.trend).toBe(trend);
+  expect(judge(new FailureCauseTrends(), 0, causeOf(state, recent))[0]?.trend).toBe(trend);
 });
 
 test("a cause that runs have left is recovering, and steady again five minutes later", () => {
-  const trends = new CauseTrends();
+  const trends = new FailureCauseTrends();
   judge(trends, 0, causeOf("failing", [300]));
 
   const [soon] = judge(trends, 1, causeOf("failing", [120]));
@@ -59,7 +59,7 @@ test("a cause that runs have left is recovering, and steady again five minutes l
 });
 
 test("a cause that was gone begins anew", () => {
-  const trends = new CauseTrends();
+  const trends = new FailureCauseTrends();
   judge(trends, 0, causeOf("failing", [300]));
   judge(trends, 1);
 
@@ -67,7 +67,12 @@ test("a cause that was gone begins anew", () => {
 });
 
 test("old failures are over, and come last", () => {
-  const found = judge(new CauseTrends(), 0, causeOf("failed", [0], -31), causeOf("failed", [1]));
+  const found = judge(
+    new FailureCauseTrends(),
+    0,
+    causeOf("failed", [0], -31),
+    causeOf("failed", [1]),
+  );
 
   expect(found.map(({ trend }) => trend)).toEqual(["steady", "over"]);
 });

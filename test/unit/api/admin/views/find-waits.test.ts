@@ -1,6 +1,6 @@
 // Pages ask every few seconds what an invocation waits for, whose journal may be long.
 import { expect, test } from "vitest";
-import { findWaits, type InspectedInvocation } from "#api/admin/views/find-waits";
+import { findInvocationWaits, type InspectedInvocation } from "#api/admin/views/find-waits";
 import { COMMAND_TYPES, type InvocationId, type JournalEntry } from "#core/model/index";
 
 const ID = "inv_1" as InvocationId;
@@ -34,7 +34,7 @@ test("what an invocation waits for is told without reading its journal again", (
   } as unknown as InspectedInvocation;
   const look = () => {
     reads = 0;
-    findWaits(inspected);
+    findInvocationWaits(inspected);
     return reads;
   };
 
@@ -65,6 +65,6 @@ test.each([
       attemptOf: () => undefined,
     } as unknown as InspectedInvocation;
 
-    expect(findWaits(inspected)).toMatchObject({ needs, waitingFor: [{}, {}] });
+    expect(findInvocationWaits(inspected)).toMatchObject({ needs, waitingFor: [{}, {}] });
   },
 );

@@ -2,8 +2,8 @@
 // every leader stops after so many objects.
 import { expect, test } from "vitest";
 import { objectRoutes } from "#api/admin/routes/view-objects";
-import type { LiveQuery } from "#api/admin/views/live-responses";
-import { listObjectsWithinLimits, type ObjectsQuery } from "#api/admin/views/object-list";
+import type { LongPollQuery } from "#api/admin/views/live-responses";
+import { listPermittedObjects, type ObjectsQuery } from "#api/admin/views/object-list";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ObjectList } from "#core/api-types/views";
 import { instanceOf } from "#core/model/index";
@@ -25,7 +25,7 @@ async function readPage(limit: number, after: string | undefined): Promise<Objec
   const { signal } = new AbortController();
   const inspection: Partial<PartitionInspection> = {
     allPartitionIds: [0],
-    inspect: (asked) => listObjectsWithinLimits(leader, asked, { keys: ["*-own"] }),
+    inspect: (asked) => listPermittedObjects(leader, asked, { keys: ["*-own"] }),
   };
   const services = {
     inspection,
@@ -33,7 +33,7 @@ async function readPage(limit: number, after: string | undefined): Promise<Objec
     clock: { monotonicMs: () => 0, nowMs: () => 0 },
     queryTimeoutMs: 1,
     live: {
-      answer: async ({ answer }: LiveQuery) => ({
+      answer: async ({ answer }: LongPollQuery) => ({
         bytes: encodeJson(await answer(false, signal)),
       }),
     },

@@ -1,15 +1,15 @@
 import { expect, test, vi } from "vitest";
 import type { AdminServices } from "#api/admin/admin-services";
 import { countTimers } from "#api/admin/views/coming-timers";
-import { OutlookService } from "#api/admin/views/outlook-service";
-import { withAudit } from "#api/admin/views/recent-changes";
+import { ActivityOverviewService } from "#api/admin/views/outlook-service";
+import { mergeAuditEntries } from "#api/admin/views/recent-changes";
 import { countScheduledCalls, findFailingSchedules } from "#api/admin/views/schedule-outlook";
 import type { AuditRow } from "#core/api-types/audit";
 import type { RecentChange } from "#core/api-types/overview";
 import type { ScheduleStatus } from "#core/model/index";
 import { ContentCaches } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
-import { WHOLE_VIEW } from "#security/permissions/view";
+import { UNRESTRICTED_VIEW } from "#security/permissions/view";
 
 const MINUTE_MS = 60_000;
 const SPAN = { fromMs: 100 * MINUTE_MS, minutes: 3 };
@@ -95,7 +95,7 @@ test("the audit log names who made a change, and adds other actions", () => {
     { operation: "get_invocation", identity: "ada", access: "read", time },
   ] as Partial<AuditRow>[] as AuditRow[];
 
-  expect(withAudit([change], entries).map(({ text, by }) => [text, by])).toEqual([
+  expect(mergeAuditEntries([change], entries).map(({ text, by }) => [text, by])).toEqual([
     ["New", "pipeline"],
     ["Kill invocation inv_1", "ada"],
   ]);
@@ -113,8 +113,9 @@ test("a schedule that begins to fail is told within seconds, while the rest is k
     inspection: { allPartitionIds: [] },
     schedules: () => [[scheduleOf({ failuresInRow, createdAtMs: 0 })]],
   } as unknown as AdminServices;
-  const service = new OutlookService(services.registry.view());
-  const failing = async () => (await service.answer(services, WHOLE_VIEW)).failing_schedules.length;
+  const service = new ActivityOverviewService(services.registry.view());
+  const failing = async () =>
+    (await service.answer(services, UNRESTRICTED_VIEW)).failing_schedules.length;
 
   expect(await failing()).toBe(0);
   failuresInRow = 1;
@@ -153,10 +154,10 @@ test("reads in the audit log do not push changes out, and no entry is read twice
     inspection: { allPartitionIds: [] },
     schedules: () => [],
   } as unknown as AdminServices;
-  const service = new OutlookService(services.registry.view());
+  const service = new ActivityOverviewService(services.registry.view());
   const changes = async () => {
     service.noteRegistry(services.registry.view(), 0);
-    return (await service.answer(services, WHOLE_VIEW)).changes.map(({ text }) => text);
+    return (await service.answer(services, UNRESTRICTED_VIEW)).changes.map(({ text }) => text);
   };
   add("kill_invocation", "change");
   for (let count = 0; count < 300; count++) add("list_invocations", "read-payloads");

@@ -1,6 +1,10 @@
 // What a value was before an invocation, and how that is known.
 import { expect, test } from "vitest";
-import { type StateAccess, type StateAccesses, valuesBefore } from "#api/admin/views/state-history";
+import {
+  type StateAccess,
+  type StateAccesses,
+  stateValuesBefore,
+} from "#api/admin/views/state-history";
 import { bytes } from "#fixtures/partition-commands";
 
 const seen = (invocation: string, isWrite: boolean, text?: string): StateAccess => {
@@ -31,7 +35,7 @@ test.each<[string, Partial<StateAccesses>, string]>([
   const show = (value: Uint8Array | undefined) =>
     value ? { text: Buffer.from(value).toString(), bytes: 1, is_text: true, is_whole: true } : null;
 
-  const [found] = valuesBefore("own", ["size"], sightings, show);
+  const [found] = stateValuesBefore("own", ["size"], sightings, show);
 
   expect(`${found?.source} ${found?.value?.text ?? "none"}`).toBe(expected);
 });

@@ -2,9 +2,14 @@
 import { describe, expect, test } from "vitest";
 import { describeTiming } from "#api/admin/views/describe-timing";
 import { readStepsInChunks } from "#api/admin/views/in-chunks";
-import { type TimeSpent, timeSpentBy } from "#api/admin/views/time-spent";
-import { usualStepsIn } from "#api/admin/views/usual-steps";
-import { criticalPath, type Step, stepNamePatternOf, stepsIn } from "#core/journal/index";
+import { computeTimeSpent, type TimeSpent } from "#api/admin/views/time-spent";
+import { typicalStepTimings } from "#api/admin/views/usual-steps";
+import {
+  cachedStepReaderOf,
+  criticalPath,
+  type Step,
+  stepNamePatternOf,
+} from "#core/journal/index";
 import type { InvocationStatus } from "#core/model/index";
 import { local } from "#fixtures/partition-commands";
 
@@ -26,7 +31,7 @@ function spent(endMs: number | undefined, timed: readonly Timed[], failedAt: num
       previousMs: timed[index - 1]?.[3] ?? 0,
     } as Step;
   });
-  return timeSpentBy(local("run"), { status, steps, bytes: 0, failedAt, nowMs: 9_000 });
+  return computeTimeSpent(local("run"), { status, steps, bytes: 0, failedAt, nowMs: 9_000 });
 }
 
 const partsOf = ({ groups }: TimeSpent) =>
@@ -104,7 +109,7 @@ test("the steps of a handler are sorted by the time that they take together", as
     ]),
   );
 
-  const { steps } = usualStepsIn(await Promise.all(sample));
+  const { steps } = typicalStepTimings(await Promise.all(sample));
 
   expect(steps.filter(({ kind }) => kind === "run")).toMatchObject([
     { name: "book", count: 3, median_ms: 200, p95_ms: 2_700, share: 0.4 },
@@ -145,7 +150,7 @@ describe("a long journal", () => {
     const reader = readStepsInChunks(id, entries);
 
     expect(await turnsOf(reader)).toBeGreaterThan(10);
-    expect(stepsIn(id, [...entries])).toBe(await reader);
-    expect(stepsIn(id, entries.with(-1, entry()))).not.toBe(await reader);
+    expect(cachedStepReaderOf(id, [...entries])).toBe(await reader);
+    expect(cachedStepReaderOf(id, entries.with(-1, entry()))).not.toBe(await reader);
   });
 });

@@ -1,7 +1,7 @@
 import type { Type } from "protobufjs";
 import descriptor from "protobufjs/ext/descriptor/index.js";
 import { expect, test } from "vitest";
-import { declarationsOf, describeFile } from "#api/ingress/grpc/descriptors";
+import { buildFileDescriptor, declarationsOf } from "#api/ingress/grpc/descriptors";
 import ingress from "#proto/ingress.json" with { type: "json" };
 
 // Its types do not know that it exports messages.
@@ -12,7 +12,7 @@ test("oneofs of optional fields stand behind all others, as clients in Go demand
   const declarations = declarationsOf(ingress, name);
   const source = { name: "ingress.proto", package: name, dependencies: [], declarations };
 
-  const file = FileDescriptorProto.decode(describeFile(source).bytes);
+  const file = FileDescriptorProto.decode(buildFileDescriptor(source).bytes);
   const { messageType } = FileDescriptorProto.toObject(file);
   const step = messageType.find((message: { readonly name: string }) => message.name === "Step");
   const oneofs = step.oneofDecl.map((oneof: { readonly name: string }) => oneof.name);

@@ -1,10 +1,10 @@
 import { beforeAll, expect, test } from "vitest";
-import { ingressMessage } from "#api/ingress/grpc/ingress-message";
+import { ingressMessageCodec } from "#api/ingress/grpc/ingress-message";
 import { loadMessages } from "#core/messages/message";
 
 beforeAll(loadMessages);
 
-const target = ingressMessage<{ service: string; key: string }>("Target");
+const target = ingressMessageCodec<{ service: string; key: string }>("Target");
 
 test("what is absent is missing, and what may be empty stays", () => {
   const sent = target.encode({ service: "Greeter", key: "" });
@@ -14,8 +14,8 @@ test("what is absent is missing, and what may be empty stays", () => {
 });
 
 test("what a client sends stays, also where others leave out an empty text or a zero", () => {
-  const run = ingressMessage<{ workflow: string; key: string }>("WorkflowRun");
-  const record = ingressMessage<{ offset: number }>("Record");
+  const run = ingressMessageCodec<{ workflow: string; key: string }>("WorkflowRun");
+  const record = ingressMessageCodec<{ offset: number }>("Record");
 
   expect(run.decode(Buffer.from("0a04466c6f771200", "hex"))).toEqual({ workflow: "Flow", key: "" });
   expect(record.decode(Buffer.from("0800", "hex"))).toEqual({ offset: 0 });

@@ -1,9 +1,9 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { decodeToJson, encodeJson } from "#api/ingress/grpc/json-value";
+import { jsonToProtobufValue, protobufValueToJson } from "#api/ingress/grpc/json-value";
 import { WireFormatError } from "#base/byte-reader";
 
-const encode = (value: unknown) => encodeJson(Buffer.from(JSON.stringify(value)));
+const encode = (value: unknown) => jsonToProtobufValue(Buffer.from(JSON.stringify(value)));
 
 describe("a value", () => {
   test("has the bytes that other readers of protobuf expect", () => {
@@ -16,19 +16,21 @@ describe("a value", () => {
   test("is the same JSON after a way there and back", () => {
     fc.assert(
       fc.property(fc.jsonValue({ maxDepth: 8 }), (value) => {
-        expect(JSON.parse(decodeToJson(encode(value)))).toEqual(JSON.parse(JSON.stringify(value)));
+        expect(JSON.parse(protobufValueToJson(encode(value)))).toEqual(
+          JSON.parse(JSON.stringify(value)),
+        );
       }),
     );
   });
 
   test("keeps names that objects have by themselves", () => {
     const json = '{"__proto__":{"constructor":[1]}}';
-    expect(decodeToJson(encodeJson(Buffer.from(json)))).toBe(json);
+    expect(protobufValueToJson(jsonToProtobufValue(Buffer.from(json)))).toBe(json);
   });
 
   test("of nothing is null, and a message with nothing in it no text", () => {
-    expect(decodeToJson(encodeJson(Buffer.alloc(0)))).toBe("null");
-    expect(decodeToJson(Buffer.alloc(0))).toBe("");
+    expect(protobufValueToJson(jsonToProtobufValue(Buffer.alloc(0)))).toBe("null");
+    expect(protobufValueToJson(Buffer.alloc(0))).toBe("");
   });
 
   test.each([
@@ -36,15 +38,15 @@ describe("a value", () => {
     ["a string that is cut off", Buffer.from("1a0561", "hex")],
     ["a string that is not UTF-8", Buffer.from("1a01ff", "hex")],
   ])("with %s is refused", (_what, message) => {
-    expect(() => decodeToJson(message)).toThrow(WireFormatError);
+    expect(() => protobufValueToJson(message)).toThrow(WireFormatError);
   });
 
   test("that is nested too deeply is refused, both ways", () => {
     const deep = `${"[".repeat(200)}${"]".repeat(200)}`;
-    expect(() => encodeJson(Buffer.from(deep))).toThrow("nested deeper than 100 levels");
+    expect(() => jsonToProtobufValue(Buffer.from(deep))).toThrow("nested deeper than 100 levels");
     let message: Buffer = Buffer.alloc(0);
     for (let level = 0; level < 200; level++) message = nest(message);
-    expect(() => decodeToJson(message)).toThrow("nested deeper than 100 levels");
+    expect(() => protobufValueToJson(message)).toThrow("nested deeper than 100 levels");
   });
 });
 

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { UnwantedUploads } from "#api/ingress/http2/unwanted-uploads";
+import { PendingUploadResets } from "#api/ingress/http2/unwanted-uploads";
 
 test("an upload is reset a while after its response, unless the client has ended it", () => {
-  const uploads = new UnwantedUploads();
+  const uploads = new PendingUploadResets();
   uploads.add(1, 0);
   uploads.add(3, 0);
   uploads.add(5, 400);
@@ -14,7 +14,7 @@ test("an upload is reset a while after its response, unless the client has ended
 });
 
 test("with too many of them, the oldest are reset at once", () => {
-  const uploads = new UnwantedUploads();
+  const uploads = new PendingUploadResets();
   for (const streamId of [1, 3, 5]) uploads.add(streamId, 0);
 
   expect(uploads.take(0, 2)).toEqual([1]);

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import { compileFlow, type FlowTexts } from "#core/model/flow/flow-metadata";
+import { compileFlow, type FlowMetadataTexts } from "#core/model/flow/flow-metadata";
 
-function compile(texts: FlowTexts, general: FlowTexts = {}, isWorkflowRun = false) {
+function compile(texts: FlowMetadataTexts, general: FlowMetadataTexts = {}, isWorkflowRun = false) {
   const problems: string[] = [];
   const flow = compileFlow(
     { name: "S", texts: general },

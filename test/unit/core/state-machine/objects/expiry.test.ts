@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from "vitest";
-import type { FlowTexts } from "#core/model/flow/flow-metadata";
+import type { FlowMetadataTexts } from "#core/model/flow/flow-metadata";
 import { failureOf, type InvocationId, splitInstance } from "#core/model/index";
 import { EXPIRY_HANDLERS_MAX } from "#core/state-machine/objects/expiry";
 import { groupedCall } from "#fixtures/grouped-calls";
@@ -52,7 +52,7 @@ test("an idle object leaves the state and the index, and is counted", async () =
   expect(effectsOf(effects, "object-expired")).toHaveLength(1);
 });
 
-async function callInGroup(texts: FlowTexts): Promise<void> {
+async function callInGroup(texts: FlowMetadataTexts): Promise<void> {
   const to = { ...objectTarget(), ...splitInstance(K) };
   const { flow } = groupedCall(local("later"), texts, "1", { target: to });
   const group = flow?.group && { ...flow.group, id: local("home") };

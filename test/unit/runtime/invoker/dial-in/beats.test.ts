@@ -1,6 +1,6 @@
 import { beforeAll, expect, test } from "vitest";
 import { loadMessages } from "#core/messages/message";
-import { DialIns, partMessage } from "#runtime/invoker/index";
+import { DialIns, dialInPartCodec } from "#runtime/invoker/index";
 
 beforeAll(loadMessages);
 
@@ -50,9 +50,9 @@ test("signs of life come back while a stream waits and while handlers work", asy
   const next = received.next();
   sent.send(BEAT);
   const whileWorking = await next;
-  sent.send(partMessage.encode({ head: { status: 200 } }));
-  sent.send(partMessage.encode({ data: Buffer.from("done") }));
-  sent.send(partMessage.encode({ isEnd: true }));
+  sent.send(dialInPartCodec.encode({ head: { status: 200 } }));
+  sent.send(dialInPartCodec.encode({ data: Buffer.from("done") }));
+  sent.send(dialInPartCodec.encode({ isEnd: true }));
   const end = await received.next();
 
   expect([whileWaiting.value?.length, whileWorking.value?.length]).toEqual([0, 0]);

@@ -1,7 +1,7 @@
 // Method: an invoker with a hand-driven clock and transport, asked for its counts after each step.
 import { expect, test } from "vitest";
 import { ActiveInvocation } from "#runtime/invoker/active-invocation";
-import { countWork } from "#runtime/invoker/queues/deployment-work";
+import { countWorkByDeployment } from "#runtime/invoker/queues/deployment-work";
 import type { Release } from "#runtime/schema/release";
 import { DEPLOYMENT, FakeNode, OBJECT, OTHER_DEPLOYMENT, SERVICE } from "../fake-node.ts";
 import { awaiting, error } from "../messages.ts";
@@ -95,7 +95,7 @@ test("a long queue is counted in parts, between which timers run", async () => {
   const options = { schema: () => node.schema, scheduler: { after } };
   const others = { parked: { counts: () => [] }, stored: { all: () => [] } };
 
-  const work = await countWork(Array(25_000).fill(stay), others, options);
+  const work = await countWorkByDeployment(Array(25_000).fill(stay), others, options);
 
   expect([work.get(DEPLOYMENT)?.ready, pauses]).toEqual([25_000, 2]);
 });

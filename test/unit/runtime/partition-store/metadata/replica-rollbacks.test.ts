@@ -11,7 +11,7 @@ import {
   readBlocks,
   restorePartition,
 } from "#runtime/partition-store/index";
-import { sequenceAfterLoss } from "#runtime/partition-store/metadata/replica-rollbacks";
+import { outboxSequenceAfterLoss } from "#runtime/partition-store/metadata/replica-rollbacks";
 
 const DAY_MS = 86_400_000;
 const NOW_MS = Date.UTC(2030, 0);
@@ -48,7 +48,7 @@ describe("a replica that goes on alone", () => {
     await partition.store.recordRollback(8, NOW_MS);
     expect(send(8)).toEqual([6, 7, 8]);
     const [first, second] = send(10) as [number, number];
-    expect(first).toBeGreaterThan(sequenceAfterLoss(8, NOW_MS - DAY_MS) + 1_000_000);
+    expect(first).toBeGreaterThan(outboxSequenceAfterLoss(8, NOW_MS - DAY_MS) + 1_000_000);
     expect(second).toBe(first + 1);
   });
 
@@ -160,7 +160,7 @@ describe("a partition that is restored from an image", () => {
 test("numbers rise where the clock is wrong, and stay safe integers", () => {
   let last = 0;
   for (const timeMs of [NOW_MS, 0, NOW_MS, NOW_MS - DAY_MS, Date.UTC(2200, 0), 0]) {
-    const next = sequenceAfterLoss(last, timeMs);
+    const next = outboxSequenceAfterLoss(last, timeMs);
     expect(next).toBeGreaterThan(last + 1_000_000);
     expect(Number.isSafeInteger(next)).toBe(true);
     last = next;

@@ -1,5 +1,8 @@
 import { beforeEach, describe, expect, test } from "vitest";
-import { LARGE_BYTES, ProposalBacklog } from "#runtime/partition/leadership/proposal-backlog";
+import {
+  LARGE_PROPOSAL_BYTES,
+  ProposalBacklog,
+} from "#runtime/partition/leadership/proposal-backlog";
 
 describe("proposals that wait for room", () => {
   let queue: ProposalBacklog;
@@ -15,7 +18,7 @@ describe("proposals that wait for room", () => {
   function push(sender: string, name: string, size: "small" | "large", drop?: () => void): void {
     queue.push({
       sender,
-      bytes: size === "large" ? LARGE_BYTES + 1 : LARGE_BYTES,
+      bytes: size === "large" ? LARGE_PROPOSAL_BYTES + 1 : LARGE_PROPOSAL_BYTES,
       propose: () => {
         if (room[size] === 0) return false;
         room[size]--;

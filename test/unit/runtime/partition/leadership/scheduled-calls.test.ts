@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { assertPresent } from "#base/assert";
 import {
   type InvocationRequest,
-  SCHEDULE_RESULT,
+  SCHEDULE_RESULT_TYPE,
   type ScheduleDefinition,
   scheduleIdOf,
 } from "#core/model/index";
@@ -14,7 +14,7 @@ import { ROOMY, repliesOf, TestPartition } from "#fixtures/partition";
 import { bytes, requestId, schedule } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { ScheduleRunner } from "#runtime/partition/leadership/schedule-runner";
-import { type BuildContext, buildCommand } from "#runtime/partition/rpc/build-command";
+import { buildCommand, type CommandBuildContext } from "#runtime/partition/rpc/build-command";
 import { SchemaRegistry } from "#runtime/schema/index";
 import { Encryption } from "#security/encryption/encryption";
 import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-document";
@@ -66,9 +66,9 @@ async function start(metadata: Metadata, { format = 6, isEncrypted = false } = {
   };
   const triggers = { lastMs: 0 };
   const build = async (request: Request) => {
-    const read: BuildContext["read"] = (question) => partition.read(question);
+    const read: CommandBuildContext["read"] = (question) => partition.read(question);
     const context = { read, schema: registry.view(), encryption, clock, format, triggers };
-    const built = await buildCommand(request, context as unknown as BuildContext);
+    const built = await buildCommand(request, context as unknown as CommandBuildContext);
     if (typeof built !== "function") throw new Error(built.reply.kind);
     return built({ requestId: requestId(1), deduplicationId: undefined });
   };
@@ -113,7 +113,7 @@ async function start(metadata: Metadata, { format = 6, isEncrypted = false } = {
       ) {
         const about = { targetId: scheduleIdOf("a"), completionId: running[0].number, incarnation };
         const result = { kind: "void" } as const;
-        const notificationType = SCHEDULE_RESULT;
+        const notificationType = SCHEDULE_RESULT_TYPE;
         const message = { kind: "complete", ...about, notificationType, result } as const;
         const sequence = partition.store.appliedIndex + 1;
         await apply({ kind: "deliver", producer: 9, items: [{ sequence, message }] });

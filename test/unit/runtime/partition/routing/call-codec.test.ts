@@ -11,8 +11,8 @@ import type { PartitionReply, PartitionRequest } from "#runtime/partition/index"
 import { ATTEMPTS_QUERY } from "#runtime/partition/inspection/leader-queries";
 import { ROWS_QUERY } from "#runtime/partition/inspection/rows-query";
 import {
-  decodeAnswer,
-  encodeAnswer,
+  decodeLeaderResponse,
+  encodeLeaderResponse,
   encodeNotLeader,
   encodeRefusal,
   forwardedRequestCodec,
@@ -197,8 +197,8 @@ describe("between nodes", () => {
   });
 
   test.each(Object.values(REPLIES))("the reply $kind arrives as it was sent", (reply) => {
-    const answer = encodeAnswer(partitionReplyCodec, reply);
-    expect(decodeAnswer(partitionReplyCodec, answer, 3)).toEqual({ value: reply });
+    const answer = encodeLeaderResponse(partitionReplyCodec, reply);
+    expect(decodeLeaderResponse(partitionReplyCodec, answer, 3)).toEqual({ value: reply });
   });
 
   test("rows and attempts arrive as they were sent", () => {
@@ -213,7 +213,9 @@ describe("between nodes", () => {
   test("an answer tells who may lead", () => {
     for (const leaderNode of [undefined, 2]) {
       const answer = encodeNotLeader({ leaderNode });
-      expect(decodeAnswer(partitionReplyCodec, answer, 3)).toEqual({ notLeader: { leaderNode } });
+      expect(decodeLeaderResponse(partitionReplyCodec, answer, 3)).toEqual({
+        notLeader: { leaderNode },
+      });
     }
   });
 
@@ -221,11 +223,13 @@ describe("between nodes", () => {
     const overloaded = new ServerError("PARTITION_OVERLOADED", "Full", {
       details: { partitionId: 9 },
     });
-    expect(() => decodeAnswer(partitionReplyCodec, encodeRefusal(overloaded), 3)).toThrowError(
+    expect(() =>
+      decodeLeaderResponse(partitionReplyCodec, encodeRefusal(overloaded), 3),
+    ).toThrowError(
       expect.objectContaining({ code: "PARTITION_OVERLOADED", details: { partitionId: 3 } }),
     );
     const other = new ServerError("INVOCATION_NOT_FOUND", "Gone", { details: { invocationId } });
-    expect(() => decodeAnswer(partitionReplyCodec, encodeRefusal(other), 3)).toThrowError(
+    expect(() => decodeLeaderResponse(partitionReplyCodec, encodeRefusal(other), 3)).toThrowError(
       expect.objectContaining({ code: "INTERNAL" }),
     );
   });

@@ -3,13 +3,13 @@ import { expect, test } from "vitest";
 import { ClusterError, type NodeCalls } from "#cluster";
 import { partitionReplyCodec } from "#core/records/reply-codec";
 import type { PartitionReply } from "#runtime/partition/index";
-import { encodeAnswer } from "#runtime/partition/routing/call-codec";
+import { encodeLeaderResponse } from "#runtime/partition/routing/call-codec";
 import { LeaderDirectory } from "#runtime/partition/routing/leader-directory";
 import { LeaderRoute } from "#runtime/partition/routing/leader-route";
 import { SimWorld } from "../../../../simulation/sim-world.ts";
 
 const ignore = () => undefined;
-const ANSWER = encodeAnswer(partitionReplyCodec, { kind: "accepted" });
+const ANSWER = encodeLeaderResponse(partitionReplyCodec, { kind: "accepted" });
 
 function create() {
   const world = new SimWorld(1);

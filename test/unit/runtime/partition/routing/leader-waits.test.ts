@@ -1,11 +1,11 @@
 import { expect, test } from "vitest";
-import { LeaderWaits } from "#runtime/partition/routing/leader-waits";
+import { LeaderWaitBudget } from "#runtime/partition/routing/leader-waits";
 
 const MIB = 2 ** 20;
 
 function create() {
   const time = { nowMs: 0 };
-  const waits = new LeaderWaits({ nowMs: () => time.nowMs, monotonicMs: () => time.nowMs });
+  const waits = new LeaderWaitBudget({ nowMs: () => time.nowMs, monotonicMs: () => time.nowMs });
   return { time, waits };
 }
 

@@ -1,9 +1,12 @@
 import { describe, expect, test } from "vitest";
 import { partitionKeyHigh32, partitionKeyLow32 } from "#core/model/index";
 import { target } from "#fixtures/partition-commands";
-import { type IdSources, identifyCall } from "#runtime/calls/call-identity";
-import { LocalBuckets, localShare } from "#runtime/partition/routing/local-buckets";
-import { equalKeyRange, PartitionTable } from "../../../../../cluster/partitioning/index.ts";
+import { type CallIdDependencies, identifyCall } from "#runtime/calls/call-identity";
+import { LocalBuckets, localCallFraction } from "#runtime/partition/routing/local-buckets";
+import {
+  PartitionTable,
+  uniformPartitionKeyRange,
+} from "../../../../../cluster/partitioning/index.ts";
 import { SimRandom } from "../../../../simulation/sim-random.ts";
 
 const COUNT = 12;
@@ -11,7 +14,7 @@ const TABLE = new PartitionTable(
   1,
   Array.from({ length: COUNT }, (_, partitionId) => ({
     partitionId,
-    keys: equalKeyRange(partitionId, COUNT),
+    keys: uniformPartitionKeyRange(partitionId, COUNT),
     replicas: [],
   })),
 );
@@ -38,7 +41,7 @@ class Node {
       }),
     },
   });
-  readonly #sources: IdSources = {
+  readonly #sources: CallIdDependencies = {
     clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
     random: new SimRandom(7),
     partitions: { localBuckets: (service) => this.localBuckets.next(service) },
@@ -100,7 +103,7 @@ describe("calls of plain services", () => {
 });
 
 test("a node with little to do keeps its calls, however idle the others are", () => {
-  expect(localShare({ own: 0.4, others: [0, 0] })).toBe(1);
-  expect(localShare({ own: 0.9, others: [] })).toBe(1);
-  expect(localShare({ own: 1, others: [0, 0] })).toBeCloseTo(1 / 3);
+  expect(localCallFraction({ own: 0.4, others: [0, 0] })).toBe(1);
+  expect(localCallFraction({ own: 0.9, others: [] })).toBe(1);
+  expect(localCallFraction({ own: 1, others: [0, 0] })).toBeCloseTo(1 / 3);
 });

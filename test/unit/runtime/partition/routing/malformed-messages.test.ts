@@ -9,8 +9,8 @@ import type { OutboxMessage } from "#core/state-machine/index";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { request, target } from "#fixtures/partition-commands";
 import {
-  deliveryCodec,
   forwardedRequestCodec,
+  outboxDeliveryCodec,
   PARTITION_SERVICES,
 } from "#runtime/partition/routing/call-codec";
 
@@ -31,7 +31,7 @@ afterEach(async () => {
 function delivery(message: OutboxMessage): Uint8Array {
   const items = [{ sequence: 1, message }];
   const command = { kind: "deliver", producer: PRODUCER, items } as const;
-  return encode(deliveryCodec, { partitionId: PARTITION, command });
+  return encode(outboxDeliveryCodec, { partitionId: PARTITION, command });
 }
 
 function invoke(name: string): OutboxMessage {
@@ -105,7 +105,7 @@ describe("a malformed message of another node", () => {
 });
 
 test("a delivery as it is made is read", () => {
-  expect(decode(deliveryCodec, delivery(invoke("whole"))).command.items).toMatchObject([
+  expect(decode(outboxDeliveryCodec, delivery(invoke("whole"))).command.items).toMatchObject([
     { sequence: 1, message: invoke("whole") },
   ]);
 });
