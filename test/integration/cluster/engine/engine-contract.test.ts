@@ -80,6 +80,16 @@ describe.each(engines)("$name engine", ({ open }) => {
     expect(await engine.get(bytes("b"))).toBeUndefined();
   });
 
+  test("a caller may reuse its buffer after a write, and change what it has read", async () => {
+    const value = Buffer.from("1");
+    const batch = new WriteBatch();
+    batch.put(bytes("a"), value);
+    await engine.write(batch);
+    value.write("2");
+    (await engine.get(bytes("a")))?.fill(0);
+    expect(text(await engine.get(bytes("a")))).toBe("1");
+  });
+
   test("many keys are read in the order asked", async () => {
     await put(engine, { a: "1", b: "2", c: "3" });
     const found = await engine.getMany([bytes("c"), bytes("missing"), bytes("a")]);
