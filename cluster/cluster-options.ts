@@ -96,7 +96,8 @@ export interface ClusterTiming {
   /** Time after which the replicas of a dead node are replaced; default ten minutes. */
   readonly replicaDeadAfterMs: number;
   /**
-   * Time for which a node gets no partition leaderships after it comes back up; default one minute.
+   * Time for which leader balancing passes over a node that has come back up; default one minute.
+   * The node can still become a leader through an election, a pin or another node's drain.
    */
   readonly returnCooldownMs: number;
   /** Milliseconds between two rounds of leader balancing; zero turns balancing off. */

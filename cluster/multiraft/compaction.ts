@@ -49,8 +49,8 @@ export class Compaction {
   /** Payload bytes that could be compacted if the state machine flushed. */
   get pendingBytes(): number {
     const { log } = this.#group;
-    // Count pinned segments only if no entries are kept for lagging members, since a flush would
-    // not free those.
+    // The store's figure includes old segment files that this log keeps from being reused. While
+    // entries are kept for lagging members, a flush would not free those files.
     if (this.#heldBytes === 0) return this.#host.store.bytesToCompact(log);
     return Math.max(0, log.appendedBytes - this.#heldBytes);
   }

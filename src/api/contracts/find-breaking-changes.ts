@@ -23,8 +23,8 @@ export interface ServiceWithKeyFields {
 
 /**
  * Compares two contracts by their wire format and by the JSON that handlers see. New methods,
- * fields and values are compatible. So are renamed messages, since clients do not send message
- * names.
+ * optional fields and enum values are compatible. So are renamed messages, since clients do not
+ * send message names. The `google.protobuf` types are an exception: their name decides their JSON.
  */
 export function findBreakingChanges(
   before: ServiceWithKeyFields,
@@ -73,8 +73,10 @@ class MessageComparison {
     if (this.#compared.has(pair)) return;
     this.#compared.add(pair);
     // Protobuf's well-known types have special JSON forms, so their names matter.
-    const isOwn = [before, after].some(({ typeName }) => typeName.startsWith("google.protobuf."));
-    if (isOwn && before.typeName !== after.typeName) {
+    const isWellKnown = [before, after].some(({ typeName }) =>
+      typeName.startsWith("google.protobuf."),
+    );
+    if (isWellKnown && before.typeName !== after.typeName) {
       this.#problems.push(`${before.typeName} is ${after.typeName}`);
       return;
     }

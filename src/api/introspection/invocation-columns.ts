@@ -280,7 +280,8 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
     ({ completionFailure }) =>
       completionFailure === undefined ? undefined : formatFailure(completionFailure),
   ],
-  // Only list queries use the following columns. No table shows them.
+  // The following columns are internal. The queries behind lists and queue tables read them, but
+  // no table shows them to users.
   state: ["text", "A word of STATES", (row) => row.state, INVOCATION_STATES],
   answered_by: ["text", "Run of its group whose result it has taken", (row) => row.answeredBy],
   failing_since: ["timestamp", "When its retries began", (row) => row.attempt?.failingSinceMs],

@@ -23,7 +23,10 @@ export interface CutWithDocuments {
   readonly documents: CutDocuments;
 }
 
-/** A cut's number combines a time and a node id, so that no two nodes generate the same number. */
+/**
+ * A cut's number combines a time and the node id modulo this value, so that two nodes that cut at
+ * the same time generate different numbers.
+ */
 const NODES = 1_024;
 const TRIES_MAX = 5;
 /**

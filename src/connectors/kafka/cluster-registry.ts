@@ -29,7 +29,7 @@ export interface KafkaCluster {
   readonly isConfigured?: true;
 }
 
-/** A Kafka cluster with its secrets wrapped, as the node stores and lists it. */
+/** A Kafka cluster whose passwords are `Secret` objects, so that lists and logs mask them. */
 export interface StoredKafkaCluster extends Omit<KafkaCluster, "properties"> {
   readonly properties: OptionsWithSecrets;
 }

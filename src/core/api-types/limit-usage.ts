@@ -74,7 +74,7 @@ export interface LimitPathUsage {
   readonly oldest_at: string | null;
   /** The kind of limit that blocks a waiting call at this limit path, if any. */
   readonly cause: LimitCause | null;
-  /** The start of the budget's next period, while calls wait for a budget of this limit path. */
+  /** When the spent budget resets. It is set only while calls wait for that budget. */
   readonly resets_at?: string | null;
   /** Some of the calls that hold this limit path's concurrency slots. Present only if requested. */
   readonly holders?: readonly SlotHolder[] | undefined;

@@ -228,14 +228,14 @@ export function completeUnstarted(
     return;
   }
   if (metadata.isExpiry === true) finishExpiry(turn, metadata, false);
-  // Even a call that never ran may hold stream writers: a restart takes them over from the old
-  // journal.
+  // Even a call that never ran may hold stream writers: an invocation that was restarted as
+  // new inherits those of the original's journal.
   if (metadata.streams !== undefined) detachFromStreams(turn, { id, metadata });
   appendCompletionToFeed(turn, id, metadata, result);
   sendEndEvents(turn, { id, status, result });
   leaveQueue(turn, id, status);
-  // A restart also takes over permits from the old journal, and holds them while it waits for its
-  // call group or its key.
+  // It may also hold permits: an invocation that was restarted as new inherits those of the
+  // original's journal, and holds them while it waits for its group or its key.
   if (metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
   if (holdsKey(status)) {
     turn.state.invocations.delete(id, result);

@@ -116,8 +116,8 @@ function sizeOf(change: FeedChange): number {
 }
 
 /**
- * Mixes a value into the change feed's running checksum. For a given value, different checksums
- * give different results.
+ * Mixes a value into the change feed's running checksum. The step is reversible, so two histories
+ * whose checksums differ still differ after the same value is mixed into both.
  */
 function mix(mark: number, value: number): number {
   const mixed = Math.imul(mark ^ value, 0x9e3779b1);

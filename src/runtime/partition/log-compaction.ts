@@ -45,7 +45,10 @@ export class LogCompaction {
   #running: Promise<void> | undefined;
   /** For each log, the index that the last engine flush made durable. */
   #durable: ReadonlyMap<PartitionLog, number> = new Map();
-  /** Bytes of log that the last compaction kept for the object store; a slight overestimate. */
+  /**
+   * Bytes of log that the last compaction could not drop, because no snapshot in the object store
+   * covered them yet. This is a slight overestimate.
+   */
   #heldBytes = 0;
   #isClosed = false;
 

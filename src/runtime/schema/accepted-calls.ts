@@ -13,7 +13,7 @@ export class AcceptedCalls implements SchemaView {
   readonly #present: SchemaSnapshot;
   readonly #all: SchemaSnapshot;
 
-  /** @param all the deployments of `present`, plus the removed deployments */
+  /** `present` is the current registry. `all` also has the deployments that were removed. */
   constructor(present: SchemaSnapshot, all: SchemaSnapshot) {
     this.version = present.version;
     this.#present = present;

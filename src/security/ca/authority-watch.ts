@@ -11,7 +11,7 @@ export interface AuthorityWatchOptions {
   readonly conditions: Conditions;
   readonly logger: Logger;
   readonly intervalMs: number;
-  /** Repeats the announcement for nodes that have missed a step of a renewal. */
+  /** Sends the current CA certificates to all nodes again, in case one missed a renewal step. */
   catchUp(): Promise<void>;
 }
 

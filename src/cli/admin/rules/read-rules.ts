@@ -51,7 +51,7 @@ export async function readRules(
   }
 }
 
-/** Returns the limits of a rule other than its concurrency. */
+/** Returns a rule's rates, budgets and queue settings, without its concurrency limit. */
 export function flowSettingsOf(rule: FlowSettings): FlowSettings {
   const fields = FLOW_FIELDS.filter((field) => rule[field] !== undefined);
   return Object.fromEntries(fields.map((field) => [field, rule[field]]));

@@ -21,7 +21,7 @@ import {
 } from "./transport.ts";
 import { WRITE_HIGH_WATER_BYTES } from "./transport-options.ts";
 
-/** Bytes kept by all streams; a request that would exceed this is sent once only. */
+/** Most bytes that all requests may buffer for a resend. A request beyond it is sent only once. */
 const KEPT_BYTES_MAX = 128 * 1024 * 1024;
 /** The first resend is immediate. Later ones back off, for about 14 s in total. */
 const REPETITIONS_MAX = 20;
@@ -70,7 +70,7 @@ export class ResendingTransport implements Transport {
     return this.#inner.open(request, handlers);
   }
 
-  /** Accounts for kept bytes; returns false if they are too many. */
+  /** Reserves memory to buffer a request for a resend; returns false if the budget is used up. */
   keep(bytes: number): boolean {
     if (this.#keptBytes + bytes > KEPT_BYTES_MAX) return false;
     this.#keptBytes += bytes;

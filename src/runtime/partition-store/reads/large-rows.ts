@@ -10,8 +10,8 @@ const FIRST_KEYS = 2;
 const FIRST_ROWS = 8;
 
 /**
- * The adaptive number of rows to read next. Ranges with similar rows share one, and so begin with
- * full pages.
+ * How many rows the next page of a scan reads; the number adapts to the size of the rows. Scans of
+ * similar rows share one instance, so that a later scan need not start with small pages.
  */
 export class PageSize {
   rows = FIRST_ROWS;

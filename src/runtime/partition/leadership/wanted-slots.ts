@@ -27,7 +27,7 @@ const deepSearchAtMs = new WeakMap<PartitionStore, number>();
 /** A limit path, with the number of calls and permits that are queued there. */
 type Wanted = readonly [level: string, waiting: number];
 
-/** Returns those of the given limit paths that have no free slot, each with its queue length. */
+/** Returns those of the given limit paths at which calls wait for a slot, with their number. */
 const inspectWantedSlots: Inspector = ({ read }, levels) =>
   read(({ limits }): readonly Wanted[] => {
     return (levels as readonly string[])

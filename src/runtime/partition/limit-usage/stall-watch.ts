@@ -15,7 +15,8 @@ const STALLS = "limits.stalls";
 const PACE = { restMsMin: 10_000, restFactor: 20, restMsMax: 120_000 };
 
 /**
- * Periodically runs a `StallSearch` in each partition that this node leads, and keeps the results.
+ * Periodically searches each partition that this node leads for stalls (calls that wait for a limit
+ * or a group and make no progress), and keeps the findings for health checks.
  */
 export class StallWatch {
   readonly #host: PartitionHost;

@@ -46,9 +46,9 @@ export class LocalBuckets {
   }
 
   /**
-   * Returns the buckets of a service that keep the next call on this node: one byte per bucket,
-   * which is 1 if this node leads the bucket's partition. Returns undefined if the call may go to
-   * any node.
+   * Decides whether the next call to a service should stay on this node. If so, it returns one byte
+   * for each of the service's hash buckets, which is 1 if this node leads the bucket's partition.
+   * It returns undefined if the call may go to any node.
    */
   next(service: string): Uint8Array | undefined {
     const nowMs = this.#options.clock.monotonicMs();

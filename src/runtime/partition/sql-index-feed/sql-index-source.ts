@@ -45,7 +45,10 @@ export interface StoredInvocations {
   of(partitionId: number): AsyncIterable<readonly StoredRow[]>;
   /** Reads the invocations with these ids, skipping those that do not exist. */
   some(partitionId: number, ids: readonly Uint8Array[]): AsyncIterable<readonly StoredRow[]>;
-  /** Returns the state to save with a complete SQL index, or undefined if it could not resume. */
+  /**
+   * Returns the partition's log position, which is saved with the SQL index so that a restart can
+   * update the index from there. Returns undefined if such an update would not be possible.
+   */
   stateOf(partitionId: number): Promise<ChangeNotePosition | undefined>;
   /**
    * Returns the ids of the invocations changed since `state`, or undefined if they are not known
