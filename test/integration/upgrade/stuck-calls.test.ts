@@ -34,8 +34,8 @@ let deployment: Http2Server;
 function buildWithPeers(): string {
   const copy = copyBuild();
   const file = join(copy, "stet-code.mjs");
-  const parts = readFileSync(file, "latin1").split(/(?<=function isAlone\(\{nodes\},\w+\)\{)/);
-  expect(parts, "the code before and after the start of isAlone").toHaveLength(2);
+  const parts = readFileSync(file, "latin1").split(/(?<=function isOnlyNode\(\{nodes\},\w+\)\{)/);
+  expect(parts, "the code before and after the start of isOnlyNode").toHaveLength(2);
   // The file is a hard link to that of the build.
   rmSync(file);
   writeFileSync(file, parts.join("return false;"), "latin1");
