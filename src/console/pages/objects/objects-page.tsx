@@ -22,12 +22,12 @@ const ROW = 34;
 const KEYS = 100;
 const MS_PER_PAGE = 2_000;
 
-const IndexPage = lazyLoadedPage("IndexPage");
+const StateIndexPage = lazyLoadedPage("StateIndexPage");
 
 export function ObjectsPage() {
   const { path, query } = currentView.value;
   const [, service, key] = path;
-  if (service !== undefined && key === undefined && query.has("sort")) return <IndexPage />;
+  if (service !== undefined && key === undefined && query.has("sort")) return <StateIndexPage />;
   if (service === undefined || key === undefined) return <KeyedServices service={service} />;
   const name = { service, key, scope: query.get("scope") };
   return <ObjectPage key={linkToObject(name)} name={name} />;
