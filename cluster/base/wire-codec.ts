@@ -185,7 +185,7 @@ export function pair<A, B>(first: Codec<A>, second: Codec<B>): Codec<readonly [A
 }
 
 /** Declares a codec that refers to itself. */
-export function lazy<T>(make: () => Codec<T>): Codec<T> {
+export function lazyCodec<T>(make: () => Codec<T>): Codec<T> {
   let made: Codec<T> | undefined;
   const codec = () => {
     made ??= make();

@@ -1,11 +1,11 @@
 import type { NodesOrMachinesLabel } from "../membership/machines.ts";
 
 /**
- * The number of replicas that must have a record on disk before it is committed, and the number of
- * zones.
+ * How many nodes must have a record on disk before it is committed, and over how many zones the
+ * replicas are spread. A partition may have more replicas than a commit needs.
  */
 export interface Replication {
-  /** The number of replicas, each on a different node. It is at least 1. */
+  /** The number of nodes that must store a record before it is committed. It is at least 1. */
   readonly nodeCopies: number;
   /** The number of zones that the replicas are spread over. With 1, zones do not matter. */
   readonly zoneCopies: number;

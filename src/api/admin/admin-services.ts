@@ -180,7 +180,7 @@ export interface AdminServices {
   readonly discover: Discover;
   readonly post: PostToDeployment;
   readonly pause: (durationMs: number) => Promise<void>;
-  /** To be called after every change of deployments. */
+  /** Tells the node that deployments have changed. Routes call it after every such change. */
   readonly noteDeploymentChange: () => void;
   /**
    * Waits until the other nodes have this node's version of the registry. Absent without a cluster.

@@ -38,8 +38,8 @@ const KNOWN: ReadonlySet<string> = new Set([
 ]);
 const NAMING = /^(?:id|scope|stream|(?:target_)?(?:service_name|service_key|handler_name))$/;
 /**
- * Matches a word or `*`. With the flags `iu`, `\w` also matches non-ASCII letters whose lower case
- * is an ASCII letter.
+ * Matches a word, or a `*` other than that of `count(*)`. With the flags `iu`, `\w` also matches
+ * non-ASCII letters that fold to an ASCII letter, such as `ſ`.
  */
 const WORD = /\w+|\*(?!\))/giu;
 const LITERAL = /'((?:[^']|''){0,256})'(?!')/g;

@@ -6,7 +6,7 @@ import {
 } from "#core/model/index";
 import { entriesOfRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
 import type { CallTargets } from "./call-targets.ts";
-import { isCall } from "./journal-entry-json.ts";
+import { isCallOrSendType } from "./journal-entry-json.ts";
 import { sqlError } from "./query-error.ts";
 import { JsonWriter } from "./results/json-writer.ts";
 
@@ -153,7 +153,8 @@ export class JournalDecoder {
   *#take(): Iterable<readonly JournalRow[]> {
     const rows = this.#rows;
     const last = rows.at(-1);
-    const isWaiting = last !== undefined && last.next === undefined && isCall(last.entry.type);
+    const isWaiting =
+      last !== undefined && last.next === undefined && isCallOrSendType(last.entry.type);
     this.#rows = isWaiting ? rows.splice(-1) : [];
     this.#bytes = 0;
     if (rows.length > 0) yield rows;

@@ -51,7 +51,7 @@ export function journalEntryJson(
   }
 }
 
-export function isCall(type: number): boolean {
+export function isCallOrSendType(type: number): boolean {
   return type === COMMAND_TYPES.call || type === COMMAND_TYPES.oneWayCall;
 }
 

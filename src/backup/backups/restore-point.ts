@@ -56,7 +56,7 @@ export interface RestorePoint {
   /** The cut up to which the archived log is applied. Undefined to restore the backup's own cut. */
   readonly target: ArchivedCut | undefined;
   readonly timeMs: number;
-  /** Fingerprint of the cluster that the owner of the folder was restored from. */
+  /** If the cluster that writes this backup was itself restored: the fingerprint of its origin. */
   readonly formerOrigin?: string | undefined;
 }
 

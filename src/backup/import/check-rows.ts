@@ -1,7 +1,7 @@
 /** Refuses rows that the state machine could not apply: they would stop all replicas. */
 import { errorMessage } from "#base/error-message";
 import { decode } from "#base/wire-codec";
-import { IMPORT_ENTRIES_MAX, IMPORT_ROWS_MAX } from "#core/api-types/import";
+import { IMPORT_JOURNAL_ENTRIES_MAX, IMPORT_ROWS_MAX } from "#core/api-types/import";
 import { ServerError } from "#core/errors/index";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import {
@@ -41,7 +41,10 @@ export function decodeImportRows(body: Uint8Array): readonly ImportedRow[] {
       (sum, row) => sum + ("entries" in row ? row.entries.length : 0),
       0,
     );
-    need(entryCount <= IMPORT_ENTRIES_MAX, `at most ${IMPORT_ENTRIES_MAX} journal entries`);
+    need(
+      entryCount <= IMPORT_JOURNAL_ENTRIES_MAX,
+      `at most ${IMPORT_JOURNAL_ENTRIES_MAX} journal entries`,
+    );
     for (const [index, row] of rows.entries()) {
       subject = "id" in row && parseInvocationId(row.id).ok ? row.id : `Row ${index}`;
       checkRow(row);

@@ -46,7 +46,7 @@ const PART_NAMES = Object.keys(PARTS) as Part[];
 export const BATCH_BYTES_MAX = 2 * 1024 * 1024;
 /**
  * Bytes added to a batch's size for each journal entry, which keeps the number of entries below
- * `IMPORT_ENTRIES_MAX`.
+ * `IMPORT_JOURNAL_ENTRIES_MAX`.
  */
 const ENTRY_WEIGHT = 128;
 

@@ -1,6 +1,6 @@
 /** Requests for services and deployments. */
 
-import { type ExpiryForecast, finishForecast } from "#core/api-types/expiry";
+import { type ExpiryForecast, sumExpiryForecastPages } from "#core/api-types/expiry";
 import type {
   DeploymentList,
   DeploymentReply,
@@ -47,7 +47,7 @@ export function changeSettings(service: string, json: object): Promise<DryRunExp
 export function forecastExpiry({ expiry = [] }: DryRunExpiry): Promise<readonly ExpiryForecast[]> {
   return Promise.all(
     expiry.map((first) =>
-      finishForecast(first, (query) =>
+      sumExpiryForecastPages(first, (query) =>
         request(["stet", "services", first.service, "expiry"], { query }),
       ),
     ),

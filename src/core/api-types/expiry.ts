@@ -66,7 +66,7 @@ export function addExpiryCounts(left: ExpiryCounts, right: ExpiryCounts): Expiry
 }
 
 /** Reads the remaining pages of a forecast, and adds their counts to the first. */
-export async function finishForecast(
+export async function sumExpiryForecastPages(
   first: ExpiryForecast,
   read: (query: { expires_after: string; after: string }, objects: number) => Promise<unknown>,
 ): Promise<ExpiryForecast> {

@@ -4,7 +4,7 @@ export const IMPORT_PATH = "/stet/import";
 
 /** The maximum number of rows in one request. */
 export const IMPORT_ROWS_MAX = 1_024;
-export const IMPORT_ENTRIES_MAX = 32_768;
+export const IMPORT_JOURNAL_ENTRIES_MAX = 32_768;
 
 /** A cluster can be resumed only when its import is `complete`. `abandoned` is final. */
 export const IMPORT_STAGES = ["copying", "complete", "abandoned"] as const;

@@ -304,7 +304,7 @@ export type ShortInvocation = Pick<
  * The matching invocations, grouped by the properties that decide whether an operation can change
  * them. Only the server uses this.
  */
-export interface InvocationGroups {
+export interface InvocationCountsByStatus {
   /** Null once the index is built and all invocations are counted. */
   readonly indexing: IndexProgress | null;
   readonly groups: readonly InvocationGroup[];

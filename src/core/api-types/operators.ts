@@ -115,7 +115,7 @@ export interface SnapshotRow {
   readonly location: string;
 }
 
-export type SnapshotTime = Pick<SnapshotRow, "partitionId" | "createdAt">;
+export type PartitionSnapshotTime = Pick<SnapshotRow, "partitionId" | "createdAt">;
 
 /** The response to `cluster.restored`, which reports the data that a restore lost. */
 export interface RestoreReply {
@@ -123,8 +123,8 @@ export interface RestoreReply {
    * Missing if the cluster was not restored from snapshots, or if an earlier version restored it.
    */
   readonly snapshots?: {
-    readonly oldest: SnapshotTime;
-    readonly newest: SnapshotTime;
+    readonly oldest: PartitionSnapshotTime;
+    readonly newest: PartitionSnapshotTime;
     readonly passedOver: readonly string[];
   };
   /** Sentences that each describe the effect of the restore on a subscription. */

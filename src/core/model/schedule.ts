@@ -117,7 +117,7 @@ export interface NextDue {
 export interface ScheduleBackfill {
   /** The next due time of the range. */
   readonly dueMs: number;
-  /** The time at which the schedule fires for `dueMs`. */
+  /** When the backfill makes the call for `dueMs`, which is `everyMs` after its previous call. */
   readonly wakeMs: number;
   /** The end of the range, inclusive. */
   readonly endMs: number;

@@ -110,7 +110,10 @@ export function commandValueOf(command: JournalCommand): Uint8Array | undefined 
 }
 
 /** Returns a copy of the command with its value replaced. */
-export function withCommandValue(command: JournalCommand, value: Uint8Array): JournalCommand {
+export function withJournalCommandPayload(
+  command: JournalCommand,
+  value: Uint8Array,
+): JournalCommand {
   if ("call" in command) return { ...command, call: { ...command.call, payload: value } };
   if ("value" in command) return { ...command, value };
   return "result" in command ? { ...command, result: { kind: "success", value } } : command;

@@ -1,7 +1,7 @@
 import { WireFormatError } from "#base/byte-reader";
 import type { AttemptEvent } from "#core/model/index";
 import type { Command } from "#core/state-machine/index";
-import { commandValueOf, withCommandValue } from "./journal-command.ts";
+import { commandValueOf, withJournalCommandPayload } from "./journal-command.ts";
 
 /** Values from this size on are stored only once. Shorter ones are not worth it. */
 export const COMPACT_VALUE_BYTES_MIN = 1024;
@@ -46,7 +46,7 @@ export function expandCompactEvent(event: AttemptEvent | CompactCommandEvent): A
     type,
     body,
     requiresAck,
-    command: withCommandValue(event.command, value),
+    command: withJournalCommandPayload(event.command, value),
   };
 }
 
@@ -67,7 +67,7 @@ function leanEvent(event: CommandEvent): CommandEvent | CompactCommandEvent {
     type,
     body,
     requiresAck,
-    command: withCommandValue(command, NOTHING),
+    command: withJournalCommandPayload(command, NOTHING),
     valueStart,
     valueLength: value.length,
   };

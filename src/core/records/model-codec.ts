@@ -6,7 +6,7 @@ import {
   type Codec,
   type Field,
   field,
-  lazy,
+  lazyCodec,
   message,
   optional,
   pair,
@@ -183,7 +183,7 @@ export const futureCodec: Codec<Future> = message<Future>({
   namedSignals: repeated(4, string),
   nested: repeated(
     5,
-    lazy(() => futureCodec),
+    lazyCodec(() => futureCodec),
   ),
 });
 

@@ -72,7 +72,7 @@ export { headersForNewInput } from "./given-results.ts";
 export type { Group, GroupMember, GroupTable, GroupWindow } from "./groups/group-row.ts";
 export { changeGroup } from "./groups/member.ts";
 export { describeBusySingleton } from "./groups/singleton.ts";
-export { keepsLineages, LINEAGE_RULE, lineageOf } from "./lineage.ts";
+export { ENABLE_LINEAGES_RULE, keepsLineages, lineageOf } from "./lineage.ts";
 export { addRowToSegments, nextChangeRow } from "./note-change.ts";
 export { readNotificationHead, signalKey } from "./notification-head.ts";
 export type { InvocationSink, OutboxMessage } from "./outbox-message.ts";

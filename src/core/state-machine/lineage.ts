@@ -30,7 +30,7 @@ export interface LineageRule {
   readonly kind: "lineage";
 }
 
-export const LINEAGE_RULE: PartitionRule = { kind: "lineage" };
+export const ENABLE_LINEAGES_RULE: PartitionRule = { kind: "lineage" };
 
 /**
  * A marker stored instead of a lineage, for an invocation whose id is derived from its idempotency

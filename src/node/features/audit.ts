@@ -72,8 +72,8 @@ async function recordRestore(
 }
 
 /**
- * Reads how this cluster was restored. A restore writes these documents before the partition table,
- * and no backup contains them.
+ * Reads from the metadata how this cluster was restored. That is known once the partition table
+ * exists, and never describes an earlier restore, since backups omit these documents.
  */
 async function readRestore(metadata: Cluster["metadata"]): Promise<AuditedRestore | undefined> {
   const cluster = await readRestoreOrigin(metadata);

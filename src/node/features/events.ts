@@ -6,7 +6,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { EventService } from "#connectors/events/index";
 import { ServerError } from "#core/errors/index";
 import { formatAllows } from "#core/records/formats";
-import { type EventRule, LINEAGE_RULE } from "#core/state-machine/index";
+import { ENABLE_LINEAGES_RULE, type EventRule } from "#core/state-machine/index";
 import type { NodeParts } from "../feature.ts";
 import {
   findInvalidFlowMetadata,
@@ -181,7 +181,7 @@ class NodeEvents {
       "LIMIT_UNMATCHED",
       unmatchedLimitFindings(rules.registry.view(), registry.view()),
     );
-    const last = this.#needsLineages() ? [LINEAGE_RULE] : [];
+    const last = this.#needsLineages() ? [ENABLE_LINEAGES_RULE] : [];
     const storesIndex = keys?.encryption.isActive !== true;
     const objects = formatAllows(format, "object-catalogue")
       ? objectRules(registry.view(), storesIndex, format)

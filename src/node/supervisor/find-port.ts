@@ -14,7 +14,10 @@ const PAUSE_MS = 100;
  * check, a second server could join the nodes that share the port, and silently take half of the
  * connections.
  */
-export async function findPort(name: PortName, listener: ListenerConfiguration): Promise<number> {
+export async function checkOrPickPort(
+  name: PortName,
+  listener: ListenerConfiguration,
+): Promise<number> {
   let found = listener.port;
   const probe: Listenable = {
     async listen(address) {

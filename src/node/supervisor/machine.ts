@@ -5,7 +5,7 @@ import { assertPresent } from "#base/assert";
 import { ClusterError } from "#base/cluster-error";
 import type { Logger } from "#base/logger";
 import type { StetConfiguration } from "#platform/config/index";
-import { findPort } from "./find-port.ts";
+import { checkOrPickPort } from "./find-port.ts";
 import { NodeCountFile, type NodeCounts } from "./node-count.ts";
 import { NodeCountChange } from "./node-count-change.ts";
 import { type WorkerAssignment, workerFolderOf, workerNameOf } from "./worker.ts";
@@ -69,9 +69,9 @@ class Machine {
     const { configuration, logger, stopped } = this.#options;
     const { node, ingress, streams, worker } = configuration;
     const ports = {
-      ingressPort: await findPort("ingress", ingress.listener),
-      streamsPort: streams.listener && (await findPort("streams", streams.listener)),
-      nodePort: await findPort("node", node.listener),
+      ingressPort: await checkOrPickPort("ingress", ingress.listener),
+      streamsPort: streams.listener && (await checkOrPickPort("streams", streams.listener)),
+      nodePort: await checkOrPickPort("node", node.listener),
     };
     void stopped.then(() => this.#stop());
     const before = this.#counts.read();

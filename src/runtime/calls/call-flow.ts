@@ -3,10 +3,10 @@
  */
 import {
   asLimitComponent,
+  type CallTemplate,
   findHeaderValue,
   type ParseResult,
   readField,
-  type Template,
   type TemplateInput,
   type UnreadableField,
 } from "#core/model/flow/call-template";
@@ -76,11 +76,11 @@ export function readCallFlowControl(
 }
 
 function readLimit(
-  parts: readonly Template[],
+  parts: readonly CallTemplate[],
   call: TemplateInput,
   report: TemplateFailureReporter,
 ): string {
-  const fill = (part: Template[number]): string => {
+  const fill = (part: CallTemplate[number]): string => {
     const value = typeof part === "string" ? part : readField(part, call);
     if (typeof value === "string") return value;
     report("limit", `${value.problem}, so such calls count under "${MISSING}"`);

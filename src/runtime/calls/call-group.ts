@@ -2,7 +2,7 @@
  * Determines the call group (debounce, batch or singleton) of a call. This must happen before the
  * call's contents are encrypted.
  */
-import { readField, type Template, type TemplateInput } from "#core/model/flow/call-template";
+import { type CallTemplate, readField, type TemplateInput } from "#core/model/flow/call-template";
 import {
   BATCH_BYTES_MAX,
   BATCH_NEEDS_LIST_MESSAGE,
@@ -78,7 +78,7 @@ export function withCallGroup(
  * parts stay separate: joined, "1", "23" and "12", "3" would name the same group.
  */
 function readName(
-  name: Template,
+  name: CallTemplate,
   call: TemplateInput,
   report: TemplateFailureReporter,
 ): readonly string[] | undefined {

@@ -91,7 +91,7 @@ export interface StateSelection {
 
 /** The partition leader, as the invoker uses it. There is one host per partition. */
 export interface InvokerHost {
-  /** For metrics. */
+  /** The partition that this host leads. */
   readonly partitionId: number;
   /**
    * Reads the input of an attempt, consistent with every notification pushed before. Synchronous if

@@ -189,7 +189,7 @@ export function numberedInvocationKey(
 }
 
 /** Number in a key made by `numberedInvocationKey`. */
-export function numberOfKey(key: Uint8Array): number {
+export function sequenceNumberOfKey(key: Uint8Array): number {
   return readUint32(key, TABLE_PREFIX_BYTES + ID_BYTES);
 }
 

@@ -2,7 +2,7 @@
  * Binds a service's flow-control templates, which read fields of a call, to its protobuf contract,
  * and checks them against that contract.
  */
-import type { Template, TemplateField } from "#core/model/flow/call-template";
+import type { CallTemplate, TemplateField } from "#core/model/flow/call-template";
 import type { HandlerFlow, UnitsTemplate } from "#core/model/flow/flow-metadata";
 import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
 import type {
@@ -71,7 +71,7 @@ export function bindFlowToContract(
       },
     };
   };
-  const bindAll = (template: Template) => template.map((part) => bind(part, found.input));
+  const bindAll = (template: CallTemplate) => template.map((part) => bind(part, found.input));
   const bindUnits = (units: UnitsTemplate, find: FindContractPath): UnitsTemplate =>
     units.map(([unit, amount]) => [unit, bind(amount, find)]);
   return {

@@ -3,7 +3,7 @@
  * template and not by actual calls.
  */
 import { matchesWildcard } from "#base/fits-pattern";
-import type { Template } from "#core/model/flow/call-template";
+import type { CallTemplate } from "#core/model/flow/call-template";
 import { printBudget, printRate } from "#core/model/flow/rate-text";
 import { CALLS_UNIT, type FlowLimits, readFlowSettings } from "#core/model/index";
 import type { FlowRule } from "./rule-document.ts";
@@ -69,7 +69,7 @@ export class LimitRules {
   }
 
   /** Returns the levels of a limit to which at least one rule may apply. */
-  levelsOf(limit: readonly Template[]): readonly LimitLevelRules[] {
+  levelsOf(limit: readonly CallTemplate[]): readonly LimitLevelRules[] {
     const globs = limit.map(templateToGlob);
     const levels = globs.map((_, at) => this.#levelOf(globs.slice(0, at + 1)));
     return levels.filter(({ rules }) => rules.length > 0);
@@ -105,7 +105,7 @@ function amountsOf(flow: FlowLimits | undefined): StoredOrImpliedRule["amounts"]
 }
 
 /** Converts one path component of a limit template to a glob, with `*` for each template field. */
-export function templateToGlob(template: Template): string {
+export function templateToGlob(template: CallTemplate): string {
   return template.map((part) => (typeof part === "string" ? part : "*")).join("");
 }
 
@@ -118,11 +118,11 @@ function mayMatch(parts: readonly string[], globs: readonly string[]): boolean {
   });
 }
 
-export function printTemplate(template: Template): string {
+export function printTemplate(template: CallTemplate): string {
   return template.map((part) => (typeof part === "string" ? part : `{${part.text}}`)).join("");
 }
 
-export function printLimitTemplate(limit: readonly Template[]): string {
+export function printLimitTemplate(limit: readonly CallTemplate[]): string {
   return limit.map(printTemplate).join("/");
 }
 

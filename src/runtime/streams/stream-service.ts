@@ -17,7 +17,7 @@ import {
   streamIdOf,
 } from "#core/model/index";
 import { formatAllows } from "#core/records/formats";
-import type { ChunkPage, StreamView } from "#core/state-machine/streams/read-page";
+import type { ChunkPage, StreamReadMode } from "#core/state-machine/streams/read-page";
 import { needsTtlRefresh } from "#core/state-machine/streams/stream-rows";
 import type { PartitionHost } from "#runtime/partition/index";
 import {
@@ -40,7 +40,7 @@ import { StreamWriteQueue } from "./write-queue.ts";
 export interface StreamReadOptions {
   readonly address: StreamAddress;
   readonly from: StreamOffset | "start" | "now";
-  readonly view: StreamView;
+  readonly view: StreamReadMode;
   /** The page ends with the append that reaches this size. */
   readonly bytesMax: number;
   /** The longest time to wait for data if there is nothing to read. */

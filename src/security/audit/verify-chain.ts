@@ -11,7 +11,7 @@ export interface KnownAuditPosition extends AuditPosition {
 }
 
 /** An entry that differs from what the cluster wrote. */
-export interface AuditFault {
+export interface AuditChainViolation {
   /** The 1-based position of the entry in the input. */
   readonly line: number;
   readonly problem: string;
@@ -33,9 +33,9 @@ export class AuditChainVerifier {
   #last: AuditPosition | undefined;
   #count = 0;
   readonly #known: KnownAuditPosition | undefined;
-  #fault: AuditFault | undefined;
+  #fault: AuditChainViolation | undefined;
   /** Set if the log has a different entry at the known position. */
-  #replaced: AuditFault | undefined;
+  #replaced: AuditChainViolation | undefined;
   #undoneBy: AuditRow | undefined;
   #restoredAtMs: number | undefined;
   /** The earliest time among the entries from the known position on. */
@@ -63,7 +63,7 @@ export class AuditChainVerifier {
   }
 
   /** The first fault. The entries after it prove nothing. */
-  get fault(): AuditFault | undefined {
+  get fault(): AuditChainViolation | undefined {
     return (this.#undoneBy === undefined ? this.#replaced : undefined) ?? this.#fault;
   }
 

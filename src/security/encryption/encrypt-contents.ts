@@ -21,7 +21,7 @@ import {
   type StreamMessages,
   type StreamRequest,
 } from "#core/model/index";
-import { withCommandValue } from "#core/records/journal-command";
+import { withJournalCommandPayload } from "#core/records/journal-command";
 import type { Encryptor } from "./encryptor.ts";
 import { type ContentTransform, transformContents } from "./message-contents.ts";
 import { keyDestroyedError } from "./problems.ts";
@@ -186,7 +186,7 @@ export class ContentEncryptor {
     const { type, command: unencrypted } = event;
     const { body, value, failure } = transformContents(type, event.body, change);
     let command = unencrypted;
-    if (value !== undefined) command = withCommandValue(command, value);
+    if (value !== undefined) command = withJournalCommandPayload(command, value);
     else if (failure !== undefined && "result" in command) {
       command = { ...command, result: { kind: "failure", failure } } as JournalCommand;
     }

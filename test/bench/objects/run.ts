@@ -4,7 +4,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { describeForecast, type ExpiryForecast, finishForecast } from "#core/api-types/expiry";
+import {
+  describeForecast,
+  type ExpiryForecast,
+  sumExpiryForecastPages,
+} from "#core/api-types/expiry";
 import { openRocksDbEngine } from "#engine";
 import { findFreePorts } from "#fixtures/free-ports";
 import { COUNT_KEY, SERVICES } from "../deployment/services.ts";
@@ -51,7 +55,7 @@ async function admin<T>(path: string, changes?: object): Promise<T> {
 async function forecast(expires_after: string): Promise<ExpiryForecast> {
   const read = (query: Record<string, string>) =>
     admin<ExpiryForecast>(`${EXPIRY}?${new URLSearchParams(query)}`);
-  return finishForecast(await read({ expires_after }), read);
+  return sumExpiryForecastPages(await read({ expires_after }), read);
 }
 
 async function configure(changes: object): Promise<void> {

@@ -1,7 +1,7 @@
 /** The chapters of the story in which rules and handlers send events. */
 
 import { eventTargetOf, type InvocationId, type ResolvedCall } from "#core/model/index";
-import { LINEAGE_RULE } from "#core/state-machine/index";
+import { ENABLE_LINEAGES_RULE } from "#core/state-machine/index";
 import type { TestPartition } from "#fixtures/partition";
 import {
   callOf,
@@ -44,7 +44,7 @@ export async function events(partition: TestPartition): Promise<void> {
 
 /** The ids of events follow from a key, from a record of a topic, or from neither. */
 export async function lineages(partition: TestPartition): Promise<void> {
-  await partition.apply({ kind: "update-rules", rules: [eventRule(), LINEAGE_RULE] });
+  await partition.apply({ kind: "update-rules", rules: [eventRule(), ENABLE_LINEAGES_RULE] });
   const [keyed, plain] = [local("lineage-keyed"), local("lineage-plain")];
   const scoped = target({ scope: "shop" });
   await partition.apply(invoke(keyed, { idempotencyKey: "lineage", target: scoped }));

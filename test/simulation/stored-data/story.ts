@@ -7,7 +7,7 @@
 import fc from "fast-check";
 import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#core/model/index";
 import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT_TYPE } from "#core/model/index";
-import { LINEAGE_RULE, type OutboxMessage, receiverOf } from "#core/state-machine/index";
+import { ENABLE_LINEAGES_RULE, type OutboxMessage, receiverOf } from "#core/state-machine/index";
 import { EVERY_ROW, importRows } from "#fixtures/imported-rows";
 import { effectsOf, PARTITION_ID, type TestPartition } from "#fixtures/partition";
 import {
@@ -564,7 +564,7 @@ async function atRandom(partition: TestPartition): Promise<void> {
 /** Leaves something behind in every table, in every status. */
 async function whatStaysOpen(partition: TestPartition): Promise<void> {
   const limit = { kind: "limit", pattern: "open", concurrency: 1 } as const;
-  const rules = [limit, { kind: "pause", path: "#1" } as const, STORY_RULE, LINEAGE_RULE];
+  const rules = [limit, { kind: "pause", path: "#1" } as const, STORY_RULE, ENABLE_LINEAGES_RULE];
   await partition.apply({ kind: "update-rules", rules });
   const scoped = { target: target({ scope: "open" }), limitKey: "team" };
   const [running, waiting] = [local("open-running"), local("open-waiting")];

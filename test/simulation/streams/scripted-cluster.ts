@@ -7,7 +7,7 @@ import {
   type StreamOffset,
   type StreamWrite,
 } from "#core/model/index";
-import type { StreamView } from "#core/state-machine/streams/read-page";
+import type { StreamReadMode } from "#core/state-machine/streams/read-page";
 import { appendOf, valuesIn } from "#fixtures/stream-commands";
 import type { StreamService } from "#runtime/streams/stream-service";
 import { BackedUpBank, type BankOptions } from "../nodes/backed-up-bank.ts";
@@ -58,7 +58,7 @@ export class ScriptedCluster {
     return this.bank.world.settle(this.streams.write(addressOf(key), write));
   }
 
-  page(key: string, view: StreamView = "all", from: StreamOffset | "start" = "start") {
+  page(key: string, view: StreamReadMode = "all", from: StreamOffset | "start" = "start") {
     const read = { address: addressOf(key), from, view, bytesMax: 2 ** 20, waitMs: 0 };
     return this.bank.world.settle(this.streams.read(read));
   }

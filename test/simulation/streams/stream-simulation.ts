@@ -1,5 +1,5 @@
 import type { InvocationId, StreamAddress, StreamOffset } from "#core/model/index";
-import type { StreamView } from "#core/state-machine/streams/read-page";
+import type { StreamReadMode } from "#core/state-machine/streams/read-page";
 import { appendOf, valuesIn, withResets } from "#fixtures/stream-commands";
 import type { FaultKind } from "../nodes/node-faults.ts";
 import type { NodeSimulationOptions } from "../nodes/node-simulation.ts";
@@ -233,7 +233,7 @@ export class StreamSimulation {
   }
 
   /** Reads to the end. After a failure or a reload it resumes by its offset, on any node. */
-  async #follow({ address, read }: Chat, first: SimServer, view: StreamView): Promise<void> {
+  async #follow({ address, read }: Chat, first: SimServer, view: StreamReadMode): Promise<void> {
     const values: unknown[] = [];
     let [server, from, born] = [
       first,

@@ -1,8 +1,8 @@
 import { decodeJson } from "#base/json-bytes";
 import type {
   IndexProgress,
+  InvocationCountsByStatus,
   InvocationGroup,
-  InvocationGroups,
   InvocationList,
   SelectedInvocationIdPage,
 } from "#core/api-types/lists";
@@ -47,7 +47,7 @@ export class InvocationFinder {
   async groups(terms: readonly FilterTerm[]): Promise<readonly InvocationGroup[]> {
     const query = { kind: "groups", terms, onlyRuns: this.#onlyRuns } as const;
     const answer = await this.#index.ask(query, { signal: this.#client });
-    const { indexing, groups } = decodeJson<InvocationGroups>(answer);
+    const { indexing, groups } = decodeJson<InvocationCountsByStatus>(answer);
     requireWhole(indexing);
     return groups;
   }

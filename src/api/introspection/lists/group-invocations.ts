@@ -1,4 +1,4 @@
-import type { InvocationGroups, ShortInvocation } from "#core/api-types/lists";
+import type { InvocationCountsByStatus, ShortInvocation } from "#core/api-types/lists";
 import type { InvocationGroupsQuery } from "#core/filter-words/index";
 import { quote } from "../engine/query-engine.ts";
 import { bulkOperationFilterSql } from "./conditions.ts";
@@ -15,7 +15,7 @@ const SHORT = ["id", "state", "service", "key", "handler", "scope", "created_at"
 export async function groupInvocations(
   source: RowSource,
   query: InvocationGroupsQuery,
-): Promise<Omit<InvocationGroups, "indexing">> {
+): Promise<Omit<InvocationCountsByStatus, "indexing">> {
   const rows = await source.read(`
     SELECT status::VARCHAR AS status,
       coalesce(target_service_ty = 'workflow', false) AS is_workflow,

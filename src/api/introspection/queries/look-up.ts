@@ -24,7 +24,7 @@ import type { QueryFormat } from "./worker-protocol.ts";
 export interface PointQueryOptions {
   readonly sources: TableSources;
   readonly tableContext: TableContext;
-  /** Defines what the caller's access token may see. `sources` already filter rows accordingly. */
+  /** What the caller's token may see, for checking the statement. `sources` filter the rows. */
   readonly view: ClientView;
 }
 

@@ -123,7 +123,7 @@ export class TextBuffer {
       handles[at + 2] = start;
       this.#length += byteCount;
     } else {
-      // The engine compares whole handles, so their unused bytes must be zero.
+      // DuckDB compares all 16 bytes of an inlined string, so its unused bytes must be zero.
       for (let i = 0; i < INLINE_BYTES_MAX; i += 4) view.setUint32(start + byteCount + i, 0);
       handles[at + 2] = view.getUint32(start + 4, true);
       handles[at + 3] = view.getUint32(start + 8, true);

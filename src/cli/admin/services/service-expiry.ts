@@ -1,7 +1,11 @@
 /** Forecasts and notes that commands print about expiring objects. */
 import type { Command } from "commander";
 import { isSafePathSegment, urlPath } from "#base/url-path";
-import { describeForecast, type ExpiryForecast, finishForecast } from "#core/api-types/expiry";
+import {
+  describeForecast,
+  type ExpiryForecast,
+  sumExpiryForecastPages,
+} from "#core/api-types/expiry";
 import type { ServiceReply } from "#core/api-types/registry";
 import type { ObjectView } from "#core/api-types/views";
 import { OBJECT_METADATA, PERSISTENT_SETTINGS } from "#core/model/services/object-settings";
@@ -35,7 +39,7 @@ async function countOn(
   first: ExpiryForecast,
 ): Promise<ExpiryForecast> {
   try {
-    return await finishForecast(first, (query, objects) => {
+    return await sumExpiryForecastPages(first, (query, objects) => {
       terminal.status(`Counting the objects of ${first.service}: ${objects} so far`);
       return client.call(pathOf(first.service), { query });
     });

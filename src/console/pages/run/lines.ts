@@ -105,7 +105,7 @@ function stateOf(step: Step, failures: number): string {
 }
 
 /** Returns the row as it was at `atMs`, if given. A step that began later has no state. */
-export function stepLineAsOf(line: StepLine, atMs: number | undefined): StepLine {
+export function stepLineAtTime(line: StepLine, atMs: number | undefined): StepLine {
   if (atMs === undefined || line.state === undefined) return line;
   const startMs = line.step?.startMs ?? Date.parse(line.wait?.since ?? "");
   if (startMs > atMs)

@@ -15,7 +15,13 @@ import { CompareTable, NO_RUN_TO_COMPARE } from "./compare-table.tsx";
 import { Flames } from "./flames.tsx";
 import { type FollowedRun, useRun } from "./follow-run.ts";
 import { HandlerContext } from "./handler-context.tsx";
-import { buildStepLines, foldRepeats, type StepLine, stepLineAsOf, unfoldCalls } from "./lines.ts";
+import {
+  buildStepLines,
+  foldRepeats,
+  type StepLine,
+  stepLineAtTime,
+  unfoldCalls,
+} from "./lines.ts";
 import { NewerDeploymentCheck } from "./newer-code.tsx";
 import { PlainTextRunView } from "./plain-run.tsx";
 import { offerRerun } from "./run-actions.tsx";
@@ -172,7 +178,7 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
         ) : (
           <StepPanel
             run={run}
-            line={stepLineAsOf(line, travel.atMs)}
+            line={stepLineAtTime(line, travel.atMs)}
             steps={steps}
             usual={line.depth === 0 ? findUsualStepTiming(usual, line.step) : undefined}
           />

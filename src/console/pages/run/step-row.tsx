@@ -8,7 +8,7 @@ import { printTarget } from "../../model/read-steps.ts";
 import { findUsualStepTiming, isSlowerThanUsual } from "../../model/usual.ts";
 import { StateIcon } from "../../parts/state-icon.tsx";
 import { NameValuePairs } from "../invocations/about.tsx";
-import { type StepLine, stepLineAsOf } from "./lines.ts";
+import { type StepLine, stepLineAtTime } from "./lines.ts";
 
 const BAR_PIXELS_MIN = 3;
 const INDENT_PIXELS = 16;
@@ -36,7 +36,7 @@ interface StepRowProps {
 
 export function StepRow(props: StepRowProps) {
   const { line, axis, unfold, nowMs, atMs, lineX, usual, lastTime } = props;
-  const then = stepLineAsOf(line, atMs);
+  const then = stepLineAtTime(line, atMs);
   const { step, kind, name, depth, repeats } = line;
   const stretch = stepTimeInterval(line, nowMs);
   const tookMs = stretch === undefined ? 0 : stretch.endMs - stretch.startMs;

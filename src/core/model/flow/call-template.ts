@@ -21,7 +21,7 @@ export type TemplateField = { readonly text: string } & (
     }
 );
 
-export type Template = readonly (string | TemplateField)[];
+export type CallTemplate = readonly (string | TemplateField)[];
 
 /** The parsed value, or a message that says what is wrong with the text. */
 export type ParseResult<T> =
@@ -49,7 +49,7 @@ const HASH_BYTES = 16;
 const HEADER_FIELD = /^header\.([\w!#$%&'*+.^`|~-]+)$/;
 const encoder = new TextEncoder();
 
-export function compileTemplate(text: string): ParseResult<Template> {
+export function compileTemplate(text: string): ParseResult<CallTemplate> {
   if (text.length > TEMPLATE_LENGTH_MAX) {
     return { ok: false, problem: `it is longer than ${TEMPLATE_LENGTH_MAX} characters` };
   }

@@ -2,7 +2,12 @@
 
 import { findScopeNameProblem } from "../ids/scope-name.ts";
 import type { TemplateField } from "./call-template.ts";
-import { compileTemplate, hashOfText, type ParseResult, type Template } from "./call-template.ts";
+import {
+  type CallTemplate,
+  compileTemplate,
+  hashOfText,
+  type ParseResult,
+} from "./call-template.ts";
 import { CALLS_UNIT, PRIORITIES } from "./flow.ts";
 import { checkFlowSettings, FlowSettingError } from "./flow-settings.ts";
 import { type HandlerGroupSettings, POLICY_PARSERS } from "./group-metadata.ts";
@@ -30,7 +35,7 @@ export type UnitsTemplate = readonly (readonly [unit: string, count: number | Te
 /** A handler's compiled flow-control metadata, from which each call gets its `CallFlow`. */
 export interface HandlerFlow {
   /** One template for each component of the limit's path. */
-  readonly limit: readonly Template[] | undefined;
+  readonly limit: readonly CallTemplate[] | undefined;
   readonly cost: UnitsTemplate;
   /** The units actually used, which are read from the result. */
   readonly used: UnitsTemplate | undefined;
@@ -127,7 +132,7 @@ export function compileFlow(
  * reads input or headers, and the call joins no debounce, batch or singleton.
  */
 export function flowForCallWithoutInput(flow: HandlerFlow): HandlerFlow {
-  const readsInput = (part: Template[number]) =>
+  const readsInput = (part: CallTemplate[number]) =>
     typeof part !== "string" && (part.kind === "path" || part.kind === "header");
   const end = flow.limit?.findIndex((level) => level.some(readsInput)) ?? -1;
   const limit = end < 0 ? flow.limit : end > 0 ? flow.limit?.slice(0, end) : undefined;
@@ -192,10 +197,10 @@ function wrong(problem: string): ParseResult<never> {
   return { ok: false, problem };
 }
 
-function parseLimitTemplate(text: string): ParseResult<readonly Template[]> {
+function parseLimitTemplate(text: string): ParseResult<readonly CallTemplate[]> {
   const whole = compileTemplate(text);
   if (!whole.ok) return whole;
-  const components: Template[] = [];
+  const components: CallTemplate[] = [];
   for (const written of text.split(/\/(?![^{]*\})/)) {
     const component = compileTemplate(written);
     if (!component.ok) return component;
@@ -219,7 +224,7 @@ function parseUnitsTemplate(text: string): ParseResult<UnitsTemplate> {
     if (count === undefined) {
       return wrong(`"${written.trim()}" is no amount: write tokens=100 or tokens={$.maxTokens}`);
     }
-    const problem = units.has(name) ? "it is named twice" : findUnitProblem(name);
+    const problem = units.has(name) ? "it is named twice" : findCostUnitProblem(name);
     if (problem !== undefined) return wrong(`"${name}" cannot be the unit: ${problem}`);
     units.set(name, count);
   }
@@ -246,7 +251,7 @@ function parseUsedTemplate(text: string): ParseResult<UnitsTemplate> {
 }
 
 /** Returns a message if the name of a unit is invalid. The message does not quote the name. */
-export function findUnitProblem(unit: string): string | undefined {
+export function findCostUnitProblem(unit: string): string | undefined {
   if (unit === CALLS_UNIT) return `every start costs one of the unit ${CALLS_UNIT} already`;
   // A unit that no rule can name would never be limited.
   const amount = parseAmount(`1${unit}`);

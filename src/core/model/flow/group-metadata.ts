@@ -2,7 +2,7 @@
 
 import { parseDurationMs } from "#base/duration";
 import { DurationError } from "#base/duration-error";
-import type { ParseResult, Template } from "./call-template.ts";
+import type { CallTemplate, ParseResult } from "./call-template.ts";
 import { GROUP_CALLS_MAX, type GroupPolicy, NO_GROUP_OPTIONS, SINGLETON_MODES } from "./group.ts";
 
 /** A handler's settings for combining its calls into groups. */
@@ -12,7 +12,7 @@ export interface HandlerGroupSettings {
    * The template from `stet.group`, which decides which calls are combined. If undefined, all calls
    * of the handler form one group, or one group per object key.
    */
-  readonly name: Template | undefined;
+  readonly name: CallTemplate | undefined;
 }
 
 /** The parser of each metadata field that combines calls. */

@@ -50,7 +50,7 @@ export function batchFillOf(members: readonly GroupMember[], itemsMax: number): 
 }
 
 /** Splits calls, in order, into batches whose cost exceeds no rate or budget. */
-export function splitBatchToFit(
+export function splitBatchByCostLimits(
   { state }: Turn,
   members: readonly GroupMember[],
 ): readonly GroupMember[][] {

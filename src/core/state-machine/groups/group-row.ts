@@ -185,8 +185,8 @@ export type GroupInstruction = Extract<GroupMessage, { readonly kind: "group-ord
  */
 export const SHARED_COMPLETION_ID = 0;
 /**
- * A pseudo completion id for a grouped call that was refused. Nothing has run, so the call's
- * idempotency key can be used again.
+ * The `completionId` that marks a group's answer to a member as a refusal. Nothing has run, so the
+ * call's idempotency key can be used again.
  */
 export const REFUSED_COMPLETION_ID = 1;
 

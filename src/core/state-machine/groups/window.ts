@@ -4,7 +4,12 @@
 import { GROUP_CALLS_MAX, type InvocationId, TIME_MS_MAX } from "#core/model/index";
 import type { Timer } from "../command.ts";
 import type { Turn } from "../turn.ts";
-import { BATCH_NEEDS_LIST_FAILURE, batchFillOf, runBatch, splitBatchToFit } from "./batch.ts";
+import {
+  BATCH_NEEDS_LIST_FAILURE,
+  batchFillOf,
+  runBatch,
+  splitBatchByCostLimits,
+} from "./batch.ts";
 import type { Group, GroupJoinRequest, GroupMember } from "./group-row.ts";
 import { expireRecordOrderWaits } from "./record-order.ts";
 import { emptyGroup, newRunId, refuseMember, runNewest } from "./runs.ts";
@@ -74,7 +79,7 @@ export function closeWindow(turn: Turn, groupId: InvocationId, group: Group): vo
     runNewest(turn, newRunId(turn, groupId), emptyGroup(service), waiting);
     return;
   }
-  for (const calls of splitBatchToFit(turn, waiting)) {
+  for (const calls of splitBatchByCostLimits(turn, waiting)) {
     runBatch(turn, newRunId(turn, groupId), { service, waiting: calls });
   }
 }

@@ -9,11 +9,11 @@ import type { ChunkRange, StreamChunk, StreamHead } from "./stream-rows.ts";
  * Selects the messages that a reader sees. `committed` omits the output of failed runs of a step
  * (discarded drafts and their resets), and ends before a draft that is still open.
  */
-export type StreamView = "all" | "committed";
+export type StreamReadMode = "all" | "committed";
 
 export interface PageRequest {
   readonly from: StreamOffset | "start" | "now";
-  readonly view: StreamView;
+  readonly view: StreamReadMode;
   /** The page ends with the append that reaches `bytesMax` or `appendsMax`. */
   readonly bytesMax: number;
   readonly appendsMax: number;

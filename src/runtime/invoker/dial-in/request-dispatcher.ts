@@ -65,7 +65,7 @@ export class RequestDispatcher {
 
   /**
    * Gives a request to the process with the fewest requests. Ties go to the least recently used, so
-   * a process that has refused a request is tried last when the request is resent.
+   * among equally loaded processes, one that has just refused a request is tried last.
    * @returns false if no process has an idle stream
    */
   give(exchange: DialInExchange): boolean {

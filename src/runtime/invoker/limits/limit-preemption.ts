@@ -41,7 +41,7 @@ export class LimitPreemption implements Deadline {
       this.#pollIn(PREEMPT_WAIT_MS_MIN);
   }
 
-  /** Called by `Deadlines`. */
+  /** Polls the slot holders, and suspends idle ones whose slot another call needs. */
   fire(): void {
     const waiting: ActiveInvocation[] = [];
     let pollMs = POLL_MS_MAX;

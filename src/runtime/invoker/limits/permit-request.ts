@@ -1,7 +1,7 @@
 /** Parses a handler's calls of the built-in service for permits. */
 import { asLimitComponent } from "#core/model/flow/call-template";
 import {
-  findUnitProblem,
+  findCostUnitProblem,
   LIMIT_COMPONENTS_MAX,
   parsePriority,
   UNITS_MAX,
@@ -129,7 +129,9 @@ function readUnits(member: string, value: unknown): Units | string {
     return `"${member}" must give ${numbers} from 0 on, like {"tokens": 4000}`;
   }
   if (units.length > UNITS_MAX) return `"${member}" can name at most ${UNITS_MAX} units`;
-  const problem = units.map(([unit]) => findUnitProblem(unit)).find((each) => each !== undefined);
+  const problem = units
+    .map(([unit]) => findCostUnitProblem(unit))
+    .find((each) => each !== undefined);
   return problem === undefined ? units : `"${member}" names a wrong unit: ${problem}`;
 }
 

@@ -7,9 +7,9 @@ import type { KeyValueReader, KeyValueRow } from "#engine";
 import {
   concat,
   invocationKey,
-  numberOfKey,
   prefixEnd,
   scopePrefix,
+  sequenceNumberOfKey,
   TABLE_PREFIX_BYTES,
   TABLES,
   tablePrefix,
@@ -82,7 +82,7 @@ export async function* readStoredRuns(
   } else if (scope !== undefined) start = scopePrefix(start, scope);
   const paging = { size: sizes.journals, isUneven: true };
   for await (const rows of readRange(reader, { start, end: prefixEnd(start) }, paging)) {
-    const runs = rows.map(({ key, value }) => runIn(key, numberOfKey(key), value));
+    const runs = rows.map(({ key, value }) => runIn(key, sequenceNumberOfKey(key), value));
     yield withScopes ? await addScopes(reader, statuses, runs) : runs;
   }
   if (id !== undefined) return;

@@ -9,8 +9,8 @@ import { type JournalChunk, journalChunkCodec, statusCodec } from "#core/records
 import type { KeyValueReader } from "#engine";
 import {
   concat,
-  numberOfKey,
   prefixEnd,
+  sequenceNumberOfKey,
   TABLE_PREFIX_BYTES,
   TABLES,
   tablePrefix,
@@ -108,6 +108,10 @@ async function* readRuns(
 ): AsyncGenerator<JournalRun, void> {
   for await (const { key, value } of reader.iterate({ start, end: prefixEnd(start) })) {
     const id = key.subarray(TABLE_PREFIX_BYTES, TABLE_PREFIX_BYTES + ID_BYTES);
-    yield { id, first: numberOfKey(key), entries: decode(journalChunkCodec, value).entries };
+    yield {
+      id,
+      first: sequenceNumberOfKey(key),
+      entries: decode(journalChunkCodec, value).entries,
+    };
   }
 }

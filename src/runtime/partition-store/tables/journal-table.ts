@@ -15,7 +15,13 @@ import { type CacheBudget, GenerationalCache } from "../cache/generational-cache
 import { CacheMissSignal } from "../cache/miss.ts";
 import { type InFlightLoad, SharedLoads } from "../cache/shared-loads.ts";
 import { type CachedUnit, WriteBehindCache } from "../cache/write-behind-cache.ts";
-import { invocationKey, keyAfter, numberedInvocationKey, numberOfKey, prefixEnd } from "../keys.ts";
+import {
+  invocationKey,
+  keyAfter,
+  numberedInvocationKey,
+  prefixEnd,
+  sequenceNumberOfKey,
+} from "../keys.ts";
 import { journalEntriesInRow } from "../rows/ended-rows.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
@@ -274,7 +280,7 @@ export class JournalTable {
     for (let from = start; ; ) {
       const page = await this.#reader.scan({ start: from, end }, { limit: PAGE_ROWS });
       for (const { key, value } of page) {
-        const first = numberOfKey(key);
+        const first = sequenceNumberOfKey(key);
         isWhole &&= first === entries.length;
         noteRow(rows, first);
         for (const entry of decode(journalChunkCodec, value).entries) entries.push(entry);

@@ -30,7 +30,7 @@ import {
 import {
   type ChunkPage,
   readPage,
-  type StreamView,
+  type StreamReadMode,
   unknownOffsetRefusal,
 } from "#core/state-machine/streams/read-page";
 import { streamNotFoundRefusal } from "#core/state-machine/streams/stream-edit";
@@ -49,7 +49,7 @@ export interface StreamReadRequest {
    */
   readonly offset: StreamOffset | undefined;
   readonly edge: "start" | "now";
-  readonly view: StreamView;
+  readonly view: StreamReadMode;
   readonly bytesMax: number;
   /** Longest wait for messages if there is nothing to read. */
   readonly waitMs: number;

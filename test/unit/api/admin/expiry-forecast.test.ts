@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { forecastExpiry } from "#api/admin/expiry-forecast";
 import { countExpiringObjects, type ExpiryQuery } from "#api/admin/views/object-expiry";
 import { encodeJson } from "#base/json-bytes";
-import { finishForecast } from "#core/api-types/expiry";
+import { sumExpiryForecastPages } from "#core/api-types/expiry";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import type { InspectedPartition } from "#runtime/partition/index";
 
@@ -39,7 +39,7 @@ function forecast(after?: string, format = NEWEST_FORMAT) {
 test("a count that ends within a partition goes on there, and has each object once", async () => {
   const first = await forecast();
 
-  const whole = await finishForecast(first, ({ after }) => forecast(after));
+  const whole = await sumExpiryForecastPages(first, ({ after }) => forecast(after));
 
   expect(first.next_page).toMatch(/^1\../);
   expect(whole).toMatchObject({ objects: 80_400, at_once: 40_200, later: [40_200, 0, 0, 0, 0, 0] });

@@ -4,7 +4,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { parseOffset, type StreamOffset } from "#core/model/index";
-import type { StreamView } from "#core/state-machine/streams/read-page";
+import type { StreamReadMode } from "#core/state-machine/streams/read-page";
 import { CRAMPED, ROOMY, TestPartition } from "#fixtures/partition";
 import { END, isLocalId, local, output } from "#fixtures/partition-commands";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
@@ -173,7 +173,7 @@ class Run {
   }
 
   /** @returns whether the reader is up to date */
-  async #follow(view: StreamView, follower = this.#followers[view]): Promise<boolean> {
+  async #follow(view: StreamReadMode, follower = this.#followers[view]): Promise<boolean> {
     const bytesMax = this.#random.pick([1, 30, 10_000]);
     const page = await this.#streams.page(view, { from: follower.from, bytesMax });
     if (page.kind !== "page") {
@@ -219,7 +219,7 @@ class Run {
   }
 }
 
-function followers(): Record<StreamView | "handler", Follower> {
+function followers(): Record<StreamReadMode | "handler", Follower> {
   const fresh = (): Follower => ({ from: undefined, values: [] });
   return { all: fresh(), committed: fresh(), handler: fresh() };
 }
