@@ -210,9 +210,21 @@ export function applyGroupResult(
     metadata: { ...changeGroup(status.metadata, { runId }), seat: undefined },
   };
   const result = message.result as InvocationResult;
-  if (completionId !== REFUSED_COMPLETION_ID) completeWithGroupResult(turn, id, left, result);
+  const isFinal = completionId !== REFUSED_COMPLETION_ID || isServedRecord(status.metadata);
+  if (isFinal) completeWithGroupResult(turn, id, left, result);
   else if (hasWaitRule(turn.state)) completeRefused(turn, id, left, result);
   else completeUnstarted(turn, id, left, result);
+}
+
+/**
+ * Returns whether a call is an ingested record whose work another run does even if its full
+ * singleton drops it. Its repeat must be a duplicate: a new try would run after newer records.
+ */
+function isServedRecord(metadata: InvocationMetadata): boolean {
+  const { group, refusable } = metadata.flow ?? {};
+  const isServed = group?.mode === "next" || group?.mode === "join";
+  // Only records of format 6 have `refusable`.
+  return isServed && refusable !== undefined && isSourceRecord(metadata);
 }
 
 /** Notifies a call's group, if it has one, that the call has ended. */

@@ -1,6 +1,7 @@
 // The records of one source reach the home of their group in any order, and join it in theirs.
 import { expect, test } from "vitest";
 import type { FlowMetadataTexts } from "#core/model/flow/flow-metadata";
+import { GROUP_CALLS_MAX } from "#core/model/index";
 import { changeGroup } from "#core/state-machine/index";
 import { groupedCall } from "#fixtures/grouped-calls";
 import type { TestPartition } from "#fixtures/partition";
@@ -172,6 +173,21 @@ test("a group holds back at most 8 MiB", async () => {
   }
 
   expect(counts).toEqual([0, 0, 3]);
+});
+
+test("a repeat of a record that a full `next` singleton has dropped does not run", async () => {
+  const [cluster, texts] = [await GroupCluster.start(1), { singleton: "next" }];
+  const retention = { completionMs: MINUTE_MS, journalMs: 0 };
+  const offsets = Array.from({ length: GROUP_CALLS_MAX + 2 }, (_, index) => index + 1);
+  for (const offset of offsets) await cluster.submit({ ...recordOf(offset, texts), retention });
+  await cluster.settle();
+  expect(cluster.answerOf("s2")).toMatch(/^429/);
+
+  await cluster.submit({ ...inNewChain(2, 2, texts, "s2"), retention });
+  await cluster.settle();
+  await cluster.finishAll();
+
+  expect(await cluster.inputs()).toEqual([`[${offsets.length}]`]);
 });
 
 test("a confirmed record runs after the call that has taken its refusing singleton", async () => {
