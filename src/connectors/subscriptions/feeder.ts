@@ -113,7 +113,7 @@ export class SourceRecordIngester {
     this.#subscription = subscription;
     this.#options = options;
     this.#reader = new RecordReader(subscription, options.wayIn, options.reader);
-    this.#gate = new RecordGate(options.leaders, options.reader.clock);
+    this.#gate = new RecordGate(options.leaders, options.reader.clock, { mayReuseOffsets: false });
     this.#link = new PartitionBatchSender(subscription, options.partitions);
     setMaxListeners(0, this.#cutOff.signal);
     const cutOffLater = () => options.scheduler.after(STOP_GRACE_MS, () => this.#cutOff.abort());

@@ -80,11 +80,18 @@ export const RECORD_GATE_INSPECTORS: Readonly<Record<string, Inspector>> = {
 export class RecordGate {
   readonly #partitions: RecordGatePartitions;
   readonly #clock: Clock;
+  readonly #mayReuseOffsets: boolean;
   /** The last admitted record for each call group and record source, oldest first. */
   readonly #recent = new Map<string, Admitted>();
   #source: { readonly name: string; readonly hash: string } | undefined;
 
-  constructor(partitions: RecordGatePartitions, clock: Clock) {
+  /** @param mayReuseOffsets whether a source may give a new record an offset that it has used */
+  constructor(
+    partitions: RecordGatePartitions,
+    clock: Clock,
+    { mayReuseOffsets }: { readonly mayReuseOffsets: boolean },
+  ) {
+    this.#mayReuseOffsets = mayReuseOffsets;
     this.#partitions = partitions;
     this.#clock = clock;
   }
@@ -132,7 +139,9 @@ export class RecordGate {
     // If the source is read again from an earlier offset, the record has no predecessor to wait
     // for.
     const last = recent !== undefined && recent.offset < offset ? recent : undefined;
-    const sentMs = Math.floor(this.#clock.nowMs());
+    // Without times, the group compares only offsets. An old record that is sent again after a
+    // newer one has joined then does not count as the newer of the two.
+    const sentMs = this.#mayReuseOffsets ? Math.floor(this.#clock.nowMs()) : 0;
     const chainMs = last?.chainMs ?? sentMs;
     this.#remember(key, { id: request.id, offset, chainMs, atMs: this.#clock.monotonicMs() });
     if (!isOrdered) return undefined;

@@ -30,7 +30,8 @@ export class IngestedRecordSubmitter {
   constructor(stream: Pick<RecordStream<unknown>, "add" | "drain">, source: IngestionRequest) {
     this.#stream = stream;
     this.#source = source;
-    this.#gate = new RecordGate(source.environment.leaders, source.environment.clock);
+    const { leaders, clock } = source.environment;
+    this.#gate = new RecordGate(leaders, clock, { mayReuseOffsets: true });
   }
 
   /**

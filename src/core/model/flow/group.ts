@@ -43,7 +43,10 @@ export interface SourceRecordPosition {
   /** The hash of the name of the source stream, such as a Kafka partition, or of the producer. */
   readonly source: string;
   readonly offset: number;
-  /** The time at which the sender submitted this record. */
+  /**
+   * The time at which the sender submitted this record. This and `chainMs` are 0 for a source that
+   * never reuses an offset, since its offsets alone say which record is newer.
+   */
   readonly sentMs: number;
   /**
    * The time at which the sender submitted the first record of this chain. A chain is a series of

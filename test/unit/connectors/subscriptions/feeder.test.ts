@@ -1,6 +1,7 @@
 // Records on their way into the real tables of a partition that refuses some and loses answers.
 import { expect, test } from "vitest";
 import { backgroundScheduler } from "#async/timers";
+import type { Clock } from "#base/clock";
 import { encodeJson } from "#base/json-bytes";
 import { deploymentForDestination } from "#connectors/events/built-in-deployment";
 import { DEFAULT_DELIVERY_SETTINGS } from "#connectors/events/events-document";
@@ -11,9 +12,10 @@ import {
 import type { PartitionAccess } from "#connectors/subscriptions/producer-link";
 import type { StoredSubscription } from "#connectors/subscriptions/subscription-registry";
 import { ServerError } from "#core/errors/index";
-import type { CommandOf } from "#core/state-machine/index";
+import { SOURCE_ORDER_LIMITS } from "#core/model/index";
+import type { CallWithOffset, CommandOf } from "#core/state-machine/index";
 import { repliesOf, TestPartition } from "#fixtures/partition";
-import { requestId } from "#fixtures/partition-commands";
+import { bytes, requestId } from "#fixtures/partition-commands";
 import { cart, register } from "#fixtures/release-registry";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import type {
@@ -25,6 +27,7 @@ import { EMPTY_SCHEMA_DOCUMENT } from "#runtime/schema/schema-document";
 import { SchemaSnapshot } from "#runtime/schema/schema-snapshot";
 import { RECORD_GATE_INSPECTORS } from "#runtime/submit/record-gate";
 import { NO_LEADERS } from "../../api/ingress/support.ts";
+import { GroupCluster } from "../../core/state-machine/group-cluster.ts";
 
 const RECORDS = 600;
 const receiver = { type: "kafka", cluster: "main", topic: "out" } as const;
@@ -49,6 +52,7 @@ function feederOf(
   request: PartitionAccess["request"],
   more: Partial<SourceRecordIngesterOptions>,
   view = schema,
+  clock?: Clock,
 ) {
   let count = 0;
   const sink = view === schema ? subscription.sink : "service://Cart/add";
@@ -58,7 +62,7 @@ function feederOf(
       wayIn: "kafka",
       leaders: NO_LEADERS,
       reader: {
-        clock: { nowMs: () => ++count, monotonicMs: () => count },
+        clock: clock ?? { nowMs: () => ++count, monotonicMs: () => count },
         random: { nextBelow: () => 0, nextBytes: (length) => new Uint8Array(length) },
         features: { scopes: false, scopedVirtualObjects: false },
         recordBytesMax: 1024,
@@ -123,6 +127,37 @@ test("a record that has become a call is no poison when its singleton is busy wi
   const answers = [await feeder.deliver("0", second), await feeder.deliver("0", first)];
 
   expect(answers).toMatchObject([{ offset: 1, code: "INVOCATION_CONFLICT" }, undefined]);
+});
+
+test("a record that the next reader sends late does not run after a newer one", async () => {
+  const services = [cart({ metadata: { "stet.debounce": "quiet=1s", "stet.group": "all" } })];
+  const { document } = register(EMPTY_SCHEMA_DOCUMENT, "cart", { services });
+  const view = new SchemaSnapshot(document, 1, STANDARD_SCHEMA_DEFAULTS);
+  const cluster = await GroupCluster.start(1);
+  const clock = { nowMs: () => cluster.nowMs, monotonicMs: () => cluster.nowMs };
+  const edits = records.slice(0, 2).map((each) => ({ ...each, payload: bytes(`${each.offset}`) }));
+  const read = async () => {
+    const sent: CallWithOffset[] = [];
+    const request = async (_id: number, batch: object): Promise<PartitionReply> => {
+      sent.push(...(batch as CommandOf<"ingest">).calls);
+      return { kind: "ingested", takenCount: 0, highestOffset: undefined };
+    };
+    await feederOf(request, {}, view, clock).deliver("0", edits);
+    return sent.map(({ request }) => request);
+  };
+  // The first reader stops when only its second record is durable.
+  for (const request of (await read()).slice(1)) await cluster.submit(request);
+  await cluster.settle();
+  await cluster.advance(SOURCE_ORDER_LIMITS.waitMs);
+  await cluster.advance(1_000);
+
+  for (const request of await read()) await cluster.submit(request);
+  await cluster.settle();
+  await cluster.advance(1_000);
+  expect(await cluster.inputs()).toEqual(["1"]);
+  await cluster.finishAll();
+
+  expect(await cluster.inputs()).toEqual([]);
 });
 
 test("streams with a backlog take turns, and one with few records passes them", async () => {
