@@ -46,8 +46,8 @@ export function resumeClusterCommand(): Command {
     const restored = await findLost(run);
     run.report({ ...reply, ...restored }, () =>
       [
-        ...(reply.wasPaused === undefined ? [] : [outcomeOf(reply)]),
-        ...(reply.pause === undefined ? [] : describePause(reply.pause)),
+        ...(reply === undefined ? [] : outcomeOf(reply)),
+        ...(reply?.pause === undefined ? [] : describePause(reply.pause)),
         ...linesOf(restored),
       ].join("\n"),
     );
@@ -66,13 +66,13 @@ async function release(run: CommandRun): Promise<ClusterResumeReply> {
 }
 
 /**
- * Fetches which services are still paused. Returns an empty reply if the server's version cannot
- * report that.
+ * Fetches which services are still paused. Returns undefined if the server's version cannot report
+ * that.
  */
-function findHeld({ cluster }: CommandRun): Promise<ClusterResumeReply> {
+function findHeld({ cluster }: CommandRun): Promise<ClusterResumeReply | undefined> {
   return cluster.call<ClusterResumeReply>("cluster.held").catch((error: OperatorError) => {
     if (error.code !== "NOT_SUPPORTED") throw error;
-    return {};
+    return undefined;
   });
 }
 
@@ -98,9 +98,11 @@ async function findLost(run: CommandRun): Promise<RestoreReply | undefined> {
   }
 }
 
-function outcomeOf({ wasPaused, pause }: ClusterResumeReply): string {
-  if (pause !== undefined) return "The resumed services work now; the cluster stays paused.";
-  return wasPaused ? "The cluster works now." : "The cluster was not paused: nothing to do.";
+function outcomeOf({ wasPaused, pause }: ClusterResumeReply): readonly string[] {
+  // The reply to a dry run has no `wasPaused`.
+  if (wasPaused === undefined) return pause ? [] : ["The cluster is not paused: nothing to do."];
+  if (pause !== undefined) return ["The resumed services work now; the cluster stays paused."];
+  return [wasPaused ? "The cluster works now." : "The cluster was not paused: nothing to do."];
 }
 
 function linesOf(restored: RestoreReply | undefined): readonly string[] {

@@ -14,6 +14,16 @@ test.each([
   expect(outcome).toMatchObject({ exitCode: 0, printed: expect.stringContaining(text) });
 });
 
+test("a dry run says that there is no pause, unless the server cannot tell", async () => {
+  const known = await runCommand("cluster resume --dry-run", {
+    answers: { "cluster.held": () => ({}) },
+  });
+  const unknown = await runCommand("cluster resume --dry-run", { answers: {} });
+
+  expect(known.printed).toBe("The cluster is not paused: nothing to do.");
+  expect([unknown.exitCode, unknown.printed]).toEqual([0, ""]);
+});
+
 test.each([
   ["cluster release", "cluster.release", { wasPaused: true }],
   ["cluster resume", "cluster.release", { wasPaused: true }],
