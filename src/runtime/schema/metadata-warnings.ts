@@ -142,6 +142,12 @@ export function findAmbiguousTemplateFields(service: StoredService): readonly st
             "member of the input"
           );
         }
+        if (part.kind === "key" && service.type === "service") {
+          return (
+            `{key} ${location} is always missing, since the service has no keys. ` +
+            "Write {$.key} for the member of the input"
+          );
+        }
         if (part.kind === "key" || part.kind === "header" || part.text.startsWith("$")) return [];
         const path = /^[.[]/.test(part.text) ? `$${part.text}` : `$.${part.text}`;
         return `{${part.text}} ${location} reads the ${source}. Write {${path}} to say so`;

@@ -183,6 +183,14 @@ describe("a field of a template", () => {
     expect(reportOf(jobs(limit)).warnings).toEqual([]);
   });
 
+  test("{key} is named in a service that has no keys", () => {
+    const plain = { ...jobs({ "stet.limit": "model/{key}" }), type: "service" } as const;
+
+    expect(reportOf(plain).warnings).toEqual([
+      expect.stringMatching(/^\{key\} in stet.limit of the handler Jobs\/fetch is always missing/),
+    ]);
+  });
+
   test("{scope} is named unless the service requires or inherits a scope", () => {
     const warningsWith = (metadata: Texts) =>
       reportOf(service("Model", metadata, { ask: { "stet.limit": "model/{scope}" } })).warnings;
