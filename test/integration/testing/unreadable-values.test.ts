@@ -29,6 +29,7 @@ const jobs = restate.service({
     once: having({ "stet.singleton": "join", "stet.group": "{header.idempotency-key}" }, 2_000),
     both: having({ "stet.singleton": "join", "stet.group": "{$.kind}/{$.userId}" }, 2_000),
     pay: having({ "stet.cost": "tokens={$.max}" }),
+    bulk: having({ "stet.batch": "max-wait=1s" }),
     ask: having({ "stet.limit": "model/{scope}" }),
     mail: having({ "stet.limit": "model/{$.tenant}" }),
     spend: restate.handlers.handler(
@@ -188,6 +189,19 @@ test("a rerun with an input whose cost cannot be read is refused", async () => {
   });
 
   expect([rerun.status, await rerun.text()]).toEqual([400, expect.stringContaining("{$.max}")]);
+});
+
+test.each([
+  ["Jobs/pay", "{$.max}"],
+  ["Jobs/bulk", "must be a JSON list"],
+])("a schedule of %s whose every call would be refused is not created", async (call, reason) => {
+  const answer = await fetch(`${server.adminAPIBaseUrl()}/stet/schedules/never`, {
+    method: "PUT",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify({ call, every: "1h", json: {} }),
+  });
+
+  expect([answer.status, await answer.text()]).toEqual([400, expect.stringContaining(reason)]);
 });
 
 test("a rerun with another input counts against the limit of that input", async () => {

@@ -11,7 +11,7 @@ import {
 } from "#core/model/index";
 import { findCronProblem, firstDueTimeAfter, parseLocalTime } from "#core/schedules/index";
 import { parseDateMs } from "#platform/parse-date";
-import { readCallFlowControl } from "#runtime/calls/call-flow";
+import { buildRetentionAndFlow } from "#runtime/calls/build-call";
 import { findHandler } from "#runtime/calls/handler-cache";
 import { checkLimitKey } from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
@@ -262,6 +262,8 @@ function checkCallee({ call, callsMax, timing }: ScheduleDefinition, schema: Sch
     const reason = `a workflow runs once for each key: put ${DUE_PLACEHOLDER} into it`;
     throw invalidField("call", `${reason}, as in ${example}`);
   }
-  const found = readCallFlowControl(entry, call);
-  if (found?.problem !== undefined) throw invalidField("call", found.problem);
+  const target = { ...entry.plainTarget, key, scope: call.scope };
+  const firing = { ...call, target, wayIn: "schedule" } as const;
+  const { problem } = buildRetentionAndFlow(entry, firing, { hasIdempotencyKey: false });
+  if (problem !== undefined) throw invalidField("call", problem);
 }
