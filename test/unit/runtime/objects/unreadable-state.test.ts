@@ -11,12 +11,14 @@ const RULE = { ...noteRule({ index: INDEX }), marksUnreadable: true };
 const OPEN = { where: { status: "open" } };
 const RAW = { scope: "acme", key: "raw", field: "status" };
 
+const bytes = (text: string) => new TextEncoder().encode(text);
+
 async function startWith(...rules: readonly ObjectRule[]) {
   const notes = new ObjectPartition(await TestPartition.open());
   await notes.follow(...rules);
   await notes.walk();
-  await notes.write("acme/Note/python", { order: Buffer.from('{"x": NaN, "status": "open"}') });
-  await notes.write("acme/Note/raw", { order: Buffer.from("status=open"), size: 1 });
+  await notes.write("acme/Note/python", { order: bytes('{"x": NaN, "status": "open"}') });
+  await notes.write("acme/Note/raw", { order: bytes("status=open"), size: 1 });
   await notes.write("beta/Note/plain", { order: { status: "open" } });
   const list = async (scope: string, query: object) => {
     const page = await listsOf([notes], INDEX).list("Note", { scope }, query);
