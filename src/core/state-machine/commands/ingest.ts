@@ -28,8 +28,10 @@ export function applyIngest(turn: Turn, command: CommandOf<"ingest">): void {
   }
   const { unseen, row } = progress;
   const hasLineages = keepsLineages(turn.state);
-  const seen = unseen.length < command.calls.length ? command.calls : [];
-  for (const call of seen) if (!unseen.includes(call)) skipDuplicateRecord(turn, call.request);
+  if (unseen.length < command.calls.length) {
+    const fresh = new Set(unseen);
+    for (const call of command.calls) if (!fresh.has(call)) skipDuplicateRecord(turn, call.request);
+  }
   for (const call of unseen) {
     acceptRequest(turn, hasLineages ? withRecordLineage(command, call) : call.request, NO_CALLER);
   }
