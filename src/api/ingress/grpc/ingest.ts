@@ -12,7 +12,7 @@ import {
 } from "#runtime/submit/enter-record";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { type CallMessage, type OptionalFields, resolveCallMessage } from "./call-message.ts";
-import { readCallMetadata } from "./call-metadata.ts";
+import { type CallMetadata, readCallMetadata } from "./call-metadata.ts";
 import { IngestedRecordSubmitter, type IngestionRequest } from "./ingested-call.ts";
 import { ingressMessageCodec } from "./ingress-message.ts";
 import type { OversizedMessageHandler } from "./message-stream.ts";
@@ -43,6 +43,7 @@ class RecordReader {
   readonly #source: IngestionRequest;
   readonly #intake: IngestedRecordSubmitter;
   #producer: string | undefined;
+  #metadata: CallMetadata | undefined;
   #lastOffset = -1;
 
   constructor(stream: RecordStream<RefusedRecord>, source: IngestionRequest) {
@@ -77,10 +78,11 @@ class RecordReader {
     }
     this.#lastOffset = offset;
     const { request, environment } = this.#source;
+    const { headers } = request.exchange;
     const refused = await this.#intake.take({ producer, offset }, () => {
       // Ignore an idempotency key in the metadata, which would merge all records into one call.
-      const metadata = { ...readCallMetadata(request.exchange.headers), idempotencyKey: undefined };
-      const understood = resolveCallMessage(call, metadata, environment);
+      this.#metadata ??= { ...readCallMetadata(headers), idempotencyKey: undefined };
+      const understood = resolveCallMessage(call, this.#metadata, environment);
       const isRun = understood.entry.plainTarget.handlerType === "workflow";
       // Many clients send an empty string for a field that is not set.
       const given = understood.idempotencyKey || undefined;
