@@ -1,7 +1,9 @@
 import {
   COMMAND_TYPES,
+  type CompletedStatus,
   encodeInput,
   failureOf,
+  type InvocationId,
   type InvocationMetadata,
   type InvocationRequest,
   type InvocationStatus,
@@ -15,6 +17,7 @@ import { admitOrJoinGroup } from "./groups/member.ts";
 import { skipDuplicateRecord } from "./groups/record-order.ts";
 import { lineageOfRequest } from "./lineage.ts";
 import { reply, sendResultToSink } from "./messages.ts";
+import type { PartitionReply } from "./partition-reply.ts";
 import { rememberJoinedRequest } from "./repeated-request.ts";
 import { addSink, type DirectSink } from "./sinks.ts";
 import type { Turn } from "./turn.ts";
@@ -158,8 +161,13 @@ export function attach(
     sendResultToSink(turn, sink, { invocationId: id, target: metadata.target, result });
     return;
   }
-  const expiresAtMs = resultExpiresAtMs(status);
-  const { target } = metadata;
+  reply(turn, sink, storedResultReply(id, status));
+}
+
+/** Returns the reply to a client that asks for the result of a completed invocation. */
+export function storedResultReply(id: InvocationId, status: CompletedStatus): PartitionReply {
+  const { result, metadata } = status;
+  const stored = { target: metadata.target, result, expiresAtMs: resultExpiresAtMs(status) };
   const refusal = wasRefused(status) && { isRefused: true };
-  reply(turn, sink, { kind: "result", invocationId: id, target, result, expiresAtMs, ...refusal });
+  return { kind: "result", invocationId: id, ...stored, ...refusal };
 }

@@ -4,6 +4,8 @@
  * It declares the tables that it needs (`PartitionState`); `src/runtime/partition-store` keeps
  * them.
  */
+
+export { storedResultReply } from "./accept-request.ts";
 export type { RecordPosition } from "./apply.ts";
 export { apply } from "./apply.ts";
 export type {

@@ -1,5 +1,5 @@
-import { instanceOf, resultExpiresAtMs } from "#core/model/index";
-import { type PartitionState, wasRefused } from "#core/state-machine/index";
+import { instanceOf } from "#core/model/index";
+import { type PartitionState, storedResultReply } from "#core/state-machine/index";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
 
 /** A request that is served from the tables, without a record. */
@@ -16,11 +16,7 @@ function readOutput(state: PartitionState, { invocationId }: ReadRequest): Parti
   const status = state.invocations.get(invocationId);
   if (status === undefined) return { kind: "not-found" };
   if (status.kind !== "completed") return { kind: "not-completed" };
-  const { result, metadata } = status;
-  const expiresAtMs = resultExpiresAtMs(status);
-  const { target } = metadata;
-  const refusal = wasRefused(status) && { isRefused: true };
-  return { kind: "result", invocationId, target, result, expiresAtMs, ...refusal };
+  return storedResultReply(invocationId, status);
 }
 
 function peek(
