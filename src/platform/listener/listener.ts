@@ -1,4 +1,5 @@
 import { createServer, type Server, type Socket } from "node:net";
+import { setTimeout as sleep } from "node:timers/promises";
 import { operatingSystem } from "#async/operating-system";
 import type { Conditions } from "#core/conditions/condition-table";
 import { ClientCounts, clientKeyOf } from "./client-counts.ts";
@@ -41,6 +42,9 @@ const KEEP_ALIVE_PROBE_MS = 60_000;
 const BACKLOG = 1_024;
 const SHORT_TURN_MS = 1;
 const SHORT_TURN_WAIT_MS = 500;
+/** A stopping port closes after this time without a new connection, or after `QUIET_WAIT_MS`. */
+const QUIET_MS = 100;
+const QUIET_WAIT_MS = 500;
 const SEARCH_PAUSE_MS = 250;
 /** The time within which even distant clients finish a TLS handshake. */
 const HANDSHAKE_MS = 1_000;
@@ -111,6 +115,9 @@ export class Listener {
   readonly #silent = new Map<Socket, number>();
   #servers: PortServers;
   #openedCount = 0;
+  #lastOpenedMs = Number.NEGATIVE_INFINITY;
+  /** While `stopAccepting` waits, the new connections that are read only after it. */
+  #unread: Socket[] | undefined;
   #searchAgainAtMs = 0;
   #whenEmpty: (() => void)[] = [];
 
@@ -167,20 +174,39 @@ export class Listener {
    * Stops accepting connections. Existing connections stay open.
    *
    * Closing the listening socket resets the connections in the kernel's accept queue, and Node
-   * accepts only one per event-loop iteration. So this closes right after an iteration without a
-   * new connection. More may have arrived during a long iteration, so a busy node first waits a
-   * while for a short one.
+   * accepts only one per event-loop iteration. So this closes when no connection has come for a
+   * while. Meanwhile it leaves new connections unread: a client that waits for its response opens no
+   * further connection, so even busy clients become quiet.
    */
   async stopAccepting(): Promise<void> {
     if (this.#accepting.length === 0) return;
+    const unread: Socket[] = [];
+    this.#unread = unread;
+    const deadlineMs = performance.now() + QUIET_WAIT_MS;
+    for (;;) {
+      const leftMs = Math.min(this.#lastOpenedMs + QUIET_MS, deadlineMs) - performance.now();
+      if (leftMs <= 0) break;
+      await sleep(leftMs);
+    }
+    await this.#closeServers();
+    this.#unread = undefined;
+    for (const socket of unread) socket.resume();
+  }
+
+  /**
+   * Closes the listening sockets right after an event-loop iteration without a new connection. More
+   * may have arrived during a long iteration, so a busy node first waits a while for a short one.
+   */
+  async #closeServers(): Promise<void> {
+    if (this.#accepting.length === 0) return;
     // Skip the rest of the current event-loop turn.
     await nextTurn();
-    const patientUntilMs = performance.now() + SHORT_TURN_WAIT_MS;
+    const deadlineMs = performance.now() + SHORT_TURN_WAIT_MS;
     for (let turn = 0; turn < BACKLOG; turn++) {
       const [openedBefore, beganMs] = [this.#openedCount, performance.now()];
       await nextTurn();
       const nowMs = performance.now();
-      const isShort = nowMs - beganMs < SHORT_TURN_MS || nowMs > patientUntilMs;
+      const isShort = nowMs - beganMs < SHORT_TURN_MS || nowMs > deadlineMs;
       if (this.#openedCount === openedBefore && isShort) break;
     }
     for (const server of this.#accepting.splice(0)) server.close();
@@ -215,7 +241,7 @@ export class Listener {
 
   /** Stops accepting, and drops every connection; idempotent. */
   async close(): Promise<void> {
-    await this.stopAccepting();
+    await this.#closeServers();
     this.destroyConnections();
     await this.drained;
     this.#servers.close?.();
@@ -262,6 +288,8 @@ export class Listener {
 
   #open(socket: Socket, endpoint: ListeningEndpoint): void {
     this.#openedCount++;
+    this.#lastOpenedMs = performance.now();
+    this.#unread?.push(socket.pause());
     endpoint.openCount++;
     this.#sockets.add(socket);
     this.#options.onConnectionOpened?.();
