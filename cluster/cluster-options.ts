@@ -127,8 +127,8 @@ export type StartPhase = "awaiting-provisioning" | "joining" | "starting" | "run
 
 export interface ClusterOptions {
   /**
-   * Created if it is missing. It holds the marker file, the lock, the log and (with an engine
-   * factory) the store.
+   * The directory that holds the marker file, the lock, the log and (with an engine factory) the
+   * store. It is created if it is missing.
    */
   readonly dataDirectory: string;
   readonly nodeName: string;
@@ -220,7 +220,9 @@ export interface ClusterOptions {
    * Creates the transport between nodes. The default uses gRPC, and loads the library on demand.
    */
   createTransport?(options: NodeTransportOptions): Promise<NodeTransport>;
-  /** Called as soon as connections of other nodes may be handed to the transport. */
+  /**
+   * Receives the transport during startup, as soon as it can accept connections from other nodes.
+   */
   onTransport?(transport: NodeTransport): void;
   /** Called when startup enters a new phase. */
   onPhase?(phase: StartPhase): void;
@@ -242,7 +244,6 @@ export interface ClusterOptions {
    * must be idempotent.
    */
   dropStateMachine?(partitionId: number): Promise<void>;
-  /** The metrics that the Raft groups record. */
   readonly metrics: RaftMetrics;
   /** Called after each write of the log, for measurements: bytes, and time until durable. */
   onLogWritten?(batch: { readonly bytes: number; readonly durationMs: number }): void;

@@ -1,7 +1,7 @@
 /**
  * A replicated, partitioned log that places replicas and leaders on the nodes of a cluster.
  *
- * It deals in bytes, terms, indexes and nodes; only the product interprets entries. The caller
+ * It deals in bytes, terms, indexes and nodes; only the application interprets entries. The caller
  * implements `StateMachine`, uses only engine keys whose first byte is below `0xff`, and stops the
  * process when `onFatal` is called.
  */

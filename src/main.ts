@@ -72,7 +72,10 @@ void runProgram(createProgram(options, words[0]), words).then(
   (error) => process.exit(printFailure(processTerminal(), error, false)),
 );
 
-/** Loaded on demand: other commands, and `--version`, start without the server's code. */
+/**
+ * Runs a node, and then exits the process. The server's code is loaded on demand, so that other
+ * commands and `--version` start without it.
+ */
 async function runServer(request: ServerArguments): Promise<void> {
   const { serve } = await import("./serve.ts");
   // Exit explicitly, because native modules may keep the process alive or busy forever.
@@ -149,7 +152,10 @@ async function serveTests(request: TestServerArguments): Promise<void> {
   process.exit(0);
 }
 
-/** Loaded on demand, because help output and usage errors need no connection. */
+/**
+ * Opens the transport with which a command calls a node port. Its code is loaded on demand, because
+ * help output and usage errors need no connection.
+ */
 async function openCalls(options: { readonly connectTimeoutMs: number }) {
   kindOfCommand = "node-port-command";
   const { openOperatorTransport } = await import("#cli/operator/operator-calls");

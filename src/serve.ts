@@ -218,7 +218,10 @@ async function openCertificates(
   return certificates;
 }
 
-/** Sends a request to the node itself, as a command would. */
+/**
+ * Returns a function that sends operator requests to this node's own cluster services, as a command
+ * would.
+ */
 function askClusterOf({ cluster }: RunningNode): SendOperatorRequest {
   const { nodeId } = cluster.membership.self;
   return async (service, request) => {

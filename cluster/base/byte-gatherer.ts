@@ -9,7 +9,7 @@ const BLOCK_BYTES = 16 * 1024;
  *
  * It keeps references to large chunks. Small chunks after the first are copied into blocks, because
  * an object for each would cost many times its bytes. Memory use thus stays within twice the bytes
- * added, however small the chunks are.
+ * added plus one block, however small the chunks are.
  */
 export class ByteGatherer {
   #parts: Uint8Array[] = [];

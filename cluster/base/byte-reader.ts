@@ -123,7 +123,10 @@ export class ByteReader {
     throw new WireFormatError("A varint is longer than ten bytes");
   }
 
-  /** Reads a length and returns a view of that many bytes. */
+  /**
+   * Reads a length and returns that many bytes: a view, or a copy if the whole input is at most
+   * `ON_HEAP_BYTES_MAX` bytes.
+   */
   readBytes(): Uint8Array {
     const length = this.readVarint();
     const start = this.#position;

@@ -94,7 +94,10 @@ export class ByteWriter {
     } else this.#writeLongVarint(value);
   }
 
-  /** This is a separate method, so that V8 inlines only the short case into each codec. */
+  /**
+   * Writes a varint of any length. It is a separate method, so that V8 inlines only the one-byte
+   * case into each codec.
+   */
   #writeLongVarint(value: number): void {
     assert(value >= 0 && Number.isSafeInteger(value), "a varint is a safe unsigned integer");
     this.#reserve(varintSize(value));

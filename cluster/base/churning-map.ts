@@ -62,7 +62,7 @@ export class ChurningMap<K, V> {
     return value;
   }
 
-  /** True if there was such an entry. */
+  /** Removes an entry, and returns whether it existed. */
   delete(key: K): boolean {
     const { size } = this;
     this.take(key);

@@ -78,9 +78,9 @@ export class DurationComponents {
   }
 
   /**
-   * Adds `count` units and a fraction of the unit, in nanoseconds.
-   *
-   * @throws DurationError if the unit does not follow the previous one or the count is out of range
+   * Adds a component: `count` whole units, plus `fractionNs` nanoseconds for its fractional part.
+   * @throws DurationError if the unit is not smaller than the previous unit, or the count is out of
+   *   range
    */
   add(componentUnit: DurationUnit, count: bigint, fractionNs: bigint): void {
     const { name, nanoseconds, countMax } = componentUnit;

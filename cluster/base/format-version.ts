@@ -5,8 +5,8 @@ export interface StoredFormat {
   /** Format that the data is in. */
   readonly formatVersion: number;
   /**
-   * The oldest format that a build must know to read the data. Later formats may have only added
-   * fields.
+   * The oldest format that a build must know to read the data. It is below `formatVersion` if the
+   * formats in between only added fields.
    */
   readonly minReaderVersion: number;
 }

@@ -36,7 +36,10 @@ export function parseFriendlyDuration(text: string): ParsedDuration {
   return { components, negative: sign === "-" || ago };
 }
 
-/** Parses one component; false if there is no number, or if nothing may follow the component. */
+/**
+ * Parses one component. Returns false if there is no number, or if the component must be the last:
+ * a fraction or `hh:mm:ss`.
+ */
 function parseComponent(cursor: DurationCursor, components: DurationComponents): boolean {
   const value = cursor.takeNumber();
   if (value === undefined) return false;

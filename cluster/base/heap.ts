@@ -23,7 +23,7 @@ export abstract class Heap<T> {
     return this.#items.length;
   }
 
-  /** The first item; undefined if there is none. */
+  /** The item that sorts first, or undefined if the heap is empty. */
   get first(): T | undefined {
     return this.#items[0];
   }

@@ -10,7 +10,7 @@ export const MESSAGE_BYTES_MAX: number = 120 * MIB;
 /** Space for the data that surrounds a message: ids, headers, the target. */
 const ENVELOPE_BYTES_MAX = 8 * MIB;
 
-/** Bytes of one request or reply between nodes; larger ones are refused. */
+/** The most bytes of one RPC request or reply between nodes. Larger ones are refused. */
 export const CALL_BYTES_MAX: number = MESSAGE_BYTES_MAX + ENVELOPE_BYTES_MAX;
 
 /** Bytes of the largest message on a stream between nodes: one record of the log. */

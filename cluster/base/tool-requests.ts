@@ -27,7 +27,7 @@ function records(target: readonly string[], ...details: readonly string[]): Tool
   return { records: { target, details } };
 }
 
-/** The description of a request whose audit entry records only the name of the RPC service. */
+/** The spec of a request whose audit entry records only the name of the RPC service. */
 const NAME_ONLY = records([]);
 
 /**

@@ -9,7 +9,7 @@ import { ByteReader, WireFormatError } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
 import { compileMessage, compileUnion, type PrimitiveWireType } from "./compile-codec.ts";
 
-/** Writes and reads one type; `wireType` is protobuf's. */
+/** Writes and reads values of one type in protobuf's wire format. */
 export interface Codec<T> {
   readonly wireType: 0 | 1 | 2;
   /**
@@ -61,7 +61,7 @@ export const string: Codec<string> = {
   read: (reader) => reader.readString(),
 };
 
-/** Bytes; reading returns a view of the source buffer. */
+/** The codec of a byte array. Reading may return a view of the source buffer. */
 export const bytes: Codec<Uint8Array> = {
   wireType: 2,
   primitive: "bytes",
@@ -184,7 +184,7 @@ export function pair<A, B>(first: Codec<A>, second: Codec<B>): Codec<readonly [A
   };
 }
 
-/** Declares a codec that refers to itself. */
+/** Creates a codec at its first use, so that a declaration can refer to itself. */
 export function lazyCodec<T>(make: () => Codec<T>): Codec<T> {
   let made: Codec<T> | undefined;
   const codec = () => {
@@ -226,7 +226,7 @@ export function encodeShared<T>(codec: Codec<T>, value: T): Uint8Array {
   return sharingWriter.finishShared();
 }
 
-/** Decodes one value; byte fields are views of `source`. Throws `WireFormatError`. */
+/** Decodes one value; byte fields may be views of `source`. Throws `WireFormatError`. */
 export function decode<T>(codec: Codec<T>, source: Uint8Array): T {
   return codec.read(new ByteReader(source));
 }

@@ -40,7 +40,9 @@ export interface KeyValueReader {
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
   /** One page of a range; `limit` defaults to and is capped at `SCAN_LIMIT_MAX`. */
   scan(range: KeyRange, options?: ScanOptions): Promise<KeyValueRow[]>;
-  /** Walks a range as of the moment of the call, page by page. */
+  /**
+   * Iterates over a range, page by page. It sees the rows as they were when the iteration began.
+   */
   iterate(range: KeyRange, options?: ScanOptions): AsyncIterable<KeyValueRow>;
 }
 
@@ -72,7 +74,7 @@ export interface KeyValueEngine extends KeyValueReader {
   snapshot(): KeyValueSnapshot;
   /** True while writes wait for disk space. Reads continue meanwhile. */
   readonly isFull?: boolean;
-  /** Applies the batch; the engine reads its arrays until the promise settles. */
+  /** Applies a batch atomically. The batch's arrays must not change until the promise settles. */
   write(batch: WriteBatch): Promise<void>;
   /** Makes every batch written so far durable. */
   flush(): Promise<void>;

@@ -365,7 +365,7 @@ interface QueuedWrite {
 
 /**
  * The RocksDB engine. It writes one native batch at a time, since the thread pool could reorder
- * two. Batches that arrive during a write, or in the same event loop turn, share the next native
+ * two. Batches that arrive during a write, or before the next microtask, share the next native
  * batch.
  */
 class RocksDbEngine extends SessionReader implements KeyValueEngine {

@@ -55,8 +55,9 @@ export interface BootstrapResult {
 
 const FIRST_NODE_ID = 1;
 /**
- * The default is enough to spread over a dozen nodes. Each partition is a separate log with its own
- * messages: with 24 partitions, three nodes lose 10 to 20 % of their throughput.
+ * The default number of partitions, enough to spread over a dozen nodes. Each partition is a
+ * separate log with its own messages: with 24 partitions, three nodes lose 10 to 20 % of their
+ * throughput.
  */
 const PARTITION_COUNT = 12;
 const PARTITION_COUNT_MAX = 65_535;
@@ -155,7 +156,10 @@ export class Bootstrap {
     return this.#result;
   }
 
-  /** Handles a call of the service `cluster.introduce`. */
+  /**
+   * Handles a call of the service `cluster.introduce`, with which a node finds out whether this
+   * node belongs to a cluster.
+   */
   introduce(payload: Uint8Array, fromNode: number): IntroductionReply {
     return this.#isMember
       ? { hearsCaller: this.#transport.isAlive(fromNode) }
@@ -288,7 +292,8 @@ export class Bootstrap {
           "another number, start the node with worker.snapshots.restore-partitions",
       );
     }
-    // Only this node has the restored data; other nodes get their replicas when they join.
+    // The restored data determines the number of partitions. Only this node has that data; other
+    // nodes get their replicas when they join.
     return { ...settings, partitionCount };
   }
 

@@ -15,7 +15,7 @@ import {
 
 const EMPTY_BYTES = new Uint8Array(0);
 
-/** Bytes of a record and the seed its checksum was made with. */
+/** The encoded bytes of a log record, and the seed of its checksum. */
 export interface EncodedLogRecord {
   readonly bytes: Uint8Array;
   /** Offset at which the record starts in `bytes`. */

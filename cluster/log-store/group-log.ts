@@ -113,7 +113,10 @@ export class GroupLog implements RaftStorage {
     return this.#configurations;
   }
 
-  /** Payload bytes above the compacted index. */
+  /**
+   * Approximate bytes of the entries above the compacted index. Entries that were replaced may
+   * still count.
+   */
   get appendedBytes(): number {
     return this.#appendedBytes;
   }
@@ -128,7 +131,10 @@ export class GroupLog implements RaftStorage {
     return this.#generation;
   }
 
-  /** The segment that holds the oldest entry that is still needed. */
+  /**
+   * The segment that holds the oldest entry that is still needed, or undefined if no such entry is
+   * on disk.
+   */
   get oldestSegment(): number | undefined {
     return this.#lastIndex === this.#compacted.index ? undefined : this.#records.oldest?.segment;
   }

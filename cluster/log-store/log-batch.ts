@@ -119,7 +119,7 @@ export class LogBatch<Log extends GroupLogState> {
     return this.#recordCount === 0;
   }
 
-  /** Bytes so far, header included. */
+  /** The size of the batch in bytes, including its header and the inserted payloads. */
   get length(): number {
     return this.#length + this.#insertedBytes;
   }

@@ -87,7 +87,10 @@ const RESERVE_BYTES = 256 * 1024 * 1024;
 const RESERVE_PART = 1 / 8;
 const SPACE_CHECK_INTERVAL_MS = 250;
 
-/** The real disk. Every callback runs in a later turn of the event loop. */
+/**
+ * A `LogDisk` on a real directory. Callbacks run in a later turn of the event loop, except that
+ * `checkSpace` calls back immediately if a recent check succeeded.
+ */
 export class DirectoryLogDisk implements LogDisk {
   spareBytes: number | undefined;
   readonly #directory: string;

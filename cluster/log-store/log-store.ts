@@ -27,7 +27,7 @@ export interface LogStoreOptions {
   readonly disk?: LogDisk;
   /** Called when every batch up to `sequence` is durable. The callback may append immediately. */
   onDurable(sequence: number): void;
-  /** Called after each write, for measurements. */
+  /** Receives the size and duration of each disk write, for metrics. */
   onWritten?(batch: { readonly bytes: number; readonly durationMs: number }): void;
   /** Called when writing starts to wait for disk space, and when it resumes. */
   onDiskFull(isFull: boolean): void;

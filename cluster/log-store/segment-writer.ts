@@ -164,7 +164,8 @@ export class SegmentWriter {
   }
 
   /**
-   * Removes the segments below `sequence`, oldest first. One becomes the spare if there is none.
+   * Removes the segments below `sequence`, oldest first. If there is no spare, a full-size segment
+   * is recycled as the spare.
    *
    * They are removed one at a time, so that a crash never leaves a gap.
    */
@@ -175,7 +176,10 @@ export class SegmentWriter {
     this.#removeNext();
   }
 
-  /** Closes after the last write; waits for a spare that is being prepared. */
+  /**
+   * Closes the writer; call it after the last write. It cancels a preallocation, and waits for the
+   * disk operations in progress.
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#file?.close();
@@ -330,7 +334,7 @@ export class SegmentWriter {
 
   /**
    * Runs `write` only if enough disk space remains for the other users of the disk, such as the
-   * store. The write itself needs none, since its segment is preallocated.
+   * store. A write to a preallocated segment would succeed even on a full disk.
    */
   #withSpace(done: DiskCallback, write: () => void): void {
     const { disk } = this.#options;

@@ -90,8 +90,8 @@ export class ClusterSearch {
   /** True if every seed address has turned out to be this node itself. */
   isAlone = false;
   /**
-   * Addresses of the seed nodes that are definitely not running. Tracked only if `autoProvision` is
-   * set.
+   * Addresses of the seed nodes that are definitely not running. Tracked only in the provisioning
+   * mode `at-once`.
    */
   #down: ReadonlySet<string> = new Set();
   /** Directory ids of the nodes that a seed address reached in the last round. */
@@ -232,9 +232,10 @@ export class ClusterSearch {
 
   /**
    * Whether this node may assume that a seed node which does not answer `cluster.introduce` has no
-   * cluster. An unresponsive seed node might have one, so only a node that was told to create a
-   * cluster assumes otherwise: always on an operator's request, and with `autoProvision` only if
-   * the seed node is down, not merely unreachable.
+   * cluster. It always may on an operator's request, or if it has heard of that node as a
+   * candidate. A seed node of an older version counts as without a cluster after `strangerMs`, or
+   * immediately in the mode `at-once`. A silent seed node counts only in that mode, and only if it
+   * has been down for `downMs`, not merely unreachable.
    */
   #isWithoutCluster({ address, kind }: ContactResult, provisioning: ProvisioningMode): boolean {
     const { clock, choice, downMs, strangerMs } = this.#options;

@@ -14,7 +14,7 @@ export interface DirectoryIdentity {
   /** Random identity of the cluster, generated when it was provisioned; 0 until then. */
   readonly clusterFingerprint: bigint;
   readonly nodeName: string;
-  /** 0 until the node is a member of a cluster. */
+  /** The node's id, or 0 until the node is a member of a cluster. */
   readonly nodeId: number;
   /**
    * Random id of this directory. The cluster identifies a node by this id, regardless of its name.

@@ -14,7 +14,7 @@ export type StorageState = "read-write" | "read-only" | "gone";
 
 /** The cluster's record of one node, whether the node is running or not. */
 export interface NodeRecord {
-  /** A node id is never reused, not even for another directory. */
+  /** The node's id. It is never reused, not even for another data directory. */
   readonly nodeId: number;
   readonly nodeName: string;
   /**

@@ -21,7 +21,10 @@ export interface MetadataChange {
 /** Persistent storage for the metadata group's documents. */
 export interface MetadataStore {
   load(): Promise<StoredMetadata>;
-  /** Writes in the order of the calls; durable after `flush` only. */
+  /**
+   * Applies a change atomically, in the order of the calls. The change is durable only after
+   * `flush`.
+   */
   write(change: MetadataChange): Promise<void>;
   /** Makes every write so far durable. */
   flush(): Promise<void>;

@@ -136,7 +136,8 @@ export class ReplicatedMetadata implements Metadata {
   }
 
   /**
-   * Sends a write to the current leader once. Resolves when this node has applied the outcome too.
+   * Sends a write to the current leader once. Resolves when this node has applied the outcome too,
+   * or has waited `timeoutMs` for that.
    */
   async #attempt(request: MetadataRequest, timeoutMs: number): Promise<AppliedMetadataWrite> {
     const { log, group, calls, nodeId } = this.#options;

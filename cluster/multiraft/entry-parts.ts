@@ -10,8 +10,8 @@ export type FindWholeProposal = (index: number) => Uint8Array | undefined;
  * Reassembles large proposals, which the log stores as several parts.
  *
  * A leader writes all parts of one proposal before the next proposal; only membership changes may
- * come in between. A proposal stays incomplete only if the term changes. It is then dropped, and no
- * caller was told that it was accepted.
+ * come in between. A proposal stays incomplete only if the term changes. It is then dropped, and is
+ * never applied.
  */
 export class SplitProposalAssembler {
   #waiting: Entry[] = [];

@@ -5,11 +5,14 @@ import type { Replica } from "./replica.ts";
 import type { ReplicaHost } from "./replica-host.ts";
 
 /**
- * Milliseconds between the campaigns of two replicas. One requests votes first, so votes do not
- * split.
+ * Milliseconds between the campaigns of two replicas. The delay lets one replica request votes
+ * first, so that votes do not split.
  */
 const STAGGER_MS = 60;
-/** Random jitter of each campaign, so that many groups do not campaign at the same moment. */
+/**
+ * The upper bound of each campaign's random jitter in milliseconds, so that many groups do not
+ * campaign at the same moment.
+ */
 const SPREAD_MS = 20;
 /** Milliseconds before a campaign is retried, in addition to the previous delay. */
 const RETRY_MS = 180;
@@ -21,9 +24,10 @@ const ATTEMPTS_MAX = 3;
 const LENIENT_PART = 4;
 
 /**
- * Starts an election without waiting for the election timeout, when something else has shown that
- * there is no leader. Replicas take turns, in an order that differs by group, so that the groups of
- * a lost node spread over the other nodes. After a few attempts, the election timeout takes over.
+ * Starts an election without waiting for the election timeout, once the replica learns that there
+ * is no leader, as when the leader's node goes down. Replicas take turns, in an order that differs
+ * by group, so that the groups of a lost node spread over the other nodes. After a few attempts,
+ * the election timeout takes over.
  */
 export class LeaderLossCampaigner {
   readonly #host: ReplicaHost;

@@ -3,7 +3,7 @@ import type { GroupLog } from "../log-store/group-log.ts";
 import type { LogStore } from "../log-store/log-store.ts";
 import { firstTermAfterRecovery } from "./histories.ts";
 
-/** Bytes of entries per read. */
+/** The most bytes of entries per read, while searching the log for a membership change. */
 const PAGE_BYTES = 4 * 1024 * 1024;
 
 /**

@@ -66,7 +66,7 @@ export interface MultiRaftOptions {
   writesParts?(): boolean;
   /** Milliseconds per tick; default 100. */
   readonly tickMs?: number;
-  /** Called after each write of the log, for measurements. */
+  /** Receives the size and duration of each write of the log, for metrics. */
   onLogWritten?(batch: { readonly bytes: number; readonly durationMs: number }): void;
   /** Called when the log's disk becomes full, and when it has space again. */
   onDiskFull?(isFull: boolean): void;

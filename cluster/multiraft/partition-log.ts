@@ -63,7 +63,11 @@ export interface PartitionLog {
    * compacted up to there.
    */
   compact(index: number, reason?: CompactionReason): void;
-  /** Payload bytes appended above the last `compact` index. */
+  /**
+   * Approximate bytes of log that a flush and `compact` could free. It leaves out entries that are
+   * kept for lagging members, and is at least a segment if this log keeps old segments from being
+   * reused.
+   */
   appendedBytesSinceCompaction(): number;
 }
 

@@ -88,8 +88,8 @@ export class ProposalQueue implements CapacityWaiter {
   }
 
   /**
-   * True if the last refused proposal is worth retrying: it would now be accepted, or refused for a
-   * reason other than capacity.
+   * True if the smallest refused proposal is worth retrying: it would now be accepted, or refused
+   * for a reason other than capacity.
    */
   get isCapacityFree(): boolean {
     const bytes = this.#refusedBytes;
@@ -173,7 +173,8 @@ export class ProposalQueue implements CapacityWaiter {
         this.#largeBytes < pendingLargeBytesMax && pendingLargeBytes < nodePendingLargeBytesMax
       );
     }
-    // Accept any size if nothing is pending, so that a proposal above the limit can pass.
+    // Accept the proposal if this group has no small proposals pending, whatever the limits, so
+    // that every group makes progress.
     if (this.#smallBytes === 0) return true;
     const { pendingBytesMax, nodePendingBytesMax } = limits;
     const nodeSmallBytes = pendingBytes - pendingLargeBytes;

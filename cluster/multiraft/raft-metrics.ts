@@ -75,7 +75,10 @@ export class ElectionWatch {
     this.#group = group;
   }
 
-  /** Call this whenever role, term or leader may have changed. */
+  /**
+   * Counts a won or lost election, or a new leader. Call it whenever the role or the leader may
+   * have changed.
+   */
   note({ role, leaderId }: { readonly role: RaftRole; readonly leaderId: number }): void {
     if (role !== this.#role) {
       const wasCandidate = this.#role === "candidate" || this.#role === "pre-candidate";

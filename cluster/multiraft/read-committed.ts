@@ -3,7 +3,7 @@ import type { GroupLog } from "../log-store/group-log.ts";
 import { SplitProposalAssembler } from "./entry-parts.ts";
 import type { CommittedPage } from "./partition-log.ts";
 
-/** Reading blocks the event loop, so a page is short. */
+/** The most bytes of entries per read. It is small, since reading blocks the event loop. */
 const PAGE_BYTES = 128 * 1024;
 
 /** Reads a page of committed entries; implements `PartitionLog.read`. */

@@ -75,9 +75,12 @@ export interface ReplicaLimits {
    * Once the pending large proposals of all groups total this many bytes, further ones are refused.
    */
   readonly nodePendingLargeBytesMax: number;
-  /** Entry bytes handed to a state machine at once. */
+  /** The most entry bytes that the Raft core hands out for applying at a time. */
   readonly applyingBytesMax: number;
-  /** Entry bytes of one message to a follower. */
+  /**
+   * The most entry bytes in one message to a follower. Larger proposals are split into parts of
+   * this size.
+   */
   readonly messageBytesMax: number;
   /**
    * Once this many entry bytes are in flight to a follower, further entries wait for its

@@ -9,7 +9,7 @@ export interface ReplicaStatus {
   readonly replicaId: number;
   readonly role: RaftRole;
   readonly term: number;
-  /** 0 if no leader is known. */
+  /** The leader's replica id, or 0 if no leader is known. */
   readonly leaderId: number;
   readonly leaderNode: number | undefined;
   readonly commit: number;

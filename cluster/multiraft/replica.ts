@@ -285,14 +285,14 @@ export class Replica implements PartitionLog {
     this.#host.schedule(this);
   }
 
-  /** Called when a node is up. It may lack entries, or complete the quorum for an election. */
+  /** Wakes the group when a member's node comes up, and campaigns soon if it has no leader. */
   peerUp(nodeId: number): void {
     const node = this.#members.on(nodeId) === undefined ? undefined : this.#node;
     if (node !== undefined) this.#quiescence.wake(node);
     if (node?.leaderId === 0) this.#leaderLoss.start(node, this.#members.confState, 0);
   }
 
-  /** Called when a node is down: its process has ended, or it was silent for too long. */
+  /** Wakes the group when a member's node goes down, and campaigns soon if that member led. */
   peerDown(nodeId: number): void {
     this.#guard(() => {
       const node = this.#node;

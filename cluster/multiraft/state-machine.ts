@@ -28,7 +28,7 @@ export interface SnapshotSource {
 }
 
 /**
- * The consumer of a partition's log. The product implements it, and the cluster calls it.
+ * The consumer of a partition's log. The application implements it, and the cluster calls it.
  *
  * Calls for one partition never overlap. An exception from `applyBatch` stops the partition on this
  * node. It is a bug, since a committed entry can be neither refused nor skipped.

@@ -58,9 +58,9 @@ const YIELD_MS = 1_000;
 const WAIT_LOG_INTERVAL_MS = 7_000;
 
 /**
- * One member of a cluster: the implementation of `Cluster` that `startCluster` returns to the
- * product. It starts and stops `NodeComponents`, registers the node's services, and keeps the
- * node's record in the nodes document up to date.
+ * One member of a cluster: the implementation of `Cluster` that `startCluster` returns. It starts
+ * and stops `NodeComponents`, registers the node's services, and keeps the node's record in the
+ * nodes document up to date.
  */
 export class ClusterNode implements Cluster {
   readonly engine: KeyValueEngine;
@@ -379,8 +379,8 @@ export class ClusterNode implements Cluster {
   }
 
   /**
-   * Runs after the start. Updates this node's registration, reads the partition table linearizably,
-   * and applies it.
+   * Updates this node's registration and, on a single node, the storage format. It then reads the
+   * partition table linearizably, and applies it. Retries until that succeeds.
    */
   #settle(machinery: NodeComponents): Promise<void> {
     this.#isSettling = true;

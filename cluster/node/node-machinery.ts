@@ -308,7 +308,10 @@ function isLacking({ log, replicaId }: Replica, lostNodes: readonly number[]): b
   return isAlone || [...voters, ...votersOutgoing].some((nodeId) => lostNodes.includes(nodeId));
 }
 
-/** A replica that lost its log must not vote again under its old id. */
+/**
+ * Throws if this node has taken part in a cluster but its log is gone. A replica that lost its log
+ * must not vote again under its old id.
+ */
 function assertKeepsItsLog({ identity, logPath }: DataDirectory, multiRaft: MultiRaft): void {
   if (!identity.isProvisioned || multiRaft.store.has(METADATA_GROUP)) return;
   throw new ClusterError(

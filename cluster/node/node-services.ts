@@ -121,8 +121,8 @@ function candidatesOf(replica: Replica, { nodeId, isAlive }: DrainOptions): read
 }
 
 /**
- * Picks the candidate with the longest log, preferring other machines. Ties are broken by group, so
- * that no single node gets all leaderships.
+ * Picks the candidate with the longest log, among those on other machines if there are any. Ties
+ * are broken by group, so that no single node gets all leaderships.
  */
 function bestOf(
   candidates: readonly Candidate[],

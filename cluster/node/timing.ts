@@ -22,7 +22,10 @@ export function raftLimits(
   };
 }
 
-/** Settings of placement, with defaults for what was not given. */
+/**
+ * Returns the settings of the placement controller, with defaults for the timings that are not
+ * given.
+ */
 export function controllerSettings(timing: Partial<ClusterTiming> = {}): ControllerSettings {
   return {
     replicaDeadAfterMs: timing.replicaDeadAfterMs ?? 600_000,

@@ -143,7 +143,7 @@ export interface StatusReply {
   readonly clusterFingerprint: string;
   readonly answeredBy: number;
   readonly nodes: readonly StatusNodeReply[];
-  /** Missing when the metadata has no leader. */
+  /** The leader and members of the metadata group. Missing if the group has no leader. */
   readonly metadata?:
     | {
         readonly leaderNode: number;
@@ -174,9 +174,9 @@ export type ChangedConfigReply = Omit<ConfigReply, "partitionCount">;
 
 export interface DocumentReply {
   readonly name: string;
-  /** 0 if the document does not exist. */
+  /** The document's version, or 0 if it does not exist. */
   readonly version: number;
   readonly base64?: string;
-  /** The decoded contents, if the node can decode them. */
+  /** The decoded contents. Set only for the nodes document and the partition table. */
   readonly value?: unknown;
 }

@@ -20,7 +20,7 @@ export interface MemberReport {
 
 /** The status of one replica in a node's report. All fields are JSON values. */
 export interface ReplicaReport {
-  /** -1 for the metadata group. */
+  /** The partition's id, or -1 for the metadata group. */
   readonly partitionId: number;
   readonly replicaId: number;
   readonly role: string;
@@ -66,8 +66,8 @@ export interface NodeReport {
    */
   readonly notices?: readonly Condition[];
   /**
-   * The newest storage format that the node supports. Older versions omit this field and support
-   * only the first format.
+   * The newest storage format that the node supports. Older versions omit this field, and support
+   * only `BASELINE_FORMAT_VERSION`.
    */
   readonly format?: number;
 }

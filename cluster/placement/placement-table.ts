@@ -17,7 +17,10 @@ export interface PartitionPlacement extends PartitionDescriptor {
   readonly nextReplicaId: number;
   /** The node that leads the partition whenever it can. */
   readonly pinnedNode: number | undefined;
-  /** If true, leadership is transferred only at an operator's request. */
+  /**
+   * If true, the placement controller does not move this partition's leader, not even to a pinned
+   * node. Operators, elections and a stopping node still do.
+   */
   readonly isLeadershipFrozen: boolean;
   /** If true, the replicas change only at an operator's request. */
   readonly isPlacementFrozen: boolean;

@@ -7,7 +7,10 @@ import type { NodesOrMachinesLabel } from "../membership/machines.ts";
 export interface Replication {
   /** The number of nodes that must store a record before it is committed. It is at least 1. */
   readonly nodeCopies: number;
-  /** The number of zones that the replicas are spread over. With 1, zones do not matter. */
+  /**
+   * The number of zones that the eligible nodes must span when an operator changes the replication.
+   * Placement always spreads replicas over as many zones as it can.
+   */
   readonly zoneCopies: number;
 }
 

@@ -196,8 +196,8 @@ function hasUnappliedConfChange(raft: Raft): boolean {
   // Scan in pages, because the unapplied entries may be too large to hold in memory together.
   while (next <= log.committed) {
     const page = log.slice(next, log.committed + 1, log.applyingBytesMax);
-    // A string says that this range is already compacted, before the apply thread has acknowledged
-    // it. The range may have held a membership change, so the node must not campaign yet.
+    // The range is already compacted, although the apply thread has not acknowledged it yet. It may
+    // have held a membership change, so the node must not campaign yet.
     if (typeof page === "string") return true;
     assert(page.length > 0, "a page of entries holds at least one");
     if (page.some((entry) => isConfChange(entry.type))) return true;

@@ -285,7 +285,7 @@ function stepHeartbeatResponse(raft: Raft, peer: Progress, message: Message): vo
 
 function stepSnapshotStatus(raft: Raft, peer: Progress, isFailure: boolean): void {
   if (peer.state !== "snapshot") return;
-  // The follower has not installed the snapshot, so probing must not start from the snapshot's
+  // After a failure the follower lacks the snapshot, so probing must not start from the snapshot's
   // index.
   if (isFailure) peer.pendingSnapshot = 0;
   peer.becomeProbe();

@@ -173,7 +173,10 @@ export class RaftLog {
     return from > last ? NO_ENTRIES : this.slice(from, last + 1, bytesMax);
   }
 
-  /** Entries `[lo, hi)` within a budget, at least one if any; all exist in the log. */
+  /**
+   * Returns the entries `[lo, hi)`, as many as fit into `bytesMax` but at least one. `hi` must not
+   * exceed `lastIndex() + 1`.
+   */
   slice(lo: number, hi: number, bytesMax: number): readonly Entry[] | LogGap {
     if (lo >= hi) return NO_ENTRIES;
     const { unstable } = this;

@@ -53,7 +53,10 @@ export interface RaftOptions {
    * true.
    */
   readonly preVote?: boolean;
-  /** Default "safe"; "lease-based" needs `checkQuorum`. */
+  /**
+   * The way in which the leader confirms linearizable reads. Default "safe"; "lease-based" needs
+   * `checkQuorum`.
+   */
   readonly readOnlyOption?: ReadOnlyOption;
   /** Followers refuse proposals instead of forwarding them. Default false. */
   readonly disableProposalForwarding?: boolean;

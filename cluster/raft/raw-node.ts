@@ -33,8 +33,8 @@ import { type BasicRaftStatus, basicStatusOf, type RaftStatus, statusOf } from "
 import { markEntriesApplied, step, tick } from "./step.ts";
 
 /**
- * The outcome of stepping a message. "local-message" and "peer-not-found" mean that the message is
- * not for this replica.
+ * The outcome of stepping a message. "local-message" means that a peer sent a type that is only
+ * valid locally, and "peer-not-found" that a response came from a non-member. Both are ignored.
  */
 export type StepOutcome = ProposalOutcome | "local-message" | "peer-not-found";
 

@@ -34,9 +34,9 @@ export interface SoftState {
  * The arrays must not be changed, and entries and payloads are shared with the log.
  */
 export interface Ready {
-  /** Present if leader or role changed. */
+  /** The new leader id and role, if either has changed. */
   readonly softState: SoftState | undefined;
-  /** Present if term, vote or commit changed. */
+  /** The state to persist, if the term, vote or commit index has changed. */
   readonly hardState: HardState | undefined;
   /** Reads confirmed since the last `Ready`. */
   readonly readStates: readonly ReadState[];

@@ -21,7 +21,10 @@ export interface InitialState {
  * must then be stopped.
  */
 export interface RaftStorage {
-  /** Read once, when the replica is created. */
+  /**
+   * Returns the persisted hard state and membership. It is called once, when the replica is
+   * created.
+   */
   initialState(): InitialState;
   /**
    * Entries `lo` (inclusive) to `hi` (exclusive), cut so that their `encodedSize` fits `bytesMax`.

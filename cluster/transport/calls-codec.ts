@@ -148,8 +148,8 @@ function parseDetails(details: string): Readonly<Record<string, unknown>> {
 }
 
 /**
- * Serializes an error's details, which may hold any value. Values that JSON cannot represent are
- * left out.
+ * Serializes an error's details, which may hold any value. Bigints become strings. Returns an empty
+ * string if serialization fails, as for a cycle.
  */
 function stringify(details: unknown): string {
   try {

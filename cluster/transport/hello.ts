@@ -15,9 +15,9 @@ import {
 export interface NodeIdentity {
   /** The name of the node's cluster. Empty for CLI tools, which may only open RPC streams. */
   readonly clusterName: string;
-  /** 0 while the node does not belong to a cluster yet. */
+  /** The random identity of the node's cluster, or 0 while the node does not belong to one yet. */
   readonly clusterFingerprint: bigint;
-  /** 0 while the node has no id. */
+  /** The node's id, or 0 while it has none. */
   readonly nodeId: number;
   /** A counter that grows with every start of the node's process. */
   readonly generation: number;

@@ -17,7 +17,6 @@ export interface LinkEnvironment
   readonly warnings: ThrottledLog;
   /** Returns the fraction of time in which this node is busy. */
   busyShare(): number;
-  /** Returns this node's current identity. */
   identity(): NodeIdentity;
   grpc(): Promise<Grpc>;
   deliver(group: number, message: Message, fromNode: number): void;

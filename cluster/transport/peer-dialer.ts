@@ -18,7 +18,7 @@ export interface PeerDialerEvents {
   check(hello: Hello): ClusterError | undefined;
   onOpen(streams: PeerStreams): void;
   onCalls(bytes: Uint8Array): void;
-  /** An open connection broke or was dropped. */
+  /** Called when an open connection has broken or was dropped. */
   onLost(error: ClusterError): void;
   /** Called when a connection attempt has failed. The next attempt follows after a delay. */
   onFailed(error: ClusterError): void;

@@ -142,7 +142,7 @@ const pingCodec = messageOf<Ping>({
   lostNode: plain(7, uint, 0),
 });
 
-/** Field 1 of a batch, length-delimited. */
+/** The protobuf tag of a Raft message in a batch: field 1, length-delimited. */
 const BATCH_MESSAGE_TAG = 1 * 8 + 2;
 const BATCH_PING_TAG = 2 * 8 + 2;
 

@@ -29,7 +29,8 @@ export interface IncomingSnapshot {
 /**
  * Stores one incoming snapshot, and resolves when it is durable. An error is passed to the sender.
  *
- * At most two handlers run concurrently, and further senders wait.
+ * At most two handlers run concurrently for direct connections, and one more for relayed snapshots.
+ * Further senders wait.
  */
 export type SnapshotHandler = (snapshot: IncomingSnapshot) => Promise<void>;
 
@@ -39,9 +40,8 @@ export interface SnapshotTransport {
    * Sends a snapshot, and resolves when the receiver's handler has finished.
    *
    * A node sends one snapshot at a time, and queues the rest in order. Iteration of `chunks` starts
-   * only when the transfer does, and never if the wait fails. Once started, the iterator is always
-   * closed with `return`.
-   *
+   * only when the transfer does, and never if the wait fails. If the transfer fails after that, the
+   * iterator is closed with `return`.
    * @param chunks pieces of any size. A piece is not changed, and not kept after the next is
    *   requested.
    * @throws ClusterError `NODE_UNREACHABLE`, `SNAPSHOT_ABORTED`, or the error of the handler or of

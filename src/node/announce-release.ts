@@ -26,8 +26,8 @@ const OPERATIONS = {
 export type ReleaseAnnouncerParts = NodeParts & { audit: NodeAudit; events: NodeEventFeature };
 
 /**
- * Announces one change of a release. The names of entries and events are derived from the change,
- * so repeating the call has no effect.
+ * Reports one change of a gradual release to the audit log and to the event rules. The names of
+ * entries and events are derived from the change, so repeating the call has no effect.
  */
 export async function announceRelease(
   parts: ReleaseAnnouncerParts,

@@ -92,7 +92,10 @@ const LEADERS_WAIT_MS = 5_000;
  */
 const ADMIN_WAIT_MS = 500;
 
-/** Creates the parts of a node in the given world, connects them, and starts the node. */
+/**
+ * Creates the parts of a node, connects them, and starts the node. `options.world` provides its
+ * clocks, disks and network.
+ */
 export async function startNode(options: NodeOptions): Promise<RunningNode> {
   const tracer = await openTracing(options);
   const node = new StetNode({ ...options, tracer, caches: new ContentCaches() });
@@ -346,8 +349,8 @@ class StetNode {
   }
 
   /**
-   * Waits for leaders, so that the first calls usually find one. Partitions that stay without a
-   * leader delay only their own calls.
+   * Opens the ingress port after a bounded wait for leaders, so that the first calls usually find
+   * one. Partitions that stay without a leader delay only their own calls.
    */
   async #serveIngress(ingress: Ingress, host: PartitionHost): Promise<void> {
     await withTimeout(this.#options.world.scheduler, LEADERS_WAIT_MS, host.whenReady());

@@ -54,9 +54,8 @@ export function limitRulesFromMetadata(
 }
 
 /**
- * Returns the partition rule that turns on the feature `waits`. It lists the limits of handlers
- * whose limit path does not depend on the call.
- *
+ * Returns the partition rule that turns on the format feature `waits`, such as leases on slots. It
+ * lists the limits of handlers whose limit path does not depend on the call.
  * @param released the services that run although the cluster is paused
  */
 export function waitRule(schema: SchemaSnapshot, released: Iterable<string> = []): PartitionRule {

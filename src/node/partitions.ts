@@ -162,7 +162,10 @@ export class NodePartitions {
     this.#signingKeys?.close();
   }
 
-  /** The keys open before any partition, whose data may be encrypted. */
+  /**
+   * Loads the encryption keys once. That has to precede opening any partition, whose data may be
+   * encrypted.
+   */
   #openKeys(cluster: Pick<EarlyClusterComponents, "metadata" | "format">) {
     this.#openingKeys ??= this.#readKeys(cluster);
     return this.#openingKeys;

@@ -43,8 +43,8 @@ export async function openStores(
 }
 
 /**
- * Returns the index up to which a partition may compact its log. Snapshots or backups still need
- * the rest.
+ * Returns the index up to which a partition may compact its log, since snapshots or backups still
+ * need the rest. Returns undefined if neither holds the log back.
  */
 export function archivedIndex({ snapshots, backups }: NodeObjectStores, partitionId: number) {
   const indexes = [snapshots, backups].map((each) => each?.archivedIndex(partitionId));

@@ -9,7 +9,7 @@ import { createLoadMeter } from "./metrics/load-meter.ts";
 import { SystemPorts } from "./ports/system-ports.ts";
 import type { NodeWorld } from "./world.ts";
 
-/** The machine that this process runs on. */
+/** The real clocks, disks and network of the machine that this process runs on. */
 export const systemWorld: NodeWorld = {
   clock: systemClock,
   scheduler: systemScheduler,

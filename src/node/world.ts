@@ -67,7 +67,10 @@ export interface NodePortsOptions {
    * certificates.
    */
   admit(node: NodeJoinRequest, connection: ConnectionInfo): Promise<string | undefined>;
-  /** Called when the node port refuses a client's request for a page. */
+  /**
+   * Called when the node port refuses an HTTP request, such as for `/metrics`, because the client
+   * has no suitable certificate.
+   */
   readonly onRefused: ToolCallAuditor["refused"];
   /**
    * Returns the authorizer for metrics, once the tokens are loaded. Without this option, metrics

@@ -10,7 +10,8 @@ const FLAGS: readonly (readonly [usual: string, tuned: string])[] = [
   // its cost.
   ["--max-inlined-bytecode-size=460", "--max-inlined-bytecode-size=920"],
   ["--max-inlined-bytecode-size-cumulative=920", "--max-inlined-bytecode-size-cumulative=1840"],
-  // By default, V8 collects a small heap every 15 MB, and lets a large heap grow fourfold.
+  // Let the heap double between full collections. By default, V8 collects a small heap every 15 MB,
+  // and lets a large heap grow fourfold.
   ["--heap-growing-percent=0", "--heap-growing-percent=100"],
   // Collect the young generation on one thread. Few objects survive, so more threads would mostly
   // wait for each other.

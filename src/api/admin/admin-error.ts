@@ -6,8 +6,8 @@ const MESSAGE_LENGTH_MAX = 8 * 1024;
 
 export interface AdminErrorOptions {
   /**
-   * The form of the response body: `json` has message and code, `message-only` is the JSON that
-   * `/query` uses, and `text` is plain text.
+   * The form of the response body: `json` (the default) has message and code, `message-only` is the
+   * JSON that `/query` uses, `text` is plain text, and `empty` is no body.
    */
   readonly form?: "json" | "message-only" | "text" | "empty";
   readonly headers?: Readonly<Record<string, string>>;

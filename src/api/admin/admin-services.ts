@@ -70,8 +70,8 @@ export interface QueryReply {
 }
 
 /**
- * The client that runs a SQL query. Routes provide the abort signal, and `servicesFor` adds the
- * other fields.
+ * The client that runs a SQL query. Routes provide the abort signal, and `restrictAdminServices`
+ * adds the other fields.
  */
 export interface QueryClient {
   /** Identifies the client, so that query slots are shared evenly between clients. */
@@ -110,7 +110,7 @@ export type SendCall = (
   call: NamedCall,
   /**
    * The secret that authenticated the sender, and the access restrictions of its token.
-   * `servicesFor` fills this in.
+   * `restrictAdminServices` fills this in.
    */
   sender?: Pick<Identity, "secret" | "limits">,
 ) => Promise<{ readonly invocationId: InvocationId; readonly isNew: boolean }>;
@@ -173,7 +173,7 @@ export interface AdminServices {
   readonly outlook: Pick<ActivityOverviewService, "answer">;
   readonly schedules: PartitionScanner["schedules"];
   readonly operations: OperationDirectory;
-  /** Undefined on nodes without a query engine. */
+  /** The SQL query engine, or undefined on nodes without one. */
   readonly introspection: QueryRunner | undefined;
   /** The timeout of one query, list or search. */
   readonly queryTimeoutMs: number;

@@ -135,7 +135,10 @@ export function createAdmin(options: AdminOptions): Admin {
   };
 }
 
-/** Created once, since capturing its stack takes longer than many requests. */
+/**
+ * The abort reason when a client disconnects. It is created once, since capturing its stack takes
+ * longer than many requests.
+ */
 const GONE = new DOMException("The client has left", "AbortError");
 
 /** The client's connection, and the signal that aborts when it disconnects. */

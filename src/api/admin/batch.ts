@@ -19,7 +19,10 @@ export function batchSchema<Id>(parse: (text: string) => Parsed<Id>) {
   return z.array(id).describe(`At most ${BATCH_MAX}`);
 }
 
-/** @throws AdminError if the batch has more than `BATCH_MAX` items */
+/**
+ * Refuses a batch request that has more than `BATCH_MAX` items.
+ * @throws AdminError `INVALID_ARGUMENT`
+ */
 export function checkBatchSize({ length }: readonly unknown[]): void {
   if (length <= BATCH_MAX) return;
   throw new AdminError(

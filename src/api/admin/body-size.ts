@@ -33,7 +33,10 @@ export type BodySize = keyof typeof BODY_SIZE_LIMITS;
 export const READ_BODY_BUDGET_BYTES = 128 * 1024 * 1024;
 export const WRITE_BODY_BUDGET_BYTES = 512 * 1024 * 1024;
 
-/** Closes the connection, which cannot be reused while the rest of the body may be unread. */
+/**
+ * Response headers that close the connection, which cannot be reused while the rest of the body may
+ * be unread.
+ */
 const CLOSE = { connection: "close" };
 
 /**

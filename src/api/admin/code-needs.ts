@@ -84,7 +84,11 @@ export async function findDeploymentDependents(
   return { deployments, needs };
 }
 
-/** @throws AdminError `DEPLOYMENT_IN_USE` unless each of the deployments is drained or unknown */
+/**
+ * Refuses to remove deployments that take new calls, or that calls, schedules or subscriptions
+ * still need. Unknown ids pass.
+ * @throws AdminError `DEPLOYMENT_IN_USE`
+ */
 export async function requireDrained(
   services: AdminServices,
   caller: RequestCaller,

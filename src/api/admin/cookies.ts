@@ -9,7 +9,10 @@ const ATTEMPT_COOKIE = "stet-sign-in";
 const PROBLEM_COOKIE = "stet-problem";
 const ATTEMPT_SECONDS = 600;
 const PROBLEM_SECONDS = 60;
-/** Browsers refuse cookies of more than 4 kB, and each byte may take three characters. */
+/**
+ * The most bytes of a sign-in error in its cookie. Browsers refuse cookies of more than 4 kB, and
+ * each byte may take three characters.
+ */
 const PROBLEM_BYTES_MAX = 1_000;
 
 interface CookieOptions {

@@ -9,7 +9,7 @@ import { AdminError } from "./admin-error.ts";
 import { type BodyReservation, bodyTooLargeError } from "./body-size.ts";
 import type { ReplyStream } from "./route.ts";
 
-/** Smaller bodies are not worth compressing. */
+/** The smallest response body that is compressed. Smaller bodies are not worth it. */
 const COMPRESSED_BYTES_MIN = 1024;
 /** A body is put together in blocks of about this size. */
 const BLOCK_BYTES = 1024 * 1024;

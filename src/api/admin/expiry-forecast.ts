@@ -64,7 +64,10 @@ export async function forecastExpiry(
   };
 }
 
-/** The time after which the objects of a service expire, in this state of the registry. */
+/**
+ * Returns the idle time after which a service's virtual objects expire, or `undefined` if they
+ * never do or the service is unknown.
+ */
 export function expiryMsOf(snapshot: SchemaSnapshot, name: string): number | undefined {
   const service = snapshot.latestRevision(name)?.service;
   return service && objectSettingsOf(service).expiresAfterMs;
@@ -103,8 +106,8 @@ export async function changeWithExpiryForecast<
   change: (isDryRun: boolean) => Promise<Outcome>,
 ): Promise<Outcome & { readonly expiry?: readonly ExpiryForecast[] | undefined }> {
   const before = services.registry.view();
-  // Setting an object expiry for the first time deletes nothing immediately, so only services that
-  // already have an expiry need a forecast.
+  // Setting an object expiry for the first time deletes nothing immediately. So, except in a dry
+  // run, only services that already have an expiry need a forecast.
   const mayRemove = names.some((name) => expiryMsOf(before, name) !== undefined);
   if (!isDryRun && !mayRemove) return change(false);
   const planned = await change(true);

@@ -2,7 +2,8 @@
  * The admin API: deployments, services, invocations, state, flow-control rules, and queries.
  *
  * It translates HTTP requests into calls to the registry, the partitions and introspection. It
- * contacts deployments only for discovery and conversions, through injected functions.
+ * contacts deployments only for discovery, payload conversions and replay checks, through injected
+ * functions.
  */
 
 export type { Admin } from "./admin.ts";

@@ -1,4 +1,7 @@
-/** The invocations that a rollback has left on a deployment. */
+/**
+ * An unfinished invocation that is still on the new deployment after a gradual release was rolled
+ * back.
+ */
 import type { InvocationId } from "#core/model/index";
 import type { QueryRows } from "#runtime/replay-check/index";
 import { sqlListOf } from "#runtime/replay-check/recorded-calls";

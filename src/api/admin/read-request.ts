@@ -11,7 +11,10 @@ import type { Route, RouteRequest } from "./route.ts";
 
 type Read = Pick<RouteRequest<unknown, unknown>, "query" | "body">;
 
-/** @throws AdminError if the request is invalid or too large, or the node is busy */
+/**
+ * Reads and validates a request's query string and body.
+ * @throws AdminError if the request is invalid or too large, or the node is busy
+ */
 export async function readRequest(
   request: HttpRequest,
   route: Route,

@@ -126,8 +126,9 @@ export async function checkReplay(
 }
 
 /**
- * @throws AdminError `REPLAY_FAILED` unless all replayed calls take the same steps with the new
- *   code
+ * Runs a replay check, and refuses the change unless all replayed calls take the same steps with
+ * the new code. It also refuses if every journal had to be skipped.
+ * @throws AdminError `REPLAY_FAILED`
  */
 export async function requireReplaySuccess(
   services: AdminServices,

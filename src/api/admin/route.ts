@@ -20,7 +20,7 @@ export interface RouteRequest<Query, Body> {
   readonly query: Query;
   readonly body: Body;
   readonly apiVersion: ApiVersion;
-  /** First `accept` header, if there is one. */
+  /** The request's `accept` header, if there is one. */
   readonly accept: string | undefined;
   /** The id of the last event that the client received before its stream was cut. */
   readonly lastEventId: string | undefined;
@@ -32,7 +32,10 @@ export interface RouteRequest<Query, Body> {
   readonly identity: VerifiedIdentity;
   /** The port of the connection, and the client's address. */
   readonly connection: ConnectionInfo;
-  /** Aborted when the client disconnects before the response has begun. */
+  /**
+   * Aborted when the response closes: early if the client disconnects, and otherwise after the
+   * response has been sent.
+   */
   readonly signal: AbortSignal;
 }
 

@@ -61,8 +61,7 @@ function nameFields({ field, nestedType }: DescriptorProto): void {
 }
 
 /**
- * Decodes files, which must be ordered with imports first.
- *
+ * Decodes the files of a descriptor set, which must be ordered with imports first.
  * @throws ServerError `CONTRACT_INVALID`
  */
 export function decodeDescriptorFiles(files: readonly RawDescriptorFile[]): FileDescriptorSet {

@@ -12,7 +12,10 @@ import type { ContractService } from "./index.ts";
 const FILE_NAME = /^([^.].*)\.(?:binpb|pb|desc|protoset)$/;
 /** Polling interval. A file watcher would miss changes in network folders and mounted volumes. */
 const POLL_INTERVAL_MS = 2_000;
-/** Maximum file size. The descriptor set of one service is never larger. */
+/**
+ * Maximum size of a descriptor file in the folder. A larger file is not read, and its contract is
+ * refused.
+ */
 const FILE_BYTES_MAX = 32 * 1024 * 1024;
 
 export interface ContractFolderOptions {

@@ -38,7 +38,10 @@ export interface MessageEncodings {
 
 export interface DecodedRequest {
   readonly payload: Uint8Array;
-  /** The key from the message's key field, or undefined if there is none. */
+  /**
+   * The key of the called object or workflow, from the message's key field. Undefined if there is
+   * none.
+   */
   readonly key: string | undefined;
 }
 
@@ -124,7 +127,11 @@ export class ContractMethod {
     this.#keyPath = path.map(({ jsonName }) => jsonName);
   }
 
-  /** @throws Error if the bytes are not a valid input message */
+  /**
+   * Converts a client's request message to the handler's input, and extracts the object key from
+   * it.
+   * @throws Error if the bytes are not a valid input message
+   */
   readRequest(received: Uint8Array, { isJson, isBinaryInside }: MessageEncodings): DecodedRequest {
     const message = isJson
       ? this.#json.read(this.#input, received)
@@ -138,7 +145,10 @@ export class ContractMethod {
     return { payload: isJson ? toBinary(this.#input, message) : received, key };
   }
 
-  /** @throws Error if the handler's result does not fit the message */
+  /**
+   * Converts a handler's result to the client's response message.
+   * @throws Error if the handler's result does not fit the message
+   */
   writeResult(result: Uint8Array, { isJson, isBinaryInside }: MessageEncodings): Uint8Array {
     const message = isBinaryInside
       ? this.#decode(this.#output, result)

@@ -15,7 +15,7 @@ import {
 import type { ContractMethod, ContractMethods } from "./contract-methods.ts";
 import { findHandlerName, normaliseName } from "./handler-name.ts";
 
-/** The code that reads protobuf. A node loads it with its first contract. */
+/** The lazily loaded module that parses protobuf. A node loads it with its first contract. */
 let library: typeof import("./contract-methods.ts") | undefined;
 
 /**
@@ -42,7 +42,7 @@ export class Contract implements ServiceContract {
     this.stored = stored;
   }
 
-  /** Reads the descriptors at the first call. */
+  /** Returns the contract's methods. The first call parses the descriptors. */
   methods(): ContractMethods {
     const { ContractMethods } = assertPresent(library, "it is loaded before a contract is made");
     this.#methods ??= new ContractMethods(this.stored);

@@ -1,6 +1,7 @@
 /**
- * Returns the handler that a method maps to: the handler with the same name in any naming
- * convention. `GetOrder` maps to `GetOrder`, `getOrder` or `get_order`.
+ * Returns the handler that a method maps to: the handler with the same name, or else the only one
+ * with that name in another naming convention. `GetOrder` maps to `GetOrder`, `getOrder` or
+ * `get_order`.
  */
 export function findHandlerName(handlers: readonly string[], method: string): string | undefined {
   if (handlers.includes(method)) return method;
@@ -9,7 +10,7 @@ export function findHandlerName(handlers: readonly string[], method: string): st
   return found.length === 1 ? found[0] : undefined;
 }
 
-/** Normalises a name, so that all its spellings compare equal. */
+/** Lowercases a name and removes `_` and `-`, so that `GetOrder` and `get_order` compare equal. */
 export function normaliseName(name: string): string {
   return name.replaceAll(/[_-]/g, "").toLowerCase();
 }

@@ -37,7 +37,10 @@ const ITEM_BYTES: Readonly<Partial<Record<ScalarType, number>>> = {
   [ScalarType.SFIXED32]: 4,
 };
 
-/** @throws Error if the message has more than `FIELDS_MAX` fields */
+/**
+ * Refuses an encoded message that would take too much memory to decode.
+ * @throws Error if the message has more than `FIELDS_MAX` fields
+ */
 export function checkDecodedSize(type: DescMessage, bytes: Uint8Array): void {
   if (bytes.length < COUNTED_BYTES_MIN) return;
   const reader = new BinaryReader(bytes);

@@ -76,7 +76,10 @@ export class FieldMaskConverter {
     return paths.map((path) => mapNames(path, (name) => this.#toJson(name))).join(",");
   }
 
-  /** @throws Error if `json` is not a string */
+  /**
+   * Converts a field mask from its comma-separated JSON string to a list of paths. Null stays null.
+   * @throws Error if `json` is neither a string nor null
+   */
   fromText(json: JsonValue): JsonValue {
     if (json === null) return null;
     if (typeof json !== "string") throw new Error(`${MASK_TYPE} is text such as "name,owner.id"`);

@@ -1,4 +1,4 @@
-/** Builds a contract from a descriptor set. This module is loaded with the first registration. */
+/** Builds a contract from a descriptor set. This module is loaded when a contract is first set. */
 import type { DescService } from "@bufbuild/protobuf";
 import { WireFormatError } from "#base/byte-reader";
 import { ServerError } from "#core/errors/index";
@@ -38,8 +38,8 @@ export interface ContractRequest {
 }
 
 /**
- * Builds the contract that replaces `before`.
- *
+ * Builds a service's contract from a descriptor set. Unless the request is forced, it must be
+ * compatible with the previous contract, `before`.
  * @throws ServerError `CONTRACT_INVALID`, `CONTRACT_INCOMPATIBLE`
  */
 export function readContract(

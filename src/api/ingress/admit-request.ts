@@ -16,14 +16,13 @@ import type { IngressRequest } from "./http/ingress-request.ts";
 /** The operation that a request needs permission for, and the function that handles the request. */
 interface GuardedRoute {
   readonly operation: Operation;
-  /** Handles the request, in an environment that is restricted to the token's limits. */
+  /** Handles the request, in an environment that enforces the token's access restrictions. */
   answer(environment: RouteEnvironment): RouteAnswer;
 }
 
 /**
- * Handles a request if the client may perform its operation. The check is synchronous if a token
- * identifies the client.
- *
+ * Handles a request if the client may perform its operation. The check is synchronous unless it
+ * needs an asynchronous authenticator.
  * @throws IngressError synchronously or as a rejection
  */
 export function admitRequest(

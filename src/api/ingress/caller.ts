@@ -28,8 +28,8 @@ export interface SentCall {
 
 /**
  * Sends a call without waiting for its result. Rejects with `ServerError` if the call is refused.
- *
- * @param sender the secret with which the sender authenticated, and the limits of its token
+ * @param sender the secret with which the sender authenticated, and the access restrictions of its
+ *   token
  */
 export type SendCall = (
   call: NamedCall,
@@ -43,7 +43,10 @@ export interface CallerOptions extends CallEntryContext {
   schema(): SchemaView;
 }
 
-/** Sends calls, and checks payloads, under the same rules as the ports do. */
+/**
+ * Creates the functions with which the admin API sends calls and checks payloads, under the same
+ * rules as the ingress.
+ */
 export function createCaller(options: CallerOptions): {
   readonly sendCall: SendCall;
   readonly payloadRules: PayloadRules;

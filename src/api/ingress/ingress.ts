@@ -98,11 +98,14 @@ export interface IngressOptions {
    * without an identity provider.
    */
   readonly findProviderToken?: FindProviderToken | undefined;
-  /** Undefined unless the node exports traces. */
+  /** Traces calls. Undefined unless the node exports traces. */
   readonly tracer?: CallTracer | undefined;
   /** Returns the reason why a scope no longer accepts calls, or undefined if it accepts them. */
   readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
-  /** Records every request that the authorizer lets in. */
+  /**
+   * Records the requests that the authorizer lets in, except those for the change feed. Undefined
+   * unless calls are audited.
+   */
   readonly audit?: Audit | undefined;
   /** Records readers of the change feed, with or without an authorizer. */
   readonly feedAudit?: Audit | undefined;
@@ -162,7 +165,7 @@ export class Ingress {
   readonly #listeners: Listener[] = [];
   readonly #stopping = new AbortController();
   readonly #probes = new LoadBalancerDetector();
-  /** Undefined until the first request for a stream. */
+  /** Serves the requests for streams. Undefined until the first such request. */
   #streams: StreamRequestHandler | undefined;
   #closing: Promise<void> | undefined;
 

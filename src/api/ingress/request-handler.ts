@@ -37,7 +37,7 @@ export interface RequestHandlerOptions {
   readonly waitMsOf?: ((client: string) => number) | undefined;
   readonly answers: ByteBudget;
   readonly readerShares: PortReaderQuotas;
-  /** Called with each request for a stream. Without it, the port serves no streams. */
+  /** Returns the handler of requests for streams. Without it, the port serves no streams. */
   readonly streams?: ((environment: RouteEnvironment) => StreamRequestHandler) | undefined;
   /**
    * Returns true once the node is about to stop. Health checks then fail while other requests are
@@ -60,8 +60,9 @@ export const HEALTH_PATH = "/restate/health";
 const ONLY_STREAMS = "this port serves only streams and signed links; call handlers at the ingress";
 
 /**
- * Handles the exchanges of a port. It checks, in this order, the body limit, CORS preflight, health
- * probes and overload, and then runs the route.
+ * Handles the HTTP requests of a port. For a call it checks, in this order, the body limit, CORS
+ * preflight, health probes, overload and the client's request rate, and then runs the route.
+ * Requests for streams go to `StreamRequestHandler`.
  */
 export class RequestHandler {
   readonly #options: RequestHandlerOptions;

@@ -21,7 +21,10 @@ export interface TargetHandlerInfo {
   readonly workflowMs: number;
 }
 
-/** Collects the metadata from the latest revision of every service. */
+/**
+ * Collects the service types, handler types and retentions from the latest revision of every
+ * service.
+ */
 export function callTargetsOf(snapshot: SchemaSnapshot): CallTargets {
   const targets: Record<string, CallTarget> = {};
   for (const service of snapshot.callableServices()) {

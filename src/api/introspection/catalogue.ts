@@ -65,7 +65,7 @@ export const SQL_TYPES: Readonly<Record<ColumnType, string>> = {
   "text-list": "List(LargeUtf8)",
 };
 
-/** The name of the SQL catalog. */
+/** The SQL catalog that all tables are in. */
 export const CATALOG_NAME = "restate";
 /** Schema that all tables are in. */
 export const SCHEMA_NAME = "public";

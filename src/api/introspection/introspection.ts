@@ -82,7 +82,7 @@ const STALL_CHECKS = 5;
 /** The client name for the node's own queries. */
 const NODE = "";
 
-/** The SQL index is built from this source. */
+/** The feed, folder and limits with which the SQL index is built. */
 export interface SqlIndexSource {
   readonly feed: SqlIndexFeed;
   readonly folder: string;

@@ -96,8 +96,9 @@ function limitScanner(
     inbox: (filter) => byInvocation(scanner.inbox(filter), (row) => row.invocationId),
     locks: (filter) => byInvocation(scanner.locks(filter), (row) => row.invocationId),
     async *limitLevels() {
-      // A token that is restricted by service or key gets no usage of limits. The queue tables then
-      // count the invocations that the token may see.
+      // A token that is restricted by service or key, or that has alternative restrictions
+      // (`anyOf`), gets no usage of limits. The queue tables then count the invocations that the
+      // token may see.
       if ((limits.services ?? limits.keys ?? limits.anyOf) !== undefined) return;
       const isShared = shared();
       yield* filtered(scanner.limitLevels(), ({ path }) => seesLimit(limits, path, isShared));

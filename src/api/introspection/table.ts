@@ -145,7 +145,10 @@ export interface Table<Row, Scanned = Row> {
 /** A table with its row type erased. Only the table's own functions access its rows. */
 export type AnyTable = Table<never>;
 
-/** Defines a table. */
+/**
+ * Erases the row type of a table's definition, so that tables of different row types fit in one
+ * list.
+ */
 export function table<Row, Scanned = Row>(definition: Table<Row, Scanned>): AnyTable {
   // Rows are only ever passed from `scan` to the `value` functions of the same table.
   return definition as unknown as AnyTable;
@@ -166,7 +169,7 @@ export type ColumnShorthand<Row> = readonly [
   value?: ShownField<Row> | ((row: Row, context: TableContext) => Cell),
 ];
 
-/** The value of columns that are always null. */
+/** The value function for columns that are always null. */
 export const NO_VALUE = (): Cell => undefined;
 
 export function defineColumns<Row>(lines: readonly ColumnShorthand<Row>[]): readonly Column<Row>[] {

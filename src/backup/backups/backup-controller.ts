@@ -127,7 +127,11 @@ export class BackupController {
     };
   }
 
-  /** @param applied the highest applied index of each partition that the nodes have reported */
+  /**
+   * Does the periodic work: maintains the folder, archives the log, and starts a backup if one is
+   * due.
+   * @param applied the highest applied index of each partition that the nodes have reported
+   */
   tick(applied: readonly number[]): void {
     const { archiveIntervalMs: intervalMs } = this.#host.settings;
     const { signal } = this.#closing;
@@ -156,8 +160,8 @@ export class BackupController {
   }
 
   /**
-   * Called when a metadata document changes that backups keep only in its newest version, such as
-   * the encryption keys.
+   * Updates the backups' copy of the metadata documents that are kept only in their newest version,
+   * such as the encryption keys. Called when one of them changes.
    */
   onDocument(): void {
     void this.#maintenance.maintain();
@@ -239,8 +243,8 @@ export class BackupController {
   }
 
   /**
-   * Returns the time at which the next backup is due, or undefined if backups are made only on
-   * request.
+   * Returns the time at which the next automatic backup is due. Returns undefined if automatic
+   * backups are off, or another cluster owns the folder.
    */
   #dueMs(): number | undefined {
     const { intervalMs } = this.#host.settings;

@@ -86,7 +86,7 @@ export const manifestSchema = entry.extend({
 export const catalogSchema = z.object({
   ...origin,
   lastId: count,
-  /** Oldest first. */
+  /** The completed backups, oldest first. */
   backups: z.array(entry),
   /** The backup in progress. Only this backup may be added next. */
   running: z
@@ -197,7 +197,10 @@ export function encodeBackupFile(contents: unknown): Uint8Array {
   return Buffer.from(`{"version":${VERSION},"sha256":"${sha256Of(json)}","contents":${json}}\n`);
 }
 
-/** @throws ServerError `BACKUP_DAMAGED`, `BACKUP_TOO_NEW` */
+/**
+ * Decodes a backup file, after checking its version, checksum and schema.
+ * @throws ServerError `BACKUP_DAMAGED`, `BACKUP_TOO_NEW`
+ */
 export function decodeBackupFile<T>(bytes: Uint8Array, key: string, schema: z.ZodType<T>): T {
   const [, version, sha256, json = ""] = FILE.exec(new TextDecoder().decode(bytes)) ?? [];
   if (Number(version) > VERSION) throw backupTooNewError(key);

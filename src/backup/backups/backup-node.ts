@@ -131,7 +131,10 @@ export class BackupNode {
     this.#heartbeat.start();
   }
 
-  /** Call it before the store is closed, and `whenIdle` after that. */
+  /**
+   * Stops the controller, the syncs and the heartbeat. Call it before the store is closed, and
+   * `whenIdle` after that.
+   */
   async close(): Promise<void> {
     this.#closing.abort();
     for (const unwatch of this.#unwatch) unwatch();
@@ -139,7 +142,10 @@ export class BackupNode {
     await this.#heartbeat.close();
   }
 
-  /** Resolves when no backup work reads the storage engine any more. */
+  /**
+   * Stops the backup work on this node's replicas, and resolves when none of it reads the storage
+   * engine any more.
+   */
   whenIdle(): Promise<void> {
     return this.#work.close();
   }

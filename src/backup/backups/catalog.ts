@@ -23,7 +23,7 @@ const EDIT_TRIES_MAX = 5;
 const EDIT_PAUSE_MS = 200;
 
 interface StoredCatalog {
-  /** Undefined in a folder without any trace of backups. */
+  /** Undefined if the folder has neither an intact catalog nor a manifest. */
   readonly catalog: BackupCatalog | undefined;
   readonly version: string | undefined;
 }

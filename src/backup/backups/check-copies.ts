@@ -30,7 +30,8 @@ const MISSING = 'the backups are missing there: mount the folder, or run "stet b
 
 /**
  * Returns, for each backup folder, why it lacks the latest version of a document, or undefined if
- * it has that version. Rejects if the store or the metadata is unavailable.
+ * it has that version. The map is empty if a clone of this cluster owns the folder. Rejects if the
+ * store or the metadata is unavailable.
  */
 export async function checkDocumentInBackups(
   { root, origin }: BackupLocation,

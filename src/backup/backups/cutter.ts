@@ -96,7 +96,10 @@ export class ConsistentCutMaker {
   }
 }
 
-/** @throws ServerError `UPGRADE_UNFINISHED` */
+/**
+ * Checks that the cluster's format allows backups.
+ * @throws ServerError `UPGRADE_UNFINISHED`
+ */
 export function requireBackupSupport(format: number): void {
   if (formatAllows(format, "cuts")) return;
   const text = 'The cluster makes backups after "stet cluster finish-upgrade"';

@@ -107,7 +107,10 @@ export class LogArchiver {
     };
   }
 
-  /** @param applied the highest applied index of each partition that the nodes have reported */
+  /**
+   * Makes a cut unless the cluster is idle, and writes a segment if one is due.
+   * @param applied the highest applied index of each partition that the nodes have reported
+   */
   async tick(applied: readonly number[]): Promise<void> {
     if (!this.#isCutting) {
       this.#isCutting = true;

@@ -15,7 +15,7 @@ import {
   segmentSchema,
 } from "./backup-format.ts";
 
-/** A cut with the segment that it is in. */
+/** A consistent cut, with the position of the log archive segment that contains it. */
 export interface ArchivedCut extends ArchivePosition {
   readonly cut: Cut;
 }

@@ -34,7 +34,9 @@ export class NodeBackups {
     this.#root = openStore(options, { destination, isReadOnly: false, section: "backup" });
   }
 
-  /** The status may be a few seconds old. It is undefined while the node starts. */
+  /**
+   * The cluster's backup status, which may be a few seconds old. Undefined while the node starts.
+   */
   get status(): BackupStatus | undefined {
     return this.#node?.status;
   }
@@ -88,7 +90,9 @@ export class NodeBackups {
     this.#node.start();
   }
 
-  /** Cancels the backup that is running. */
+  /**
+   * Stops all backup work on this node, including a running backup, and closes the object store.
+   */
   async close(): Promise<void> {
     await this.#node?.close();
     this.#root.close();

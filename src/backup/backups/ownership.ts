@@ -83,7 +83,10 @@ export class FolderOwnership {
     await this.#checking;
   }
 
-  /** @throws ServerError `BACKUP_FOLDER_TAKEN` */
+  /**
+   * Checks that this copy of the cluster owns its backup folder.
+   * @throws ServerError `BACKUP_FOLDER_TAKEN` if it does not
+   */
   async require(): Promise<void> {
     await this.check();
     if (this.isOwner === true) return;

@@ -74,8 +74,8 @@ export const MARK_CUT_RPC = new LeaderCall<number, IndexAndTerm & { readonly num
 /** Asks a partition's leader to write a range of its log records to the object store. */
 export const SAVE_RECORDS_RPC = new LeaderCall<SaveRecordsRequest, SaveRecordsResponse>("records");
 /**
- * Like `SAVE_RECORDS_RPC`, but served by any node. A node without a replica of the partition
- * responds with null.
+ * The RPC service with which any replica, not only the leader, writes a range of its log records to
+ * the object store. A node without a usable replica of the partition responds with null.
  */
 export const SAVE_RECORDS_SERVICE = "backups.records";
 /**

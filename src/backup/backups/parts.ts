@@ -87,7 +87,10 @@ export async function writePart(
   return part;
 }
 
-/** @throws ServerError `BACKUP_DAMAGED`, or the store's error */
+/**
+ * Reads a part, and verifies the checksum of a part that is stored as an object.
+ * @throws ServerError `BACKUP_DAMAGED`, or the store's error
+ */
 export async function readPart(store: ObjectStore, part: BackupPart): Promise<Uint8Array> {
   if (!("key" in part)) return Buffer.from(part.base64, "base64");
   const object = await getObject(store, part.key, part.bytes);

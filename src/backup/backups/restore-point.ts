@@ -89,8 +89,9 @@ export async function describeFolder({ store, catalog }: BackupFolder): Promise<
 }
 
 /**
+ * Chooses the backup, and the cut in the log archive, that match the selector.
  * @throws ServerError `BACKUP_NOT_FOUND`, `BACKUP_AMBIGUOUS`, `BACKUP_DAMAGED`, `BACKUP_TOO_NEW`,
- *         or the store's error
+ *   or the store's error
  */
 export async function chooseRestorePoint(
   root: ObjectStore,
@@ -178,7 +179,11 @@ async function findPoint(
   return best ?? (meant && (await pointFrom(store, meant, { atMs, isFollowed: false })));
 }
 
-/** @param isFollowed whether the archived log is applied to the backup */
+/**
+ * Returns the restore point that starts from this backup, or undefined if the archived log ends
+ * before `atMs`.
+ * @param isFollowed whether the archived log is applied to the backup
+ */
 async function pointFrom(
   store: ObjectStore,
   base: CatalogEntry,

@@ -20,8 +20,8 @@ export interface MissingRecords {
 const REPLICA_TIMEOUT_MS = 120_000;
 
 /**
- * Sends the request to the leader first. A leader that has started from a snapshot lacks the
- * earlier records, so the other nodes are tried next.
+ * Makes a replica write a range of a partition's log to the store. It tries the leader first, and
+ * then the other nodes, since a leader that has started from a snapshot lacks the earlier records.
  * @param term identifies the history that the records have to belong to
  */
 export async function saveRecords(

@@ -31,7 +31,10 @@ const { call, attachInvocation, getInvocationOutput, callInvocationId } = NOTIFI
 const RESULTS: readonly number[] = [call, attachInvocation, getInvocationOutput];
 const OWN_HANDLERS = { service: "shared", "virtual-object": "exclusive", workflow: "workflow" };
 
-/** @throws ServerError `INVALID_ARGUMENT` */
+/**
+ * Decodes and validates a batch of rows to import.
+ * @throws ServerError `INVALID_ARGUMENT`
+ */
 export function decodeImportRows(body: Uint8Array): readonly ImportedRow[] {
   let subject = "The rows";
   try {

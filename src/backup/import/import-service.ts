@@ -75,14 +75,20 @@ export class ImportService {
     });
   }
 
-  /** @throws ServerError `IMPORT_REFUSED` */
+  /**
+   * Checks that the import with this id is still copying rows.
+   * @throws ServerError `IMPORT_REFUSED`
+   */
   async requireCopying(id: string): Promise<void> {
     const pause = await readPause(this.#parts.cluster.metadata);
     if (requireImport(pause, { id, stage: "copying" }).stage === "complete")
       throw refusal("The import is complete");
   }
 
-  /** Resolves with the number of rows when they are durable. Each partition keeps their order. */
+  /**
+   * Stores a batch of imported rows, in their order within each partition. Resolves with their
+   * number when they are durable.
+   */
   async store(id: string, body: Uint8Array): Promise<number> {
     await this.requireCopying(id);
     const all = decodeImportRows(body);

@@ -16,7 +16,10 @@ import {
 } from "#runtime/partition-store/index";
 import { applyOptionsForPartition, type PartitionedEngine, partitionOf } from "./transfer.ts";
 
-/** The bytes of messages between two flushes, and the overhead that is counted for each message. */
+/**
+ * The bytes of delivered messages after which the partition stores are flushed. Each message counts
+ * `MESSAGE_BYTES` more than its size.
+ */
 const UNWRITTEN_BYTES_MAX = 8 * 1024 * 1024;
 const MESSAGE_BYTES = 4_096;
 

@@ -21,7 +21,7 @@ import { mergeProducers } from "./merge-producers.ts";
 import { RowMover } from "./move-rows.ts";
 import { applyOptionsForPartition, RowTransfer } from "./transfer.ts";
 
-/** A temporary engine. */
+/** A temporary storage engine that holds the partitions during a resize. */
 export interface ScratchEngine {
   readonly engine: KeyValueEngine;
   /** Closes the engine, and removes its files. */

@@ -92,7 +92,7 @@ export class ClusterPause {
   }
 }
 
-/** The document pauses the cluster even if its contents cannot be read. */
+/** Parses the pause document. Unreadable contents still count as a pause. */
 function recordOf(contents: Uint8Array): PauseRecord {
   try {
     const { reason, sinceMs, released, import: progress } = decodeJson<PauseRecord>(contents);
@@ -140,7 +140,10 @@ export function registerResumeServices(
   });
 }
 
-/** @throws ServerError `IMPORT_UNFINISHED` */
+/**
+ * Applies `change` to the pause document, if the cluster is paused.
+ * @throws ServerError `IMPORT_UNFINISHED`
+ */
 function resume(metadata: Metadata, change: (present: PauseRecord) => PauseRecord | undefined) {
   return changePause(metadata, (present) => {
     requireComplete(present, "resumed");
@@ -193,7 +196,10 @@ export async function changePause(
   }
 }
 
-/** @throws ServerError `INVALID_ARGUMENT`, `SERVICE_NOT_FOUND` */
+/**
+ * Checks that `names` is a non-empty list of registered services.
+ * @throws ServerError `INVALID_ARGUMENT`, `SERVICE_NOT_FOUND`
+ */
 function checkNames(names: unknown, schema: SchemaView): readonly string[] {
   if (!isNames(names) || names.length === 0) {
     throw new ServerError("INVALID_ARGUMENT", '"services" must list the names of services');

@@ -42,7 +42,10 @@ export function registerRestoreReport(
   });
 }
 
-/** Undefined unless the cluster has started from a backup. */
+/**
+ * Returns the backup from which this cluster was restored, or undefined if it has not started from
+ * a backup.
+ */
 export async function readRestoredBackup(
   metadata: Pick<Cluster["metadata"], "get">,
 ): Promise<RestoredBackup | undefined> {

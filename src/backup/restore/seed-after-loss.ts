@@ -3,10 +3,9 @@ import { emptyImageAfterLoss, imageAfterLoss } from "#runtime/partition-store/in
 
 /**
  * Prepares snapshots for a restore. They were taken at different times, so a partition may have
- * received messages that their sender no longer knows. Every partition therefore continues with
- * new message numbers.
- *
- * @param timeMs now, or when the newest of the snapshots was taken
+ * received messages that their sender no longer knows. Every partition therefore continues with new
+ * message numbers.
+ * @param timeMs the current time, or that of the newest snapshot if it is later
  */
 export function prepareSnapshotSeed(seed: ClusterSeed, timeMs: number): ClusterSeed {
   const partitions = Array.from({ length: seed.partitionCount }, (_, partitionId) => {

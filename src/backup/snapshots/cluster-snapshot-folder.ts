@@ -80,7 +80,7 @@ export class ClusterSnapshotFolder {
     return this.#trusted() ?? (await this.#resolve()).store;
   }
 
-  /** The folder, if this cluster has one already. */
+  /** Returns the folder if this cluster has already claimed it, and otherwise undefined. */
   async owned(): Promise<ObjectStore | undefined> {
     const trusted = this.#trusted();
     if (trusted !== undefined) return trusted;

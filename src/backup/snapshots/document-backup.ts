@@ -88,7 +88,9 @@ export class DocumentBackup {
     this.#written = state;
   }
 
-  /** True if a folder has the same version of a document as this node. */
+  /**
+   * True if the folder's `cluster.json` has the same contents of a metadata document as this node.
+   */
   async isIn(store: ObjectStore, name: string): Promise<boolean> {
     const object = await store.get(CLUSTER_FILE_KEY, CLUSTER_FILE_BYTES_MAX);
     const stored = object && decodeClusterDocuments(object.bytes, CLUSTER_FILE_KEY).documents;

@@ -9,7 +9,7 @@ export interface SharedFolderCheckOptions {
   readonly scheduler: Scheduler;
   /** The folder of this cluster as this node sees it. */
   folder(): Promise<ObjectStore>;
-  /** Other nodes that may lead partitions, and are up. */
+  /** Returns the other nodes that hold a replica, and so may lead partitions. */
   otherNodes(): readonly number[];
   /** True on the one node that checks where the other nodes export their snapshots. */
   isAsking(): boolean;

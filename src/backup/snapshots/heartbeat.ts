@@ -25,7 +25,7 @@ export interface HeartbeatOptions {
 
 type Watcher = Pick<HeartbeatOptions, "scheduler"> & { readonly clock: Clock };
 
-/** A heartbeat, and when it was read. */
+/** The object version of the heartbeat file, and the time at which it was read. */
 interface SeenBeat {
   readonly version: string;
   readonly seenAtMs: number;

@@ -11,7 +11,7 @@ import {
 /** The size of a part. Each export holds the part that it is filling in memory. */
 export const PART_BYTES = 8 * 1024 * 1024;
 
-/** An image as it was written. */
+/** The size, the checksum and the parts of a partition image in the object store. */
 export type StoredImage = Omit<SnapshotMetadata["image"], "format">;
 
 /**

@@ -80,7 +80,10 @@ export class NodeSnapshots {
     this.#store = openStore(options, { destination, isReadOnly: false, section: "snapshots" });
   }
 
-  /** The last log index that a snapshot covers; undefined unless snapshots are automatic. */
+  /**
+   * Returns the log index of the partition's oldest retained snapshot, or 0 if there is none.
+   * Returns undefined unless snapshots are automatic.
+   */
   archivedIndex(partitionId: number): number | undefined {
     return this.#exporter?.isAutomatic ? this.#exporter.archivedIndex(partitionId) : undefined;
   }

@@ -73,9 +73,9 @@ export async function findLatest(
 }
 
 /**
- * Like `findLatest`, but for exporting nodes. Without list permission, it takes a missing
- * `latest.json` to mean that there is no snapshot. Unlisted snapshots are then neither found nor
- * overwritten. A restore cannot make that assumption.
+ * Reads or rebuilds `latest.json` for an exporting node. Without list permission, it takes a
+ * missing `latest.json` to mean that there is no snapshot. Unlisted snapshots are then neither
+ * found nor overwritten. A restore cannot make that assumption.
  */
 export async function findLatestForExport(
   store: ObjectStore,

@@ -52,7 +52,9 @@ export interface RestoredSeed extends ClusterSeed {
 interface FoundPartition {
   readonly partitionId: number;
   readonly choice: SnapshotChoice;
-  /** Replaced when its image turns out to be damaged. */
+  /**
+   * The snapshot to restore. An older snapshot replaces it if its image turns out to be damaged.
+   */
   chosen: ChosenSnapshot;
 }
 

@@ -62,7 +62,10 @@ interface PartitionState {
   /** The leadership term that this state belongs to, or 0 on a follower. */
   term: number;
   latest: LatestSnapshot | undefined;
-  /** Index up to which snapshots cover the log. */
+  /**
+   * The log index of the oldest retained snapshot, or 0 if no snapshot belongs to the current log
+   * history.
+   */
   archivedIndex: number;
   /**
    * The log index from which records are counted towards the next automatic snapshot. `sinceMs` is

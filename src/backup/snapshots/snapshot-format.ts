@@ -54,7 +54,7 @@ const latestSchema = z.object({
   ...origin,
   partition_id: count,
   ...position,
-  /** Newest first, the latest included. */
+  /** The snapshots that are kept, newest first, including the latest. */
   retained_snapshots: z.array(retained).min(1),
 });
 
@@ -114,7 +114,7 @@ export function snapshotFolder(index: number, snapshotId: string): string {
   return `lsn_${`${index}`.padStart(INDEX_DIGITS, "0")}-${snapshotId}`;
 }
 
-/** Index of the snapshot in a folder; `undefined` for other names. */
+/** Returns the log index in the name of a snapshot's folder, or undefined for any other name. */
 export function logIndexOfSnapshotFolder(folder: string): number | undefined {
   const digits = /^lsn_(\d{20})-/.exec(folder)?.[1];
   return digits === undefined ? undefined : Number(digits);
@@ -131,7 +131,7 @@ export function encodeSnapshotJson<T extends object>(contents: Omit<T, "version"
 
 /**
  * Decodes `latest.json`.
- * @throws ServerError `SNAPSHOT_DAMAGED`
+ * @throws ServerError `SNAPSHOT_DAMAGED`, `SNAPSHOT_TOO_NEW`
  */
 export function decodeLatest(bytes: Uint8Array, objectKey: string): LatestSnapshot {
   return decodeFile(latestSchema, bytes, objectKey);

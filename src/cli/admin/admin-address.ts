@@ -26,7 +26,7 @@ export interface AdminAddress {
   readonly token: string | undefined;
   /** Name of the environment, which is a section of the configuration file. */
   readonly environment: string;
-  /** The configuration folder, which holds that file by default, and the saved logins. */
+  /** The configuration folder, which holds the saved logins and, by default, `config.toml`. */
   readonly folder: string;
 }
 
@@ -96,7 +96,11 @@ export type OperatorTarget = string | typeof ADMIN_TARGET;
 export interface TargetFlags extends AddressFlags {
   /** Addresses of node ports, separated by commas. */
   readonly address?: string;
-  /** Set by commands that must work before a cluster exists, or when it has lost its majority. */
+  /**
+   * Makes the command use the local node port exclusively, or before the admin API, unless the user
+   * names a target. Set by commands that must work before a cluster exists, or when it has lost its
+   * majority.
+   */
   readonly nodePort?: "only" | "first";
 }
 
@@ -144,7 +148,7 @@ interface EnvironmentSettings {
 
 interface ReadOptions {
   readonly warn: Warn;
-  /** The user has named the file, so it should exist. */
+  /** True if the user has named the file, so that a missing file causes a warning. */
   readonly isNamed?: boolean;
 }
 

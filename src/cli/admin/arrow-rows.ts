@@ -2,7 +2,9 @@
 import { DataType, Precision, type TimeUnit, tableFromIPC, type Vector } from "apache-arrow";
 import { shortestFloat } from "#base/shortest-float";
 
-/** Column names and rows. Null values are undefined. */
+/**
+ * The column names and the rows of a query result, formatted as text. Null values are undefined.
+ */
 export interface ArrowRows {
   readonly names: readonly string[];
   readonly rows: readonly (readonly (string | undefined)[])[];
@@ -46,6 +48,7 @@ function millisecondsOf(value: unknown, { unit }: { readonly unit: TimeUnit }): 
 }
 
 /**
+ * Formats an Arrow decimal.
  * @param words the 32-bit words of an integer, least significant first; its last `scale` decimal
  *   digits are the fraction
  */

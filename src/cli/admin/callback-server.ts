@@ -20,7 +20,10 @@ export interface LoginCallbackServer {
 const PATH = "/stet/access/callback";
 const WAIT_MS_MAX = 600_000;
 
-/** @throws OperatorError if the port is in use */
+/**
+ * Starts the server on 127.0.0.1 that receives the browser's redirect after a sign-in.
+ * @throws OperatorError if the port is in use
+ */
 export async function startCallbackServer(port: number): Promise<LoginCallbackServer> {
   const { promise, resolve, reject } = Promise.withResolvers<{
     readonly query: Query;

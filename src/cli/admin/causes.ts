@@ -16,7 +16,9 @@ import { notFound } from "../operator/operator-error.ts";
 import { queryIndex } from "./invocations/list-page.ts";
 import { appendScopeToName } from "./scope-option.ts";
 
-/** A row of the list: a cause, or a failing schedule. */
+/**
+ * A row of `stet causes list`: a group of invocations with the same problem, or a failing schedule.
+ */
 interface CauseRow {
   readonly fingerprint: string;
   readonly state: string;

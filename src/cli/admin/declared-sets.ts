@@ -14,7 +14,7 @@ import { renderTable } from "../operator/table.ts";
 import { readInput } from "../read-input.ts";
 import { tomlToJson } from "./toml-to-json.ts";
 
-/** Describes the kind of entries that a file declares. */
+/** Describes the entries, schedules or rules, that the file of an `apply` command declares. */
 export interface DeclaredSetKind {
   /** The plural of this noun is the name of the list in the file. */
   readonly noun: "schedule" | "rule";
@@ -30,7 +30,7 @@ export interface ApplyOptions {
   readonly replace?: true;
 }
 
-/** The content of a file, without the name of its set. */
+/** The contents of the file of an `apply` command, without the name of its set. */
 export type SetDeclaration = Readonly<Record<string, unknown>>;
 
 /** Maximum number of changes in the table. Further changes are only counted. */
@@ -102,7 +102,7 @@ function rewordForFile(
   return words === message ? error : new OperatorError(code, words, { exitCode });
 }
 
-/** Prints a table of the changed entries, and the number of unchanged entries. */
+/** Formats a table of the changed entries, and the number of unchanged entries. */
 function describe(
   changes: readonly DeclaredSetChange[],
   { noun }: DeclaredSetKind,

@@ -21,6 +21,7 @@ export interface ScopeOptions {
 const NAMED_MAX = 5;
 
 /**
+ * Adds `--scope` and `--no-scope` to a command.
  * @param mayRepeat lets the last `--scope` win, for compatibility with earlier versions of the
  *   command
  */
@@ -35,7 +36,10 @@ export function withScopeOptions(command: Command, { mayRepeat = false } = {}): 
     .addOption(new Option("--no-scope", "only outside all scopes").argParser(once));
 }
 
-/** @throws OperatorError if this is not a valid scope name */
+/**
+ * Returns the scope name unchanged if it is valid.
+ * @throws OperatorError if it is not
+ */
 export function checkScope(scope: string): string {
   const problem = findScopeNameProblem(scope);
   if (problem !== undefined) throw usageError(`"${scope}" is no scope: ${problem}`);
@@ -48,18 +52,24 @@ export function scopeChoiceOf({ options }: Pick<CommandRun<ScopeOptions>, "optio
     : checkScope(options.scope);
 }
 
-/** Returns the choice as a SQL condition, or undefined if any scope matches. */
+/** Returns the SQL condition for `--scope` or `--no-scope`, or undefined if neither was given. */
 export function scopeCondition(choice: ScopeChoice): string | undefined {
   if (choice === undefined) return undefined;
   return choice === false ? "scope IS NULL" : `scope = ${sqlLiteral(choice)}`;
 }
 
-/** Returns the choice as ` AND …`, to append to other SQL conditions. */
+/**
+ * Returns the SQL condition for `--scope` or `--no-scope` as ` AND …`, to append to other
+ * conditions.
+ */
 export function andScopeCondition(choice: ScopeChoice): string {
   return choice === undefined ? "" : ` AND ${scopeCondition(choice)}`;
 }
 
-/** Returns the choice as a filter word, or an empty list if any scope matches. */
+/**
+ * Returns the invocation filter term for `--scope` or `--no-scope`, or an empty list if neither was
+ * given.
+ */
 export function scopeFilterWords(choice: ScopeChoice): readonly string[] {
   if (choice === undefined) return [];
   return [choice === false ? "-scope:*" : printWord("scope", [choice])];

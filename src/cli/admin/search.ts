@@ -88,7 +88,10 @@ export function searchCommand(): Command {
   );
 }
 
-/** Returns the newest invocations whose input, result, key or error contains the text, by ID. */
+/**
+ * Returns the newest invocations whose input, result, key or error contains the text, in a map
+ * keyed by ID.
+ */
 async function searchPayloads(run: CommandRun, text: string, limit: number) {
   const found = new Map<string, ListedInvocation>();
   const show = printWord("contains", [text]);

@@ -51,8 +51,8 @@ function describeCommand(): Command {
 }
 
 /**
- * Prints rows without parsing their numbers, since partition IDs can exceed the precision of a
- * double.
+ * Prints rows without parsing their numbers, since 64-bit partition keys can exceed the precision
+ * of a double.
  */
 function printJson({ options, terminal }: CommandRun<{ jsonl?: true }>, text: string): number {
   const answer = new Map(splitJsonObject(readJsonText(text).text));

@@ -72,7 +72,10 @@ function withOptions(command: Command): Command {
     );
 }
 
-/** Merges the options of the file and the command line, which takes precedence. */
+/**
+ * Merges the options of the file and the command line, which takes precedence. With `--edit`, the
+ * user then edits the result.
+ */
 async function optionsOf(
   run: CommandRun<OptionFlags>,
   pairs: readonly string[],

@@ -11,7 +11,7 @@ import { notFound } from "../operator/operator-error.ts";
 import { parseCount } from "../operator/operator-values.ts";
 import { sqlLiteral } from "./sql-text.ts";
 
-/** A row with the columns listed below. Null columns are missing. */
+/** An SQL result row with the columns of `QUEUE` or `ENTRY`. Null columns are missing. */
 type Row = Readonly<Record<string, string | number | boolean>>;
 
 interface ListOptions {

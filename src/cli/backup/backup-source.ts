@@ -176,7 +176,10 @@ export async function tryMasterKey(
   }
 }
 
-/** Queries the cluster when no option gives the location of the backups. */
+/**
+ * Fetches the backup status or list from the cluster. If the cluster is unreachable, the error
+ * advises giving the location of the backups instead.
+ */
 export async function queryClusterBackups<T>(
   run: CommandRun,
   service: "status" | "list",

@@ -23,7 +23,10 @@ const SAMPLE = 200;
 /** Timeout for the check, which delays the retries of failing calls. */
 const CHECK_TIMEOUT_MS = 10_000;
 
-/** Returns warning lines. There are none if all calls can continue, or if the check fails. */
+/**
+ * Replays a sample of unfinished calls against the service's new code, and returns warning lines
+ * for those that would break. Returns none if the check itself fails.
+ */
 export async function checkWaitingCalls(check: Check): Promise<readonly string[]> {
   const { admin, uri, usesHttp1, signal } = check;
   try {

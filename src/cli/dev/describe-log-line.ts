@@ -12,7 +12,10 @@ const CLIENT_LEFT = "REQUEST_ABORTED";
 /** Matches the error for a port in use, most often by a forgotten node. */
 const TAKEN = /^(Cannot listen .*: another process listens there)\./;
 
-/** @param text a log line in JSON; any other text is returned unchanged */
+/**
+ * Rewrites one of the node's log lines as a short message. Text that is not JSON is only trimmed at
+ * its end.
+ */
 export function describeLogLine(text: string): string {
   let line: LogLine;
   try {

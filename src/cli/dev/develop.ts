@@ -256,8 +256,8 @@ class DevSession {
   }
 
   /**
-   * Waits until `untilMs`, and resolves with true if the service is still running but has not
-   * responded.
+   * Resolves with true if the service is still running at `untilMs` without having responded.
+   * Resolves with false as soon as it responds or stops.
    */
   async #isUnresponsive(service: ServiceProcess, untilMs: number): Promise<boolean> {
     const isStarting = (): boolean =>

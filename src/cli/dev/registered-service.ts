@@ -39,8 +39,8 @@ interface Candidate {
 }
 
 /**
- * Time to wait for HTTP/2, which is preferred if the service supports both versions but may respond
- * a moment later.
+ * Time to wait for the service to respond over HTTP/2. That version is preferred, but its probe may
+ * succeed a moment after the HTTP/1.1 probe.
  */
 const HTTP2_FIRST_MS = 500;
 const POLL_MS = 20;

@@ -17,6 +17,8 @@ export interface NodeJsChoice {
 const RUN_WITH_NODE = /^(node|npm|npx|pnpm|yarn|tsx|ts-node|nodemon)$/;
 
 /**
+ * Returns the environment for a service. If the service needs Node.js and the machine's is too old
+ * or missing, Stet's own comes first on the PATH.
  * @param program the program that starts the service
  * @param own path of the Node.js that runs this process
  */

@@ -84,6 +84,7 @@ class WatchedTree {
   }
 
   /**
+   * Starts watching a folder and its subfolders.
    * @param isLate whether to report the folder's existing files, which may have been written before
    *   its watch began
    */

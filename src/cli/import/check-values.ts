@@ -15,8 +15,8 @@ import {
 import type { ImportContext } from "./stop-source.ts";
 
 /**
- * Parses all of Restate's rows as a trial. Returns one message that lists the unreadable values, or
- * an empty list if there are none.
+ * Parses all of Restate's rows without copying them. Returns one message that lists the unreadable
+ * values, or an empty list if there are none.
  */
 export async function findUnreadableValues({
   source,

@@ -42,7 +42,10 @@ export class ColumnReader<Row extends object> {
     return words.includes(this.#row[column]) ? this.#row[column] : this.refuse(column);
   }
 
-  /** Restate prints `now()` in UTC without a zone, and years after 9999 with a plus sign. */
+  /**
+   * Parses a timestamp. Restate prints `now()` in UTC without a zone, and years after 9999 with a
+   * plus sign.
+   */
   timeMs(column: keyof Row & string): number {
     return this.parse(column, (text) => {
       if (!TIME.test(text)) return undefined;
@@ -73,6 +76,7 @@ export class ColumnReader<Row extends object> {
   }
 
   /**
+   * Parses a text column.
    * @param read parses the text; it throws, or returns null or undefined, if the text is malformed
    */
   parse<T>(column: keyof Row & string, read: (text: string) => T | null | undefined): T {

@@ -50,7 +50,7 @@ type Comparison = Readonly<Record<ComparedCategory, Record<"restate" | "stet", T
 type Server = Pick<SqlClient, "rows" | "stream">;
 
 /**
- * Compares the rows of Restate and the cluster, and keeps a count and a digest for each part of the
+ * Compares the rows of Restate and the cluster, and keeps a count and a digest for each category of
  * data.
  */
 export class TableComparer {

@@ -45,10 +45,7 @@ export interface ComparedTable {
   /** Columns whose values must not appear in error messages. */
   readonly payloads?: readonly string[];
   readonly unselected?: readonly string[];
-  /**
-   * Returns whether the import sends this row only after the comparison, so that it may still be
-   * missing.
-   */
+  /** Returns whether the cluster may get this row only later, so that the comparison skips it. */
   readonly comesLater?: (restate: ComparedRow, stet: ComparedRow | undefined) => boolean;
   nameOf(row: ComparedRow): string;
   partOf(stet: ComparedRow, restate: ComparedRow): ComparedCategory;

@@ -1,6 +1,6 @@
 /**
- * Copies Restate's rows to the cluster, verifies each by reading it back, and wakes the
- * invocations.
+ * Copies Restate's rows to the cluster, and verifies each by reading it back. A later step
+ * recreates the timers and waits of the started invocations.
  */
 import { Semaphore } from "#async/semaphore";
 import { importRowDigest, importRowKeyOf } from "#backup/import/row-digest";

@@ -27,8 +27,8 @@ import type { ImportContext } from "./stop-source.ts";
 
 const FETCHES_MAX = 8;
 /**
- * Requires a header that Restate's ingress sets. A result can be any bytes, so nothing else
- * distinguishes it from a proxy's sign-in page.
+ * Request options that require a response header which Restate's ingress sets. A result can be any
+ * bytes, so nothing else distinguishes it from a proxy's sign-in page.
  */
 const OF_INGRESS = { expectedHeader: "x-restate-id" };
 
@@ -76,7 +76,11 @@ function resultIn(
   return isOwn ? result : { kind: "failure", failure };
 }
 
-/** @param failure the failure as SQL shows it, without its metadata */
+/**
+ * Fetches the result of a completed invocation from Restate's ingress.
+ * @param failure the failure as SQL shows it, without its metadata; undefined if the invocation
+ *   succeeded
+ */
 export async function fetchResult(
   ingress: RestateClient,
   id: string,

@@ -78,8 +78,8 @@ export async function planRegistryImport(move: ImportContext, findings: ImportFi
 }
 
 /**
- * Returns the requests for a deployment: its registration, followed by the settings of its
- * services.
+ * Returns the requests that import a deployment: its registration, followed by the settings of its
+ * services. If it cannot be imported, adds a finding and returns none.
  */
 async function planDeployment(
   move: ImportContext,

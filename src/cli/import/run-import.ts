@@ -106,7 +106,10 @@ function requireMovable({ options }: ImportRun, { obstacles, losses }: ImportFin
   });
 }
 
-/** Pauses the cluster and fills its registry, while Restate is still running normally. */
+/**
+ * Pauses the new cluster and registers Restate's deployments, rules and subscriptions there, while
+ * Restate is still running normally.
+ */
 async function prepare(move: ImportContext, steps: readonly RegistryRequest[]): Promise<void> {
   move.run.note("Pausing the cluster, and registering the deployments");
   await advance(move, { stage: "copying" });

@@ -48,7 +48,7 @@ export interface RestateAttempt {
   readonly journalSize: number;
   /** Describes what the attempt is doing. Undefined if it is only waiting. */
   readonly work: string | undefined;
-  /** The time of the attempt's next timer, by Restate's clock. */
+  /** The time of the attempt's next timer, by Restate's clock. Infinity if it has none. */
   readonly wakesAtMs: number;
   /** The invocations whose results the attempt is still waiting for. */
   readonly callees: readonly string[];

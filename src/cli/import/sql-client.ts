@@ -45,7 +45,10 @@ export class SqlClient {
     return all;
   }
 
-  /** @param from a table, with or without a condition */
+  /**
+   * Counts rows.
+   * @param from a table name, optionally followed by a WHERE clause
+   */
   async count(from: string): Promise<number> {
     return (await this.one<{ n: number }>(`SELECT count(*) AS n FROM ${from}`)).get("n");
   }

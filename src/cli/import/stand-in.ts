@@ -16,7 +16,10 @@ import type { SourceDeployment } from "./import-file.ts";
 export const STAND_IN_PATH = "/stet-import/";
 
 const MANIFEST_TYPE = "application/vnd.restate.endpointmanifest.v1+json";
-/** This is large because a Start message includes the state of its object. */
+/**
+ * Maximum size of a Start message. It is large because the message includes the state of its
+ * object.
+ */
 const START_BYTES_MAX = 256 * 1024 * 1024;
 const READERS_MAX = 16;
 const [DEBUG_ID, RANDOM_SEED, FUTURE] = [0x12, 0x48, 0x22];

@@ -4,7 +4,7 @@
 const TEXT_WIDTH_MIN = 24;
 /** Words longer than this may be split. Ids are shorter, so they stay whole. */
 const WORD_WIDTH_MAX = 44;
-/** The text of an empty cell. */
+/** The placeholder that a table shows in an empty cell. */
 export const EMPTY_CELL = "-";
 const INDENT = "    ";
 const PLAIN = /^[ -~]*$/;

@@ -5,7 +5,7 @@ import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
 /**
  * The exit code of a command: 0 success; 1 refused, failed or unhealthy; 2 wrong usage or not
  * supported. Commands that use the admin API have more: 3 not confirmed, 4 not found, 5 no
- * connection, 6 forbidden, 7 declined, 8 server error, 9 undone by a restore.
+ * connection, 6 forbidden, 7 declined or stopped waiting, 8 server error, 9 undone by a restore.
  */
 export type ExitCode = 0 | 1 | 2 | 3 | 4 | 5 | 6 | 7 | 8 | 9;
 

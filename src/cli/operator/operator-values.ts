@@ -14,7 +14,7 @@ export function splitList(values: readonly string[]): string[] {
   return values.flatMap((value) => value.split(/[\s,]+/)).filter((value) => value !== "");
 }
 
-/** Reads `2`, `{node: 2}`, `{zone: 2, node: 3}` or `zone=2,node=3`. */
+/** Parses a replication setting: `2`, `{node: 2}`, `{zone: 2, node: 3}` or `zone=2,node=3`. */
 export function parseReplication(text: string): Replication {
   const replication = parseReplicationSetting(text);
   if (replication !== undefined) return replication;
@@ -66,7 +66,7 @@ export function parseTimeoutMs(text: string): number {
   }
 }
 
-/** Prints a duration for people, with its two largest units. */
+/** Formats a duration for people, with its two largest units. */
 export function formatAge(durationMs: number | undefined): string | undefined {
   if (durationMs === undefined) return undefined;
   const unitsMs = [86_400_000, 3_600_000, 60_000, 1_000];

@@ -14,9 +14,8 @@ export interface PartitionRecovery {
 
 /**
  * Determines which replicas of each partition survive the loss of the `lost` nodes.
- *
- * @throws OperatorError `NODE_DOWN` when a node that is not declared lost does not respond, since
- *   it may have the newest log; `NODE_ALIVE` when a node that is declared lost does respond
+ * @throws OperatorError `NODE_DOWN` when a surviving replica does not respond, since it may have
+ *   the newest log; `NODE_ALIVE` when a node that is declared lost responds and has replicas
  */
 export function planRecoveries(
   partitions: readonly PartitionReply[],

@@ -194,7 +194,8 @@ export class ChangeFeed {
   }
 
   /**
-   * Writes the next file of a partition, and adds it to `files`. Returns false if nothing is left.
+   * Exports the next file of a partition, and adds it to `files`. Returns false if nothing is left.
+   * If another node got ahead, it adds no file and returns true.
    */
   exportNext(id: number, until: ExportTask["until"], files: ExportedFile[] = []): Promise<boolean> {
     return this.#exports.run(async () => {

@@ -28,7 +28,10 @@ export interface ExportTask {
   readonly store: Pick<ObjectStore, "put">;
   readonly feedId: number;
   readonly sinkName: string;
-  /** Later changes are left for the next export. */
+  /**
+   * The export includes changes up to this number, and before this time. Later changes are left for
+   * the next export.
+   */
   readonly until: { readonly number: number; readonly timeMs: number };
 }
 

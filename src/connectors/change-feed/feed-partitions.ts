@@ -104,7 +104,7 @@ export class FeedPartitions {
     return await Promise.all(this.ids.map(async (id) => (await this.read(id, { feedId })).head));
   }
 
-  /** Decrypts a change. Returns undefined if it may not be shown. */
+  /** Decrypts a change. Returns undefined if its scope's key was destroyed. */
   open(partitionId: number, row: ChangeRow): FeedEvent | undefined {
     return toFeedEvent(partitionId, row, this.#options.encryption());
   }

@@ -6,7 +6,10 @@ import { deploymentIdFromUlid, EVENT_HANDLER, eventServiceOf, sha256 } from "#co
 import type { StoredDeployment } from "#runtime/schema/index";
 import type { EventDestination } from "./events-document.ts";
 
-/** The version of the service protocol that is used in process, without a connection. */
+/**
+ * The service protocol version that the invoker uses to deliver events. The protocol runs in
+ * process, without a connection.
+ */
 export const EVENTS_PROTOCOL_VERSION = 6;
 
 /**

@@ -143,7 +143,8 @@ function readStart(body: Uint8Array): Pick<OutgoingEvent, "id" | "key"> & RetryP
     if (tag === 0x12) start.id = reader.readString();
     else if (tag === 0x32) start.key = reader.readString();
     else if (tag === 0x38) start.retryCount = reader.readUint32();
-    // This field is the time since the last journal entry, which here is the input.
+    // The Start message gives the time since the last journal entry. Here that entry is the input,
+    // so this is the event's age.
     else if (tag === 0x40) start.ageMs = reader.readUint64();
     else reader.skip(tag);
   }

@@ -94,7 +94,7 @@ export class EventService {
     });
   }
 
-  /** Loads the document and starts watching it. */
+  /** Loads the metadata document with the destinations and rules, and starts watching it. */
   async open(): Promise<void> {
     await this.#document.open();
   }
@@ -104,7 +104,7 @@ export class EventService {
     await this.#deliveries.retain([]);
   }
 
-  /** Reads the latest version of the document. */
+  /** Reads the latest destinations and rules from the metadata. */
   async read(): Promise<EventsDocument> {
     await this.#document.refresh();
     return this.#current;

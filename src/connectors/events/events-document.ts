@@ -152,8 +152,8 @@ export function withoutRule(document: EventsDocument, name: string): EventsDocum
 }
 
 /**
- * Returns the secrets with a new one in front. All earlier secrets expire by the end of the
- * overlap.
+ * Returns the secrets with a new one in front. Up to `OLD_SECRETS_MAX` earlier secrets remain, and
+ * expire by the end of the overlap at the latest.
  */
 export function rotateSecrets(
   secrets: readonly SigningSecret[],

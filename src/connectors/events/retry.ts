@@ -16,7 +16,7 @@ const JITTER_PERCENT_MAX = 20;
 export interface RetryProgress {
   /** Number of failed attempts before this one. A new leader of the partition counts from 0. */
   readonly retryCount: number;
-  /** Time since the event was sent. */
+  /** Time since the event was created, by a handler or a rule. */
   readonly ageMs: number;
 }
 

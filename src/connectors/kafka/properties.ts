@@ -24,7 +24,7 @@ const CHOICES = {
   "stet.poison": ["retry", "stop", "dead-letter"],
 } as const;
 
-/** The default, the lowest and the highest value. */
+/** The numeric properties, each with its default, lowest and highest value. */
 const NUMBERS = {
   "session.timeout.ms": [10_000, 1_000, 3_600_000],
   "heartbeat.interval.ms": [1_000, 100, 3_600_000],
@@ -149,7 +149,10 @@ export function parseBootstrapBrokers(
   });
 }
 
-/** Refuses values that no client could use. @throws ServerError `KAFKA_PROPERTIES_INVALID` */
+/**
+ * Refuses Kafka properties whose values no client could use.
+ * @throws ServerError `KAFKA_PROPERTIES_INVALID`
+ */
 export function checkProperties(properties: KafkaProperties): void {
   if (JSON.stringify(properties).length > PROPERTIES_BYTES_MAX) {
     const text = `The properties are larger than the limit of ${PROPERTIES_BYTES_MAX} bytes`;

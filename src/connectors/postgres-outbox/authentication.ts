@@ -11,7 +11,10 @@ export interface AuthenticationRules {
   readonly needsBinding: boolean;
 }
 
-/** The methods that a value of `require_auth` allows. @throws ServerError */
+/**
+ * Returns the authentication methods that a value of `require_auth` allows.
+ * @throws ServerError
+ */
 export function parseAuthMethods(requireAuth = ""): readonly string[] {
   if (requireAuth === "") return METHODS;
   const items = requireAuth.split(",");

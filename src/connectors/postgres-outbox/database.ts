@@ -7,8 +7,8 @@ import { authEnforcingClientClass } from "./authentication.ts";
 import type { OutboxSettings, Server } from "./outbox-settings.ts";
 
 /**
- * Longer than the statement timeout on the server, so it applies only to a database that has
- * stopped responding.
+ * The client's timeout for a query. It exceeds the server's statement timeout, so it applies only
+ * to a database that has stopped responding.
  */
 const QUERY_TIMEOUT_MS = 40_000;
 const KEEP_ALIVE_MS = 10_000;

@@ -54,7 +54,10 @@ export class OutboxReader implements RunningSource {
   readonly #intake: SourceContext;
   readonly #options: OutboxOptions;
   readonly #ended: Promise<unknown>;
-  /** Undefined until the database responds, and after each failure. */
+  /**
+   * The connection to the primary server. Undefined until the database responds, and after each
+   * failure.
+   */
   #primary: Primary | undefined;
   #table: OutboxTable | undefined;
   /** A former primary: new connections lead to a different server. */

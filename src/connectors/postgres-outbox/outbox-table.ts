@@ -4,7 +4,7 @@ import type { OutboxRow } from "./outbox-row.ts";
 import type { OutboxSettings } from "./outbox-settings.ts";
 import { IS_WRITABLE_SQL, type Primary, SERVER_ID_SQL } from "./primary.ts";
 
-/** Maximum number of rows in one claim and delivery, and maximum bytes to read of them. */
+/** Maximum number of rows in one batch. `BYTES_MAX` limits the bytes that are read for it. */
 const ROWS_MAX = 2_000;
 const BYTES_MAX = 16 * 1024 * 1024;
 /** Maximum number of rows that are counted for the lag. */

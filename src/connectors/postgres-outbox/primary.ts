@@ -18,9 +18,8 @@ export interface Primary {
 }
 
 /**
- * Queries every host on a new connection, since a name or a proxy may now lead to a different
- * server.
- *
+ * Returns a connection to the server that accepts writes. It queries every host on a new
+ * connection, since a name or a proxy may now lead to a different server.
  * @throws Error unless exactly one server accepts writes
  */
 export async function findPrimary(

@@ -30,6 +30,7 @@ export interface SourceUrl {
 }
 
 /**
+ * Splits a PostgreSQL URL into its address and its parameters.
  * @param options override the URL's parameters, which in turn override its other parts
  * @throws ServerError `SUBSCRIPTION_INVALID`, whose message contains no part of the URL
  */

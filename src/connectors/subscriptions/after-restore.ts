@@ -28,7 +28,9 @@ export function adaptRestoredSubscription<Stored extends Subscription>(
   return { ...inherited, options: { ...stored.options, [GROUP_ID_OPTION]: own } };
 }
 
-/** Returns a note for the operator about an inherited subscription, if one is needed. */
+/**
+ * Returns a note for the operator about a subscription that came from a backup, if one is needed.
+ */
 export function noteOnRestore(subscription: Subscription): string | undefined {
   const { id, source, options, restoredIn, pauseReason } = subscription;
   if (pauseReason === SHARED_SOURCE) {

@@ -120,7 +120,10 @@ export class SourceRecordIngester {
     options.signal.addEventListener("abort", cutOffLater);
   }
 
-  /** Implements `SourceContext.deliver`. */
+  /**
+   * Turns records into calls and retries until they are durable, up to the first record that cannot
+   * become a call. See `SourceContext.deliver`.
+   */
   deliver(stream: string, records: readonly StreamRecord[]): Promise<PoisonRecord | undefined> {
     const delivery: Delivery = { stream, durable: new Set(), admitted: new Map() };
     const handOver = () => this.#handOver(delivery, records);
@@ -129,7 +132,10 @@ export class SourceRecordIngester {
     });
   }
 
-  /** Implements `SourceContext.findPoison`. */
+  /**
+   * Returns the records that cannot become calls, without delivering any. See
+   * `SourceContext.findPoison`.
+   */
   async findPoison(
     stream: string,
     records: readonly StreamRecord[],
@@ -151,12 +157,12 @@ export class SourceRecordIngester {
     });
   }
 
-  /** Implements `SourceContext.standing`. */
+  /** Queries the partitions for a stream's progress, with retries. */
   standing(stream: string): Promise<StreamProgress> {
     return this.#retry(stream, () => this.#link.standing(stream));
   }
 
-  /** Implements `SourceContext.streams`. */
+  /** Queries the partitions for the names of the subscription's streams, with retries. */
   streams(): Promise<readonly string[] | undefined> {
     return this.#retry("", () => this.#link.streams());
   }

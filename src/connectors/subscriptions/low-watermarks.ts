@@ -31,14 +31,17 @@ export class LowWatermarkReporter {
     this.#options = options;
   }
 
-  /** Implements `SourceContext.reached`. */
+  /**
+   * Notes that all records of a stream before a position are durable, and reports that if a report
+   * is due.
+   */
   reached(stream: string, position: SourceStreamPosition): void {
     if (this.#due.has(stream) || !this.#isDue(stream, position)) return;
     this.#due.set(stream, position);
     if (this.#due.size === 1) void this.#reportAll();
   }
 
-  /** Implements `SourceContext.leave`. */
+  /** Reports a stream's final position immediately, unless the partitions already have it. */
   async leave(stream: string, position: SourceStreamPosition): Promise<void> {
     const reported = this.#reported.get(stream);
     if (reported?.offset === position.offset && reported.fingerprint === position.fingerprint)

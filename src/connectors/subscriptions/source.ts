@@ -26,7 +26,8 @@ export interface Subscription {
   /** The options, with secrets wrapped. The source reveals them only when it connects. */
   readonly options: OptionsWithSecrets;
   /**
-   * Starts at 1, and increases with each seek and each change of the source or the consumer group.
+   * Starts at 1. It increases with each seek, each change of the consumer group, and when the
+   * source turns out to be recreated or replaced by a copy.
    */
   readonly generation: number;
   /** The start offsets of streams that the partitions have not seen yet. */
@@ -133,7 +134,7 @@ export interface RunningSource {
 }
 
 export interface StreamStatus {
-  /** For Kafka, the number of the topic's partition. */
+  /** The stream's name. For Kafka, it is the number of the topic's partition. */
   readonly stream: string;
   /** The offset of the next record to deliver, or undefined if it is unknown. */
   readonly offset: number | undefined;

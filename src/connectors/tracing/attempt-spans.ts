@@ -25,7 +25,10 @@ import {
   type TracedInvocation,
 } from "./span.ts";
 
-/** The default limit of OpenTelemetry's SDKs. Further events are only counted. */
+/**
+ * Maximum number of events in a span, which is the default of OpenTelemetry's SDKs. Further events
+ * are only counted.
+ */
 const EVENTS_MAX = 128;
 /** A shorter wait for a slot gets no span. */
 const QUEUED_MS_MIN = 5;

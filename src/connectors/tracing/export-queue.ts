@@ -25,7 +25,10 @@ export interface ExportQueueOptions extends QueueSettings {
 }
 
 const QUEUE_BYTES_MAX = 64 * 1024 * 1024;
-/** Collectors accept messages of 4 MiB by default, and one character may need three bytes. */
+/**
+ * Estimated size at which a batch is full. Collectors accept messages of 4 MiB by default, and one
+ * character may need three bytes.
+ */
 const BATCH_BYTES_MAX = 1024 * 1024;
 const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 5_000;

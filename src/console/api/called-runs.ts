@@ -4,18 +4,18 @@ import { getJournal } from "./run.ts";
 const CONCURRENT_READS = 4;
 
 export interface CalledRuns {
-  /** The steps of each called run, by the run's id. */
+  /** The journal steps of each called invocation, by its id. */
   readonly called: ReadonlyMap<string, readonly Step[]>;
-  /** Number of calls whose runs were not read. Those runs may have made further calls. */
+  /** Number of called invocations that were not read. They may have made further calls. */
   readonly leftCount: number;
-  /** Number of runs whose journal is gone, or of which only the beginning was read. */
+  /** Number of called invocations whose journal could not be read, or was read only in part. */
   readonly lostCount: number;
 }
 
 interface ReadOptions {
   /** The result of the previous read. */
   readonly known: CalledRuns | undefined;
-  /** Maximum number of runs to read, including those in `known`. */
+  /** Maximum number of invocations to read, including those in `known`. */
   readonly runsMax: number;
   /** Calls that are in view are read first. */
   readonly isInView: (call: Step) => boolean;
@@ -23,7 +23,8 @@ interface ReadOptions {
 }
 
 /**
- * Reads the steps of the runs that `steps` called, and recursively of the runs that those called.
+ * Reads the journal steps of the invocations that `steps` called, and recursively of the
+ * invocations that those called.
  */
 export async function readCalledRuns(
   steps: readonly Step[],
@@ -43,7 +44,7 @@ export async function readCalledRuns(
     readCount += calls.length;
     const read = calls.map(async ({ calledId: id = "" }) => {
       const before = known?.called.get(id);
-      // A completed run does not change, so reuse its steps.
+      // A completed invocation does not change, so reuse its steps.
       if (before?.some(({ kind }) => kind === "output")) return { id, steps: before, next: null };
       const journal = await getJournal(id, 0, signal).catch(() => undefined);
       return { id, steps: journal?.steps, next: journal?.next };

@@ -11,7 +11,7 @@ import type {
 } from "#core/api-types/views";
 import { request } from "./client.ts";
 
-/** Resolves once the call is durable. */
+/** Starts an invocation, and resolves once it is durable, without waiting for its result. */
 export function callHandler(body: CallBody): Promise<CallAcceptedReply> {
   return request(["stet", "invocations"], { method: "POST", json: body });
 }
@@ -50,7 +50,7 @@ export async function moveToDeployment(
   });
 }
 
-/** Resolves with the id of the new invocation. */
+/** Runs a completed invocation again, and resolves with the id of the new invocation. */
 export async function rerunInvocation(id: string, json: RerunBody): Promise<string> {
   return (await request<RerunReply>(["stet", "invocations", id, "rerun"], { method: "POST", json }))
     .id;

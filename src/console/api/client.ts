@@ -84,9 +84,8 @@ export async function longPollJson<T extends object>(
 
 /**
  * Sends a request to the admin API, and parses the JSON response.
- *
  * @param path the path segments below the admin API, without a leading slash; each is encoded
- * @throws Refusal with the server's message; Error if there is no response
+ * @throws AdminApiError with the server's message; Error if there is no response
  */
 export async function request<T>(
   path: readonly string[],

@@ -73,11 +73,10 @@ export function getObjectWithFullValues(name: ObjectName): Promise<ObjectView> {
 }
 
 /**
- * Changes one state value, or removes it if `value` is null. Resolves with false if the change is
- * still queued for the key.
- *
- * @param version the version of the state that was read; nothing is written if it has changed since
- * @throws Refusal; Error if the state is too large to be written from the console
+ * Changes one state value, or removes it if `value` is null. Nothing is written if the state has
+ * changed since the given view of the object was read. Resolves with false if the change is still
+ * queued for the key.
+ * @throws AdminApiError; Error if the state is too large to be written from the console
  */
 export async function changeState(
   { service, key, scope, version }: ObjectView,

@@ -43,7 +43,7 @@ export async function forecastPromotionExpiry(id: string): Promise<readonly Expi
   return forecastExpiry(await request<ReleaseReply>([...PATH, id, "promote"], options));
 }
 
-/** Moves one page of runs off a deployment that was rolled back. */
+/** Moves one page of invocations off a deployment that was rolled back. */
 export function moveRunsAfterRollback(id: string, json: MoveBackRequest): Promise<MoveBackReply> {
   return request([...PATH, id, "move-back"], { method: "POST", json });
 }

@@ -1,4 +1,4 @@
-/** The preview of a run that is shown beside a list. */
+/** The preview of an invocation that is shown beside a list. */
 import type { InvocationView, JournalView } from "#core/api-types/views";
 import { readSteps } from "../model/read-steps.ts";
 import type { Payload, Step } from "../model/step.ts";

@@ -26,7 +26,7 @@ export interface Journal {
 
 const STEPS_MAX = 5_000;
 const LAST_ENTRIES = 20;
-/** Maximum number of steps that a page loads for one run. */
+/** Maximum number of steps that a page loads for one invocation. */
 const ALL_STEPS_MAX = 100_000;
 
 export function getInvocation(id: string, signal?: AbortSignal): Promise<InvocationView> {
@@ -77,7 +77,9 @@ export async function getOutcome(id: string, signal: AbortSignal): Promise<Uint8
   return Uint8Array.from(atob(encoded), (character) => character.charCodeAt(0));
 }
 
-/** Fetches the full input or result of a step, which itself has only a preview. */
+/**
+ * Fetches the full input or result of a step. The journal's response has only a preview of each.
+ */
 export function getPayload(
   id: string,
   index: number,

@@ -71,7 +71,10 @@ export type GradualReleaseOptions = { readonly auto_rollback: boolean } & (
   | { readonly steps: readonly number[]; readonly step_time: string; readonly min_calls: number }
 );
 
-/** @param isDryRun only discovers the deployment's services, without registering it */
+/**
+ * Registers a deployment, with a gradual release if `release` is given.
+ * @param isDryRun only discovers the deployment's services, without registering it
+ */
 export function registerDeployment(
   address: DeploymentAddress,
   release: GradualReleaseOptions | undefined,
@@ -87,8 +90,8 @@ export type ReplayCheckTarget =
   | { readonly deployment: string; readonly services?: readonly string[] };
 
 /**
- * Replays unfinished runs against some code, without side effects. It replays all of them unless
- * `invocations` is given.
+ * Replays unfinished invocations against some code, without side effects. It replays a sample of
+ * the server's default size, chosen from `invocations` if that is given.
  */
 export function replayCalls(
   code: ReplayCheckTarget,

@@ -13,7 +13,7 @@ export interface Shortcut {
 
 const layers = signal<readonly (readonly Shortcut[])[]>([]);
 
-/** Returns all active shortcuts, those of the page first. */
+/** Returns all active shortcuts, those of the most recently rendered component first. */
 export function currentShortcuts(): readonly Shortcut[] {
   return [...layers.value].reverse().flat();
 }

@@ -29,7 +29,7 @@ function write(name: string, value: string): void {
   storage()?.setItem(`stet-${name}`, value);
 }
 
-/** Returns undefined if the browser is configured to block local storage. */
+/** Returns the browser's local storage, or undefined if the browser blocks it. */
 function storage(): Storage | undefined {
   try {
     return localStorage;

@@ -119,7 +119,10 @@ function workOf(gaps: readonly Gap[]): number {
   return gaps.reduce((sum, gap) => sum + (gap.isIdle ? 0 : gap.endMs - gap.startMs), 0);
 }
 
-/** Splits the time into consecutive gaps, at every start and end of an interval. */
+/**
+ * Splits the time at every start and end of an interval, and marks the pieces in which no step
+ * executes as idle.
+ */
 function gapsOf(stretches: readonly TimeInterval[]): readonly Gap[] {
   const moments = [...new Set(stretches.flatMap(({ startMs, endMs }) => [startMs, endMs]))];
   moments.sort((a, b) => a - b);

@@ -1,6 +1,6 @@
 /** Autocompletion of table names, column names and keywords in a SQL statement. */
 
-/** Columns by table. */
+/** The column names of each SQL table. */
 export type Schema = ReadonlyMap<string, readonly string[]>;
 
 export interface Completion {
@@ -53,8 +53,8 @@ export function completeSql(
 }
 
 /**
- * Returns keywords, and the columns of the tables that the statement reads, or of all tables if it
- * names none yet.
+ * Returns the columns of the tables that the statement reads, or of all tables if it names none
+ * yet. Adds keywords unless the word follows `owner.`, a table name or alias.
  */
 function namesIn(code: string, owner: string | undefined, schema: Schema) {
   const read = [...code.matchAll(SOURCE)]

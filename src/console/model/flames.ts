@@ -20,7 +20,9 @@ export interface FlameChartBar {
 
 /** Concurrent steps beyond this many rows are drawn over each other. */
 const ROWS_MAX = 200;
-/** Pauses shorter than this fraction of the total time are ignored. */
+/**
+ * Idle gaps between steps that are shorter than this fraction of the displayed time count as busy.
+ */
 const PAUSE_PART = 1 / 500;
 
 /**
@@ -69,7 +71,7 @@ export function isExecutingStep({ works, calledId }: Step): boolean {
   return works && calledId === undefined;
 }
 
-/** Returns the flames that overlap `time`, or all flames if `time` is undefined. */
+/** Returns the bars that overlap `time`, or all bars if `time` is undefined. */
 export function flameBarsInRange<T extends Pick<FlameChartBar, "startMs" | "endMs">>(
   flames: readonly T[],
   time: Pick<FlameChartBar, "startMs" | "endMs"> | undefined,
@@ -105,8 +107,8 @@ export function busyTimes(
 }
 
 /**
- * Returns the critical path: the flames that determined the duration of the root run, including
- * those inside its calls.
+ * Returns the critical path: the bars that determined the duration of the root run, including those
+ * inside its calls.
  */
 export function criticalPathBars(flames: readonly FlameChartBar[]): ReadonlySet<FlameChartBar> {
   // Use the step's own end: the bar of a one-way call extends to the callee's end, but the run did

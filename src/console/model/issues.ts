@@ -151,8 +151,8 @@ export function sum(counts: readonly number[]): number {
 }
 
 /**
- * Returns the last change before a problem began. A change to the affected service takes
- * precedence.
+ * Returns the last change to the affected service in the hour before a problem began, or else the
+ * last change in that hour that names no service.
  */
 export function lastChangeBeforeIssue(
   { since, service }: Pick<HealthIssue, "since" | "service">,

@@ -2,7 +2,10 @@
 import type { PastStateValue, StateHistory } from "#core/api-types/views";
 import type { Step } from "./step.ts";
 
-/** Returns the sorted times of all events, preceded by a time just before the first event. */
+/**
+ * Returns the start and end times of all steps and the `others`, sorted, and preceded by a time
+ * just before the first.
+ */
 export function runEventTimes(
   steps: readonly Step[],
   others: readonly number[],

@@ -30,8 +30,8 @@ export function parsePayloadPairs(text: string): readonly PayloadPair[] {
 }
 
 /**
- * Returns a recognizable name for a run: its first business field, its key, or the beginning of its
- * input.
+ * Returns a recognizable name for a run: its first business field, its key, the beginning of its
+ * input, or else its short id.
  */
 export function nameOfRun({
   about: [field] = [],

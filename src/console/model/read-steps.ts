@@ -1,4 +1,4 @@
-/** Converts the columnar format in which the API sends journals to steps. */
+/** Converts a journal from the API's columnar format to a list of steps. */
 import type { StepColumns, TargetView } from "#core/api-types/views";
 import { traitsOfStepKind } from "#core/journal/step-kinds";
 import type { Payload, Step } from "./step.ts";

@@ -32,7 +32,7 @@ export function Form(props: FormProps) {
       }}
       onSubmit={async (event) => {
         event.preventDefault();
-        // A double click must not start two runs.
+        // A double click must not submit the form twice.
         if (isSending.value) return;
         isSending.value = true;
         problem.value = undefined;

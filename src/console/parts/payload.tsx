@@ -9,9 +9,9 @@ import type { Payload } from "../model/step.ts";
 const TREE_CHARACTERS_MAX = 256_000;
 const ITEMS_FIRST = 100;
 const OPEN_DEPTH = 2;
-/** Values shorter than this are expanded at any depth. */
+/** Objects and arrays whose JSON has fewer characters than this start expanded at any depth. */
 const SHORT_CHARACTERS = 80;
-/** Values shorter than this stay on one line. */
+/** Arrays and nested objects whose JSON has fewer characters than this stay on one line. */
 const LINE_CHARACTERS = 40;
 
 interface PayloadViewProps {

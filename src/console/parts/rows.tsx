@@ -120,7 +120,10 @@ export function VirtualRows<T>(props: VirtualRowsProps<T>) {
   );
 }
 
-/** @param page the number of rows that PageUp and PageDown move by */
+/**
+ * Registers the keyboard shortcuts that select and open rows.
+ * @param page the number of rows that PageUp and PageDown move by
+ */
 function useRowKeys<T>({ rows, chosen, choose, open }: VirtualRowsProps<T>, page: number): void {
   const count = rows.length;
   const at = (index: number): T => rows[index] as T;

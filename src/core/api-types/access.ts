@@ -17,7 +17,7 @@ export interface TokenReply extends AccessRights {
 /** The response to `GET /stet/access/tokens`. */
 export interface TokenList {
   readonly tokens: readonly TokenReply[];
-  /** Missing if the node has no identity provider. */
+  /** The sessions of signed-in users. Missing if the node has no identity provider. */
   readonly sessions?: readonly TokenReply[] | undefined;
 }
 

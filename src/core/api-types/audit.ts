@@ -51,7 +51,10 @@ export interface AuditPosition {
 
 /** `GET /stet/audit/head`. Both members are null if the log is empty. */
 export interface AuditHead {
-  /** The last entry that was removed. */
+  /**
+   * The position just before the oldest retained entry: the last entry that was removed, or number
+   * 0 if none was.
+   */
   readonly start: AuditPosition | null;
   /** The newest entry. */
   readonly end: AuditPosition | null;

@@ -81,7 +81,7 @@ export interface BackupStatus {
   readonly running?: RunningBackup | undefined;
   /** Present if the last backup failed. The next successful backup clears it. */
   readonly failure?: BackupFailure | undefined;
-  /** Missing unless the log is archived. */
+  /** The state of the log archive. Missing unless the log is archived. */
   readonly archive?: ArchiveStatus | undefined;
   /**
    * The archive has had a gap within the last day, and no operator has requested a backup since.
@@ -160,7 +160,10 @@ export interface BackupFolderRegistry {
 
 /** The backup members of the response to `cluster.status`. */
 export interface ClusterBackupInfo {
-  /** Missing unless the responding node has a backup destination. */
+  /**
+   * The state of the cluster's backups. Missing unless the responding node has a backup
+   * destination.
+   */
   readonly backups?: BackupStatus | undefined;
   readonly restoredFrom?: RestoredBackup | undefined;
 }

@@ -29,9 +29,12 @@ export interface OperationBody {
   readonly failed_in?: string | undefined;
   /** Returns a preview and changes nothing. */
   readonly dry_run?: boolean | undefined;
-  /** Invocations per second, 200 if absent; from 1 to 5,000. */
+  /** The rate of the operation in invocations per second, from 1 to 5,000. The default is 200. */
   readonly per_second?: number | undefined;
-  /** `keep`, `latest` or an id, for `resume` (`keep` if absent) and `restart-as-new` (`latest`). */
+  /**
+   * The deployment to run on: `keep`, `latest` or an id. It applies to `resume` (default `keep`)
+   * and `restart-as-new` (default `latest`).
+   */
   readonly deployment?: string | undefined;
   /** If more invocations than this match, the server changes nothing and responds with 409. */
   readonly at_most?: number | undefined;

@@ -37,7 +37,7 @@ export type LimitSlotKind = "slot" | "until-end" | "permit";
 /** A call that holds a concurrency slot of a limit path. */
 export interface SlotHolder {
   readonly id: string;
-  /** `Service/handler`, or `Service/key/handler`. */
+  /** The handler that the call runs, as `Service/handler` or `Service/key/handler`. */
   readonly target: string;
   readonly kind: LimitSlotKind;
   /**
@@ -56,7 +56,9 @@ export interface QuotaUsage {
   /** The rate or budget as written in rules, such as `500/1m`. */
   readonly name: string;
   readonly count: number;
-  /** May exceed `count` if calls used more than they had reserved. */
+  /**
+   * The amount used. It may exceed the limit, `count`, if calls used more than they had reserved.
+   */
   readonly used: number;
   /** The start of a budget's next period. */
   readonly resets_at: string | null;

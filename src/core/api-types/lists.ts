@@ -32,7 +32,7 @@ export interface Summary {
   readonly handlers: readonly HandlerSummary[];
   /** True if `handlers` is truncated. */
   readonly has_more_handlers: boolean;
-  /** The deployments that unfinished invocations run on or will run on, at most 200. */
+  /** The deployments to which unfinished invocations are pinned, at most 200. */
   readonly deployments: readonly DeploymentUse[];
   /**
    * Failing or stuck invocations, grouped by cause. At most 200 causes, the most important first.
@@ -107,7 +107,7 @@ export interface TypicalRunStats {
 /** A deployment with the counts of its unfinished invocations. */
 export interface DeploymentUse {
   readonly id: string;
-  /** The invocations that will run on this deployment until they end. */
+  /** The unfinished invocations that are pinned to this deployment, by state. */
   readonly counts: StateCounts;
 }
 
@@ -136,8 +136,8 @@ export interface ProblemCause {
   /** The scope of `key`, if it has one. */
   readonly scope?: string;
   /**
-   * The removed deployment that the invocations started on, if any. If there are several, this is
-   * one of them.
+   * Set if all of the invocations started on removed deployments. If there are several deployments,
+   * this is one of them.
    */
   readonly lost_deployment: string | null;
   /** The invocation that holds the key. */
@@ -145,8 +145,8 @@ export interface ProblemCause {
   /** The name of the step at which the invocations fail, if it has one. */
   readonly step: string | null;
   /**
-   * The error message, with the parts that vary, such as numbers, replaced by `…`. Null for
-   * `queued`.
+   * The error message. If it differs between the invocations, the parts that vary, such as numbers,
+   * are replaced by `…`. Null for `queued` and `waiting`.
    */
   readonly message: string | null;
   /** The time at which the first of the invocations entered this state. */
@@ -167,7 +167,7 @@ export interface ProblemCause {
   readonly last_at: string;
   /** The earliest next attempt of any invocation in the group. */
   readonly next_try_at: string | null;
-  /** The ids of the three newest invocations. */
+  /** The ids of up to three invocations of the group, those that were active most recently. */
   readonly ids: readonly string[];
   /** Filter words that list all invocations of the group. */
   readonly show: string;

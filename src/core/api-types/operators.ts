@@ -28,7 +28,7 @@ export interface SignedReceipt {
   readonly scope: string;
   /** JSON with the scope, the time and the cluster. The signature covers its bytes. */
   readonly receipt: string;
-  /** Ed25519, in base64. */
+  /** The Ed25519 signature of `receipt`, in base64. */
   readonly signature: string;
 }
 
@@ -120,7 +120,8 @@ export type PartitionSnapshotTime = Pick<SnapshotRow, "partitionId" | "createdAt
 /** The response to `cluster.restored`, which reports the data that a restore lost. */
 export interface RestoreReply {
   /**
-   * Missing if the cluster was not restored from snapshots, or if an earlier version restored it.
+   * The oldest and the newest snapshot that were restored. Missing if the cluster was not restored
+   * from snapshots, or if an earlier version restored it.
    */
   readonly snapshots?: {
     readonly oldest: PartitionSnapshotTime;
@@ -129,7 +130,7 @@ export interface RestoreReply {
   };
   /** Sentences that each describe the effect of the restore on a subscription. */
   readonly notes?: readonly string[];
-  /** Missing unless the cluster has started from a backup. */
+  /** The backup that the cluster was restored from, if any. */
   readonly backup?: RestoredBackup | undefined;
   /** Invocations that wait for a result which will never come. */
   readonly lostWaits: {

@@ -108,7 +108,8 @@ export interface Traffic {
   /** Set while the index is behind: later changes may be missing. */
   readonly behind_since?: string;
   /**
-   * The routes used in the last day or by unfinished invocations, the busiest first; at most 300.
+   * The routes used in the last day or by unfinished invocations, at most 300. Those with the most
+   * blocked calls come first, then the busiest.
    */
   readonly routes: readonly TrafficRoute[];
 }

@@ -28,7 +28,7 @@ export interface ServiceName {
 export interface MetadataEffect {
   /** The service, such as `Chat`, or `Chat/say` if the effect applies only to that handler. */
   readonly subject: string;
-  /** Such as "state expires after 6 minutes without a write". */
+  /** The effect in words, such as "state expires after 6 minutes without a write". */
   readonly text: string;
 }
 

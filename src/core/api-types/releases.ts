@@ -28,7 +28,9 @@ export interface ReleaseSideStats {
  * that began while the new deployment's traffic share was `percent`.
  */
 export interface ReleaseStats {
-  /** Such as `Cart/add`; null for all handlers together. */
+  /**
+   * The handler that the statistics cover, such as `Cart/add`, or null for all handlers together.
+   */
   readonly handler: string | null;
   readonly percent: number;
   /** The figures cover only the last one to two minutes. */
@@ -135,7 +137,7 @@ export type MoveOutcome =
 
 export interface InvocationMove {
   readonly id: string;
-  /** Such as `Cart/7/add`. */
+  /** The invocation's target, such as `Cart/7/add`. */
   readonly target: string;
   /** The invocation's status before the request, as in `sys_invocation`. */
   readonly status: string;

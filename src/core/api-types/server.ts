@@ -7,7 +7,7 @@ import type { MetadataEffect } from "./registry.ts";
 export interface VersionReply {
   /** The version of Restate that the server is compatible with. */
   readonly version: string;
-  /** Missing if the server is Restate. */
+  /** Stet's own version. Missing if the server is Restate. */
   readonly stet_version?: string;
   readonly min_admin_api_version: number;
   readonly max_admin_api_version: number;
@@ -46,7 +46,10 @@ export interface ClusterResumeReply {
    * `cluster.held` omits this field.
    */
   readonly wasPaused?: boolean;
-  /** Missing unless the cluster is still paused. */
+  /**
+   * The services that are resumed and those that are still paused. Missing once the whole cluster
+   * runs.
+   */
   readonly pause?: ClusterPauseView | undefined;
 }
 
@@ -84,7 +87,10 @@ export interface ClusterOverview extends ClusterBackupInfo {
    * there are none.
    */
   readonly notices?: ClusterOverview["problems"];
-  /** Missing unless the cluster is paused. */
+  /**
+   * The services that are resumed and those that are still paused. Missing unless the cluster is
+   * paused.
+   */
   readonly pause?: ClusterPauseView;
 }
 
@@ -97,7 +103,7 @@ export interface ClusterNode {
   readonly machine?: string | undefined;
   readonly isAlive: boolean;
   readonly workerState: string;
-  /** Missing if the node did not answer. */
+  /** The node's status report. Missing if the node did not respond. */
   readonly report?: { readonly uptimeMs: number } | undefined;
 }
 

@@ -94,7 +94,10 @@ export interface InvocationView extends TargetView {
   readonly deployment: string | null;
   /** The invocation was cancelled, and its handler may still be running compensations. */
   readonly is_being_cancelled?: boolean;
-  /** Null if the invocation has ended or its code is registered. Earlier versions omit this. */
+  /**
+   * Set if the invocation's deployment or handler is no longer registered. Null if it is, or if the
+   * invocation has ended. Earlier versions omit this.
+   */
   readonly missing_code?: MissingDeploymentView | null;
   readonly idempotency_key: string | null;
   readonly limit_key: string | null;
@@ -104,7 +107,7 @@ export interface InvocationView extends TargetView {
   readonly restarted_from: string | null;
   /** The call whose result a debounce, batch or singleton reused. Earlier versions omit it. */
   readonly answered_by?: string | null;
-  /** Omitted if the invocation belongs to no trace. */
+  /** The invocation's distributed trace. Omitted if it belongs to none. */
   readonly trace?: TraceView;
   /**
    * Statistics of other invocations of the same handler, or null if none has succeeded. Omitted in
@@ -333,7 +336,9 @@ export interface StateHistory {
   readonly before: readonly PastStateValue[];
   /** The state changes while the invocation ran, in order. */
   readonly changes: readonly StateChange[];
-  /** The history is truncated, because it has more than 1,000 names or 10,000 changes. */
+  /**
+   * The history is truncated, because it exceeds a limit, such as 1,000 names or 10,000 changes.
+   */
   readonly is_cut: boolean;
 }
 
@@ -412,7 +417,7 @@ export interface ObjectView {
   /** The first 100 waiters. */
   readonly queue: readonly LockWaiterView[];
   readonly promises: readonly PromiseView[];
-  /** Omitted unless the object has state that can expire. */
+  /** When the object's state expires. Omitted unless the object has state that can expire. */
   readonly expiry?: ObjectExpiry | undefined;
 }
 

@@ -21,7 +21,10 @@ export interface ClusterView extends StatusReply, ClusterBackupInfo {
    * there are none.
    */
   readonly notices?: readonly ClusterProblem[];
-  /** Missing unless the cluster is paused. */
+  /**
+   * The services that are resumed and those that are still paused. Missing unless the cluster is
+   * paused.
+   */
   readonly pause?: ClusterPauseView;
 }
 

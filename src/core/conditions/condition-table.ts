@@ -20,7 +20,8 @@ type Component =
   | "process"
   | "snapshots";
 
-// The alerts and the manual list the rows in the order of this table.
+// Splits the conditions of `cluster/`, so that `CERTIFICATE_MISSING` can be listed with the other
+// security conditions. The alerts and the manual follow the order of `CONDITION_KINDS`.
 const { CERTIFICATE_MISSING, ...NETWORK_CONDITIONS } = CLUSTER_CONDITIONS;
 
 /** All kinds of conditions, by code. */

@@ -25,8 +25,8 @@ const TEXT_MAX = 4_000;
 const WORDS_MAX = 50;
 const VALUES_MAX = 100;
 /**
- * Limits the values with an inner wildcard. Each becomes a regular expression, for which the query
- * engine allocates megabytes.
+ * The maximum number of values in a filter with a wildcard in the middle. Each becomes a regular
+ * expression, for which the query engine allocates megabytes.
  */
 const PATTERNS_MAX = 50;
 const DAY = String.raw`\d{4}-(?:0[1-9]|1[0-2])-(?:0[1-9]|[12]\d|3[01])`;

@@ -9,7 +9,7 @@ const ANYTHING: ReadonlySet<string> = new Set(["*", "…"]);
 /** A filter word as written: `-name:value,value`. */
 export interface FilterWord {
   readonly isNot: boolean;
-  /** Undefined for a bare word. */
+  /** The field name before the colon, in lower case. Undefined for a bare word. */
   readonly name: string | undefined;
   readonly values: readonly TextPattern[];
   /**
@@ -21,7 +21,7 @@ export interface FilterWord {
 
 /**
  * Splits a filter into words at spaces. Quotes preserve spaces, a backslash escapes the next
- * character, and `*` or `…` is a wildcard. Returns undefined if a quote is not closed.
+ * character, and an unquoted `*` or `…` is a wildcard. Returns undefined if a quote is not closed.
  */
 export function splitWords(text: string): readonly FilterWord[] | undefined {
   const words: FilterWord[] = [];

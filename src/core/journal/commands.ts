@@ -226,7 +226,10 @@ export function traitsOfCommand(type: number): Traits | undefined {
   return name && COMMANDS[name];
 }
 
-/** Describes a command. @throws WireFormatError */
+/**
+ * Decodes a command's name, payloads and target.
+ * @throws WireFormatError
+ */
 export function describeCommand(type: number, body: Uint8Array): StepDetails {
   const command = NAMES.get(type);
   return { name: nameOfCommand(body), ...(command && detailsOf(command, body)) };

@@ -49,8 +49,8 @@ const NOTHING: Omit<EntryDetails, "kind"> = {
 };
 
 /**
- * Describes an entry. If its body cannot be decoded, as when another version wrote it, only `kind`
- * is filled in.
+ * Decodes a journal entry for display. If its body cannot be decoded, as when another version wrote
+ * it, only `kind` is filled in.
  */
 export function describeEntry(
   id: InvocationId,

@@ -15,7 +15,9 @@ export function failureOf(code: number, message: string): Failure {
 
 /** Failure of an invocation that an operator killed. */
 export const KILLED: Failure = failureOf(409, "killed");
-/** Failure of an invocation that was cancelled before it started. */
+/**
+ * Failure of an invocation that was cancelled before it started, or of a cancelled permit request.
+ */
 export const CANCELED: Failure = failureOf(409, "canceled");
 /** Failure of a second `run` call on the same workflow key. */
 export const WORKFLOW_ALREADY_INVOKED: Failure = failureOf(

@@ -63,7 +63,10 @@ export function encryptionScopeOf(metadata: InvocationMetadata): string | undefi
   return invokedBy.kind === "service" ? invokedBy.target.scope : senderScope;
 }
 
-/** @param key events with the same key are delivered one after the other */
+/**
+ * Returns the target of the invocation that delivers an outgoing event to a destination.
+ * @param key events with the same key are delivered one after the other
+ */
 export function eventTargetOf(destination: string, key: string): InvocationTarget {
   return {
     serviceType: "virtual-object",

@@ -178,7 +178,7 @@ export interface ScheduleStatus {
   readonly createdAtMs: number;
   readonly modifiedAtMs: number;
   readonly pause: SchedulePause | undefined;
-  /** Undefined when nothing is due any more. */
+  /** The next due time, or undefined if the schedule will not be due again. */
   readonly next: NextDue | undefined;
   readonly backfill: ScheduleBackfill | undefined;
   readonly callee: ResolvedCallee | undefined;
@@ -213,7 +213,10 @@ export function scheduleProblemOf(status: ScheduleStatus): ScheduleProblem | und
   return isLost ? "no-handler" : undefined;
 }
 
-/** A due time that fires later than this counts as missed, and the catch-up policy applies. */
+/**
+ * A due time that fires more than this many milliseconds late counts as missed, and the catch-up
+ * policy applies.
+ */
 export const LATE_MS_MAX = 60_000;
 
 /** Headers that tell a handler which schedule called it, and for which time. */

@@ -24,7 +24,10 @@ const TRACE_PARENT_LENGTH = 55;
 const STATE_LENGTH_MAX = 512;
 const PRINTABLE = /^[\x20-\x7e]+$/;
 
-/** The context of a request with these headers; undefined without a valid `traceparent`. */
+/**
+ * Builds the stored trace context from the headers `traceparent` and `tracestate`. Returns
+ * undefined if `parent` is invalid.
+ */
 export function traceContextOf(parent: string, state: string): string | undefined {
   if (!TRACE_PARENT.test(parent)) return undefined;
   if (!PRINTABLE.test(state)) return parent;

@@ -23,7 +23,7 @@ import type {
   ZoneOffset,
 } from "#core/model/index";
 
-/** One item of `Units`. */
+/** Encodes one item of `Units`: the name of a cost unit, and its amount. */
 export const unitCodec = pair(string, uint);
 
 /** A small signed integer in zigzag encoding: the lowest bit is the sign. */

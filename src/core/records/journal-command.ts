@@ -100,7 +100,10 @@ export const journalCommandCodec: Codec<JournalCommand> = union<JournalCommand>(
   }),
 });
 
-/** The value that a command carries. */
+/**
+ * Returns the payload of a journal command: a call's input, a state value or a successful result.
+ * Undefined if it has none.
+ */
 export function commandValueOf(command: JournalCommand): Uint8Array | undefined {
   if ("call" in command) return command.call.payload;
   if ("value" in command) return command.value;

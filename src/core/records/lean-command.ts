@@ -3,7 +3,10 @@ import type { AttemptEvent } from "#core/model/index";
 import type { Command } from "#core/state-machine/index";
 import { commandValueOf, withJournalCommandPayload } from "./journal-command.ts";
 
-/** Values from this size on are stored only once. Shorter ones are not worth it. */
+/**
+ * A journal command's value of at least this many bytes is stored only once in its log record. For
+ * shorter values, that is not worth it.
+ */
 export const COMPACT_VALUE_BYTES_MIN = 1024;
 const NOTHING = new Uint8Array();
 

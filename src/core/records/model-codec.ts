@@ -221,14 +221,14 @@ export const signalIdCodec: Codec<SignalId> = {
   },
 };
 
-/** State as pairs of key and value. */
+/** Encodes one state entry: its key and its value. */
 export const stateEntryCodec = pair(string, bytes);
 
 interface Box<T> {
   readonly items: readonly T[];
 }
 
-/** A list that may be absent as a whole. */
+/** Declares a list field for which an absent list differs from an empty one. */
 export function optionalList<T>(number: number, item: Codec<T>) {
   const box = message<Box<T>>({ items: repeated(1, item) });
   const codec: Codec<readonly T[]> = {

@@ -379,7 +379,7 @@ export const rulesCodec = message<{ readonly rules: readonly PartitionRule[] }>(
   rules: repeated(1, ruleCodec),
 });
 
-/** Whether two partitions would store the same rules. */
+/** Returns whether two lists of rules have the same stored form. */
 export function areSameRules(
   left: readonly PartitionRule[],
   right: readonly PartitionRule[],

@@ -157,7 +157,7 @@ type MessageOf<Kind> = Extract<OutboxMessage, { readonly kind: Kind }>;
 
 const targetId = field(1, invocationIdCodec);
 
-/** Cases of `outboxMessageCodec`. */
+/** The codecs of the outbox messages about streams. They are variants of `outboxMessageCodec`. */
 export const STREAM_MESSAGE_CODECS = {
   "call-stream": variant<MessageOf<"call-stream">>(23, {
     targetId,

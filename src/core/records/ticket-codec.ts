@@ -103,7 +103,7 @@ const settlementCodec = message<UsageSettlement>({
 
 const addressed = { targetId: field(1, invocationIdCodec), number: field(2, uint) };
 
-/** Cases of `outboxMessageCodec`. */
+/** The codecs of the outbox messages about tickets. They are variants of `outboxMessageCodec`. */
 export const ticketMessageVariants = {
   "ask-ticket": variant<TicketMessageOf<"ask-ticket">>(10, {
     targetId: field(1, invocationIdCodec),

@@ -28,7 +28,10 @@ export function normalizeCron(expression: string): string {
   return withoutYear(expression) ?? expression;
 }
 
-/** Returns an error message if the expression is ambiguous, and undefined otherwise. */
+/**
+ * Returns an error message if the expression is in EventBridge's dialect or has a misplaced `?`,
+ * and undefined otherwise.
+ */
 export function findCronProblem(expression: string): string | undefined {
   const meant = withoutYear(expression);
   if (meant !== undefined) {

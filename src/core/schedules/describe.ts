@@ -54,7 +54,10 @@ export function describeSchedule(status: ScheduleStatus): string {
   return parts.length === 0 ? OVER : parts.join(", ");
 }
 
-/** Says why no call is due, without the text of the last error. Undefined if a call is due. */
+/**
+ * Says why a schedule has no next call, without the text of the last error. Returns undefined if it
+ * is not paused and has a next due time.
+ */
 export function describeIdleReason(status: ScheduleStatus): string | undefined {
   const { pause, next, failuresInRow } = status;
   const failures = `${count(failuresInRow, "failure")} in a row`;

@@ -41,9 +41,8 @@ export function nextDueOf(definition: ScheduleDefinition, timeMs: number): NextD
 /**
  * Plans what a schedule has to do now. Each plan fires at most one due time, in order.
  *
- * The plan always changes the schedule's wake time. That sets the next timer, and prevents the plan
- * from being applied twice.
- *
+ * If the wake time has been reached, the plan always changes it. That sets the next timer, and
+ * prevents the plan from being applied twice.
  * @param isStrict all nodes understand the field `later` of a backfill
  */
 export function planWake(

@@ -26,7 +26,7 @@ export interface CallRequest {
   readonly handler: string;
   readonly parameter: Uint8Array;
   readonly headers: readonly Header[];
-  /** Empty for plain services; may be empty for keyed ones. */
+  /** The callee's object or workflow key. Empty for plain services; may be empty for keyed ones. */
   readonly key: string;
   readonly idempotencyKey: string | undefined;
   readonly scope: string | undefined;

@@ -28,7 +28,9 @@ export interface ErrorMessage {
   readonly relatedCommandIndex: number | undefined;
   readonly relatedCommandName: string | undefined;
   readonly relatedCommandType: number | undefined;
-  /** Milliseconds; undefined leaves the delay to the retry policy. */
+  /**
+   * The delay before the next retry that the SDK requests. If undefined, the retry policy decides.
+   */
   readonly nextRetryDelayMs: number | undefined;
   readonly behavior: ErrorBehavior;
 }
@@ -109,8 +111,8 @@ export function decodeRunProposal(body: Uint8Array): RunCompletionProposal {
 }
 
 /**
- * Decodes an AwaitingOn message (v7). Returns undefined if it awaits nothing or its tree is too
- * deep.
+ * Decodes an AwaitingOn message (v7). Returns undefined if it has no future, or if the future's
+ * tree is too deep.
  */
 export function decodeAwaitingOn(body: Uint8Array, depthMax: number): Future | undefined {
   const reader = new ByteReader(body, LIST_ITEMS_MAX);

@@ -17,7 +17,7 @@ export interface Frame {
   readonly kind: "frame";
   readonly type: number;
   readonly flags: number;
-  /** Owned by the receiver of the frame. */
+  /** The message's body. It is a copy, which the receiver of the frame may keep. */
   readonly body: Uint8Array;
 }
 

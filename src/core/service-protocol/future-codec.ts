@@ -66,7 +66,10 @@ export function readFuture(reader: ByteReader, depthMax: number): Future | typeo
   return future;
 }
 
-/** Reads one of the three lists of leaves; false if the tag is another field. */
+/**
+ * Reads a field of a future that lists completion ids, signal indexes or signal names into
+ * `future`. Returns false if the tag is another field.
+ */
 export function readFutureLeaf(reader: ByteReader, tag: number, future: FutureParts): boolean {
   if (tag === 0x08 || tag === 0x0a) {
     if (future.completions === NO_NUMBERS) future.completions = [];

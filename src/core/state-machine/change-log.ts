@@ -83,11 +83,11 @@ export interface ChangeSink {
 export interface ChangeLogHead {
   /** Revision of the settings. A record with a lower revision is stale. */
   readonly revision: number;
-  /** Undefined while the feed is off. */
+  /** The feed's settings, or undefined while the feed is off. */
   readonly settings: ChangeLogSettings | undefined;
   /** The position just before the oldest retained change. */
   readonly start: ChangePosition;
-  /** Oldest first. */
+  /** The retained segments of changes, oldest first. */
   readonly segments: readonly ChangeSegment[];
   /** The export position of each destination, most recently used first. */
   readonly sinks: readonly ChangeSink[];
@@ -95,7 +95,7 @@ export interface ChangeLogHead {
 
 /** The changes of a partition, as the state machine needs them. */
 export interface ChangeTable {
-  /** Undefined if the feed has never been on. */
+  /** The feed's metadata, or undefined if the feed has never been on. */
   readonly head: ChangeLogHead | undefined;
   putHead(head: ChangeLogHead): void;
   add(row: ChangeRow): void;

@@ -118,8 +118,8 @@ export type PinChange =
   /** The next attempt chooses the latest deployment and its protocol version. */
   | { readonly kind: "unpin" }
   /**
-   * Moves the pin to another deployment, and keeps the protocol version. Fails with
-   * `deployment-not-changeable` if the invocation is not pinned.
+   * Moves the pin to another deployment, and keeps the protocol version. Unless `lenient` is set,
+   * fails with `deployment-not-changeable` if the invocation is not pinned.
    */
   | {
       readonly kind: "move";

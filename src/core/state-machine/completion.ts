@@ -249,7 +249,10 @@ export function completeUnstarted(
   reportEndToGroup(turn, id, metadata, { result, hasRun: false });
 }
 
-/** Returns whether a call retains a result however it ends, even without a start. */
+/**
+ * Returns whether a call retains its result however it ends, even without a start. That holds for
+ * the calls of a debounce, batch or singleton, once the cluster's format allows `waits`.
+ */
 export function alwaysRetainsResult(turn: Turn, { flow }: InvocationMetadata): boolean {
   return flow?.group !== undefined && hasWaitRule(turn.state);
 }

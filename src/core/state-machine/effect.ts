@@ -26,7 +26,10 @@ export type Effect =
       readonly token: number;
       readonly target: InvocationTarget;
       readonly pinnedId?: DeploymentId | undefined;
-      /** Only for an invocation under a limit. */
+      /**
+       * The permission of the invocation's flow-control limits to proceed. Set only for an
+       * invocation under a limit.
+       */
       readonly grant?: LimitGrant;
     }
   /** Limits have granted a retry or a permit. */

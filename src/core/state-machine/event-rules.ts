@@ -57,7 +57,7 @@ type Contents = Pick<InvocationRequest, "headers" | "payload">;
 type Notice = Contents & { readonly notice: InvocationEndNotice };
 type Identity = Pick<InvocationRequest, "id" | "target">;
 
-/** Larger results are left out, since each rule copies them. */
+/** A result of more bytes than this is left out of events, since each matching rule copies it. */
 const RESULT_BYTES_MAX = 512 * 1024;
 const NO_RESULT = new Uint8Array(0);
 
@@ -73,7 +73,7 @@ export function eventRulesOf(rules: readonly PartitionRule[]): readonly EventRul
   return eventRules;
 }
 
-/** Sends an event for each rule that matches. */
+/** Sends an event for each event rule that matches the end of an invocation. */
 export function sendEndEvents(turn: Turn, ended: EndedInvocation): void {
   const rules = turn.state.rules();
   if (rules.length === 0) return;

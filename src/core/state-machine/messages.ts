@@ -31,7 +31,7 @@ export function sendLater(turn: Turn, message: OutboxMessage): void {
 /** An invocation's result, as it is sent to waiting callers. */
 export interface ResultForSinks {
   readonly invocationId: InvocationId;
-  /** Undefined if there is no such invocation. */
+  /** The invocation's target, or undefined if there is no such invocation. */
   readonly target: InvocationTarget | undefined;
   readonly result: InvocationResult;
   readonly isRefused?: boolean | undefined;

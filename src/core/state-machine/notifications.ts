@@ -84,7 +84,10 @@ export function takesNotifications(
   return status.kind !== "scheduled" && status.kind !== "completed";
 }
 
-/** Journal, pin and times of an invocation that has run. */
+/**
+ * Returns the journal position, pin and times of an invocation that has started, even if it waits
+ * in a queue again.
+ */
 export function startedFieldsOf(status: StartedStatus | ResumedStatus): StartedInvocationFields {
   return status.kind === "inboxed" ? status.resumed : status;
 }

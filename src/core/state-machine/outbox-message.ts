@@ -98,7 +98,10 @@ export type OutboxMessage =
   | { readonly kind: "start-waiters"; readonly targetId: InvocationId }
   | TicketMessage;
 
-/** Invocation whose partition the message goes to. */
+/**
+ * Returns the id that determines the partition to which a message goes: that of an invocation,
+ * schedule, group or stream.
+ */
 export function receiverOf(message: OutboxMessage): InvocationId {
   return message.kind === "invoke" ? message.request.id : message.targetId;
 }

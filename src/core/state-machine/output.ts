@@ -32,7 +32,7 @@ export function completeWithOutput(
 /**
  * Returns whether an invocation failed because it was cancelled. That takes both the failure code
  * and the cancel signal: handlers also use the code otherwise, and a cancelled handler may fail for
- * another reason.
+ * another reason. Returns undefined for a success, or without `notesCancel`.
  */
 export function endedByCancel(
   turn: Turn,

@@ -106,7 +106,7 @@ export interface EndedRequest {
 
 /** Requests whose invocations have ended recently. */
 export interface EndedRequestTable {
-  /** Undefined if there is no such request, or if it ended too long ago. */
+  /** Finds an ended request. Returns undefined if there is none, or if it ended too long ago. */
   find(invocationId: InvocationId, submission: string): EndedRequest | undefined;
   /** Adds a request, and evicts the oldest when the table is full. */
   add(request: EndedRequest, timeMs: number): void;
@@ -238,7 +238,10 @@ export interface OutboxTable {
 
 /** The position up to which this partition has applied the outbox of each other partition. */
 export interface DeliveredSequenceTable {
-  /** The number of the last message that was applied from a producer; 0 if there was none. */
+  /**
+   * Returns the sequence number of the last message that was applied from the partition `producer`,
+   * or 0 if there was none.
+   */
   lastSequence(producer: number): number;
   setLastSequence(producer: number, sequence: number): void;
 }
@@ -285,7 +288,9 @@ export interface FlowTables {
     scope: string | undefined,
   ): LimitWaiter | undefined;
   addWaiter(scope: string, waiter: LimitWaiter): void;
-  /** Returns false if there is no such waiter. */
+  /**
+   * Removes a waiting invocation from its scope's queue. Returns false if there is no such waiter.
+   */
   removeWaiter(scope: string, sequence: number): boolean;
 }
 

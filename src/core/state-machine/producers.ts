@@ -107,7 +107,10 @@ export interface LaggingKeyRange {
   readonly nextOffset: number;
 }
 
-/** Rows by subscription id; always in memory. */
+/**
+ * The watermarks of each subscription in this partition, by subscription id. The rows are always in
+ * memory.
+ */
 export interface ProducerTable {
   readonly rows: ReadonlyMap<string, ProducerRow>;
   set(subscriptionId: string, row: ProducerRow | undefined): void;

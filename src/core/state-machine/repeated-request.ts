@@ -55,7 +55,10 @@ function isOnceCommand(
   return (command as Partial<OnceCommand>).deduplicationId !== undefined;
 }
 
-/** Failures with a longer message are not kept. */
+/**
+ * The longest failure message that is remembered for the retry of a request whose invocation has
+ * ended.
+ */
 const FAILURE_LENGTH_MAX = 100;
 
 /** Remembers the request of an invocation that has ended and is removed, in case it is retried. */

@@ -5,7 +5,10 @@ import { appendFeedChange } from "./note-change.ts";
 import { afterStateChange, beforeStateChange } from "./objects/state-changes.ts";
 import type { Turn } from "./turn.ts";
 
-/** Instance that a mutation addresses. */
+/**
+ * Returns the identity of the object or workflow whose state a mutation replaces, as `instanceOf`
+ * computes it.
+ */
 export function mutatedInstance(mutation: StateMutation): string {
   return instanceOf(mutation);
 }

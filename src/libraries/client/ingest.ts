@@ -86,8 +86,8 @@ const FINAL: readonly number[] = [
 type Stream = ClientDuplexStream<Buffer, Buffer>;
 
 /**
- * Sends the records, and resolves when all are durable. Retries unavailable servers indefinitely.
- *
+ * Sends the records, and resolves when all are durable or refused. Retries unavailable servers
+ * indefinitely.
  * @throws Error if a record is refused and there is no `onRefused`, or if the whole stream is
  *   refused
  */
@@ -298,7 +298,10 @@ class Sender {
   }
 }
 
-/** Searches the status details of a refusal, which contain the error code as plain text. */
+/**
+ * Returns whether a gRPC error refuses a record as too large. Its status details contain the error
+ * code as plain text.
+ */
 function isTooLarge({ metadata }: ServiceError): boolean {
   const [details = ""] = metadata.get("grpc-status-details-bin");
   return details.includes("PAYLOAD_TOO_LARGE");

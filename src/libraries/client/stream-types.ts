@@ -128,7 +128,8 @@ export interface HandlerStream<Message> {
   close(): Promise<StreamEnd>;
   delete(): Promise<void>;
   /**
-   * Returns the committed messages after an offset, or from the start. Waits if there are none yet.
+   * Returns the committed messages after an offset, or from the start. Waits if there are none yet,
+   * but may return an empty page after a long wait.
    */
   read(offset?: string): Promise<StreamPage<Message>>;
   /**

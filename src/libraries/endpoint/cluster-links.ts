@@ -8,7 +8,7 @@ import { NodeLink } from "./node-link.ts";
 import { type NodeRoute, routeToAdvertised } from "./node-route.ts";
 
 /**
- * The reason for a link:
+ * The reason why this process has a link (a connection to a node):
  * - `given`: the user configured its address.
  * - `advertised`: a node advertised its address.
  * - `search`: it is another connection through a load balancer, which may reach a missing node.
@@ -42,7 +42,8 @@ const WARN_AFTER_MS = 10_000;
  */
 const WARN_AFTER_MS_LONG = 60_000;
 /**
- * The delay before searching for a node, since a newly started node soon advertises its address.
+ * The delay before this process tries to reach a missing node through a load balancer, since a
+ * newly started node soon advertises its address.
  */
 const SEARCH_AFTER_MS = 2_000;
 /**

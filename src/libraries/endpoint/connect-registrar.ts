@@ -86,8 +86,8 @@ export class ConnectRegistrar {
   }
 
   /**
-   * Registers the deployment, and later each change. Resolves with the reason if the first is
-   * refused.
+   * Registers the deployment, and again after each change of its handlers. Resolves with the reason
+   * if the first registration is refused.
    */
   async start(): Promise<string | undefined> {
     const { name, admin, warn, signal } = this.#options;

@@ -7,8 +7,9 @@ import { connect } from "node:net";
 const SILENCE_MS_MIN = 1_000;
 
 /**
- * Calls `onEnd` once, when the process that listens at a URL exits. It detects that by holding an
- * idle connection, which closes with the process. Returns a function that stops watching.
+ * Holds an idle connection to a URL, to detect when the process that listens there exits. Calls
+ * `onEnd` once when the connection closes or fails, which may also happen while the process still
+ * runs. Returns a function that stops watching.
  */
 export function watchListenerEnd(url: string, onEnd: () => void): () => void {
   const { hostname, port, protocol } = new URL(url);

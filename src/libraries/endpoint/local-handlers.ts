@@ -55,7 +55,8 @@ export class LocalHandlers {
   }
 
   /**
-   * The served handlers. Undefined if discovery is refused, for example because it must be signed.
+   * The handlers that the endpoint serves. Undefined until discovery has returned a valid manifest,
+   * or if it is refused, for example because it must be signed.
    */
   get served(): ServedHandlers | undefined {
     return this.#served;

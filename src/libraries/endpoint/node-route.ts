@@ -56,7 +56,10 @@ export async function resolveRoutes(
   });
 }
 
-/** Prefers IPv4 addresses, because the IPv6 addresses of a name lead to the same nodes. */
+/**
+ * Resolves a host name. Prefers IPv4 addresses, because the IPv6 addresses of a name lead to the
+ * same nodes.
+ */
 async function lookUp(name: string): Promise<readonly string[]> {
   const all = await lookup(name, { all: true });
   const first = all.filter(({ family }) => family === 4);

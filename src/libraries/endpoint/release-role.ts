@@ -39,7 +39,10 @@ export type ReleaseRole =
   /** The deployment was promoted in a gradual release, or was registered without one (`plain`). */
   | { readonly kind: "promoted" | "plain"; readonly services: readonly RegisteredServiceInfo[] };
 
-/** Marks a deployment that began as a canary, since the nodes do not keep old releases. */
+/**
+ * The metadata that marks a deployment as having begun as a canary, since the nodes do not keep old
+ * releases.
+ */
 export const CANARY_METADATA = { started_as: "canary" } as const;
 
 const NOT_FOUND = 404;

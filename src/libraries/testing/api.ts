@@ -184,15 +184,22 @@ export interface HandlerMessage {
   /** A readable description, such as `the result of the step "charge" of Payments/pay`. */
   readonly text: string;
   /**
-   * True if losing the message loses progress: it begins a step, ends a step, or ends the handler.
+   * True if losing the message loses progress: it is a command for the journal, the result of a
+   * step, or the end of the handler.
    */
   readonly isStep: boolean;
   /** The error and its protocol code, if the message reports that the attempt has failed. */
   readonly failure: { readonly code: number; readonly message: string } | undefined;
 }
 
-/** The outcome of a handler's message on its way to the server. */
+/**
+ * The fault to inject into a handler's message: none, a delay, or its loss together with the
+ * connection.
+ */
 export type Fate = "arrives" | "is-late" | "is-lost";
 
-/** Decides the fate of each message. It is called in the order in which the messages arrive. */
+/**
+ * Decides whether each message of a handler arrives, is late or is lost. It is called in the order
+ * in which the handlers' messages are received.
+ */
 export type Fates = (message: HandlerMessage) => Fate;

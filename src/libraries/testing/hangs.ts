@@ -41,8 +41,8 @@ export class HangDetector {
   /** The test's `hangsAfter` option. */
   readonly afterMs: number | undefined;
   /**
-   * Listeners that are called when a handler polls the clock. It may do so in a loop that never
-   * yields.
+   * Listeners that are called when a handler keeps reading the clock without sending a message. It
+   * may do so in a loop that never yields.
    */
   readonly onWatched = new Set<() => void>();
   readonly #note: (text: string) => void;

@@ -10,7 +10,8 @@ const STEP_REQUEST = /^POST \/stet\.streams\/\S*[?&]token=/;
 const LINE_BYTES_MAX = 2_048;
 
 /**
- * Returns options that put a gate in front of a test server. This is not part of the public API.
+ * Returns options that put a `ResponseGate`, a proxy that can hold back responses, in front of a
+ * test server. This is not part of the public API.
  */
 export function responseGateOptions(gate: ResponseGate | undefined): object {
   return { [GATE]: gate };

@@ -24,7 +24,10 @@ interface RenewalMessage {
    * key.
    */
   readonly certificate?: string;
-  /** The caller only checks which node has the key. Older versions ignore this, and sign anyway. */
+  /**
+   * True if the caller only checks which node has the authority's key, and needs no new
+   * certificate. Older versions ignore this, and sign anyway.
+   */
   readonly isProbe?: boolean;
 }
 

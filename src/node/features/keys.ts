@@ -12,7 +12,10 @@ import type { Feature, NodeParts } from "../feature.ts";
 import { instrumentMetadataStore } from "../metrics/metrics.ts";
 import type { NodeOptions } from "../options.ts";
 
-/** Repeated from `security/encryption/key-document.ts`, which loads only with a master key. */
+/**
+ * The name of the metadata document with the cluster's keys. It is repeated from
+ * `security/encryption/key-document.ts`, which loads only with a master key.
+ */
 const KEY_DOCUMENT_NAME = "schema/keys";
 
 const RENEW_MS = 2_000;

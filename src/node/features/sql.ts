@@ -43,7 +43,7 @@ export async function openSql(parts: NodeParts & { rules: NodeRules }): Promise<
   const { logger, configuration, host, keys, registry, rules, lostWaits, cluster } = parts;
   const [, { createIntrospection }] = await loadAdmin();
   const isSecret = hasMasterKey(parts);
-  // Simulated nodes have no files.
+  // The directory is undefined on simulated nodes, which have no files.
   const { directory } = host.feed;
   const { searchesPayloads } = configuration.admin;
   const kind = isSecret ? "encrypted" : searchesPayloads ? "whole" : "withoutPayloads";

@@ -63,7 +63,7 @@ export function watchAttempts(
     if (deploymentId === undefined) return;
     const subject = { deployment: deploymentId };
     const code = CODES.get(cause?.documentedCode);
-    // Any other outcome, even a failure, shows that the deployment has responded.
+    // An outcome that is not in `CODES`, even a failure, shows that the deployment has responded.
     if (code === undefined) noteAnswer(deploymentId);
     if (cause === undefined) return;
     const removed = isRegistered(deploymentId) ? "" : REMOVED;

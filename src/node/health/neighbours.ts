@@ -14,17 +14,26 @@ const METRICS_MS_MAX = 2_000;
  */
 const CONDITIONS_MS_MAX = 500;
 
-/** Lets the first node of this machine print the metrics of this one. */
+/**
+ * Serves this node's metrics to the first node of its machine, which exports those of all the
+ * machine's nodes.
+ */
 export function serveMetricsToNeighbours({ calls }: Cluster, render: () => Promise<string>): void {
   calls.register(METRICS_SERVICE, async () => encodeJson(await render()));
 }
 
-/** Fetches the metrics of the other nodes of this machine, in the Prometheus text format. */
+/**
+ * Fetches the metrics of the other nodes of this machine, in the Prometheus text format. Returns
+ * none unless this is the machine's first node.
+ */
 export function neighbourMetrics(cluster: Cluster | undefined): Promise<readonly string[]> {
   return callNeighbours(cluster, METRICS_SERVICE, METRICS_MS_MAX);
 }
 
-/** Fetches the conditions and notices of the other nodes of this machine. */
+/**
+ * Fetches the conditions and notices of the other nodes of this machine. Returns none unless this
+ * is the machine's first node.
+ */
 export async function neighbourConditions(
   cluster: Cluster | undefined,
 ): Promise<readonly Condition[]> {

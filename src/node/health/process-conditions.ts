@@ -25,7 +25,8 @@ const FILES_SHARE_MAX = 0.9;
 const BUSY_SHARE_MAX = 0.97;
 
 /**
- * Reports a condition for each resource that is nearly used up, and clears the other conditions.
+ * Reports a condition for each resource that is nearly used up, and clears those of the other
+ * resources.
  */
 export function reportProcess(conditions: Conditions, readings: ProcessReadings): void {
   const { disk, memory, openFiles, busyShare } = readings;

@@ -10,7 +10,11 @@ import type { SchemaDocument, StoredDeployment } from "#runtime/schema/schema-do
 /** At most this many deployments are exported: first those with work, then the newest. */
 const DEPLOYMENTS_MAX = 500;
 
-/** @returns a function that recounts the work; call it before the metrics are printed */
+/**
+ * Registers the gauges for the invocations of each deployment, and for the shares of running
+ * gradual releases.
+ * @returns a function that recounts the invocations; call it before the metrics are printed
+ */
 export function observeDeployments(
   { invoker: families }: Metrics,
   document: () => Pick<SchemaDocument, "deployments" | "releases">,

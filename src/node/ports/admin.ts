@@ -42,7 +42,10 @@ export function loadAdmin(): ReturnType<typeof importLate> {
   return loading;
 }
 
-/** @param ingressUrl returns the address at which clients reach the ingress */
+/**
+ * Creates the admin API from the parts of a node.
+ * @param ingressUrl returns the address at which clients reach the ingress
+ */
 export async function openAdmin(
   parts: NodeWithFeatures,
   introspection: Introspection,

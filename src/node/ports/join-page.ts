@@ -7,7 +7,8 @@ import type { HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import type { NodePortsOptions } from "../world.ts";
 
 /**
- * Bounds the list before its elements are validated, since each invalid element creates an error.
+ * The most host names in a join request. The length is checked before the elements, since each
+ * invalid element creates an error.
  */
 const HOSTS_MAX = 1_000;
 

@@ -11,7 +11,9 @@ import type { NodeOptions } from "../options.ts";
 
 type Protected = Pick<NodeOptions, "configuration" | "certificates">;
 
-/** TLS for one address of a port; undefined without a certificate. */
+/**
+ * Returns the TLS setup for one listener of a port, or undefined if the node has no certificate.
+ */
 export function portTls(
   { configuration, certificates }: Protected,
   port: Exclude<PortName, "streams">,
@@ -59,7 +61,8 @@ export function nodeToNodeTls({
 const HTTP2_ONLY = Buffer.from("001000050003026832", "hex");
 
 /**
- * Distinguishes a node's ClientHello from that of a probe or a browser, which also offer HTTP/1.
+ * Returns whether a TLS ClientHello offers only HTTP/2, as a node's does. Probes and browsers also
+ * offer HTTP/1.
  */
 export function offersHttp2Only(hello: Buffer): boolean {
   return hello.includes(HTTP2_ONLY);

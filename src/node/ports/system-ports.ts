@@ -137,7 +137,10 @@ export function nodeServers(endpoint: HttpServer, transport?: NodeTransport): Po
   };
 }
 
-/** Other nodes, the console and the CLI decide by the scheme of a port's URL whether to use TLS. */
+/**
+ * Returns the scheme of a port's URL, by which other nodes, the console and the CLI decide whether
+ * to use TLS.
+ */
 function schemeOf({ requiresTls }: { readonly requiresTls: boolean }): "http" | "https" {
   return requiresTls ? "https" : "http";
 }

@@ -9,8 +9,8 @@ export interface MachineSize {
 }
 
 /**
- * A node takes 60 MB when idle and 200 MB when its caches are full, and needs more memory for
- * calls.
+ * The memory to plan for each node. A node takes 60 MB when idle and 200 MB when its caches are
+ * full, and needs more for calls.
  */
 const BYTES_PER_NODE = 1024 ** 3;
 /** The largest value that `worker.threads` accepts. */

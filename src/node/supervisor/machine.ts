@@ -27,8 +27,8 @@ const RESTART_MS_MAX = 5_000;
 const RECOVERED_MS = 30_000;
 
 /**
- * True if this machine runs more than one node: either several are configured, or nodes from an
- * earlier start with a higher count still have data.
+ * Returns whether this machine runs more than one node: several are configured and can listen on
+ * TCP, or nodes from an earlier start with a higher count still have data.
  */
 export function runsSeveralNodes(configuration: StetConfiguration, logger: Logger): boolean {
   const { node, ingress, worker } = configuration;

@@ -5,7 +5,10 @@ import { urlOf } from "#platform/listener/port";
 
 /** The index and ports of one of the nodes that a machine runs, each in a separate process. */
 export interface WorkerAssignment {
-  /** Starts at 1. The first node has the configured name, folder and ports. */
+  /**
+   * The node's number on its machine, from 1. The first node has the configured name, folder and
+   * ports.
+   */
   readonly index: number;
   /** The number of nodes that the machine starts. */
   readonly count: number;

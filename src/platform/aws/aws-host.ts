@@ -19,7 +19,7 @@ export interface AwsEnvironment {
 export interface CredentialDependencies extends AwsEnvironment {
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Reads a file. Returns undefined if it does not exist. */
+  /** Returns the text of a file, or undefined if it cannot be read. */
   readFile(path: string): string | undefined;
 }
 

@@ -14,7 +14,10 @@ export type CredentialSource = () => Promise<IssuedCredentials>;
 
 /** Supplies the credentials with which clients sign their requests. */
 export interface CredentialProvider<Kept = Credentials> {
-  /** @throws CredentialsError */
+  /**
+   * Returns the current credentials, and fetches new ones if needed.
+   * @throws CredentialsError
+   */
   get(): Promise<Kept>;
   /**
    * Discards credentials that a service has rejected as expired, so that the next `get` fetches new

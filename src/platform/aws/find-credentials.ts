@@ -38,7 +38,8 @@ export function findCredentials(
   host: CredentialDependencies,
 ): CredentialProvider {
   chooseSource(settings, host);
-  // Each renewal reads the files again.
+  // The call above only checks that a source exists. Choose again at each renewal, so that the
+  // profile files are read again.
   return new CredentialCache(() => chooseSource(settings, host)(), host);
 }
 

@@ -12,7 +12,10 @@ const ENTITIES: Readonly<Record<string, string>> = {
   "&apos;": "'",
 };
 
-/** The text of the first element of that name. */
+/**
+ * Returns the unescaped text of the first XML element with this name, or undefined if there is
+ * none.
+ */
 export function textOfElement(xml: string, name: string): string | undefined {
   const start = xml.indexOf(`<${name}>`);
   if (start < 0) return undefined;

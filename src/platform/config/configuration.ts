@@ -45,7 +45,8 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
     admin: toAdmin(values),
     streams: toStreams(values),
     audit: {
-      // If undefined, auditing starts as soon as the cluster has tokens.
+      // If undefined, auditing starts as soon as the cluster has tokens or another means of
+      // authentication.
       isEnabled: values.audit.enable,
       includesCalls: values.audit["include-calls"],
       retentionMs: values.audit.retention,

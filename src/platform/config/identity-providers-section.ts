@@ -6,7 +6,8 @@ import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
 /**
- * Requires HTTPS except on loopback, since otherwise a man in the middle could replace the keys.
+ * The codec for an identity provider's URL. It requires HTTPS except on loopback, since otherwise a
+ * man in the middle could replace the keys.
  */
 function issuerAddress(): ReturnType<typeof settingCodec<string>> {
   const accepted = "an https:// address; http:// only on this machine";

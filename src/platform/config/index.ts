@@ -3,8 +3,8 @@
  * environment and flags. Key names are Restate's. Units are parsed here, so that other code sees
  * only numbers with the unit in their name.
  *
- * This module does no I/O itself. The caller supplies the environment and a function that reads the
- * file, loads the configuration once, and passes its sections to the components.
+ * The loader does no I/O itself. The caller supplies the environment and the functions that access
+ * files, loads the configuration once, and passes its sections to the components.
  */
 export { formatByteSize, parseByteSize } from "./byte-size.ts";
 export type { FeatureConfiguration, StetConfiguration } from "./configuration.ts";

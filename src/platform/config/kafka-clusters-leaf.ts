@@ -32,7 +32,8 @@ export function kafkaClusters(): ReturnType<
   );
 }
 
-// Errors never quote the table, since it may hold a password.
+// Parses the table of one Kafka cluster. Errors never quote the table, since it may hold a
+// password.
 function readCluster(table: unknown): ConfiguredKafkaCluster {
   const { name, brokers, ...others } = (table ?? {}) as Record<string, unknown>;
   if (typeof name !== "string" || name === "") throw new ValueError(ACCEPTED, "one without name");

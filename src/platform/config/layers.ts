@@ -121,7 +121,8 @@ export function readEnvironmentLayer(
 }
 
 /**
- * Variables that other programs also read do not use Stet's list syntax: `NO_PROXY=[::1],10.0.0.1`.
+ * Returns whether a value begins with `[` but must stay text. Variables that other programs also
+ * read do not use Stet's list syntax: `NO_PROXY=[::1],10.0.0.1`.
  */
 function isCommonList(variable: string, text: string): boolean {
   return WELL_KNOWN_VARIABLES.has(variable) && text.trimStart().startsWith("[");

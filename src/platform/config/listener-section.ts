@@ -69,7 +69,9 @@ export function requestsLimitSetting() {
     );
 }
 
-/** Whether a port refuses plain text: `[admin]` and `[ingress]`. */
+/**
+ * Returns the schema of `require-tls`, which makes a port refuse plain text. It defaults to false.
+ */
 export function requireTlsSetting() {
   return toggle()
     .default(false)

@@ -29,7 +29,10 @@ export interface ReplicationValue {
 
 const COPIES_MAX = 16;
 
-/** `2`, `{node: 2}` or `{zone: 2, node: 3}`; regions count as zones do. */
+/**
+ * The codec for a replication factor: `2`, `{node: 2}` or `{zone: 2, node: 3}`. Regions count as
+ * zones.
+ */
 const replication = settingCodec(
   `a whole number from 1 to ${COPIES_MAX}, or {zone: Z, node: N}`,
   (value): ReplicationValue => {
@@ -76,8 +79,8 @@ function asCounts(parts: readonly (readonly unknown[])[]): ReadonlyMap<string, n
 }
 
 /**
- * The keys that identify this node. They apply per node, unless the description says that they are
- * fixed at provisioning.
+ * The root-level keys for this node's identity, data folder, start and stop, and for the cluster
+ * that it may create. They apply per node, unless their description says otherwise.
  */
 export const nodeShape = {
   roles: list(role)

@@ -8,7 +8,10 @@ export interface OutboundOptions {
   readonly trustSystem: () => void;
 }
 
-/** @param environment used to locate the system's trusted certificates */
+/**
+ * Builds the address rules, proxy rules and certificate trust for outgoing connections.
+ * @param environment used to locate the system's trusted certificates
+ */
 export function outboundOptions(
   { invoker }: Pick<StetConfiguration, "invoker">,
   environment: Readonly<Record<string, string | undefined>>,

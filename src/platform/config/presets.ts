@@ -14,7 +14,8 @@ export const PRESET_PREFIX = "STET_PRESET_";
 export type FormerPresetPrecedence = "below-own-variables" | "below-flags";
 
 /**
- * A preset for the first key would override the user's setting of the second key, so it is dropped.
+ * Maps the key of a preset to a user's key that it would override. The preset is dropped if the
+ * user sets that key.
  */
 const HIDES: ReadonlyMap<string, string> = new Map([["advertised-address", "advertised-host"]]);
 

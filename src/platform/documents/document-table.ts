@@ -36,7 +36,7 @@ export type DocumentName = keyof typeof ON_RESTORE;
  */
 export const SECRET_DOCUMENTS: readonly DocumentName[] = ["access/signing-keys"];
 
-/** The registry of deployments. */
+/** The name of the metadata document that holds the registry of deployments. */
 export const SCHEMA_DOCUMENT_NAME = "schema/registry";
 
 type NameWith<Policy> = {

@@ -8,7 +8,10 @@ import type { DocumentName } from "./document-table.ts";
 export interface SecretCipher {
   /** True once encryption is active, which means that all nodes have the keys. */
   readonly isActive: boolean;
-  /** The result can be decrypted only for the same purpose, and never as a payload. */
+  /**
+   * Encrypts a secret. The result can be decrypted only with the same `purpose`, and never as a
+   * user's payload.
+   */
   encrypt(purpose: string, text: string): string;
   decrypt(purpose: string, encrypted: string): string;
   /**
@@ -40,8 +43,8 @@ export interface SecretCodec<Content> {
   /** Converts content to the value that is stored as JSON. */
   write(content: Content): unknown;
   /**
-   * Returns the content with every secret encrypted in the current form, or the same object if none
-   * needed a change.
+   * Returns the content with all secrets encrypted as the enabled data format requires, or the same
+   * object if none needed a change.
    */
   settle(content: Content): Content;
 }

@@ -34,8 +34,8 @@ export interface DocumentFormat<Content> {
    */
   decode(contents: Uint8Array): Decoded<Content>;
   /**
-   * Returns the content with its secrets encrypted in the current form, or the same object if they
-   * already are.
+   * Returns the content with its secrets encrypted as the enabled data format requires, or the same
+   * object if they already are.
    */
   settle?(content: Content): Content;
   /**

@@ -47,7 +47,10 @@ export interface ReceivedData {
 
 /** The callbacks through which `FrameReceiver` reports frames to its connection. */
 export interface FrameEvents<Head> {
-  /** True for a stream that was not opened: no frame may refer to it. */
+  /**
+   * Whether a stream has not been opened yet (the state "idle" of RFC 9113). DATA, RST_STREAM or
+   * WINDOW_UPDATE on it is a connection error.
+   */
   isIdle(streamId: number): boolean;
   onSettings(settings: PeerSettings): void;
   onSettingsAck(): void;
@@ -57,7 +60,7 @@ export interface FrameEvents<Head> {
   onPing(payload: Buffer): void;
   onPingAck(payload: Buffer): void;
   onGoaway(lastStreamId: number, http2Code: number, debugText: string): void;
-  /** Stream 0 stands for the connection. */
+  /** Reports a WINDOW_UPDATE frame. Stream id 0 means the connection's window. */
   onWindowUpdate(streamId: number, increment: number): void;
   onStreamFault(streamId: number, http2Code: number, message: string): void;
 }

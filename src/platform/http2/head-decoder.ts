@@ -7,7 +7,7 @@ import { HpackDecoder } from "./hpack-decoder.ts";
 
 /** The number of cached blocks per connection. The oldest is evicted first. */
 const CACHED_BLOCKS_MAX = 8;
-/** Larger blocks are decoded every time. */
+/** Header blocks larger than this are not cached. */
 const CACHED_BLOCK_BYTES_MAX = 1024;
 
 /** Field names that HTTP/2 allows (RFC 9113, 8.2.1). */
@@ -46,12 +46,15 @@ function isAt(bytes: Buffer, source: Buffer, start: number): boolean {
   return true;
 }
 
-/** Each connection has one decoder, which must receive every header block in order. */
+/**
+ * Decodes and caches the header blocks of one connection. It must receive every block, in order.
+ */
 export class HeadDecoder<Head> {
   readonly #decoder: HpackDecoder;
   readonly #toHead: HeadDecoderOptions<Head>["toHead"];
   /**
-   * Blocks that did not modify the dynamic table. They decode the same way until the table changes.
+   * Cached header blocks that did not modify HPACK's dynamic table. They decode the same way until
+   * the table changes.
    */
   #cache: CachedBlock<Head>[] = [];
   #nextSlot = 0;

@@ -67,7 +67,6 @@ export class HpackDecoder {
     return this.#changes;
   }
 
-  /** Entries in the dynamic table. */
   get entryCount(): number {
     return this.#entries.length - this.#evicted;
   }
@@ -190,7 +189,7 @@ export class HpackDecoder {
   }
 }
 
-/** Index 0 stays undefined: it is not a valid reference. */
+/** HPACK's static table as entries. Index 0 is undefined, since it is not a valid reference. */
 const STATIC_ENTRIES: readonly (TableEntry | undefined)[] = STATIC_TABLE.map(([name, value], i) =>
   i === 0 ? undefined : { name, value, bytes: name.length + value.length + ENTRY_OVERHEAD_BYTES },
 );

@@ -104,7 +104,7 @@ function buildAccepting(children: Int32Array): Uint8Array {
   return accepting;
 }
 
-/** Built on first use, so that startup does not pay for them. */
+/** The decoding tables. They are built on first use, to keep startup fast. */
 let tables: { readonly transitions: Uint32Array; readonly accepting: Uint8Array } | undefined;
 
 function buildTables(): NonNullable<typeof tables> {

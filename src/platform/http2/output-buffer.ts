@@ -15,7 +15,7 @@ const BLOCK_BYTES = 32 * 1024;
  * Payloads of at least this size are referenced, since a copy costs more than another write vector.
  */
 const REFERENCE_BYTES_MIN = 8 * 1024;
-/** Blocks kept for reuse per connection. */
+/** The most empty output blocks that a connection keeps for reuse. */
 const FREE_BLOCKS_MAX = 3;
 
 /** The position of a frame header in the output buffer, valid until the next `take`. */
@@ -51,7 +51,7 @@ export class OutputBuffer {
   #tailEnd = -1;
   #epoch = 0;
 
-  /** Bytes waiting to be taken. */
+  /** The number of buffered bytes that `take` has not returned yet. */
   get bytes(): number {
     return this.#chunkBytes + this.#position - this.#start;
   }

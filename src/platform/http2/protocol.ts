@@ -61,10 +61,12 @@ export function http2ErrorName(code: number): string {
 /** The bytes that a client sends before its first frame. */
 export const CONNECTION_PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
-/** Size update to zero (RFC 7541, 6.3): our encoder keeps no table, whatever the peer allows. */
+/**
+ * An HPACK instruction that sets the dynamic table's size to zero (RFC 7541, 6.3). Our encoder
+ * keeps no table, whatever the peer allows.
+ */
 export const NO_HEADER_TABLE = Buffer.from([0x20]);
 
-/** Bytes of a frame header. */
 export const FRAME_HEADER_BYTES = 9;
 
 /** Largest frame payload, both ways: we never announce more and never use more. */

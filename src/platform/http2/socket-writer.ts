@@ -6,8 +6,8 @@ import { OutputBuffer } from "./output-buffer.ts";
 /** The most bytes of output to buffer. Beyond that, DATA waits in the queues of its streams. */
 const OUTPUT_BYTES_MAX = 1024 * 1024;
 /**
- * Control frames have no other bound, so a peer that triggers responses without reading them is
- * disconnected at this size.
+ * A peer is disconnected if this much output is buffered for it. Control frames have no other
+ * bound, and a peer could trigger them without reading them.
  */
 const OUTPUT_BYTES_FATAL = 8 * OUTPUT_BYTES_MAX;
 /** The time that a connection may take to send its last frames when it closes after a fault. */
@@ -79,7 +79,7 @@ export class SocketWriter {
     this.#write();
   }
 
-  /** At most one write is in progress. Its completion starts the next write. */
+  /** Starts a write unless one is in progress. Its completion starts the next write. */
   #write(): void {
     if (this.#isWriting) return;
     if (this.output.bytes === 0) {

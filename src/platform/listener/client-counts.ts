@@ -2,8 +2,8 @@ import { isIPv6 } from "node:net";
 import { unmapIpv4 } from "./connection-info.ts";
 
 /**
- * The 16-bit groups of an IPv6 network prefix (/64). One client often owns all addresses in such a
- * network.
+ * The number of 16-bit groups in an IPv6 network prefix (/64). One client often owns all addresses
+ * in such a network.
  */
 const NETWORK_GROUPS = 4;
 

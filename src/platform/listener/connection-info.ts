@@ -41,7 +41,7 @@ export function unmapIpv4(address: string): string {
   return isMapped ? address.slice(MAPPED_IPV4.length) : address;
 }
 
-/** True for a client on the machine of this node. */
+/** Whether the client has connected over a Unix socket or from a loopback address. */
 export function isLocalClient({ localPort, remoteAddress = "" }: ConnectionInfo): boolean {
   return localPort === undefined || isLoopback(remoteAddress);
 }

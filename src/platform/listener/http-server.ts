@@ -74,7 +74,7 @@ export class HttpServer implements PortServers {
   readonly http1: ConnectionAcceptor;
   readonly http2: ConnectionAcceptor;
   readonly #http1: Http1Server;
-  /** Opened with the first connection that needs it. */
+  /** Node's HTTP/2 server, created for the first HTTP/2 connection. */
   #http2: Http2Server | undefined;
   readonly #sessions = new Set<ServerHttp2Session>();
   readonly #connections = new Map<Socket | ServerHttp2Session, ServedConnection>();
@@ -104,7 +104,8 @@ export class HttpServer implements PortServers {
     this.http1 = {
       accept: (socket, first, connection) => {
         this.#note(socket, connection);
-        // Node calls `destroySoon` to close a connection after a response. Linger instead.
+        // Node calls `destroySoon` to close a connection after a response. Half-close it instead,
+        // so that no TCP reset overtakes the response.
         socket.destroySoon = () => linger(socket);
         this.#http1.emit("connection", socket);
         // Push back the bytes that were read to detect the protocol. Node's server has taken over

@@ -23,7 +23,7 @@ export const HTTP2_SESSION_LIMITS: ServerOptions = {
   streamResetBurst: 100_000,
   /**
    * Tolerates streams above the concurrency limit, which a client opens before it has received that
-   * setting.
+   * limit.
    */
   maxSessionRejectedStreams: 100_000,
 };
@@ -71,10 +71,11 @@ export function onSessionIdle(
 const READING_MS = 500;
 
 /**
- * Resets the rest of an unread upload, shortly after the response has been sent.
+ * Discards the rest of an unread request body, and resets the stream shortly after the response has
+ * been sent.
  *
  * curl 7 and nginx drop a response that is immediately followed by a reset, and `node:http2` sends
- * such a reset unless the upload is read.
+ * such a reset unless the body is read.
  */
 export function stopUpload(stream: ServerHttp2Stream): void {
   if (stream.readableEnded || stream.endAfterHeaders) return;

@@ -49,8 +49,8 @@ const SEARCH_PAUSE_MS = 250;
 /** The time within which even distant clients finish a TLS handshake. */
 const HANDSHAKE_MS = 1_000;
 /**
- * When a new connection finds no capacity, idle connections are closed, up to this share of the
- * limit.
+ * If a listener has no capacity for a new connection, it closes idle ones: at most this share of
+ * its connection limit.
  */
 const YIELDING_SHARE = 0.01;
 
@@ -90,7 +90,10 @@ export interface ListenerOptions {
   readonly onUnexpectedTls?: (hello: Buffer) => void;
   readonly onConnectionOpened?: () => void;
   readonly onConnectionClosed?: () => void;
-  /** Called when a connection closes before it has shown a protocol, as load balancer checks do. */
+  /**
+   * Called when a connection closes before its HTTP version was detected, as the TCP checks of load
+   * balancers do.
+   */
   readonly onSilentEnd?: () => void;
 }
 
@@ -132,7 +135,10 @@ export class Listener {
     options.tls?.onOpen((...opened) => this.#openSecured(...opened));
   }
 
-  /** Connections that are open, and how many of them have not shown their protocol. */
+  /**
+   * The number of open connections, and how many of them have an HTTP version that is not detected
+   * yet (`silent`).
+   */
   get counts(): { readonly open: number; readonly silent: number } {
     return { open: this.#sockets.size, silent: this.#silent.size };
   }
@@ -213,8 +219,8 @@ export class Listener {
   }
 
   /**
-   * Closes the connections whose protocol has not been detected yet, except recent ones that have
-   * started to send.
+   * Closes the connections whose protocol has not been detected yet, except recently opened ones
+   * that have started to send.
    */
   async dropSilent(): Promise<void> {
     // Wait two turns: after a stall, a request may have arrived that has not been read yet.
@@ -314,8 +320,8 @@ export class Listener {
   }
 
   /**
-   * Continues with a connection after its TLS handshake, like any other. It ends with the
-   * underlying socket.
+   * Detects the HTTP version of a connection after its TLS handshake. The connection counts as open
+   * until the underlying socket (`carrier`) closes.
    */
   #openSecured(socket: Socket, carrier: Socket, certificate?: ClientCertificate): void {
     this.#silent.delete(carrier);

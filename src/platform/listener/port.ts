@@ -8,7 +8,7 @@ import type { ListenerConfiguration } from "#platform/config/index";
 import type { ListenAddress } from "./listener.ts";
 import { PORTS, type PortName } from "./ports.ts";
 
-/** The folder in which Unix sockets are created. */
+/** The folder in which a port creates its Unix socket, and the logger for a failure to do so. */
 export interface SocketFolder {
   /**
    * The data directory. This process has locked it, so leftover sockets belong to no other process.
@@ -33,7 +33,10 @@ export class Port<Listeners extends Listenable> {
   #boundPort: number | undefined;
   #socketUrl: string | undefined;
 
-  /** @param scheme the scheme of the port's URLs, unless a whole URL is configured */
+  /**
+   * @param scheme the scheme of the port's URLs, unless the configuration has a whole advertised
+   *   URL
+   */
   constructor(
     name: PortName,
     configuration: ListenerConfiguration,
@@ -121,7 +124,7 @@ export class Port<Listeners extends Listenable> {
   }
 }
 
-/** URL of a port as a local client reaches it. */
+/** Builds the URL of a host and port. A wildcard host such as 0.0.0.0 becomes 127.0.0.1. */
 export function urlOf(host: string, port: number, scheme: Scheme = "http"): string {
   const isAny = host === "::" || host === "0.0.0.0";
   const name = isAny ? "127.0.0.1" : host.includes(":") ? `[${host}]` : host;

@@ -5,7 +5,8 @@ import type { ConnectionAcceptor, HttpProtocol, PortServers } from "./connection
 import { type HttpResponse, HttpServer } from "./http-server.ts";
 
 /**
- * Connections are held for this long. Most starts finish sooner, so their clients notice nothing.
+ * The longest time that a connection waits for the node to start. Most starts finish sooner, so
+ * their clients notice nothing.
  */
 const HOLD_TIMEOUT_MS = 3_000;
 const RETRY_AFTER_S = "1";
@@ -84,7 +85,10 @@ function explain(response: HttpResponse, message: string): void {
   answer(response, { status: ERRORS.NODE_STARTING.status, headers, body });
 }
 
-/** An EventSource gives up after any status but 200, but reconnects after a stream that ends. */
+/**
+ * Responds with an empty event stream. An EventSource gives up after any status but 200, but
+ * reconnects after a stream that ends.
+ */
 function askToReconnect(response: HttpResponse): void {
   const headers = { "content-type": EVENT_STREAM, "cache-control": "no-store" };
   answer(response, { status: 200, headers, body: "retry: 1000\n\n" });

@@ -61,7 +61,10 @@ const ADVICE: ReadonlyMap<string, string> = new Map([
   ["AuthorizationFailure", "Check the credentials, and the network rules of the storage account"],
 ]);
 
-/** Block blobs of a container in Azure Blob Storage. Versions are ETags. */
+/**
+ * An object store on the block blobs of one container in Azure Blob Storage. An object's version is
+ * its ETag.
+ */
 export class AzureStore extends BucketStore {
   constructor(options: BucketOptions & AzureAccess) {
     super(options, azureProtocol(options));

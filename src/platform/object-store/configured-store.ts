@@ -10,7 +10,7 @@ import {
 
 export interface ConfiguredStoreDependencies extends Omit<ObjectStoreHost, "readFile"> {
   readonly configuration: StetConfiguration;
-  /** Simulations override how stores are opened. */
+  /** A simulation can replace the function that opens stores. */
   readonly world: { readonly openObjectStore?: (destination: string) => ObjectStore };
 }
 
@@ -43,7 +43,10 @@ export function storeSettingsOf(
   };
 }
 
-/** @throws ServerError `OBJECT_STORE_REFUSED`, `INVALID_ARGUMENT` */
+/**
+ * Opens the store at a destination, with the access settings of the target's configuration section.
+ * @throws ServerError `OBJECT_STORE_REFUSED`, `INVALID_ARGUMENT`
+ */
 export function openStore(host: ConfiguredStoreDependencies, target: StoreTarget): ObjectStore {
   const { openObjectStore: openOther } = host.world;
   if (openOther !== undefined) return openOther(target.destination);

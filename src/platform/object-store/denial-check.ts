@@ -14,7 +14,7 @@ export interface DenialCheckOptions {
   readonly random: Random;
 }
 
-/** A result is cached only for this long, since permissions may change. */
+/** How long the result of a probe is cached, since permissions may change. */
 const KNOWN_MS = 60_000;
 const ID_BYTES = 8;
 const UNCLEAR =

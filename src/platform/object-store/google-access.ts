@@ -73,7 +73,7 @@ export function findGoogleAccess(host: CredentialDependencies): GoogleAccess {
   if (isOpen === true) return { endpoint, tokens: undefined };
   requireTls(endpoint, ALLOW_HTTP, host);
   chooseSource(host);
-  // Each renewal reads the file again.
+  // Each renewal of the token reads the credentials file again.
   return {
     endpoint,
     tokens: new CredentialCache(async () => chooseSource(host)(), host, "Google"),

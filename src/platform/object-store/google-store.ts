@@ -29,7 +29,10 @@ const ADVICE: Readonly<Record<number, string>> = {
   404: "There is no such bucket: create it",
 };
 
-/** Objects of a bucket in Google Cloud Storage, by its JSON API. Versions are generations. */
+/**
+ * An object store on a bucket in Google Cloud Storage, through its JSON API. An object's version is
+ * its generation.
+ */
 export class GoogleStore extends BucketStore {
   readonly #random: Random;
 

@@ -2,7 +2,10 @@ import { hasCode, ServerError } from "#core/errors/index";
 
 export interface StoredObject {
   readonly bytes: Uint8Array;
-  /** Changes with every write of the object; for `PutOptions.replaces`. */
+  /**
+   * Identifies this content of the object, such as by an ETag. Pass it in `PutOptions.replaces` for
+   * a conditional write.
+   */
   readonly version: string;
 }
 

@@ -23,8 +23,8 @@ import { S3Store } from "./s3-store.ts";
 /** The configured destination and access settings of an object store. */
 export interface ObjectStoreSettings {
   /**
-   * One of `STORE_URLS`. As in Restate, Google and Azure read their other settings from the
-   * environment.
+   * The store's URL, in one of the forms of `STORE_URLS`. As in Restate, Google and Azure read
+   * their other settings from the environment.
    */
   readonly destination: string;
   /** The configuration section that errors name. The default is `worker.snapshots`. */
@@ -74,7 +74,10 @@ export function openObjectStore(settings: ObjectStoreSettings, host: ObjectStore
   throw unusable(keyOf(settings, "destination"), STORE_URLS);
 }
 
-/** @throws CredentialsError, ServerError */
+/**
+ * Opens an S3, Google or Azure store. Returns undefined for a URL of another scheme.
+ * @throws CredentialsError, ServerError
+ */
 function openBucket(
   url: URL,
   settings: ObjectStoreSettings,

@@ -59,7 +59,10 @@ async function mustWrite(
   throw unfit(store, key, `refuses a write with ${condition} although the condition holds`);
 }
 
-/** Resolves with `undefined` if the store says that the condition does not hold. */
+/**
+ * Makes a conditional write. Resolves with the new version, or with undefined if the store reports
+ * that the condition does not hold.
+ */
 async function tryWrite(
   store: ObjectStore,
   key: string,

@@ -5,7 +5,7 @@ export interface RequestRetryPolicy {
   readonly initialIntervalMs: number;
   readonly factor: number;
   readonly intervalMsMax: number;
-  /** Includes the first attempt. */
+  /** The most attempts of one request, including the first. */
   readonly attemptsMax: number;
 }
 

@@ -36,7 +36,7 @@ export interface StoreRequest {
   readonly query?: Readonly<Record<string, string>>;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array;
-  /** A larger response is an error. The default is `SMALL_REPLY_BYTES_MAX`. */
+  /** The size limit of a successful response's body. The default is `SMALL_REPLY_BYTES_MAX`. */
   readonly replyBytesMax?: number;
   /**
    * Whether to return an unsuccessful response instead of failing, such as 404 for a missing

@@ -1,6 +1,9 @@
 import { type HostPattern, isInNetwork, normalizeHost, parseHostPattern } from "./host-pattern.ts";
 
-/** Names, addresses and networks, as `parseHostPattern` reads them; `*` is everything. */
+/**
+ * The hosts that a process may connect to. Each entry is a name, address or network, as
+ * `parseHostPattern` reads it, or `*` for all hosts.
+ */
 export interface AddressRuleSettings {
   /** If this is not empty, only these hosts may be connected to. */
   readonly allowed?: readonly string[];
@@ -18,7 +21,7 @@ export class AddressRules {
     this.#forbidden = forbidden.map(patternOf);
   }
 
-  /** False if everything is allowed. */
+  /** Whether any hosts are listed as allowed or forbidden. */
   get areStrict(): boolean {
     return this.#allowed !== undefined || this.#forbidden.length > 0;
   }

@@ -47,7 +47,10 @@ export class IncompleteResponseError extends Error {
   }
 }
 
-/** Gateways add cookies and policies that exceed Node's default of 16 KiB. */
+/**
+ * The size limit of response headers. Gateways add cookies and policies that exceed Node's default
+ * of 16 KiB.
+ */
 const HEAD_BYTES_MAX = 256 * 1024;
 
 /** Creates an HTTP agent for one address. The caller destroys it. */

@@ -28,7 +28,7 @@ export function parseHostPattern(text: string): HostPattern | undefined {
   return bits < 0 || bits > bitsMax ? undefined : isInNetwork(address, bits);
 }
 
-/** Whether an address is in a network; never true for names. */
+/** Returns a pattern that matches the addresses of a network. It never matches a host name. */
 export function isInNetwork(address: string, bits: number): HostPattern {
   const network = new BlockList();
   network.addSubnet(address, bits, isIP(address) === 4 ? "ipv4" : "ipv6");

@@ -2,11 +2,13 @@ import { type HostPattern, isInNetwork, normalizeHost, parseHostPattern } from "
 
 /** Proxy addresses by the target's scheme, as operators write them. */
 export interface ProxySettings {
-  /** For http targets: `http://user:password@host:port`; the scheme may be left out. */
+  /**
+   * The proxy for http targets, as `http://user:password@host:port`. The scheme may be left out.
+   */
   readonly http?: string | undefined;
-  /** For https targets. */
+  /** The proxy for https targets. */
   readonly https?: string | undefined;
-  /** The fallback for a scheme that has no proxy above. */
+  /** The proxy for a scheme for which `http` or `https` is not set. */
   readonly all?: string | undefined;
   /**
    * Targets that are reached directly, separated by commas or blanks: names (with everything below
@@ -114,7 +116,7 @@ function parseExemption(entry: string): Exemption {
     (port === undefined || port === targetPort) && matchesHost?.(name) === true;
 }
 
-/** `name:port` and `[address]:port`; an IPv6 address without brackets has no port. */
+/** Splits `name:port` or `[address]:port`. An IPv6 address without brackets has no port. */
 function splitPort(entry: string): { readonly host: string; readonly port: number | undefined } {
   const match = /^(\[[^\]]*\]|[^:]*):(\d+)$/.exec(entry);
   if (match === null) return { host: entry, port: undefined };

@@ -83,7 +83,10 @@ function readText(path: string): string {
   }
 }
 
-/** Filters out damaged certificates, so that one of them cannot make all the rest fail. */
+/**
+ * Whether a certificate can be parsed. Damaged ones are left out, since one of them would make all
+ * the rest fail.
+ */
 function isReadable(certificate: string): boolean {
   try {
     return new X509Certificate(certificate).raw.length > 0;

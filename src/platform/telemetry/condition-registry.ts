@@ -102,7 +102,10 @@ export class ConditionRegistry implements Conditions {
     return [...listed.filter(isCritical), ...listed.filter((each) => !isCritical(each))];
   }
 
-  /** Returns the current number of subjects for every code, including codes with none. */
+  /**
+   * Returns, for every condition code, how many of its conditions are shown now, even if that is
+   * zero.
+   */
   counts(): (readonly [code: ConditionCode, severity: string, count: number])[] {
     return CODES.map((code) => [code, KINDS[code].severity, this.#shown(code).length]);
   }
@@ -112,7 +115,10 @@ export class ConditionRegistry implements Conditions {
     this.#nextCheck?.cancel();
   }
 
-  /** Records a finding. Returns true if its subject is new. */
+  /**
+   * Records that a condition is present. Returns true if it was not tracked for this subject (such
+   * as a partition) before.
+   */
   #take(code: ConditionCode, finding: ConditionFinding): boolean {
     let cases = this.#cases.get(code);
     if (cases === undefined) {
@@ -243,8 +249,8 @@ function isUrgent(each: TrackedCondition, nowMs: number): boolean {
 }
 
 /**
- * Returns how long a critical condition may last before its alert fires. Undefined for other
- * conditions.
+ * Returns how long a critical condition may be shown before its alert fires. Undefined if it is not
+ * critical, or has no alert.
  */
 function urgentAfterMs(code: ConditionCode): number | undefined {
   const { severity, alertAfter } = KINDS[code];

@@ -51,7 +51,10 @@ export class Distribution implements Summary {
     return this.#count;
   }
 
-  /** Ends the present period. */
+  /**
+   * Advances the sliding window by one period: the oldest period's values no longer count for
+   * quantiles.
+   */
   rotate(): void {
     const recycled = this.#previous;
     for (let i = 0; i < BUCKET_COUNT; i++)

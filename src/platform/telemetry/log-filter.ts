@@ -5,7 +5,10 @@ export type LogLevel = (typeof LOG_LEVELS)[number];
 
 /** A parsed filter such as `warn,stet=info,restate_invoker=debug`. */
 export interface LogFilter {
-  /** @param component  value of the `component` field of a logger, such as `invoker` */
+  /**
+   * Returns the most verbose level that is logged for a component.
+   * @param component the `component` field of a logger, such as `invoker`
+   */
   levelOf(component: string): LogLevel;
 }
 
@@ -34,8 +37,8 @@ const EVERYTHING = new Set(["stet", "restate"]);
  *
  * A target is `stet` or `restate` (the whole server), a component (`stet::invoker`, `invoker`), or
  * a Restate module (`restate_worker::partition`). Other targets, such as Restate's libraries,
- * select nothing. The most specific match wins. Without a match, the plain level applies, or else
- * `info`.
+ * select nothing. A component takes the last level given for it, else the whole server's, else the
+ * plain level, else `info`.
  */
 export function parseLogFilter(text: string): LogFilter {
   let fallback: LogLevel = "info";

@@ -36,9 +36,12 @@ export class LogOutput {
   /** Buffered lines. The first may have been written in part. */
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
-  /** The number of lines dropped after the buffered lines. */
+  /**
+   * The number of lines that were dropped since the buffer became full, and that no gap line has
+   * reported yet.
+   */
   #droppedCount = 0;
-  /** Code of the last failure. */
+  /** The error code of the last failed write, such as `EAGAIN`. */
   #failure = "";
   #retryMs = RETRY_MS;
   #retry: NodeJS.Timeout | undefined;

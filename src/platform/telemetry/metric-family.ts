@@ -8,7 +8,7 @@ const OVERFLOW_LABEL = "other";
 
 /** One value of a series, which is one line of a Prometheus scrape. */
 export interface MetricSample {
-  /** Appended to the name of the family: `_sum`, `_count` or nothing. */
+  /** The text appended to the family's name: `_sum`, `_count`, `_bucket` or nothing. */
   readonly suffix: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly value: number;
@@ -48,8 +48,8 @@ abstract class Described implements FamilyDescription {
 }
 
 /**
- * Metrics of one name that differ in their labels. Callers keep the bound metric where the labels
- * are known beforehand; `with` costs a map lookup per label.
+ * The metrics that share a name and differ in their labels. `with` costs a map lookup per label, so
+ * callers keep its result if they know the labels beforehand.
  */
 export class MetricFamily<Metric> extends Described implements CollectableFamily {
   readonly #create: () => Metric & MetricSeries;

@@ -20,7 +20,10 @@ import {
  */
 const PREFIX = "restate_";
 
-/** Quantiles cover a sliding window of two periods. This is the length of one period. */
+/**
+ * The length of one period of the quantiles' sliding window, which covers two periods. A period
+ * ends at the first scrape after this time.
+ */
 const WINDOW_MS = 30_000;
 
 /** Declares metrics, and prints them in the Prometheus text format. */
@@ -39,7 +42,7 @@ export class MetricRegistry {
     return this.#families;
   }
 
-  // A `ValueSeries` implements both counter and gauge. The family exposes it as the declared type.
+  // Declares a counter, or a family of counters if label names are given.
   readonly counter = this.#declaring<Counter>("counter", () => new ValueSeries());
   readonly gauge = this.#declaring<Gauge>("gauge", () => new ValueSeries());
   readonly summary = this.#declaring<Summary>("summary", () => new SummarySeries());

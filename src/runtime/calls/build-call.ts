@@ -45,7 +45,10 @@ interface IncomingCall extends GroupedCall {
   readonly wayIn: CallEntryPoint;
 }
 
-/** A call whose contents are not encrypted yet. Its limit key has passed `checkLimitKey`. */
+/**
+ * A call from which an invocation is to be built. Its contents are not encrypted yet, and its limit
+ * key has passed `checkLimitKey`.
+ */
 export interface NewCall extends IncomingCall, CallIdInputs {
   /**
    * The hash bucket that selects the partition, if nothing else determines the call's id. Defaults

@@ -31,8 +31,8 @@ export interface HandlerFlowContext {
   /** Whether all nodes run a version that can read stored flow control data. */
   allowsFlow(): boolean;
   /**
-   * Whether all nodes support flow control leases. With leases, every call acquires its scope's
-   * limit before other limits.
+   * Whether the cluster has enabled the data format feature `waits`. With it, every call acquires
+   * its scope's limit before other limits.
    */
   allowsWaits(): boolean;
   readonly reportUnreadable: TemplateFailureReporter;
@@ -50,8 +50,8 @@ const MISSING = "_";
 const AMOUNT = /^\s*\d+(?:\.\d+)?(?:[eE][+-]?\d+)?\s*$/;
 
 /**
- * Returns undefined if neither the handler's metadata nor the priority header sets any flow
- * control.
+ * Returns a call's limit, cost and priority. Returns undefined if neither the handler's metadata
+ * nor the priority header sets any, or if some node cannot read flow control data yet.
  */
 export function readCallFlowControl(
   source: HandlerFlowContext,
@@ -135,7 +135,10 @@ export function readUsedUnits(
   });
 }
 
-/** Also accepts the forms `1200.0`, `1.2e3` and `"1200"`, in which programs write amounts. */
+/**
+ * Returns a constant amount, or reads it from a field of the call. Accepts the forms `1200.0`,
+ * `1.2e3` and `"1200"` too, in which programs write amounts.
+ */
 function readAmount(
   amount: UnitsTemplate[number][1],
   call: TemplateInput,

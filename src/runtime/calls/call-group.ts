@@ -53,8 +53,8 @@ export function withCallGroup(
   const fields = name && readName(name, input, source.reportUnreadable);
   if (name !== undefined && fields === undefined) return { flow: found.flow, problem };
   const hasKey = name?.some((part) => typeof part !== "string" && part.kind === "key") === true;
-  // Named singletons are excluded here, so that their group id stays as in storage format 5: a call
-  // from that format may run forever.
+  // Whether the call group is limited to the call's object key. A named singleton never is, so that
+  // its group id stays as in data format 5: a call from that format may run forever.
   const staysInKey = isBatch || name === undefined || (hasKey && policy.mode === "debounce");
   const isOfKey = (staysInKey && isExclusive(target) && source.allowsWaits()) || undefined;
   const key = isOfKey || (name === undefined && !isWorkflowRun(target)) ? target.key : undefined;

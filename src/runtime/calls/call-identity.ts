@@ -22,8 +22,8 @@ export interface CallIdInputs {
   readonly idempotencyKey: string | undefined;
   /**
    * Whether the caller may miss the outcome. A call without an idempotency key then gets a
-   * generated one, so that the outcome is retained and a retry inside the cluster cannot run the
-   * call twice.
+   * generated one, unless it goes to a workflow, so that the outcome is retained and a retry inside
+   * the cluster cannot run the call twice.
    */
   readonly mayMissOutcome: boolean;
 }
@@ -39,7 +39,7 @@ export interface CallIdentity {
 export interface CallIdDependencies {
   readonly clock: Clock;
   readonly random: Random;
-  /** Omitted if calls need not prefer the partitions that this node leads. */
+  /** Reports the partitions that this node leads. If it is omitted, new ids do not prefer them. */
   readonly partitions?: LocalBucketSource;
 }
 

@@ -131,7 +131,10 @@ function entryOf(resolved: ResolvedHandler, view: SchemaView): HandlerEntry {
   };
 }
 
-/** A manifest's content type becomes a header value, so it must not allow header injection. */
+/**
+ * Replaces a content type from a deployment's manifest with the default if it is no valid header
+ * value, to prevent header injection.
+ */
 function safeContentType(contentType: string | undefined): string | undefined {
   if (contentType === undefined || HEADER_VALUE.test(contentType)) return contentType;
   return DEFAULT_CONTENT_TYPE;

@@ -10,8 +10,8 @@ export interface RecordLimits {
   readonly records: number;
   readonly bytes: number;
   /**
-   * Maximum of refusals that the source has not read yet. Some sources send all their records
-   * before they read any response.
+   * The most refusals that the source has not read yet. Some sources send all their records before
+   * they read any response.
    */
   readonly refusals: number;
 }
@@ -22,7 +22,7 @@ const REFUSALS_PER_REPORT_MAX = 1_000;
 
 /** A record that is ready to be submitted. */
 export interface SourceRecord {
-  /** Increases from record to record. */
+  /** The record's position in its source. It increases from record to record. */
   readonly offset: number;
   /** Records of the same key keep their order; undefined if the order does not matter. */
   readonly orderKey: string | undefined;
@@ -44,7 +44,10 @@ interface Entry<Refusal> {
   refusal?: Refusal;
 }
 
-/** The records of one uninterrupted session with a source. */
+/**
+ * Submits the records of one uninterrupted session with a source, and tracks the offset up to which
+ * all are done.
+ */
 export class RecordStream<Refusal> {
   readonly #limits: RecordLimits;
   readonly #refusalOf: (offset: number, error: unknown) => Refusal | undefined;

@@ -5,9 +5,9 @@ import type { ServiceType } from "#core/model/index";
 
 /** The flow control features that are enabled. */
 export interface FlowFeatures {
-  /** Scopes and limit keys. */
+  /** Whether calls may have scopes and limit keys. */
   readonly scopes: boolean;
-  /** Scopes on virtual objects. */
+  /** Whether calls to virtual objects may have scopes. */
   readonly scopedVirtualObjects: boolean;
 }
 

@@ -74,7 +74,10 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   retryPolicy: RetryPolicy = DEFAULT_RETRY_POLICY;
   /** The version of the registry with which the last attempt was planned. */
   schemaVersion = 0;
-  /** When the last attempt found its deployment down, in monotonic time; undefined otherwise. */
+  /**
+   * The monotonic time at which the last attempt found its deployment unreachable, or undefined if
+   * it did not.
+   */
   unreachableAtMs: number | undefined;
   /** The due time of the retry, if the current attempt was started before that time. */
   skippedRetryAtMs: number | undefined;
@@ -150,12 +153,12 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
     return this.host.partitionId;
   }
 
-  /** Starts an attempt. `SlotQuota` calls this when it grants the slot. */
+  /** Starts an attempt. `SlotQuota` calls this when it grants the invocation a concurrency slot. */
   start(): void {
     this.#driver.startAttempt(this);
   }
 
-  /** Called by `Deadlines` when the retry is due. */
+  /** Notifies the invoker that the invocation's retry is due. `Deadlines` calls this. */
   fire(): void {
     this.#driver.onRetryDue(this);
   }

@@ -3,7 +3,7 @@ import { Heap, NO_HEAP_INDEX } from "#base/heap";
 
 /** An object with at most one deadline. Only `Deadlines` writes `dueMs` and `heapIndex`. */
 export interface Deadline {
-  /** Monotonic milliseconds. */
+  /** The monotonic time at which the deadline is due. */
   dueMs: number;
   /** Index in the heap, or `NOT_SCHEDULED` if there is no deadline. */
   heapIndex: number;

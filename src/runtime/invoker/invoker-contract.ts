@@ -22,8 +22,8 @@ export interface InvocationHandover {
   readonly token: AttemptToken;
   readonly target: InvocationTarget;
   /**
-   * The pinned deployment, used only to count invocations per deployment. An attempt reads the
-   * pinned deployment from the store.
+   * The pinned deployment, used only to count invocations per deployment. An attempt reads it again
+   * from the store.
    */
   readonly pinnedId?: DeploymentId | undefined;
   /** The grant with which the invocation's limits admitted it. */
@@ -57,7 +57,8 @@ export interface AttemptInput {
   /** The call group (debounce, batch or singleton) for which the invocation runs, if any. */
   readonly group?: Pick<CallGroup, "mode" | "parts"> | undefined;
   /**
-   * The random seed of the journal that the invocation continues. If undefined, it derives its own.
+   * The random seed of the journal that the invocation continues. If undefined, the seed is derived
+   * from the invocation's id and creation time.
    */
   readonly randomSeed?: Uint64Halves | undefined;
   /**
@@ -85,7 +86,7 @@ export interface EagerState {
 export interface StateSelection {
   /** Maximum size of keys and values together. */
   readonly bytesMax: number;
-  /** The keys to read, or undefined for all. */
+  /** The state keys to read, or undefined for all. */
   readonly keys: readonly string[] | undefined;
 }
 
@@ -141,27 +142,41 @@ export interface Invoker {
    * Accepts an invocation with a fresh retry budget, and replaces a handover with a lower token.
    */
   invoke(host: InvokerHost, handover: InvocationHandover): void;
-  /** A notification was journaled at `entryIndex`: push it on the live stream, if there is one. */
+  /**
+   * Sends a notification, which has been stored in the journal at `entryIndex`, to the handler if
+   * an attempt is running.
+   */
   notify(
     invocationId: InvocationId,
     token: AttemptToken,
     entryIndex: number,
     entry: JournalEntry,
   ): void;
-  /** A command with the ack flag became durable. */
+  /**
+   * Tells the handler that a journal command for which it requested an acknowledgement is durable.
+   */
   acknowledgeCommand(invocationId: InvocationId, token: AttemptToken, commandIndex: number): void;
-  /** A proposed run completion became durable and asked for the short ack (v7). */
+  /**
+   * Tells the handler that the result of a `ctx.run` step is durable, without sending the result
+   * back (protocol 7).
+   */
   acknowledgeRun(
     invocationId: InvocationId,
     token: AttemptToken,
     entryIndex: number,
     completionId: number,
   ): void;
-  /** All events up to a `fail-attempt` are applied: the retry may be scheduled. */
+  /**
+   * Schedules the retry of a failed attempt. The host calls this once all events up to the
+   * `fail-attempt` are applied.
+   */
   attemptFailureRecorded(invocationId: InvocationId, token: AttemptToken): void;
-  /** Called when the invocation's limits have granted a retry or a permit. */
+  /**
+   * Passes on a grant from the invocation's flow control limits, which starts its retry or gives
+   * its handler a permit.
+   */
   grantLimits(invocationId: InvocationId, token: AttemptToken, grant: LimitGrant): void;
-  /** True while a step of the handler may be running. */
+  /** True while a `ctx.run` step of the handler may be running. */
   isInStep(invocationId: InvocationId): boolean;
   /**
    * Asks the handler to suspend. Running steps may still deliver their results. Reports a `pause`
@@ -173,7 +188,8 @@ export interface Invoker {
   /** Drops every invocation of a partition that lost leadership. */
   abortAll(host: InvokerHost): void;
   /**
-   * Retries immediately an invocation that is backing off. Returns false if it is not backing off.
+   * Retries an invocation without waiting for its backoff. Returns false if it neither backs off
+   * nor has a failure that is being stored.
    */
   retryNow(invocationId: InvocationId): boolean;
   status(invocationId: InvocationId): InvokerStatus | undefined;

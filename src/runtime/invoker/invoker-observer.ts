@@ -30,15 +30,23 @@ export interface InvokerObserver {
   onSlotReleased?(): void;
   onAttemptStarted?(partitionId: number): void;
   onAttemptFinished?(partitionId: number, attempt: FinishedAttempt): void;
-  /** A retry was counted as failed without a request, since its deployment is unreachable. */
+  /**
+   * Called when a retry is counted as failed without a request, since its deployment is
+   * unreachable.
+   */
   onFailureShared?(partitionId: number): void;
-  /** An attempt has progressed beyond the previous, failed attempt. */
+  /**
+   * Called when an attempt has progressed beyond the point at which the previous attempt failed.
+   */
   onRecovered?(invocationId: InvocationId, deploymentId: DeploymentId | undefined): void;
   /** The invocation has left the invoker: it ended, suspended, paused or was aborted. */
   onLeft?(invocationId: InvocationId): void;
   onResponseHead?(status: number, mode: AttemptMode): void;
   onBytesSent?(bytes: number, mode: AttemptMode): void;
   onBytesReceived?(bytes: number, mode: AttemptMode): void;
-  /** The state did not fit into the Start message. */
+  /**
+   * Called when an object's state does not fit into an attempt's Start message, so that the handler
+   * reads the rest lazily.
+   */
   onEagerStateTruncated?(): void;
 }

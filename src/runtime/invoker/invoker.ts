@@ -52,7 +52,7 @@ import { FailureLog } from "./retries/failure-log.ts";
 import { Outages } from "./retries/outages.ts";
 import { RepeatedSuspensions } from "./retries/repeated-suspensions.ts";
 
-/** Most running handlers that are reported to a new leader, which waits only for those. */
+/** Bounds the running handlers reported to a new leader, which waits only for those. */
 const BUSY_HANDLERS_MAX = 10_000;
 
 /** Interval between two checks of whether an invocation suspected of a crash can run alone. */
@@ -414,7 +414,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return countWorkByDeployment(this.#invocations.values(), counted, this.#options);
   }
 
-  /** Called by an invocation whose retry is due. */
+  /** Starts an invocation's due retry, or counts it as failed during an outage. */
   onRetryDue(active: ActiveInvocation): void {
     // Another deadline that fired just before may have started or ended this invocation.
     if (active.phase === "backing-off") this.#outages.onRetryDue(active);
@@ -431,7 +431,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     else this.#makeReady(active);
   }
 
-  /** Called by an invocation that got its slot. */
+  /** Starts an attempt on its new slot, or pauses an invocation that caused crashes. */
   startAttempt(active: ActiveInvocation): void {
     this.#observer.onSlotAcquired?.();
     const ends = this.#environment.suspects?.takeGuilty(active.invocationId);

@@ -10,7 +10,10 @@ export interface NodeInvoker extends Invoker {
    * Whether the invoker has the invocation in memory, or waits for its last report to be applied.
    */
   has(invocationId: InvocationId): boolean;
-  /** Called when the oldest pending report of the current attempt is applied. */
+  /**
+   * Notes that the partition has applied the oldest pending batch of events that the invoker
+   * reported for this invocation.
+   */
   reportApplied(invocationId: InvocationId, token: AttemptToken): void;
   /**
    * Counts bytes of reports that wait for the log. The invoker reads less from deployments until
@@ -35,7 +38,10 @@ export interface NodeInvoker extends Invoker {
    *   handler in a step is not asked, since it could then no longer be notified of a timeout.
    */
   atWork(asksToSuspend: boolean): readonly TrackedAttempt[];
-  /** Called when a partition has new rules, which may limit running attempts. */
+  /**
+   * Checks which running attempts of a partition are under a limit, after its rules have changed,
+   * so that they can be preempted.
+   */
   reviewLimits(host: InvokerHost): void;
   /** Returns the monotonic time at which the next retry or timeout is due. */
   nextDeadlineMs(): number | undefined;

@@ -2,13 +2,19 @@
 export interface InvokerLimits {
   /** Concurrent attempts on this node. Further attempts wait for a slot. */
   readonly concurrentAttemptsMax: number;
-  /** Body of one message from a deployment; a larger one fails the attempt (RT0003). */
+  /**
+   * The size limit of one message's body from a deployment. A larger message fails the attempt
+   * (RT0003).
+   */
   readonly messageBytesMax: number;
   /**
    * Bytes of keys and values in the Start message; the handler reads the rest lazily. 0 sends none.
    */
   readonly eagerStateBytesMax: number;
-  /** Levels of an awaited future; a deeper one pauses the invocation (RT0025). */
+  /**
+   * The deepest nesting of a future that a handler awaits. A deeper one pauses the invocation
+   * (RT0025).
+   */
   readonly futureDepthMax: number;
   /** Bytes of one stream's reports that are not applied yet. Above this, reading pauses. */
   readonly unappliedBytesMax: number;
@@ -37,7 +43,8 @@ export interface InvokerLimits {
 const WAITING_MAX = 200_000;
 const MEBIBYTE = 1024 * 1024;
 /**
- * Allowance for the rest of a message, so that a value as large as the largest request body fits.
+ * The bytes that a protocol message may have in addition to its value, so that a value as large as
+ * the largest request body fits.
  */
 export const FRAMING_BYTES = 256 * 1024;
 

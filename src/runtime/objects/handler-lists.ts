@@ -10,7 +10,10 @@ import type { BuiltInCallResult, BuiltInCalls } from "#runtime/invoker/index";
 import type { ListedScopes, ObjectLists } from "./object-lists.ts";
 import { parseQuery } from "./read-query.ts";
 
-/** The handler gets these as terminal errors. After any other error, Stet retries the attempt. */
+/**
+ * The error codes of a listing that the calling handler gets as terminal errors. After any other
+ * error, Stet retries the attempt.
+ */
 const TERMINAL: ReadonlySet<ErrorCode> = new Set([
   "INVALID_ARGUMENT",
   "SERVICE_NOT_FOUND",

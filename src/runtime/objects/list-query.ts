@@ -52,7 +52,11 @@ export interface PartitionListResponse {
    * nothing after it.
    */
   readonly frontier?: string | undefined;
-  /** With `building`, the index still lacks a field, but the response is correct. */
+  /**
+   * Whether the result can be relied on. With `building`, the index still lacks a field, but a scan
+   * has given the correct result. With `incomplete`, objects may be missing. With `too-large`,
+   * encrypted state exceeded the bounds of a scan.
+   */
   readonly state: "complete" | "building" | "incomplete" | "too-large";
   /** One object that may match, but whose state for a filtered field is not JSON. */
   readonly unreadable?: { readonly instance: string; readonly source: string } | undefined;

@@ -20,9 +20,15 @@ export type ListedScopes = { readonly scope: string | undefined } | "all-scopes"
 
 export interface ObjectListsOptions {
   readonly partitions: PartitionInspection;
-  /** @throws ServerError `SERVICE_NOT_FOUND`, `INDEX_MISSING`, `UPGRADE_UNFINISHED` */
+  /**
+   * Returns the indexed fields that a service has declared.
+   * @throws ServerError `SERVICE_NOT_FOUND`, `INDEX_MISSING`, `UPGRADE_UNFINISHED`
+   */
   fieldsOf(service: string): readonly IndexField[];
-  /** @throws ServerError `KEY_DESTROYED` */
+  /**
+   * Checks that a scope's encryption key has not been destroyed.
+   * @throws ServerError `KEY_DESTROYED`
+   */
   requireKey(scope: string): void;
 }
 
@@ -42,6 +48,7 @@ export class ObjectLists {
   }
 
   /**
+   * Returns one page of a service's objects that match a query.
    * @param rawQuery an `ObjectListQuery` that has not been validated yet
    * @throws ServerError `INVALID_ARGUMENT`, `LIST_TOO_LARGE`, `TOO_MANY_REQUESTS`, and the errors
    *   of `fieldsOf` and `requireKey`

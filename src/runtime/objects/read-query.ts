@@ -22,7 +22,10 @@ import {
 const PAGE_MAX = 1_000;
 export const PAGE_SIZES = { usual: 50, max: PAGE_MAX };
 const EVERYTHING: IndexBounds = { from: "\0", to: "\xff" };
-/** This is large because a cursor contains a key, which may be as long as the path of a call. */
+/**
+ * The size limit of a list query's JSON. It is large because a cursor contains a key, which may be
+ * as long as the path of a call.
+ */
 export const QUERY_BYTES_MAX = 128 * 1024;
 
 type Members = Readonly<Record<string, unknown>>;
@@ -43,7 +46,10 @@ export function parseQuery(bytes: Uint8Array): Members {
   return rawQuery;
 }
 
-/** @throws ServerError `INVALID_ARGUMENT` */
+/**
+ * Validates a list query, and converts its filters, order and cursor to index ranges.
+ * @throws ServerError `INVALID_ARGUMENT`
+ */
 export function readQuery(
   rawQuery: unknown,
   fields: readonly IndexField[],

@@ -32,7 +32,10 @@ export interface StateScanContext {
    * keys.
    */
   readonly bounds: { readonly rowsMax: number; readonly bytesMax: number };
-  /** Returns undefined if the scope's key is destroyed, in which case its objects are skipped. */
+  /**
+   * Returns the function that decrypts a scope's values. Undefined if the scope's key is destroyed,
+   * in which case its objects are skipped.
+   */
   decryptorOf(scope: string | undefined): ((value: Uint8Array) => Uint8Array) | undefined;
 }
 
@@ -41,7 +44,10 @@ interface StoredObject {
   readonly state: Map<string, Uint8Array>;
 }
 
-/** Returns undefined if the state exceeds the bounds. */
+/**
+ * Computes one partition's page of a list by scanning the objects' state. Returns undefined if the
+ * state exceeds the bounds.
+ */
 export async function scanState(
   context: StateScanContext,
   query: PartitionListQuery,

@@ -35,12 +35,15 @@ const PAGE = 1_000;
  * may be long.
  */
 const WALKED_BYTES_MAX = 2 * 1024 * 1024;
-/** Entries per read. It is small because the engine limits reads only by count, not by size. */
+/**
+ * The most index entries per read. It is small because the engine limits reads only by count, not
+ * by size.
+ */
 const READ_MAX = 128;
 
 export interface IndexSearchContext {
   readonly store: PartitionStore;
-  /** A snapshot, so that entries and values agree. */
+  /** A snapshot of the engine, so that index entries and objects' values agree. */
   readonly reader: KeyValueReader;
   readonly service: CataloguedService;
 }

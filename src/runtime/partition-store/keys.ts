@@ -68,7 +68,7 @@ export const TABLES = {
  */
 const MARKER_TABLE = 0;
 
-/** Bytes before the part of a key that names its row. */
+/** The length of the prefix of every key: partition id and table number. */
 export const TABLE_PREFIX_BYTES = 3;
 const ID_BYTES = 24;
 
@@ -95,7 +95,10 @@ export function partitionMarkerKey(partitionId: number): Uint8Array {
   return tablePrefix(partitionId, MARKER_TABLE);
 }
 
-/** Returns the key of a change note: the partition's marker key, followed by the log index. */
+/**
+ * Returns the key of a change note, which lists the invocations that a flush changed: the
+ * partition's marker key, followed by the log index.
+ */
 export function changeNoteKey(partitionId: number, index: number): Uint8Array {
   return sequenceKey(partitionMarkerKey(partitionId), index);
 }
@@ -245,7 +248,10 @@ export function instancePrefix(prefix: Uint8Array, instance: string): Uint8Array
 /** A byte order mark at the start of a name is part of the name. */
 const decoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
-/** Instance in a key that starts with `instancePrefix`, and what follows it. */
+/**
+ * Splits a key that starts with `instancePrefix` into the instance's name and the bytes that follow
+ * it.
+ */
 export function readInstanceKey(key: Uint8Array): {
   readonly instance: string;
   readonly rest: Uint8Array;

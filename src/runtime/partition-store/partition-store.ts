@@ -33,8 +33,8 @@ import { type TableContext, TableRegistry } from "./tables/table-registry.ts";
 import { UndoLog } from "./tables/undo-log.ts";
 
 /**
- * Records between two trims, since visiting all caches after each record is too slow. Large records
- * cause a flush, which also trims.
+ * The caches evict rows (`trim`) once per this many log records, since visiting all caches after
+ * each record is too slow. Large records cause a flush, which also evicts.
  */
 const TRIM_RECORDS = 64;
 
@@ -188,8 +188,8 @@ export class PartitionStore implements PartitionState, RecordObservers {
   }
 
   /**
-   * Prepares for the record at `index`. Outbox numbers jump ahead if the replica was rolled back
-   * before it.
+   * Prepares for the log record at `index`. If the replica lost records before it in a rollback,
+   * outbox sequence numbers skip ahead, past any that those records may have used.
    */
   begin(index: number): void {
     const { outboxSequence: last } = this.#metadata.row;
@@ -258,7 +258,10 @@ export class PartitionStore implements PartitionState, RecordObservers {
     }
   }
 
-  /** Scopes of all keyed instances; undefined if there are too many. */
+  /**
+   * Returns the scopes that this partition's objects and workflows use, or undefined if there are
+   * too many.
+   */
   async scopes(flush: () => Promise<void>): Promise<ReadonlySet<string> | undefined> {
     const tables = new PartitionTables(this.reader, this.partitionId);
     const scopes = await this.objects.scopes.read(async function* names() {

@@ -86,7 +86,7 @@ export interface StoredInvocation {
 const OUTBOX_ROWS_MAX = 64;
 /** Entries that are decrypted at a time. */
 const OPENED_ENTRIES = 2_000;
-/** Rows of a journal that are read at a time from its end. */
+/** The number of journal rows per read, when a journal is read backwards. */
 const LATEST_CHUNKS = 4;
 /** Scan options for tables with user data, whose rows may have megabytes. */
 const UNEVEN = { bytesMax: 4 * 1024 * 1024 };
@@ -260,7 +260,10 @@ export class PartitionTables {
     }
   }
 
-  /** Yields the journal of an unfinished invocation, newest entry first. `id` is its 24-byte id. */
+  /**
+   * Yields the journal of an unfinished invocation, newest entry first, without decrypting it. `id`
+   * is its 24-byte id.
+   */
   async *latestEntries(id: Uint8Array): AsyncIterable<JournalEntry> {
     const start = concat(tablePrefix(this.#partitionId, TABLES.journal), id);
     for (let end = prefixEnd(start); ; ) {
@@ -333,9 +336,7 @@ export class PartitionTables {
     }));
   }
 
-  /**
-   * Yields the lock holders. Here and in the following scans, `only` selects one instance or scope.
-   */
+  /** Yields the invocation that holds each key's lock. `only` selects one instance or scope. */
   async *locks(only?: string | ScopeFilter): AsyncIterable<InstanceRow<InvocationId>> {
     for await (const row of this.#instanceRows(TABLES.instance, only)) {
       const { owner } = decodeInstance(row.value);

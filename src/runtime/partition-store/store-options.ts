@@ -4,7 +4,9 @@ import type { KeyValueEngine, WriteBatch } from "#engine";
 import type { CacheBudgets } from "./cache/cache-budgets.ts";
 import type { RowWriteListener } from "./tables/row-table.ts";
 
-/** A write of a partition, which has the changes between two log indexes. */
+/**
+ * Describes one partition's part of a flush: it has the changes after log index `from`, up to `to`.
+ */
 export interface CollectedWrite {
   readonly partitionId: number;
   readonly from: number;

@@ -8,7 +8,10 @@ import type {
 /** A listener for a record's changes while it is applied. The record may still be rolled back. */
 export interface TableWatcher {
   onPut(id: InvocationId, before: InvocationStatus | undefined, after: InvocationStatus): void;
-  /** @param result the result of an invocation that ends without leaving a row */
+  /**
+   * Called when an invocation's row is deleted.
+   * @param result the result of an invocation that ends without leaving a row
+   */
   onDelete(id: InvocationId, before: InvocationStatus | undefined, result?: InvocationResult): void;
   onEntry(id: InvocationId, index: number, entry: JournalEntry): void;
 }

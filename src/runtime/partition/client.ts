@@ -175,7 +175,10 @@ export interface PartitionClient extends LocalBucketSource {
     request: PartitionRequest,
     caller?: Caller,
   ): Promise<PartitionReply>;
-  /** For requests that address a keyed service instance rather than an invocation. */
+  /**
+   * Sends a request to the partition that owns a partition key, for requests that address an object
+   * or workflow rather than an invocation.
+   */
   requestByPartitionKey(
     partitionKey: bigint,
     request: PartitionRequest,
@@ -274,7 +277,10 @@ export interface PromiseRow {
   readonly result: InvocationResult | undefined;
 }
 
-/** One queued entry of an object key. */
+/**
+ * One invocation that waits in an object's inbox for the lock of its key, as introspection shows
+ * it.
+ */
 export interface InboxRow {
   readonly partitionKey: bigint;
   readonly scope?: string | undefined;
@@ -284,7 +290,7 @@ export interface InboxRow {
   readonly sequence: number;
 }
 
-/** Lock of an object key. */
+/** The lock of an object's key and the invocation that holds it, as introspection shows it. */
 export interface LockRow {
   readonly partitionKey: bigint;
   readonly scope?: string | undefined;

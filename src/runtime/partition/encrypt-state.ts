@@ -14,7 +14,10 @@ export interface EncryptRequest {
 
 /** A request returns after about this long, with the cursor for the next request. */
 const SLICE_MS = 2_000;
-/** Longest wait for a running call on an object to end. */
+/**
+ * The longest time that the encryption of one object's state waits for a running call on that
+ * object to end.
+ */
 const CALL_MS = 500;
 /**
  * Rewriting a larger state would stall the partition. The object's handlers encrypt such state as

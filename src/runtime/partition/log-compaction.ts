@@ -31,7 +31,10 @@ export interface LogCompactionOptions {
 
 const COMPACTION_BYTES = 256 * 1024 * 1024;
 const COMPACTION_INTERVAL_MS = 5_000;
-/** Most log payload that is kept for the object store. Above this, logs are compacted anyway. */
+/**
+ * The most bytes of log payload that are kept because the object store does not cover them yet.
+ * Above this, logs are compacted anyway.
+ */
 const HELD_BYTES_MAX = 1024 * 1024 * 1024;
 
 /**

@@ -79,7 +79,7 @@ export interface ReplicaInfo {
  */
 export interface PartitionView {
   readonly tables: PartitionTables;
-  /** Undefined if another node leads the partition. */
+  /** The leader's store, or undefined unless this node leads the partition. */
   readonly store: PartitionStore | undefined;
   attempts(ids: readonly InvocationId[]): Promise<readonly (InvokerStatus | undefined)[]>;
 }
@@ -505,7 +505,8 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       readable: encryption && ((state) => encryption()?.decrypt(state) ?? state),
     });
     this.#retained.count(store);
-    // A snapshot may have replaced the partition's tables.
+    // Open the SQL index feed again, since a restored snapshot may have replaced the partition's
+    // tables.
     await this.feed.open(partitionId);
     this.#flusher.add(store);
     return store;

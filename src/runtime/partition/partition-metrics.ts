@@ -8,17 +8,19 @@ export type RequestStatus = "completed" | "routing_error" | "overloaded_error";
 /** Hooks through which partitions report metrics. They run synchronously and must be cheap. */
 export interface PartitionMetrics {
   onApplied(kind: Command["kind"], isLeader: boolean, durationMs: number): void;
-  /** A leader has seen the state of an object expire. */
+  /** Called when a leader has seen the state of an object expire. */
   onExpired(service: string): void;
-  /** A leader has carried out an effect. */
+  /** Called when a leader has carried out an effect of an applied log record. */
   onLeaderAction(kind: Effect["kind"]): void;
-  /** A leader has appended a journal entry of this wire type. */
+  /** Called when a leader has appended a journal entry of this wire type. */
   onJournalEntry(type: number): void;
   /** Outbox messages were sent to another partition. */
   onShuffled(partitionId: number, count: number): void;
-  /** A request to a leader on this node has ended. */
+  /** Called when a request to a leader on this node has ended. */
   onRequest(partitionId: number, status: RequestStatus): void;
-  /** A limit whose coordinator partition this node leads has refused a call or a permit. */
+  /**
+   * Called when a limit whose coordinator partition this node leads has refused a call or a permit.
+   */
   onLimitRefused(refusal: Extract<Effect, { readonly kind: "limit-refused" }>): void;
   onReplicaStarted(partitionId: number): void;
   onReplicaStopped(partitionId: number, type: "normal" | "error"): void;

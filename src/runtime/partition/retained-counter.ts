@@ -10,7 +10,9 @@ export interface RetainedCounterOptions {
   readonly logger: Logger;
 }
 
-/** Pause after every thousand rows, which take 5 ms, so counting uses a fifth of a core. */
+/**
+ * The pause after each thousand counted rows. Those take 5 ms, so counting uses a fifth of a core.
+ */
 const PAUSE_MS = 20;
 
 /**

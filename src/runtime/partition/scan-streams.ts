@@ -14,7 +14,7 @@ import type { PartitionHost } from "./partition-host.ts";
 
 /**
  * Yields the head row (the metadata) of each matching stream, and undefined for each row that is
- * filtered out.
+ * filtered out or has expired.
  */
 export async function* scanStreamHeads(
   host: PartitionHost,

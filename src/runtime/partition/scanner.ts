@@ -36,8 +36,8 @@ const PAGE_ROWS = 500;
 const PAGE_BYTES = 1024 * 1024;
 
 /**
- * Creates a scanner that reads the tables of all partitions for introspection, each from its
- * leader. Every scan flushes first, so its rows are at least as recent as the call.
+ * Creates a scanner that reads the tables of all partitions for introspection, each from its leader
+ * unless the filter has `isLocal`. A scan's rows are at least as recent as the call.
  */
 export function createScanner(host: PartitionHost): PartitionScanner {
   return {

@@ -1,4 +1,7 @@
-/** The sets of calls over which the two sides of a release are compared. */
+/**
+ * One set of calls over which the old and the new deployment of a gradual release are compared: one
+ * step, one handler or all, and either the whole step or the recent minutes.
+ */
 import type { ReleaseStats } from "#core/api-types/releases";
 import type { Release } from "#runtime/schema/release";
 import {

@@ -109,7 +109,10 @@ function queueOf({ handler, progress }: { handler: string; progress?: ReleaseCoh
   return progress?.blocks === "key" ? handler.slice(0, handler.lastIndexOf("/")) : handler;
 }
 
-/** Whether most recent calls fail on the old deployment, so that the new code is not to blame. */
+/**
+ * Returns true if more than half of the old deployment's recent calls fail, so that the new code is
+ * not to blame.
+ */
 export function hasOldDeploymentOutage(samples: readonly ReleaseSample[]): boolean {
   const recent = samples.filter(({ figures }) => figures.handler === null && figures.is_recent);
   const sum = (count: "calls" | "failed") =>

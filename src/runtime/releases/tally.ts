@@ -57,7 +57,10 @@ export function addToCounter(
   tally[cell * GROUP_LENGTH + COUNTER_OFFSETS[count]] = readCounter(tally, cell, count) + amount;
 }
 
-/** Adds the logarithm of a duration, so that a few very slow calls do not dominate. */
+/**
+ * Counts a timed call, and adds the logarithm of its duration, so that a few very slow calls do not
+ * dominate.
+ */
 export function addDuration(tally: ReleaseTally, cell: number, durationMs: number): void {
   addToCounter(tally, cell, "timed");
   addToCounter(tally, cell, "logMs", Math.log1p(durationMs));

@@ -67,8 +67,8 @@ class OpenTrial implements ReleaseTrial {
   readonly #info: ReleaseTrialInfo;
   readonly #counts: CohortCounts;
   /**
-   * If a handler's call blocks other calls while this attempt runs, the progress counters of that
-   * handler.
+   * The progress counters of the handler whose call blocks other calls while this attempt runs.
+   * Undefined if no call does.
    */
   readonly #blocker: CohortProgress | undefined;
   readonly #clock: Clock;

@@ -48,7 +48,10 @@ export interface ReleaseVerdict {
    * together, then for each handler.
    */
   readonly figures: readonly ReleaseStats[];
-  /** Exactly one of `decision` and `waitsFor` is set. */
+  /**
+   * The change to make to the release now. If it is undefined, `waitsFor` says in words what the
+   * release waits for. Exactly one of the two is set.
+   */
   readonly decision?: ReleaseDecision;
   readonly waitsFor?: string;
   /** Describes a problem of the new side that has not led to a rollback. */

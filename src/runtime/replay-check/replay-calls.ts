@@ -28,7 +28,10 @@ export interface ReplayRequest extends Omit<CallSelection, "services" | "alsoDep
   /** Calls whose journal is larger than this are skipped. */
   readonly journalBytesMax?: number;
   readonly target: ReplayTarget;
-  /** Defaults to all services of the target and of the deployment that it replaces. */
+  /**
+   * The services whose calls are replayed. Defaults to all services of the target and of the
+   * deployment that it replaces.
+   */
   readonly services?: readonly string[] | undefined;
   /** Called periodically with the number of calls processed so far. */
   readonly onProgress?: (callCount: number) => void;
@@ -41,7 +44,10 @@ export interface ReplayRequest extends Omit<CallSelection, "services" | "alsoDep
 export interface ReplayedCall {
   readonly id: InvocationId;
   readonly journalLength: number;
-  /** Undefined if the new code takes the same steps. */
+  /**
+   * Describes how the new code diverges from the recorded steps. Undefined if it takes the same
+   * steps.
+   */
   readonly problem: string | undefined;
 }
 
@@ -65,8 +71,7 @@ const NOTE_EVERY = 100;
 
 /**
  * Replays recorded calls against new code, and returns a report.
- *
- * @throws ReplayUnanswered, or any error that `ask` throws
+ * @throws ReplayResponseError, or any error that `ask` throws
  */
 export async function replayCalls(request: ReplayRequest): Promise<ReplayReport> {
   const { ask, journalBytesMax, onProgress, isOver = () => false } = request;

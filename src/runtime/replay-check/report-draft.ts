@@ -15,7 +15,10 @@ interface Outcome extends Pick<ReplayProblem, "example" | "count"> {
 
 interface Collected {
   calls: number;
-  /** Keyed by kind of problem. */
+  /**
+   * The problems that the new code causes, by `ReplayFinding.sort`. `old` has those of calls that
+   * also fail without the new code.
+   */
   readonly problems: Map<string, ReplayProblem>;
   readonly old: Map<string, ReplayProblem>;
 }

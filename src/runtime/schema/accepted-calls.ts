@@ -26,7 +26,7 @@ export class AcceptedCalls implements SchemaView {
 
   /**
    * Finds a handler that the latest revision of its service lacks. Searches the normal deployments
-   * first, then those that were rolled back, then the removed ones.
+   * first, then those whose gradual release was not promoted, then the removed ones.
    */
   #findOlder(service: string, handler: string): ResolvedHandler | undefined {
     const { deployments, removed } = this.#present.document;

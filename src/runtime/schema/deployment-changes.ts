@@ -40,7 +40,7 @@ export interface DeploymentRegistration extends DeploymentConnection {
   readonly discovered: DiscoveredDeployment;
   /** Replaces the deployment if it is already registered. Implies `isBreakingAllowed`. */
   readonly isForced: boolean;
-  /** Services may change their type. */
+  /** Allows breaking changes, such as a service that changes its type. */
   readonly isBreakingAllowed: boolean;
   /**
    * Set if the deployment is to take a share of calls in a gradual release. In a release, only
@@ -295,7 +295,10 @@ function withoutDescription(service: StoredService): StoredService {
   };
 }
 
-/** Drops removed deployments that no call needs any more. */
+/**
+ * Deletes the records of these removed deployments for good. The caller has checked that no call
+ * needs them any more.
+ */
 export function purgeRemovedDeployments(
   document: SchemaDocument,
   ids: ReadonlySet<DeploymentId>,

@@ -36,7 +36,9 @@ export interface LimitLevelRules {
   readonly path: string;
   /** All rules that may match, including disabled rules. */
   readonly rules: readonly StoredOrImpliedRule[];
-  /** The enabled rules, grouped by the unit that they count. */
+  /**
+   * The enabled rules that have a rate or budget in a unit other than calls, grouped by that unit.
+   */
   readonly counting: ReadonlyMap<string, readonly StoredOrImpliedRule[]>;
 }
 

@@ -123,6 +123,7 @@ function findLonelyNames(service: StoredService): readonly string[] {
 
 /**
  * Returns a warning for each template field that may not read the value that it appears to read.
+ * Also warns about a fixed `stet.group`, and about a limit that an expiry call cannot fill in.
  */
 export function findAmbiguousTemplateFields(service: StoredService): readonly string[] {
   const hasScopeRule = declaredScopeRule(service) !== undefined;

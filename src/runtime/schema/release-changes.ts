@@ -62,7 +62,10 @@ export function currentReleaseOf(
   return release && release.history[0].atMs >= Math.floor(createdAtMs) ? release : undefined;
 }
 
-/** @throws ServerError `RELEASE_NOT_FOUND` */
+/**
+ * Returns the last gradual release of a deployment.
+ * @throws ServerError `RELEASE_NOT_FOUND`
+ */
 export function requireRelease(document: SchemaDocument, id: string): Release {
   const release = findRelease(document, id);
   if (release !== undefined) return release;
@@ -164,9 +167,8 @@ export function supersedeReleases(document: SchemaDocument, by: StoredDeployment
 
 /**
  * Checks that a deployment may be removed, or have its services replaced.
- *
- * @throws ServerError `RELEASE_RUNNING` if it is the old or the new deployment of a running
- *   release, or may become one of them
+ * @throws ServerError `RELEASE_RUNNING` if it is the new deployment of a running release, or the
+ *   latest stable deployment of one of that release's services
  */
 export function requireNotInRelease(document: SchemaDocument, deployment: StoredDeployment): void {
   const releases = runningBeside(document, deployment);
@@ -249,7 +251,10 @@ function requireRunning(release: Release): void {
   throw new ServerError("RELEASE_ENDED", text);
 }
 
-/** Stores a new state of a release, and drops the oldest ended releases. */
+/**
+ * Returns the document with a new state of one release. Drops the oldest ended releases beyond
+ * `ENDED_MAX`, once all their changes are announced.
+ */
 export function withRelease(document: SchemaDocument, release: Release): SchemaDocument {
   const name = releaseNameOf(release);
   const all = (document.releases ?? []).map((each) =>

@@ -51,7 +51,10 @@ export interface FlowRule extends Partial<PartialRuleLimits> {
 
 /** The stored document with all flow control rules and paused queues. It is immutable. */
 export interface RuleDocument {
-  /** Increases by one with every change of a rule. */
+  /**
+   * Increases with every write that changes a rule. Pausing or resuming a queue leaves it
+   * unchanged.
+   */
   readonly version: number;
   readonly rules: readonly FlowRule[];
   /** Ids of queues that an operator has paused. */

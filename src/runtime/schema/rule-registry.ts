@@ -63,7 +63,10 @@ export class RuleRegistry {
     return this.#current;
   }
 
-  /** Reads the latest version. @throws ClusterError `NOT_LEADER` */
+  /**
+   * Reads the latest version of the rules.
+   * @throws ClusterError `NOT_LEADER`
+   */
   refresh(): Promise<void> {
     return this.#document.refresh();
   }

@@ -34,8 +34,8 @@ export interface StoredDeployment extends ResolvedDeployment {
   readonly createdAtMs: number;
   readonly services: readonly StoredService[];
   /**
-   * Set if the deployment's release has not been promoted. The deployment takes its share of calls
-   * while the release runs, and no calls afterwards.
+   * Set if the deployment's gradual release has not been promoted. The deployment takes its share
+   * of new calls while the release runs, and no new calls afterwards.
    */
   readonly isHeld?: true | undefined;
 }

@@ -238,7 +238,10 @@ export class SchemaRegistry {
     });
   }
 
-  /** @throws ServerError if the manifest is invalid */
+  /**
+   * Adds a deployment of another server under its id, unless that id is already registered.
+   * @throws ServerError if the manifest is invalid
+   */
   importDeployment(imported: ImportedDeployment): Promise<void> {
     return this.#document.change((document) => ({
       content: importDeployment(document, imported),

@@ -115,7 +115,10 @@ export function constantHandlerLimits(services: readonly StoredService[]): Handl
   );
 }
 
-/** Returns a sentence for each invalid field, which says where it is declared and what is wrong. */
+/**
+ * Returns a sentence for each invalid flow-control, expiry, index or scope setting of a service,
+ * which says where it is declared and what is wrong.
+ */
 export function findFlowProblems(service: StoredService): readonly string[] {
   const general = serviceDeclarationOf(service);
   const own = service.handlers.map((handler) => handlerDeclarationOf(service, handler));

@@ -15,14 +15,15 @@ import { findUnmatchedLimits, type UnmatchedLimit } from "./unmatched-limits.ts"
 
 const WARNINGS_MAX = 50;
 /**
- * The limit per rule is low, since one request may write thousands of rules and gets the warnings
- * for each.
+ * Most warnings for one rule. The limit is low, since one request may write thousands of rules and
+ * gets the warnings for each.
  */
 const RULE_WARNINGS_MAX = 5;
 
 /**
- * Reports on the services of one registry snapshot under one list of rules. It compares the two
- * only once, in the constructor.
+ * Builds the reports on services' `stet.*` metadata (effective settings and warnings) for one
+ * registry snapshot and one list of rules. It matches limits against rules only once, in the
+ * constructor.
  */
 export class ServiceReports {
   readonly #snapshot: SchemaSnapshot;

@@ -107,7 +107,10 @@ export interface MissingTemplateValue {
  * it on every call.
  */
 export interface SchemaView {
-  /** Handler on the latest revision of the service. */
+  /**
+   * Returns a handler of the service's latest revision, or else a handler that only a running
+   * release has.
+   */
   resolveHandler(service: string, handler: string): ResolvedHandler | undefined;
   /** Handler as the given deployment registered it (with its current options). */
   resolvePinnedHandler(
@@ -119,8 +122,8 @@ export interface SchemaView {
   serviceType(service: string): "service" | "virtual-object" | "workflow" | undefined;
   serviceNames(): readonly string[];
   /**
-   * Returns the handler names of the service's latest revision, or an empty list if the service is
-   * unknown.
+   * Returns the handler names of the service's latest revision and of its running release, or an
+   * empty list if the service is unknown.
    */
   handlerNames(service: string): readonly string[];
   deployment(id: DeploymentId): ResolvedDeployment | undefined;

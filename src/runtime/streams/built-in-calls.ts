@@ -23,7 +23,10 @@ export interface BuiltInCallsOptions {
   /** Called when a handler of this service runs in a scope and uses a stream outside that scope. */
   onOutsideScope(service: string): void;
   format(): number;
-  /** If omitted, a link may name any workflow. */
+  /**
+   * Returns true if a registered workflow has this name. If omitted, a signed link may name any
+   * workflow.
+   */
   readonly isWorkflow?: (name: string) => boolean;
   readonly scopeRuleOf?: LinkCallContext["scopeRuleOf"];
   signingKeys(): Pick<SigningKeys, "sign"> | undefined;

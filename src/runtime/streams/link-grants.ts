@@ -174,7 +174,10 @@ function readTarget(action: LinkAction, members: ParameterMembers): LinkTarget |
     : problem;
 }
 
-/** Lower signal indexes are reserved for the protocol, for example for cancellation. */
+/**
+ * The lowest signal index of an awakeable. Lower indexes are reserved for the protocol, for example
+ * for cancellation.
+ */
 const AWAKEABLE_INDEX_MIN = 17;
 
 type Content = Pick<LinkGrant, "fixed" | "body" | "bytesMax" | "title" | "button">;

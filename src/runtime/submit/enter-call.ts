@@ -249,7 +249,10 @@ function requireCallable(
   );
 }
 
-/** Objects and workflows have one instance per key; services have none. */
+/**
+ * Throws unless the call has a key exactly if its service needs one. Objects and workflows have one
+ * instance per key; services have none.
+ */
 function requireFittingKey(
   { plainTarget: { service, serviceType } }: HandlerEntry,
   key: string | undefined,

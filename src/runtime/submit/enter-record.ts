@@ -12,7 +12,7 @@ import { shuttingDown } from "./routing-failure.ts";
  */
 const MESSAGE_CHARACTERS_MAX = 1_000;
 
-/** A record that was refused, and so has no effect. */
+/** An ingested record that was refused, and so has no effect. */
 export interface RefusedRecord {
   readonly offset: number;
   readonly code: ErrorCode;

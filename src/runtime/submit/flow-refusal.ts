@@ -10,9 +10,8 @@ import { IngressError, invalidArgument } from "./ingress-error.ts";
 const TOO_MANY_CALLS = 429;
 
 /**
- * Returns the value if its checks passed.
- *
- * @throws IngressError that describes the problem otherwise
+ * Returns the value from a check of a call's scope or limit key.
+ * @throws IngressError that describes the problem if the check failed
  */
 export function unwrapFlowCheck<T>(checked: FlowCheckResult<T>): T {
   if (checked.ok) return checked.value;

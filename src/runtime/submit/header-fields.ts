@@ -83,7 +83,10 @@ function indexOf(recorded: readonly Header[], name: string): number {
   return -1;
 }
 
-/** Cookies use a different separator (RFC 9113, section 8.2.3). */
+/**
+ * Joins two values of one header with a comma, or for cookies with a semicolon (RFC 9113, section
+ * 8.2.3).
+ */
 function join([name, first]: Header, next: string): string {
   return `${first}${name === "cookie" ? "; " : ", "}${next}`;
 }

@@ -96,7 +96,11 @@ export class RecordGate {
     this.#clock = clock;
   }
 
-  /** Returns false for nearly all records, which then need no `findRefusal`. */
+  /**
+   * Returns true if an ingested record might be refused: its cost can never fit a limit, or it
+   * calls a singleton in the mode `refuse`. Nearly all records pass this cheap test, and need no
+   * `findRefusal`.
+   */
   mayRefuse(request: InvocationRequest): boolean {
     return refusingSingletonIdOf(request) !== undefined || this.#findExcess(request) !== undefined;
   }

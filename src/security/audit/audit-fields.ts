@@ -26,7 +26,10 @@ export interface PrintedAuditFields {
   readonly details?: AuditRow["details"] | undefined;
 }
 
-/** Longer names and addresses are truncated, since clients choose them. */
+/**
+ * Most characters of a name or an address in an audit entry. Longer texts are truncated, since
+ * clients choose them.
+ */
 export const TEXT_LENGTH_MAX = 256;
 const DETAIL_LENGTH_MAX = 500;
 const DETAILS_MAX = 16;

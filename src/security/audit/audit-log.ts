@@ -85,9 +85,9 @@ export class AuditLog {
 
   /**
    * Runs an authorized request and records it. A change starts only after the log has noted its
-   * beginning. Changes and payload reads return only after their entry is in the log. A
-   * long-running call gets its entry early, with the result `unknown`.
-   *
+   * beginning. Changes and payload reads return only after their entry is in the log; a repeated
+   * read is only counted. If the log is slow, both waits end after a timeout. A long-running call
+   * gets its entry early, with the result `unknown`.
    * @param describe returns the information about the request when it ends
    */
   async record<T>(

@@ -25,7 +25,10 @@ export interface AuditOutcome {
   readonly count?: number | undefined;
 }
 
-/** Returns the first JSON members of an entry, which do not depend on its result. */
+/**
+ * Returns the first JSON members of an audit entry, which do not depend on the request's outcome.
+ * The text has no enclosing braces.
+ */
 export function auditEventJson(event: AuditEvent, timeMs: number, node: number): string {
   const { identity, operation, address, target, details, isDryRun, requestId } = event;
   return membersOf({

@@ -170,8 +170,9 @@ export class Authorizer {
   }
 
   /**
-   * The key includes the rate, so a token that is recreated with another rate starts with a fresh
-   * count.
+   * Counts a request against an identity's rate. Returns 0 if it is allowed, or else the
+   * milliseconds to wait. The key includes the rate, so a token that is recreated with another rate
+   * starts with a fresh count.
    */
   #count({ proof, name }: Identity, rate: Rate): number {
     return this.#rates.waitMsOf(`${rate.count} ${rate.periodMs} ${proof} ${name}`, rate);

@@ -22,8 +22,8 @@ export interface Identity {
   /** The caller's name in logs, such as the name of a token. */
   readonly name: string;
   /**
-   * The authentication method. `open` means that none was required, since the cluster has no
-   * tokens.
+   * The authentication method. `open` means that none was required, as when the cluster has no
+   * tokens or the operation is public.
    */
   readonly proof: "token" | "provider" | "certificate" | "socket" | "open";
   readonly roles: readonly Role[];

@@ -7,7 +7,7 @@ import type { Authenticator } from "./identity.ts";
 export function certificateAuthenticator(rolesByName: RolesByName, clock: Clock): Authenticator {
   return {
     identify({ connection: { certificate } }) {
-      // TLS checks the dates only when a connection begins.
+      // Check the expiry on each request, since TLS checks the dates only when a connection begins.
       if (certificate === undefined || certificate.expiresAtMs <= clock.nowMs()) return undefined;
       const { names, expiresAtMs } = certificate;
       const roles = matchRights(rolesByName, names).roles;

@@ -16,8 +16,8 @@ export const TOKEN_COOKIE = "stet-token";
 /** Authenticates callers by the cluster's tokens. */
 export function tokenAuthenticator(tokens: Pick<TokenRegistry, "find">): Authenticator {
   return {
-    // Try both, since a proxy in front of the console may add its own token to the browser's
-    // cookie.
+    // Try the bearer token and then the cookie, since a proxy in front of the console may add its
+    // own token to the browser's request.
     identify: ({ headers }) => find(bearerIn(headers)) ?? find(keptIn(headers)),
   };
 

@@ -24,7 +24,7 @@ export type TokenList = readonly StoredToken[];
 
 const TOKENS_MAX = 1_000;
 const SECRET_BYTES = 32;
-/** Lets people and secret scanners recognize a token. */
+/** The prefix of every token's secret, which lets people and secret scanners recognize a token. */
 export const TOKEN_PREFIX = "stet_";
 /** Matches the secret of a sign-in session anywhere in a header. */
 export const SESSION_SECRET_PATTERN = /\bstet_session_[\w-]+/;

@@ -76,7 +76,10 @@ export class TokenRegistry {
     return token;
   }
 
-  /** @throws ServerError any error of `addToken` */
+  /**
+   * Stores a new token.
+   * @throws ServerError any error of `addToken`
+   */
   async add(token: Omit<StoredToken, "createdAtMs">): Promise<void> {
     const created = { ...token, createdAtMs: this.#clock.nowMs() };
     await this.#document.change((tokens) => ({
@@ -85,7 +88,10 @@ export class TokenRegistry {
     }));
   }
 
-  /** @throws ServerError any error of `removeToken` */
+  /**
+   * Revokes a token. With `opens`, the last admin token may be revoked, which removes all tokens.
+   * @throws ServerError any error of `removeToken`
+   */
   async remove(name: string, opens: boolean): Promise<void> {
     await this.#document.change((tokens) => ({
       content: removeToken(tokens, name, opens),

@@ -14,7 +14,7 @@ export interface KnownCredentials {
 }
 
 const OWN_TOKEN = /^Bearer +(stet_\S*)/i;
-/** Browsers send the cookies of the console to all ports of its host. */
+/** Matches the console's cookies, which browsers send to all ports of its host. */
 const OWN_COOKIE = /^\s*stet-(?:token|name|sign-in|problem)=/;
 /**
  * No credential is shorter than this, and a shorter text could appear in other headers by chance.

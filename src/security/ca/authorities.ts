@@ -54,7 +54,10 @@ export function generationOf({ subject }: X509Certificate): number | undefined {
   return found === null ? undefined : Number(found[1] ?? 1);
 }
 
-/** @throws Error if a certificate is damaged */
+/**
+ * Parses all certificates in a PEM text.
+ * @throws Error if a certificate is damaged
+ */
 export function splitCertificates(pem: string): X509Certificate[] {
   return (pem.match(PEM_CERTIFICATE) ?? []).map((part) => new X509Certificate(part));
 }

@@ -121,8 +121,8 @@ export class AuthorityRenewal {
   }
 
   /**
-   * Repeats the announcement if this node has the key and some node may have missed a step.
-   * Otherwise it sends nothing.
+   * Sends the current CA certificates to all nodes again, if this node has the CA's key and some
+   * node may have missed a renewal step. Otherwise it sends nothing.
    */
   async catchUp(): Promise<void> {
     const present = readAuthorities(this.#options.folder.read("authority"));

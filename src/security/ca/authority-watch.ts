@@ -15,7 +15,10 @@ export interface AuthorityWatchOptions {
   catchUp(): Promise<void>;
 }
 
-/** Warn early, since a renewal involves the owners of all clients and tools. */
+/**
+ * The warning begins this long before the CA expires. That is early, since a renewal involves the
+ * owners of all clients and tools.
+ */
 const WARNING_MS = 90 * 86_400_000;
 const INTERVAL_MS_MAX = 5_000;
 

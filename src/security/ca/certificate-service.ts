@@ -54,7 +54,10 @@ export class CertificateService {
     this.#options = options;
   }
 
-  /** Called once the node belongs to a cluster. */
+  /**
+   * Provides the dependencies that need a cluster, such as the revocation list. Called once the
+   * node belongs to a cluster.
+   */
   open(surroundings: CertificateClusterContext): void {
     this.#surroundings = surroundings;
   }
@@ -110,7 +113,10 @@ export class CertificateService {
     return readTrustedAuthorities(folder).some((root) => hasIssued(root, present));
   }
 
-  /** Makes a token with which a new node gets its certificate. @throws ServerError */
+  /**
+   * Creates a join token, with which a new node gets its certificate.
+   * @throws ServerError
+   */
   async invite(node: string, lifetimeMs: number): Promise<IssuedJoinToken> {
     const authority = await this.#requireAuthority();
     const { secret, expiresAtMs } = authority.invite(node, lifetimeMs);
@@ -126,7 +132,10 @@ export class CertificateService {
     return await (await this.#findAuthority())?.admit(node);
   }
 
-  /** Signs a certificate for a tool. @throws ServerError */
+  /**
+   * Issues a client certificate for a tool, such as the `stet` command.
+   * @throws ServerError
+   */
   async certifyTool(name: string, request: string, roles: readonly Role[]): Promise<string> {
     return await (await this.#requireAuthority()).certifyTool(name, request, roles);
   }

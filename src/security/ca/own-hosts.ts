@@ -17,5 +17,8 @@ export function ownHosts({ node, ingress, admin }: StetConfiguration): readonly 
   return [...new Set(names)].filter((name) => name !== "").slice(0, HOSTS_MAX);
 }
 
-/** A machine with containers may have hundreds of addresses. */
+/**
+ * Most host names and addresses that a node requests for its certificate. A machine with containers
+ * may have hundreds of addresses.
+ */
 const HOSTS_MAX = 40;

@@ -3,7 +3,10 @@ import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 
-/** Revokes the certificates with this name that were issued up to `atMs`. */
+/**
+ * A revocation: the certificates with this name that were issued up to `atMs` are no longer
+ * accepted.
+ */
 export interface RevokedName {
   readonly name: string;
   readonly atMs: number;

@@ -253,12 +253,19 @@ export class ClusterKeys {
     };
   }
 
-  /** @throws ServerError `KEYS_NOT_CHANGED` */
+  /**
+   * Checks that the cluster encrypts contents.
+   * @throws ServerError `KEYS_NOT_CHANGED` if it does not
+   */
   requireActive(): void {
     active({ keyDocument: this.#keyDocument });
   }
 
-  /** @throws ServerError `KEY_DESTROYED`, `KEYS_NOT_CHANGED`, `INVALID_ARGUMENT` */
+  /**
+   * Gives a scope a new key for new contents, and returns how often its key has been rotated.
+   * `undefined` stands for calls without a scope.
+   * @throws ServerError `KEY_DESTROYED`, `KEYS_NOT_CHANGED`, `INVALID_ARGUMENT`
+   */
   async rotate(scope: string | undefined): Promise<{ readonly rotations: number }> {
     const name = scope === undefined ? "" : checked(scope);
     return this.#document.change((stored) => {
@@ -453,7 +460,10 @@ function required(keyDocument: KeyDocument | undefined): KeyDocument {
   return assertPresent(keyDocument, "keys are never removed as a whole");
 }
 
-/** @throws ServerError `KEYS_NOT_CHANGED` */
+/**
+ * Returns the key document of a cluster that encrypts contents.
+ * @throws ServerError `KEYS_NOT_CHANGED` if the keys are missing or not active yet
+ */
 function active({ keyDocument }: Stored): KeyDocument {
   if (keyDocument?.isActive) return keyDocument;
   const text = "Nothing is encrypted yet: stet keys list shows what is missing";

@@ -60,7 +60,11 @@ export class ContentDecryptor {
     return this.#orLost(() => this.#encryptor.decrypt(content), LOST_VALUE);
   }
 
-  /** @throws ServerError `KEY_DESTROYED` */
+  /**
+   * Decrypts a value. Unlike `value`, it throws instead of returning a note if the key was
+   * destroyed.
+   * @throws ServerError `KEY_DESTROYED`
+   */
   requireValue(content: Uint8Array): Uint8Array {
     return this.#encryptor.decrypt(content);
   }

@@ -189,7 +189,10 @@ export class Encryptor {
     return asBuffer(this.encrypt(undefined, plain, ENCRYPTED_KINDS.secret)).toString("base64url");
   }
 
-  /** @throws ServerError `KEYS_UNKNOWN`, `SEALED_DATA_DAMAGED` */
+  /**
+   * Decrypts a secret that `encryptSecret` encrypted with the same purpose.
+   * @throws ServerError `KEYS_UNKNOWN`, `SEALED_DATA_DAMAGED`
+   */
   decryptSecret(purpose: string, encrypted: string): string {
     const plain = this.#tryToDecrypt(Buffer.from(encrypted, "base64url"), ENCRYPTED_KINDS.secret);
     const [found, text = ""] = plain ? (JSON.parse(decoder.decode(plain)) as string[]) : [];

@@ -35,7 +35,8 @@ export interface KeyDocument {
 }
 
 /**
- * The name of the key document. Documents with this prefix are included in the cluster's backups.
+ * The name of the key document. Documents with the prefix `schema/` are included in the cluster's
+ * backups.
  */
 export const KEY_DOCUMENT_NAME = "schema/keys";
 export const KEY_DOCUMENT_BYTES_MAX = 8 * 1024 * 1024;

@@ -4,7 +4,10 @@
 export type Claims = Readonly<Record<string, unknown>>;
 
 const SHOWN_MAX = 10;
-/** Keeps refusals short, since the console receives them in a cookie of at most 4 kB. */
+/**
+ * Most characters of a claim's value that a refusal quotes. Refusals must be short, since the
+ * console receives them in a cookie of at most 4 kB.
+ */
 const SHOWN_LENGTH_MAX = 100;
 /** Claims whose value is a space-separated list (RFC 8693, section 4.2). */
 const SPACED = new Set(["scope", "scp"]);
@@ -82,7 +85,10 @@ function textsOf(claim: unknown): readonly string[] {
   });
 }
 
-/** Zitadel lists the organizations under each role. `{ admin: false }` grants nothing. */
+/**
+ * Returns true if a role's value in a claim grants that role: `true`, or a non-empty object, as
+ * when Zitadel lists the organizations under each role. `{ admin: false }` grants nothing.
+ */
 function isGranted(value: unknown): boolean {
   return value === true || (typeof value === "object" && Object.keys(value ?? {}).length > 0);
 }

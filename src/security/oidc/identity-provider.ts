@@ -80,7 +80,11 @@ export class IdentityProvider {
     return this.#ageMs() > KEPT_MS ? undefined : this.#metadata?.keys;
   }
 
-  /** @throws ServerError `PROVIDER_UNAVAILABLE` */
+  /**
+   * Returns the provider's discovery document and keys, and fetches them first if no usable ones
+   * are cached.
+   * @throws ServerError `PROVIDER_UNAVAILABLE`
+   */
   async metadata(): Promise<ProviderMetadata> {
     if (this.presentKeys() === undefined) await this.#refresh();
     if (this.presentKeys() === undefined || this.#metadata === undefined) throw this.#unavailable();

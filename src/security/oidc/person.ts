@@ -62,7 +62,8 @@ export function hasRole(claims: Claims, settings: PersonSettings): boolean {
 }
 
 /**
- * Returns the role claim or a required claim if it has no value, or undefined if all have values.
+ * Returns the name of the first needed claim (the role claim or a required claim) that has no
+ * value, or undefined if all have values.
  */
 export function findMissingClaim(claims: Claims, settings: PersonSettings): string | undefined {
   const paths = [settings.roleClaim, ...Object.keys(settings.requiredClaims ?? {})];

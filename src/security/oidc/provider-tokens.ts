@@ -9,7 +9,7 @@ import type { IdentityProvider } from "./identity-provider.ts";
 import { hasRole, personOf } from "./person.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 
-/** A token that was verified. */
+/** The cached result of verifying a token, with the provider's keys at that time. */
 interface Verified {
   readonly identity: VerifiedIdentity;
   readonly provider: IdentityProvider;

@@ -33,7 +33,10 @@ export interface SessionRegistryOptions {
 
 type Sessions = readonly SignInSession[];
 
-/** Beyond this number, the oldest sessions end and their users must sign in again. */
+/**
+ * Most sign-in sessions in the cluster. Beyond this, the oldest sessions end and their users must
+ * sign in again.
+ */
 const SESSIONS_MAX = 2_000;
 const SESSIONS_MAX_PER_PERSON = 10;
 const KIND = "session_";

@@ -23,7 +23,6 @@ const TABLE = {
   reflect: read("services", "Describe services and their messages to clients of gRPC"),
 };
 
-/** The name of an ingress operation. */
 type IngressOperationName = keyof typeof TABLE;
 
 /** The operations of the ingress. An HTTP path and a gRPC method may map to the same operation. */

@@ -25,7 +25,7 @@ interface Keys {
   /** Starts at 1, and increases with each rotation. */
   readonly generation: number;
   readonly rotatedAtMs: number;
-  /** Signs the tokens that expire. */
+  /** The key that signs the tokens that expire. A rotation replaces it. */
   readonly shared: Secret;
   /**
    * The key that signs the URL paths through which handlers' steps write to streams. It is never
@@ -112,7 +112,10 @@ export class SigningKeys {
     });
   }
 
-  /** @returns a function that removes the listener */
+  /**
+   * Calls `listener` after each rotation of the signing key.
+   * @returns a function that removes the listener
+   */
   onRotation(listener: () => void): () => void {
     this.#rotationListeners.add(listener);
     return () => this.#rotationListeners.delete(listener);

@@ -56,7 +56,10 @@ export class Certificates {
     clearInterval(this.#timer);
   }
 
-  /** Reads the files now. */
+  /**
+   * Rereads the certificate files now, and updates the conditions about them. If they cannot be
+   * read, the previous certificate stays in use.
+   */
   refresh(): void {
     const { files, logger, conditions } = this.#options;
     try {

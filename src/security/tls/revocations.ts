@@ -1,7 +1,7 @@
 import type { PeerCertificate, TLSSocket } from "node:tls";
 import { certificateNamesOf } from "./trust.ts";
 
-/** Revokes the certificates with this name. */
+/** A revocation of the certificates with this name. */
 export interface Revocation {
   readonly name: string;
   /** Certificates issued after this time are valid. */

@@ -64,7 +64,8 @@ export function createCertificateHolderFinder({
       rolesInCertificate(certificate.subject?.OU) ?? (matched.length > 0 ? matched : undefined);
     return { name, roles: roles ?? ["admin"], lacksRole: roles === undefined && trust === "tool" };
   };
-  // Reading a certificate is slow, and a connection may carry many calls.
+  // Cache the holder per connection: reading a certificate is slow, and a connection may carry many
+  // calls.
   const known = new WeakMap<TLSSocket, CertificateHolder>();
   return (connection) => {
     if (!(connection instanceof TLSSocket) || !connection.authorized) return undefined;

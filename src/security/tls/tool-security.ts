@@ -5,9 +5,8 @@ import { readToolCredentials } from "./tool-credentials.ts";
 
 /**
  * Returns the link security with which commands connect to the node port. They use TLS for
- * `https://` addresses, and the certificate from the server's environment variables
- * (`STET_TLS__CERT_FILE` and so on).
- *
+ * `https://` addresses, and for all addresses if they have a certificate. The certificate comes
+ * from the same environment variables as the server's (`STET_TLS__CERT_FILE` and so on).
  * @throws Error that names the file and what is wrong with it
  */
 export function toolSecurity(

@@ -60,8 +60,7 @@ export class OperationDirectory {
   }
 
   /**
-   * Sends a request about an operation to the node that runs it.
-   *
+   * Reads an operation, stops it or lists its failed invocations, on the node that runs it.
    * @throws AdminError if no node has the operation
    */
   async find<About extends "view" | "stop" | "failed">(

@@ -18,7 +18,10 @@ const BEHIND_MS_MAX = 100;
 const WAIT_MS_MIN = 5;
 /** The maximum number of failed invocation ids that an operation keeps. */
 export const FAILED_IDS_MAX = 10_000;
-/** The maximum number of ids in the filter term that selects an operation's failed invocations. */
+/**
+ * An operation's status includes a filter that selects its failed invocations only if at most this
+ * many have failed.
+ */
 const SHOWN_MAX = 100;
 /**
  * The number of attempts to fetch a page, which can fail while the index is rebuilt or busy with

@@ -20,7 +20,10 @@ export type MakeOperationRequest = (
   deployment: string | undefined,
 ) => OperationRequest;
 
-/** The bulk operations, by their verb in the API. */
+/**
+ * The function that builds the partition request of each bulk operation, by the operation's verb in
+ * the API.
+ */
 export const REQUEST_BUILDERS_BY_VERB = {
   cancel: (invocationId) => ({ kind: "cancel-invocation", invocationId }),
   kill: (invocationId) => ({ kind: "kill-invocation", invocationId }),

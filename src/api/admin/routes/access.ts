@@ -22,7 +22,7 @@ import { createRouteBuilder } from "../route.ts";
 
 export interface AccessServices extends Pick<AdminServices, "clock" | "copies" | "format"> {
   readonly tokens: TokenRegistry;
-  /** Undefined on nodes without an identity provider. */
+  /** The sign-in through an identity provider. Undefined on nodes that have none. */
   readonly oidc?: Oidc | undefined;
   /**
    * Authentication methods other than tokens. If there are any, the API refuses anonymous clients.
@@ -192,7 +192,7 @@ function print(token: Omit<StoredToken, "hash"> & AccessRights): TokenReply {
   return { name, roles, grants, limits, ...dates };
 }
 
-/** Returns undefined if no restriction is set. */
+/** Returns a token's restrictions, or undefined if none of them is set. */
 function withoutEmpty(limits: TokenRestrictions = {}): TokenRestrictions | undefined {
   return Object.values(limits).some((each) => each !== undefined) ? limits : undefined;
 }

@@ -60,7 +60,7 @@ export const ALL_ROUTES: readonly Route[] = [
   getDeploymentRights,
   listDeploymentDependents,
   registerDeployment,
-  // Must precede the routes that would take "bulk-delete" for a deployment id.
+  // Must precede the routes that would mistake "bulk-delete" for a deployment id.
   bulkDeleteDeployments,
   getDeployment,
   updateDeployment,

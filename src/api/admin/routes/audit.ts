@@ -87,7 +87,10 @@ const auditHead = route({
 
 export const auditRoutes = [listAudit, readAudit, auditHead];
 
-/** @throws AdminError if `since` is not a valid time */
+/**
+ * Parses the `since` parameter to epoch milliseconds, or returns 0 if it is absent.
+ * @throws AdminError if `since` is not a valid time
+ */
 function timeOf(since: string | undefined): number {
   if (since === undefined) return 0;
   const timeMs = parseDateMs(since);

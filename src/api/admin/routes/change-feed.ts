@@ -14,7 +14,7 @@ import { createRouteBuilder, type RouteRequest } from "../route.ts";
 import { eventStream } from "../views/event-stream.ts";
 
 export interface ChangeFeedServices extends Pick<AdminServices, "clock"> {
-  /** Loads the change feed on the first call. */
+  /** Returns the change feed. The first call loads it. */
   readonly changeFeed: () => Promise<ChangeFeed>;
 }
 
@@ -175,8 +175,8 @@ const streamChanges = route({
       return eventStream(events(await openReader(request, services)));
     } catch (error) {
       if (toAdminError(error)?.status !== 503) throw error;
-      // `EventSource` gives up after any status but 200, and reconnects after a stream that ends.
-      // So send an empty stream.
+      // The feed is unavailable for now. Send an empty stream, because `EventSource` reconnects
+      // after a stream ends, but gives up after any status but 200.
       return eventStream(events(undefined));
     }
   },

@@ -106,7 +106,10 @@ const DELETIONS = {
   purge: "purge-invocation",
 } as const;
 
-/** Deprecated. Responds with 202 whatever the outcome of the operation. */
+/**
+ * The deprecated route that cancels, kills or purges an invocation. It responds with 202 even if
+ * the partition refuses the operation.
+ */
 const deleteInvocation = route({
   ...about,
   method: "DELETE",

@@ -150,8 +150,8 @@ export const bulkDeleteDeployments = route({
 });
 
 /**
- * Header values are visible only to clients that may change the deployment's address, since those
- * could send the headers to themselves anyway.
+ * Whether a deployment's header values are hidden from a client. Only unrestricted clients that may
+ * change deployments see them, since those could change the address and receive the headers anyway.
  */
 function hidesHeadersFrom({ roles, limits }: Identity): boolean {
   return limits !== undefined || !mayUse(roles, deleteDeployment.operation);

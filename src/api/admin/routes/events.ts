@@ -25,7 +25,10 @@ import { durationSchema } from "../duration-schema.ts";
 import { createRouteBuilder } from "../route.ts";
 
 export interface EventServices extends Pick<AdminServices, "clock" | "copies" | "registry"> {
-  /** Loads the destinations and rules of outgoing events on the first call. */
+  /**
+   * Returns the service that manages the destinations and rules of outgoing events. The first call
+   * loads it.
+   */
   readonly events: () => Promise<EventService>;
 }
 

@@ -27,6 +27,7 @@ interface WrittenResult {
 }
 
 /**
+ * Parses the result that an operator supplies for an awakeable, promise or step.
  * @throws AdminError unless exactly one of `value` and `failure` is given
  * @throws ServerError if the value or failure is too large
  */

@@ -189,8 +189,8 @@ async function withNotes<T extends { readonly fingerprint: string }>(
 }
 
 /**
- * Returns the options that say how fresh the result of an SQL index query must be. A client that
- * sets the `wait` parameter is long polling. A background refresh does not wait for the index,
+ * Returns the options that say how long a query may wait for the SQL index to catch up. A client
+ * that sets the `wait` parameter is long polling. A background refresh (`isRenewal`) does not wait,
  * since the client already has a response.
  */
 function freshnessOptions(waitMs: number | undefined, isRenewal: boolean) {

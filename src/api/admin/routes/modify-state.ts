@@ -106,7 +106,8 @@ export const modifyState = route({
     const service = params["service"] ?? "";
     const state = body.new_state;
     const type = registry.view().serviceType(service);
-    // Clearing the leftover state of a removed service is allowed.
+    // Refuse to write state for an unknown service, but allow clearing the leftover state of a
+    // removed service.
     if (type === undefined && state.length > 0) throw serviceNotFound(service);
     if (type === "service") {
       throw new AdminError("INVALID_ARGUMENT", "Cannot modify state for service type Service");

@@ -58,7 +58,11 @@ export const moveBackRoute = route({
   },
 });
 
-/** @throws AdminError unless the release has ended, and its deployment takes no new calls */
+/**
+ * Returns the gradual release of a deployment that was rolled back or removed.
+ * @throws AdminError if the release is running or was promoted, or the deployment takes new calls
+ *   again
+ */
 function requireWithdrawn(schema: SchemaSnapshot, id: DeploymentId): Release {
   const release = requireRelease(schema.document, id);
   if (isReleaseRunning(release))

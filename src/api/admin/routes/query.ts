@@ -37,7 +37,10 @@ export const sqlQueryRoute = route({
   },
 });
 
-/** Converts an introspection error to an admin error whose body has only a message. */
+/**
+ * Converts the error of an SQL query to an admin error whose body has only a message. Returns
+ * undefined unless it is a `ServerError`.
+ */
 function refusal(error: unknown): AdminError | undefined {
   if (!(error instanceof ServerError)) return undefined;
   const { code, message } = error;

@@ -18,8 +18,8 @@ import { describeValue, wrongTypeMessage } from "../shape-problem.ts";
 export interface RuleServices {
   readonly rules: RuleRegistry;
   /**
-   * Waits until all partitions have applied the rules. Returns the partitions that have not by the
-   * timeout.
+   * Waits until all partitions have applied the current flow-control rules. Returns the ids of the
+   * partitions that still lag at the timeout.
    */
   readonly awaitLimits: (timeoutMs: number) => Promise<readonly number[]>;
 }
@@ -29,8 +29,8 @@ type Services = RuleServices & { readonly registry: SchemaRegistry };
 const route = createRouteBuilder<Services>();
 
 /**
- * Time that a write waits for the partitions to apply it. It is shorter than the CLI's request
- * timeout.
+ * Time that a change of flow-control rules waits for all partitions to apply it. It is shorter than
+ * the CLI's request timeout.
  */
 const FOLLOW_WAIT_MS = 8_000;
 /**
@@ -235,8 +235,7 @@ const putRuleSet = route({
 });
 
 /**
- * Waits until all partitions have applied the rules.
- *
+ * Waits until all partitions have applied the current flow-control rules.
  * @throws ServerError `PARTITION_UNAVAILABLE` if a partition has not applied them in time
  */
 export async function requireRulesApplied(awaitLimits: RuleServices["awaitLimits"]): Promise<void> {

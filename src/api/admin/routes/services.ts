@@ -34,8 +34,9 @@ const about = {
 } as const;
 
 /**
- * Returns the reports that are shown with each service. They leave out flow-control rules for a
- * client with access restrictions, which sees only some rules and services.
+ * Returns the source of the effective settings and warnings that are shown with each service.
+ * Flow-control rules are left out for a client with access restrictions, which sees only some rules
+ * and services.
  */
 function reportsFor(identity: Identity, { rules }: AdminServices, snapshot: SchemaSnapshot) {
   const seesAll = clientViewOf(identity).limits === undefined;

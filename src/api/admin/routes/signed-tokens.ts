@@ -50,8 +50,9 @@ const route = createRouteBuilder<Services>();
 const text = z.string().optional();
 const expiresIn = text.describe("Such as 90m or 7d; an hour if left out, and at most 366 days");
 /**
- * The permission needed to sign tokens and links. Operators have it, since they can already read
- * all payloads and complete awakeables and promises.
+ * The permission needed to sign stream tokens and links. Operators have it, since they can already
+ * read all payloads and complete awakeables and promises. A token that appends needs the right to
+ * call as well.
  */
 const minting = { access: "change", subject: "invocations", keepsLimits: true } as const;
 

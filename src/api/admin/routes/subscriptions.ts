@@ -61,7 +61,8 @@ const create = route({
   replies: { 201: "The subscription, with the options that were filled in" },
   errors: [400, 409, 422],
   bodySize: "lists",
-  // The handler adds the source to the audit entry, after removing its password.
+  // `handle` adds the subscription's source to the audit entry, after its password has been
+  // removed.
   records: ({ body }) => ({ sink: body.sink, options: Object.keys(body.options ?? {}) }),
   async handle({ body: { id, source, sink, options } }, { subscriptions }) {
     const request = { id: id ?? undefined, source, sink, options: options ?? {} };

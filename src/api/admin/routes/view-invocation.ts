@@ -7,7 +7,7 @@ import { invocationIdOf } from "../path-parameters.ts";
 import { type RouteReply, route } from "../route.ts";
 import { queryPartition } from "../views/inspectors.ts";
 
-/** Timeout for the optional statistics that the response adds to the invocation. */
+/** Timeout for looking up the handler's typical duration, which is optional in the response. */
 const USUAL_TIMING_TIMEOUT_MS = 50;
 
 /** Returns a 200 response for JSON that is already encoded. */
@@ -20,7 +20,10 @@ export function invocationNotFoundError(id: InvocationId): AdminError {
   return new AdminError("INVOCATION_NOT_FOUND", `The invocation '${id}' is unknown, or forgotten`);
 }
 
-/** @throws AdminError if there is no such invocation */
+/**
+ * Fetches the view of an invocation from the leader of its partition.
+ * @throws AdminError if there is no such invocation
+ */
 export async function readInvocation(
   id: InvocationId,
   inspection: AdminServices["inspection"],

@@ -124,7 +124,10 @@ async function readPage(
   }
 }
 
-/** @throws AdminError for a service whose calls have no key */
+/**
+ * Returns the name after checking that it belongs to a virtual object or workflow.
+ * @throws AdminError if the service is unknown, or its calls have no key
+ */
 function keyedServiceOf(name = "", registry: SchemaRegistry): string {
   const type = registry.view().serviceType(name);
   if (type === undefined) throw serviceNotFound(name);

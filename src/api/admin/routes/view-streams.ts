@@ -276,8 +276,8 @@ const deleteStream = route({
 });
 
 /**
- * Parses the stream's address and checks it against the token's limits. Every route for a single
- * stream calls this first.
+ * Parses the stream's address and checks it against the token's access restrictions. Every route
+ * for a single stream calls this first.
  */
 function addressOf(
   { params, identity: { limits } }: RouteRequest<unknown, unknown>,

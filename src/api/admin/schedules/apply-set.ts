@@ -16,7 +16,10 @@ const NAMES_MAX = 3;
 export interface DeclaredScheduleSet {
   readonly set: string;
   readonly bodies: readonly ScheduleBody[];
-  /** Allows taking schedules from other sets, and deleting all present schedules of this set. */
+  /**
+   * Allows taking schedules from other sets, and deleting all stored schedules of this set if none
+   * of them is declared.
+   */
   readonly isReplacing: boolean;
 }
 
@@ -69,7 +72,10 @@ export async function applyScheduleSetPlan(
   await writeSchedules([...writes], write, { pause, ...follower });
 }
 
-/** @throws AdminError that lists the invalid schedules, up to `REFUSALS_MAX` */
+/**
+ * Parses and validates the declared schedules of a set, and returns them by name.
+ * @throws AdminError that lists the invalid schedules, up to `REFUSALS_MAX`
+ */
 function readAll(
   set: string,
   bodies: readonly ScheduleBody[],

@@ -13,7 +13,10 @@ import type { BulkChangeObserver } from "./write-many.ts";
 export const NDJSON_CONTENT_TYPE = "application/x-ndjson";
 const PROGRESS_MS = 500;
 
-/** Applies a plan, and returns a response stream that reports the progress. */
+/**
+ * Applies the planned changes to a set of schedules, and returns a response stream that reports the
+ * progress.
+ */
 export function applyWithProgress(
   plan: ScheduleSetPlan,
   services: AdminServices,

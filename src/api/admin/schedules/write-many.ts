@@ -57,7 +57,7 @@ async function writeWithRetries(
       await write();
       return;
     } catch (error) {
-      // Another request has deleted the schedule in the meantime.
+      // Another request has deleted the schedule in the meantime, so the write counts as done.
       if (error instanceof AdminError && error.code === "SCHEDULE_NOT_FOUND") return;
       if (tries === TRIES_MAX || !hasCode(error, "PARTITION_OVERLOADED")) throw error;
       await pause(TRY_AGAIN_MS);

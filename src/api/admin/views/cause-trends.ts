@@ -12,7 +12,10 @@ const TREND_MINUTES = 5;
 const OVER_MS = 30 * MINUTE_MS;
 /** A count must change by more than this fraction to be a trend. */
 const SHARE_MIN = 0.05;
-/** A rate must change by at least this factor to be a trend, since rates vary more than counts. */
+/**
+ * A failure rate is growing once it has risen by more than this factor, and recovering once it has
+ * fallen by more than the factor's square. Rates vary more than counts.
+ */
 const RATE_FACTOR = 1.5;
 const RATE_DIFFERENCE_MIN = 3;
 

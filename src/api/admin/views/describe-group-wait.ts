@@ -13,7 +13,10 @@ const WAITS = {
   next: "for the next run",
 } as const;
 
-/** @param id id of the waiting call */
+/**
+ * Returns the sentence for a call that waits in a debounce, batch or singleton group.
+ * @param id id of the waiting call
+ */
 export function describeCallGroupWait(
   wait: Extract<WaitingFor, { readonly kind: "group" }>,
   id: string,

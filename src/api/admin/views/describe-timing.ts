@@ -28,7 +28,7 @@ interface Timing {
 
 type Parts = readonly SentencePart[];
 
-/** Shorter waits in a queue are not mentioned. */
+/** The timing sentence does not mention a wait in a queue that is shorter than this. */
 const QUEUED_MS_MIN = 100;
 
 /** Returns the sentences about timing, which follow the sentence about the invocation's state. */

@@ -27,7 +27,10 @@ export interface InvocationWaits {
   readonly needs: "one" | "all";
 }
 
-/** An invocation and the state around it, as the leader of its partition sees them. */
+/**
+ * An invocation, with the partition state and the leader's in-memory data from which its waits are
+ * derived.
+ */
 export interface InspectedInvocation {
   readonly id: InvocationId;
   readonly status: InvocationStatus;

@@ -39,12 +39,16 @@ const PREVIEW_BYTES = 120;
 /** Maximum steps in one event. */
 const STEPS_MAX = 5_000;
 /**
- * Interval at which a running or queued invocation is polled, since some of its changes are not in
- * the journal.
+ * The invocation's view is read again after this long without an update, since some of its changes
+ * are not in the journal.
  */
 const POLL_INTERVAL_MS = 2_000;
 
-/** @throws AdminError if `lastEventId` does not have the form that nodes send */
+/**
+ * Parses a client's `last-event-id`. Without that header, the position is the journal length that
+ * the client gave.
+ * @throws AdminError if `lastEventId` does not have the form that nodes send
+ */
 export function parseFollowPosition(
   lastEventId: string | undefined,
   length: number,

@@ -11,8 +11,8 @@ export type AttemptInfo = NonNullable<ReturnType<InspectedPartition["attemptOf"]
 export type AttemptLookup = InspectedPartition["attemptOf"];
 
 /**
- * Returns a link to another invocation. The link has no state if the invocation is in another
- * partition.
+ * Returns a link to another invocation, or undefined if its target is unknown. The link has no
+ * state if the invocation is in another partition or no longer exists.
  */
 export function linkToInvocation(
   state: PartitionState,

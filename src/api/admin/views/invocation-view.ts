@@ -62,7 +62,10 @@ export interface InspectorContext {
   readonly limits?: TokenRestrictions | undefined;
   /** Returns whether a cluster pause holds back the calls of a service. */
   readonly isHeld?: InspectedInvocation["isHeld"];
-  /** Set if the queue positions were already fetched for many invocations in one batch. */
+  /**
+   * Queue positions that were already fetched for many invocations in one batch. If absent, the
+   * view fetches them.
+   */
   readonly positions?: QueuePositions | undefined;
   readonly traceOf?:
     | ((id: InvocationId, metadata: InvocationMetadata) => TraceView | undefined)

@@ -151,8 +151,7 @@ export function findSteps(
 }
 
 /**
- * Returns an invocation's failed attempts, oldest first.
- *
+ * Returns an invocation's latest failed attempts, up to `COUNTED_ATTEMPTS_MAX`, oldest first.
  * @param reader a reader that has already read the journal
  */
 export async function failedAttempts(

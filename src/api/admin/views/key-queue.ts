@@ -1,10 +1,10 @@
 /**
- * Counts the calls that wait for the key of an object, without loading a long queue into memory.
+ * Counts the calls that wait for the lock of an object, without loading a long queue into memory.
  */
 import type { Clock } from "#base/clock";
 import type { InspectedPartition } from "#runtime/partition/index";
 
-/** The sequence numbers of the waiting calls, in ascending order. */
+/** The sequence numbers of the calls that wait for an object's lock, in ascending order. */
 export type KeyQueue = Float64Array;
 
 export const EMPTY_KEY_QUEUE: KeyQueue = new Float64Array(0);
@@ -25,8 +25,8 @@ interface Kept {
 }
 
 /**
- * Reads the queues of keys, and caches long queues briefly, since a list needs the queue for each
- * of its rows.
+ * Reads the queues of calls that wait for object locks. It caches long queues briefly, since a list
+ * needs the queue for each of its rows.
  */
 export class KeyQueues {
   readonly #clock: Pick<Clock, "monotonicMs">;

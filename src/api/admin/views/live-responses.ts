@@ -143,8 +143,7 @@ export class LongPollCache {
   }
 
   /**
-   * Returns a response that includes everything applied so far.
-   *
+   * Returns a response that reflects all changes applied so far.
    * @param willPoll whether the client will poll for changes. If so, it gets the cached response,
    *   provided that nothing has changed since
    * @param signal aborts when the client disconnects
@@ -226,8 +225,8 @@ export class LongPollCache {
   }
 
   /**
-   * Marks all responses as stale. Other code calls this for changes that are not changes of
-   * invocations.
+   * Marks all cached responses as stale. The cache notices changes of invocations itself; other
+   * code calls this for all other changes.
    */
   noteChange(): void {
     this.#changeCount++;

@@ -117,8 +117,8 @@ export function releaseUpdatesOf(document: Document, nowMs: number): readonly Re
 }
 
 /**
- * Compares two versions of the registry. Settings have no timestamp, so the node uses the time at
- * which it saw the change.
+ * Lists the service settings that an operator changed between two versions of the registry.
+ * Settings have no timestamp, so the node uses the time at which it saw the change.
  */
 export function changesOfSettings(before: Document, after: Document, atMs: number): RecentChange[] {
   const earlier = new Map(before.deployments.map(({ id, services }) => [id, services]));

@@ -28,7 +28,7 @@ export function strong(text: string): SentencePart {
   return { text, is: "strong" };
 }
 
-/** Returns a part that quotes user text, shortened to one line. */
+/** Returns a sentence part that quotes user text, shortened to one line. */
 export function quoted(text: string): SentencePart {
   const line = text
     .slice(0, QUOTED_LENGTH_MAX + 1)

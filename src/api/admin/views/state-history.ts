@@ -176,8 +176,9 @@ function bytesOf({ name, input, result }: Step): number {
 }
 
 /**
- * Selects the writes to show: the first few, plus the last write of each state key. Without the
- * last writes, the state would seem to end with a value that was overwritten.
+ * Selects the state writes to show: the earliest, up to the limits of a response, plus the last
+ * write of each state key. Without the last writes, the state would seem to end with a value that
+ * was overwritten.
  */
 function shownWrites(
   writes: readonly StateAccess[],

@@ -9,7 +9,10 @@ import { previewOf } from "./payload-preview.ts";
 const MESSAGE_LENGTH_MAX = 2_000;
 const NOTHING = { text: null, bytes: 0 };
 
-/** @param previewBytes bytes of each payload that are shown */
+/**
+ * Converts journal steps to one array per field, with start times relative to `epochMs`.
+ * @param previewBytes bytes of each payload that are shown
+ */
 export function stepColumnsOf(
   steps: readonly Step[],
   { epochMs, previewBytes }: { readonly epochMs: number; readonly previewBytes: number },

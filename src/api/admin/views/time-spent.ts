@@ -175,8 +175,8 @@ function outside(kind: TimeCategory, totalMs: number, failedTries: number): read
  *   awaited
  */
 async function timedSteps(steps: readonly Step[], startMs: number, nowMs?: number) {
-  // If several steps are unfinished, attribute the time only to the last. The earlier ones are
-  // mostly sleeps that serve as timeouts.
+  // Of the unfinished steps, only the last `run` step or call gets the time until now. Unfinished
+  // sleeps get none, since they mostly serve as timeouts.
   const open = steps.findLast(({ kind, endMs }) => endMs === undefined && isAtWork(kind));
   const timedOf = (step: Step): TimedStep | [] => {
     const { index, kind, called, previousMs } = step;

@@ -118,7 +118,10 @@ function bodyOptionsOf({ request, environment }: GrpcCall): MessageReadOptions {
   return { encoding, bytesMax: isRead ? Math.min(most, READ_REQUEST_BYTES_MAX) : most };
 }
 
-/** @throws any error that is not an `IngressError`, since that is a server bug */
+/**
+ * Converts an `IngressError` to a gRPC response.
+ * @throws any error that is not an `IngressError`, since that is a server bug
+ */
 function refuse({ request, format }: GrpcCall, error: unknown): IngressResponse {
   if (!(error instanceof IngressError)) throw error;
   const isPathUnknown =
@@ -151,7 +154,10 @@ function encodingHeaders({ exchange }: IngressRequest): readonly string[] {
   return ENCODINGS.includes(encoding) ? [] : ["grpc-accept-encoding", ENCODINGS.join(",")];
 }
 
-/** @throws IngressError as a rejection, if the request cannot be read */
+/**
+ * Starts a streaming gRPC method, and returns its streamed response.
+ * @throws IngressError as a rejection, if the request cannot be read
+ */
 async function openStream(call: GrpcCall, method: StreamingMethod): Promise<StreamedResponse> {
   const { request, format, environment } = call;
   await loadFor(request);

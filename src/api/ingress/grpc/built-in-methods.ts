@@ -120,7 +120,7 @@ export const BUILT_IN_METHODS: ReadonlyMap<string, BuiltInMethod> = new Map<stri
 
 const reflections = new WeakMap<RouteEnvironment, Reflection>();
 
-/** Few clients use reflection, so its module is loaded with the first request. */
+/** Serves gRPC reflection. Few clients use it, so its module is loaded with the first request. */
 async function* reflect(
   { environment }: GrpcCall,
   read: () => AsyncGenerator<Uint8Array>,

@@ -47,7 +47,10 @@ export function authorizeDialIn({ request, format, environment }: DialInCall): D
   return dialIns;
 }
 
-/** Identifies the process that dials in. @throws IngressError if its name is not valid */
+/**
+ * Identifies the handler process that dials in.
+ * @throws IngressError if its name is not valid
+ */
 export function dialInIdentityOf({ exchange }: IngressRequest): {
   readonly name: string;
   readonly process: string;

@@ -85,7 +85,10 @@ export async function* followChanges(
   if (!client.aborted) throw shuttingDown();
 }
 
-/** The feed shows all state, so its readers are in the audit log even if calls are not. */
+/**
+ * Opens a reader of the change feed, and records that in the audit log. The feed shows all state,
+ * so its readers are audited even if calls are not.
+ */
 async function recordReader<T>(
   { request, environment: { feedAudit = NO_AUDIT } }: FeedCall,
   { cursor, services = [] }: { readonly cursor: string; readonly services: string[] | undefined },

@@ -33,7 +33,11 @@ export interface HandlerCall extends CallAddress {
 /** Matches transport headers, which are not passed to handlers. */
 const TRANSPORT_HEADER = /^(content-type|content-length|te|grpc-.*|stet-(?!priority$).*)$/;
 
-/** @throws IngressError as a rejection, if the call is refused */
+/**
+ * Validates a gRPC call, submits it to its partition, and resolves with its result or, for a send,
+ * its acknowledgement.
+ * @throws IngressError as a rejection, if the call is refused
+ */
 export async function invokeHandler(
   request: IngressRequest,
   call: HandlerCall,

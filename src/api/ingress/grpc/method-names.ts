@@ -50,7 +50,10 @@ export function findMethod(
   return found;
 }
 
-/** @throws IngressError if the name matches more than one service */
+/**
+ * Returns the registered service with the given gRPC name, or undefined if there is none.
+ * @throws IngressError if the name matches more than one service
+ */
 export function findServiceByGrpcName(
   handlers: HandlerCache,
   grpcName: string,

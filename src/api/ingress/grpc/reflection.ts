@@ -38,7 +38,7 @@ const responseMessage = findMessage<ReflectionResponse>(
   "grpc.reflection.v1.ServerReflectionResponse",
 );
 
-/** Uses the field names of `reflection.proto`, as the response does. */
+/** A reflection request, with the field names of `reflection.proto`. */
 interface ReflectionRequest {
   readonly host: string;
   readonly file_by_filename: string;
@@ -152,7 +152,10 @@ export class Reflection {
     return service === undefined ? undefined : this.#describe(service);
   }
 
-  /** A symbol may name a service, a message, or a member of either. */
+  /**
+   * Finds the file that declares a symbol, which may name a service, a message, or a member of
+   * either.
+   */
   #findBySymbol(symbol: string): EncodedFileDescriptor | undefined {
     this.#builtIn ??= builtInFiles();
     const isPartOf = (name: string): boolean => symbol === name || symbol.startsWith(`${name}.`);
@@ -182,7 +185,7 @@ export class Reflection {
     });
   }
 
-  /** Services that are not public have no methods for clients. */
+  /** Returns whether a service has a public handler. Reflection lists only such services. */
   #isCallable(name: string): boolean {
     return Object.keys(this.#methodsOf(name)).length > 0;
   }

@@ -15,7 +15,7 @@ import { IngestedRecordSubmitter, type IngestionRequest } from "./ingested-call.
 import { clientMessageCodec } from "./ingress-message.ts";
 import type { HandlerCall } from "./invoke-handler.ts";
 
-/** Path of its only method. */
+/** Path of the only method of Restate's ingestion service. */
 export const RESTATE_INGEST_PATH = "/dev.restate.ingress.ingestion.v1.IngestionSvc/Ingest";
 
 /**
@@ -151,7 +151,10 @@ function violation(text: string): Problem {
   return { kind: PROTOCOL_VIOLATION, message };
 }
 
-/** @throws IngressError with the message that Restate's integrations expect */
+/**
+ * Builds the call for a record, and takes the fields that it leaves out from the stream's defaults.
+ * @throws IngressError with the message that Restate's integrations expect
+ */
 function callOf(
   { idempotencyKey, payload = EMPTY_BODY, ...own }: Invocation,
   defaults: Defaults | undefined,

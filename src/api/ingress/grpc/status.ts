@@ -48,7 +48,7 @@ export function toStatusMessage(id: InvocationId, progress: InvocationProgress):
   };
 }
 
-/** RFC 3339 with milliseconds. */
+/** Formats a time as RFC 3339 with milliseconds. */
 export function formatTime(timeMs: number): string {
   return new Date(timeMs).toISOString();
 }

@@ -99,7 +99,7 @@ export interface RouteEnvironment {
   /** True if Restate's integrations may push records. */
   readonly takesIngestion: boolean;
   readonly dialIns: DialInService | undefined;
-  /** Loads the change feed. */
+  /** Returns the change feed. The first call loads it. */
   readonly changeFeed?: (() => Promise<ChangeFeed>) | undefined;
   /** The protobuf contracts that users have registered for their services. */
   readonly contracts: ContractSource | undefined;
@@ -109,7 +109,10 @@ export interface RouteEnvironment {
     | undefined;
   /** Maximum size of a request body, before and after decompression. */
   readonly requestBytesMax: number;
-  /** The byte budget for request bodies that are being received, shared by all connections. */
+  /**
+   * The byte budget for request bodies that are being received, shared by all connections of the
+   * port.
+   */
   readonly bodies: ByteBudget;
   /**
    * Aborts when the node is about to stop, so that clients of endless streams reconnect to another
@@ -127,14 +130,17 @@ export interface RouteEnvironment {
   readonly limits: TokenRestrictions | undefined;
   /** Called when a request violates the token's restrictions. */
   readonly onOutside?: (() => void) | undefined;
-  /** Undefined unless the node exports traces. */
+  /** Traces calls. Undefined unless the node exports traces. */
   readonly tracer?: CallTracer | undefined;
   /**
    * Returns the error for a scope that no longer accepts calls, or undefined if the scope accepts
    * them.
    */
   readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
-  /** Records every authorized request. If it is undefined, only refusals are recorded. */
+  /**
+   * Records authorized requests, except those for the change feed (see `feedAudit`). If it is
+   * undefined, only their refusals are recorded.
+   */
   readonly audit: Audit | undefined;
   /** Records readers of the change feed, with or without an authorizer. */
   readonly feedAudit?: Audit | undefined;

@@ -68,9 +68,8 @@ function decodeTarget(target: string): string {
 }
 
 /**
- * Decodes an object key, workflow key or scope: the only segments that are percent-decoded. `+`
- * does not mean a space, and an invalid escape stays unchanged.
- *
+ * Percent-decodes a path segment, such as an object key, workflow key or scope. `+` does not mean a
+ * space, and an invalid escape stays unchanged.
  * @throws IngressError if the decoded bytes are not UTF-8
  */
 export function decodeKey(segment: string): string {

@@ -125,12 +125,12 @@ function jsonBody(value: unknown): Uint8Array {
   return Buffer.from(JSON.stringify(value), "utf8");
 }
 
-/** RFC 3339 with milliseconds and a numeric offset. */
+/** Formats a time as RFC 3339, with milliseconds and a numeric offset. */
 function formatExpiry(timeMs: number): string {
   return `${new Date(timeMs).toISOString().slice(0, -1)}+00:00`;
 }
 
-/** RFC 3339 with nine fraction digits and `Z`. */
+/** Formats a time as RFC 3339, with nine fraction digits and `Z`. */
 function formatExecutionTime(timeMs: number): string {
   return `${new Date(timeMs).toISOString().slice(0, -1)}000000Z`;
 }

@@ -210,7 +210,10 @@ function isResultMode(verb: string): verb is ResultMode {
   return verb === "attach" || verb === "output" || verb === "status";
 }
 
-/** @throws IngressError 405 */
+/**
+ * Checks the request's HTTP method. HEAD counts as GET.
+ * @throws IngressError 405
+ */
 function requireMethod(method: string, expected: "GET" | "POST"): void {
   if (method === expected || (method === "HEAD" && expected === "GET")) return;
   throw methodNotAllowed(expected === "GET" ? "GET, HEAD" : expected);

@@ -4,8 +4,8 @@ import { invalidArgument } from "#runtime/submit/ingress-error";
 import { type ResultTarget, resultTargetOf, resultTargetOfId } from "./attach.ts";
 
 /**
- * Reads the JSON body of lookup, attach and output; unknown fields are ignored.
- *
+ * Reads the JSON body that names an invocation for lookup, attach, output and status. Unknown
+ * fields are ignored.
  * @throws IngressError 400 for anything that is not such a body
  */
 export function parseTargetBody(body: Uint8Array): ResultTarget {

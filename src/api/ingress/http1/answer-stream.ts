@@ -82,12 +82,12 @@ export class StreamedResponseWriter implements ResponsePartSink {
     });
   }
 
-  /** Called when the socket's write buffer has drained. */
+  /** Resumes sending after the socket's write buffer has drained. */
   drained(): void {
     this.#onDrain?.();
   }
 
-  /** Called when the client has disconnected. */
+  /** Stops sending, because the client has disconnected. */
   abort(): void {
     this.#client.abort();
     this.#onDrain?.();

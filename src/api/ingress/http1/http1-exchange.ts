@@ -103,7 +103,7 @@ export class Http1Exchange extends Abandonable implements ServerExchange {
     return this.#stream.sent;
   }
 
-  /** Called when the client has disconnected. */
+  /** Abandons the request, or aborts its streamed response, because the client has disconnected. */
   leave(): void {
     if (this.isAnswered) this.#stream?.abort();
     else this.abandon();

@@ -51,7 +51,10 @@ export class GracefulClose {
     else this.#after(FIRST_REQUEST_MS, () => this.#probe());
   }
 
-  /** Called when a request arrives. `isAlone` is false if other requests are in progress. */
+  /**
+   * Notes a new request during the shutdown. The first GOAWAY then waits for its response, unless
+   * other requests are in progress (`isAlone` is false).
+   */
   onRequest(isAlone: boolean): void {
     if (this.#step !== "answering" && this.#step !== "asked") return;
     clearTimeout(this.#timer);
@@ -59,14 +62,17 @@ export class GracefulClose {
     if (!isAlone) this.#sendNotice();
   }
 
-  /** Called when the last pending response has been written. */
+  /**
+   * Sends the first GOAWAY if the shutdown was waiting for responses. Called when the last pending
+   * response has been written.
+   */
   onIdle(): void {
     if (this.#step === "answering") this.#sendNotice();
   }
 
   /**
-   * Called on a PING acknowledgement, which shows that the client has read everything before that
-   * PING.
+   * Takes the next shutdown step once all PINGs are acknowledged, which shows that the client has
+   * read everything before them.
    */
   onPingAck(): void {
     this.#pingCount -= 1;

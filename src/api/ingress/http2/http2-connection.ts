@@ -360,7 +360,7 @@ export class Http2Connection
     this.#waiting.add(exchange);
   }
 
-  /** Resets a stream. */
+  /** Sends RST_STREAM, and removes the stream's exchange. */
   resetStream(exchange: Http2Exchange, http2Code: number): void {
     this.#reset(exchange.id, http2Code);
     this.#remove(exchange, "reset");
@@ -477,8 +477,7 @@ export class Http2Connection
   }
 
   onSettingsAck(): void {
-    // Our settings only loosen limits, so it does not matter whether the client has applied them
-    // yet.
+    // Nothing waits for this: our limits apply from the start, and our window only grows.
   }
 
   onPing(payload: Buffer): void {
@@ -489,7 +488,7 @@ export class Http2Connection
     this.#gracefulClose.onPingAck();
   }
 
-  /** A client that shuts down without an error still reads the responses to its open requests. */
+  /** Handles GOAWAY. After one without an error, the client still reads its open responses. */
   onGoaway(_lastStreamId: number, http2Code: number): void {
     if (http2Code === HTTP2_ERROR.NO_ERROR) this.refuseStreams();
     else this.#close(HTTP2_ERROR.NO_ERROR);

@@ -139,7 +139,10 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
     if (expectsContinue(this.headers)) this.#owner.sendContinue(this);
   }
 
-  /** A DATA frame arrived; `chunk` is valid only during the call. */
+  /**
+   * Adds a DATA frame to the request body, after checking it against the window and Content-Length.
+   * `chunk` is valid only during the call.
+   */
   receiveData(chunk: Buffer, flowBytes: number): void {
     if (this.#isRequestEnded) {
       this.#owner.resetStream(this, HTTP2_ERROR.STREAM_CLOSED);
@@ -169,7 +172,10 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
     this.#owner.sendWindowUpdate(this.id, usedBytes);
   }
 
-  /** Called when the client has sent its whole request. */
+  /**
+   * Completes the request body, or resets the stream if the body's length differs from
+   * Content-Length. Called when the client has sent its whole request.
+   */
   receiveEnd(): void {
     if (this.#isRequestEnded) {
       this.#owner.resetStream(this, HTTP2_ERROR.STREAM_CLOSED);

@@ -142,7 +142,10 @@ async function nameOfTarget({
   return linkTargetName({ workflow, key, scope, promise: target.promise });
 }
 
-/** @throws IngressError unless the invocation of the link exists, and can be read */
+/**
+ * Fetches the status of a signed link from its partition.
+ * @throws IngressError unless the invocation of the link exists, and can be read
+ */
 async function inspect(
   { environment, links, grant, subject }: VerifiedLinkRequest,
   more: Pick<LinkRequest, "madeAtMs" | "digest">,

@@ -86,8 +86,8 @@ export function linkResultResponse(
   if (result.kind === "failure") {
     const { code } = result.failure;
     const message = hideSignedTokens(result.failure.message);
-    // A handler may choose any failure code. Map codes below 400 to 500, so that they do not look
-    // like success.
+    // A handler may choose any failure code. A code below 400 becomes status 500, so that it does
+    // not look like success.
     const status = code >= 400 ? httpStatusOfFailure(code) : 500;
     if (wantsPage) return pageResponse(status, { heading: "This has failed", text: message });
     const source = "invocation";

@@ -27,7 +27,7 @@ export interface FeedWaiter {
 }
 
 /**
- * The size of a batch for a live reader, which is also the most that the reader can leave unread.
+ * Target size of a batch of messages for a live reader. A reader leaves at most one batch unread.
  */
 export const BATCH_BYTES = 32 * 1024;
 /**
@@ -67,7 +67,10 @@ export class StreamFeed {
     this.#followed = followed;
   }
 
-  /** @returns false if the feed is past the waiter, which has to catch up from the store */
+  /**
+   * Adds a reader that waits for the next batch, and starts tailing the stream if the feed is idle.
+   * @returns false if the feed is past the waiter, which has to catch up from the store
+   */
   add(waiter: FeedWaiter): boolean {
     if (waiter.offset.position < (this.#offset?.position ?? 0)) return false;
     this.#waiters.add(waiter);

@@ -13,7 +13,10 @@ export interface ReadQuery extends Pick<StreamReadOptions, "address" | "from" | 
    * True if an `EventSource` is reconnecting after it received the event that the stream is closed.
    */
   readonly knowsClose: boolean;
-  /** The cursor from the client's previous response, or 0 if it sent no cursor. */
+  /**
+   * The cache-busting number from the client's previous response (see `nextCursor`), or 0 if it
+   * sent none.
+   */
   readonly cursor: number;
 }
 
@@ -54,8 +57,8 @@ export function parseReadQuery({
 }
 
 /**
- * Returns the cursor that a client puts into its next URL. It always increases, so a cache never
- * serves that client the same response twice.
+ * Returns the cache-busting number that a client puts into its next URL as `cursor`. It is higher
+ * than `last`, so a cache never serves that client the same response twice.
  */
 export function nextCursor(nowMs: number, last = 0): number {
   return Math.max(Math.floor(nowMs / CURSOR_MS), last + 1);

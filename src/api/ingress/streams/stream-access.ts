@@ -44,7 +44,7 @@ export interface StreamCredentials {
 
 type Answer = (pass: StreamCredentials) => RouteAnswer;
 
-/** The identity of a signed token's holder in the audit log. No caller's token has this name. */
+/** The identity of a signed token's holder in the audit log. No API token can have this name. */
 const HOLDER: Identity = { name: "a signed token", proof: "token", roles: [] };
 const BEARER = /^bearer +/i;
 
@@ -172,7 +172,7 @@ export function fairShareOwnerOf(
 
 /**
  * Returns the request's signed token, if any. A token in the query is always treated as signed,
- * because callers' tokens do not belong in URLs.
+ * because API tokens do not belong in URLs.
  */
 function findSignedToken({ exchange, target }: ParsedStreamRequest): string | undefined {
   const inQuery = findParameter(target.query, "token");

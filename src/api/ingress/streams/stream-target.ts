@@ -11,7 +11,7 @@ export interface StreamTarget {
   readonly query: string;
 }
 
-/** The protocol reserves this part of a path for its subscriptions. */
+/** The Durable Streams protocol reserves this path segment for its subscriptions. */
 const RESERVED = /(?:^|\/)__ds(?:\/|$)/;
 const NOT_ASCII = /[^\0-\x7f]/g;
 
@@ -35,8 +35,8 @@ export function parseStreamTarget(target: string): StreamTarget {
 }
 
 /**
- * Returns the error for an unsupported feature. It is a 400, since the protocol's clients retry a
- * 501 forever.
+ * Returns the error for an unsupported feature of the Durable Streams protocol. It is a 400, since
+ * the protocol's clients retry a 501 forever.
  */
 export function unsupportedStreamFeature(feature: string, advice: string): IngressError {
   return invalidArgument(`Stet does not have the ${feature} of Durable Streams: ${advice}`);

@@ -18,7 +18,8 @@ const CONTENT_TYPE = /^[\w!#$%&'*+.^`|~-]+\/[\w!#$%&'*+.^`|~-]+[ \t]*(?:;[\t\x20
 const WHOLE_NUMBER = /^(?:0|[1-9]\d*)$/;
 const FORK_HEADERS = ["stream-forked-from", "stream-fork-offset", "stream-fork-sub-offset"];
 
-// The functions in this file throw `IngressError` for an invalid header.
+// Returns the `Content-Type`, or undefined if it is absent or empty. Like the other readers in this
+// file, it throws `IngressError` for an invalid header.
 
 export function readContentType(headers: Headers): string | undefined {
   const type = findHeader(headers, "content-type");

@@ -21,9 +21,12 @@ export type TypeKind =
   /** The result of `->`: any JSON value. */
   | "json";
 
-/** A type as clients see it. Two types are equal if their names are equal. */
+/**
+ * The Arrow type of a value, which clients see, with the DuckDB type that stores it. Two types are
+ * equal if their names are equal.
+ */
 export interface ArrowType {
-  /** As `arrow_typeof` prints it. */
+  /** The type's name as `arrow_typeof` prints it, such as `Int64`. */
   readonly name: string;
   readonly kind: TypeKind;
   /** The DuckDB type that holds its values. */
@@ -75,7 +78,7 @@ export const INT32 = integer(32, true);
 export const INT64 = integer(64, true);
 export const UINT64 = integer(64, false);
 
-/** Digits that a decimal of the engine can have. */
+/** Maximum number of digits of a DuckDB decimal. */
 const DIGITS_MAX = 38;
 
 export function decimal(precision: number, scale: number): ArrowType {

@@ -53,8 +53,8 @@ export function commonNumericType(left: ArrowType, right: ArrowType): ArrowType 
 }
 
 /**
- * Returns the decimal type in which Restate calculates with integers that have no common integer
- * type.
+ * Returns a decimal type unchanged, and `Decimal128(20, 0)`, which holds every 64-bit integer, for
+ * any other type.
  */
 export function decimalTypeFor(type: ArrowType): ArrowType {
   return type.kind === "decimal" ? type : decimal(DIGITS_OF_64_BITS, 0);

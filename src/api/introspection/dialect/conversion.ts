@@ -3,7 +3,7 @@ import { type ArrowType, FLOAT64, type TimeUnit, type TypeKind, UTF8 } from "./a
 import { intervalSql, normalizeTimestampLiteral } from "./time-text.ts";
 import { quoteText, sqlWithExactType, type TypedExpression, withExactType } from "./typed.ts";
 
-/** Units per second. */
+/** The number of each time unit in one second. */
 const PER_SECOND: Readonly<Record<TimeUnit, number>> = { s: 1, ms: 1e3, µs: 1e6, ns: 1e9 };
 const MICROS_PER_SECOND = 1_000_000;
 const ISO = "%Y-%m-%dT%H:%M:%S";

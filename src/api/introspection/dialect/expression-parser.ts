@@ -44,7 +44,7 @@ const CHAIN_MAX = 250;
 /** Functions that are called without parentheses. */
 const BARE_FUNCTIONS = new Set(["current_date", "current_time", "current_timestamp"]);
 
-/** Reads an expression whose operators bind more tightly than the given strength. */
+/** Parses an expression. Stops at the first operator whose precedence is not above `strength`. */
 export function readExpression(reader: StatementReader, strength = 0): Expression {
   return reader.nested(() => {
     let left = readPrefix(reader);

@@ -136,7 +136,10 @@ function negate(operand: TypedExpression): TypedExpression {
   return { sql: `(- ${sqlWithExactType(operand)})`, type, print };
 }
 
-/** @throws QueryError if the value is neither boolean nor null */
+/**
+ * Returns the value as a boolean expression.
+ * @throws QueryError if the value is neither boolean nor null
+ */
 export function requireBoolean(value: TypedExpression, what: string): TypedExpression {
   if (value.type.kind === "boolean") return value;
   if (value.type.kind === "null") return { ...value, sql: "CAST(NULL AS BOOLEAN)" };

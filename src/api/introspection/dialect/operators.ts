@@ -28,7 +28,7 @@ import { quoteText, sqlWithExactType, type TypedExpression } from "./typed.ts";
 
 const COMPARISONS = new Set(["=", "!=", "<", ">", "<=", ">="]);
 const DISTINCTIONS = new Set(["IS DISTINCT FROM", "IS NOT DISTINCT FROM"]);
-/** The operators for regular expressions. Those with a star ignore case. */
+/** The operators that match regular expressions. The forms with `*` ignore case. */
 const REGULAR = new Set(["~", "!~", "~*", "!~*"]);
 const PATTERNS: ReadonlyMap<string, "LIKE" | "ILIKE"> = new Map([
   ["~~", "LIKE"],

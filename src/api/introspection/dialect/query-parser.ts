@@ -63,7 +63,10 @@ function readNames(reader: StatementReader): readonly string[] {
   return reader.within(() => reader.list(() => reader.name()));
 }
 
-/** INTERSECT binds more tightly than UNION and EXCEPT. */
+/**
+ * Parses queries that are combined by set operators. INTERSECT binds more tightly than UNION and
+ * EXCEPT.
+ */
 function readBody(reader: StatementReader, isIntersection = false): QueryBody {
   let left = isIntersection ? readPart(reader) : readBody(reader, true);
   const words = isIntersection ? (["intersect"] as const) : (["union", "except"] as const);

@@ -65,14 +65,20 @@ export interface KnownTable {
 export interface StatementContext {
   /** Common table expressions, by name. */
   readonly commonTables: ReadonlyMap<string, KnownTable>;
-  /** @throws QueryError if no table has this name */
+  /**
+   * Looks up a table by the parts of its qualified name.
+   * @throws QueryError if no table has this name
+   */
   readonly findTable: (names: readonly string[]) => KnownTable;
   /** Generates a name that is unique within the statement. */
   readonly newName: (kind: string) => string;
   readonly reading: StatementReads;
   /** The time that every `now()` in the statement returns. */
   readonly nowMs: number;
-  /** @param outer the scope that encloses the query */
+  /**
+   * Translates a subquery.
+   * @param outer the scope that encloses the query
+   */
   readonly translateQuery: (
     query: Query,
     context: StatementContext,
@@ -118,7 +124,10 @@ export class NameScope {
     return new NameScope(this.context, this.columns, this.#outer, this.windows, aliases);
   }
 
-  /** @throws QueryError if the name is unknown or ambiguous */
+  /**
+   * Resolves a possibly qualified name to a column or a result alias.
+   * @throws QueryError if the name is unknown or ambiguous
+   */
   resolve(names: readonly string[]): TypedExpression {
     const { values, comeFirst } = this.#aliases;
     const alias = names.length === 1 ? values.get(names[0] ?? "") : undefined;
@@ -179,7 +188,7 @@ function fullName({ qualifier, name }: ScopeColumn): string {
   return qualifier === undefined ? printedName(name) : `${qualifier}.${printedName(name)}`;
 }
 
-/** Names that are not in lower case have to be written in quotes. */
+/** Quotes a name for an error message, unless it is a plain lower-case identifier. */
 function printedName(name: string): string {
   return /^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name}"`;
 }

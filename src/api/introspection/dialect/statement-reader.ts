@@ -77,7 +77,10 @@ export class StatementReader {
     return true;
   }
 
-  /** @throws QueryError if something else comes next */
+  /**
+   * Consumes this word or symbol.
+   * @throws QueryError if something else comes next
+   */
   expect(text: string): void {
     if (!this.take(text)) throw this.unexpected(text.toUpperCase());
   }

@@ -8,7 +8,9 @@ import type { Expression, Query, Select } from "./syntax.ts";
 export interface StatementReads {
   /** An entry for each reference to a table. Common table expressions have no entry. */
   readonly tables: TableReads[];
-  /** The size of the largest value that the statement is known to build, as with `repeat`. */
+  /**
+   * A lower bound on the bytes of the largest value that the statement builds, as with `repeat`.
+   */
   valueBytes: number;
 }
 
@@ -21,7 +23,7 @@ export interface TableReads {
   readonly equalities: ColumnEquality[];
   /** Rows outside any of these ranges cannot affect the result. */
   readonly ranges: NumberRange[];
-  /** The number of rows after which the scan may stop. */
+  /** The number of rows after which the scan may stop. Undefined if it must read all rows. */
   rowsMax: number | undefined;
 }
 

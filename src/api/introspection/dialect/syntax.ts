@@ -1,4 +1,4 @@
-/** The syntax tree of a statement. */
+/** An expression in the syntax tree of an SQL statement. */
 
 export type Expression =
   | { readonly kind: "number"; readonly text: string }
@@ -36,7 +36,7 @@ export interface FunctionCall {
   readonly isStar: boolean;
   readonly isDistinct: boolean;
   readonly orderBy: readonly SortKey[];
-  /** The order was given by WITHIN GROUP. */
+  /** True if `orderBy` comes from WITHIN GROUP, not from the argument list. */
   readonly isWithinGroup: boolean;
   readonly filter: Expression | undefined;
   readonly ignoresNulls: boolean;
@@ -94,7 +94,9 @@ export interface InQuery {
   readonly query: Query;
 }
 
-/** CASE, with an operand that is compared, or with conditions. */
+/**
+ * A CASE expression: `CASE x WHEN value …` if `operand` is set, otherwise `CASE WHEN condition …`.
+ */
 export interface CaseExpression {
   readonly kind: "case";
   readonly operand: Expression | undefined;

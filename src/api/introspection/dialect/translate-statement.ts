@@ -21,7 +21,10 @@ export interface TranslatedStatement {
 }
 
 export interface TranslationOptions {
-  /** @throws QueryError if no table has this name */
+  /**
+   * Looks up a table by the parts of its qualified name.
+   * @throws QueryError if no table has this name
+   */
   readonly findTable: (names: readonly string[]) => KnownTable;
   readonly nowMs: number;
 }

@@ -18,7 +18,7 @@ export interface TypedExpression {
   readonly isExact?: boolean;
   /** True for a column that the caller may not see. */
   readonly isWithheld?: boolean;
-  /** The text of a constant. */
+  /** The text of a string or interval literal. Undefined for any other expression. */
   readonly constant?: string;
   /** True for a number literal, which adopts the type of the other operand. */
   readonly isNumber?: boolean;

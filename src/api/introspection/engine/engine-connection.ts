@@ -7,7 +7,10 @@ import {
   ResultReturnType,
 } from "@duckdb/node-api";
 
-/** An interrupt affects only the step that is running, so it is repeated at this interval. */
+/**
+ * The interval at which an aborted statement is interrupted again. A DuckDB interrupt affects only
+ * the step that is running.
+ */
 const INTERRUPT_EVERY_MS = 50;
 
 /**

@@ -231,7 +231,8 @@ function causeOf(row: Row, hour: TimeBuckets): ProblemCause {
     held_by: textOrNull(row["holder"]),
     since: formatTimeOrNull(row["since"]) ?? "",
     history: historyOf(row, hour),
-    // A placeholder. The admin API computes the real trend from the counts of earlier requests.
+    // A default that the admin API replaces: it computes the trend from the counts of earlier
+    // requests.
     trend: "steady",
     first_at: formatTimeOrNull(row["first"]) ?? "",
     last_at: formatTimeOrNull(row["last"]) ?? "",

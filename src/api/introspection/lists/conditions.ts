@@ -65,7 +65,10 @@ export const IS_UNFINISHED = `state IN (${UNFINISHED_STATES.map(quote).join(", "
  */
 export const HAS_OWN_RESULT_SQL = "answered_by IS NULL";
 
-/** Returns the SQL condition that selects the invocations of a bulk operation. */
+/**
+ * Returns the SQL condition that selects the invocations of a bulk operation. With `onlyRuns`, it
+ * omits a call that only received the result of another matching invocation.
+ */
 export function bulkOperationFilterSql(
   { terms, onlyRuns }: Pick<InvocationIdsQuery, "terms" | "onlyRuns">,
   { table, found }: Pick<RowSource, "table" | "found">,

@@ -43,8 +43,8 @@ export interface InvocationListsOptions {
 }
 
 /**
- * The longest that a query waits for the index. The index of a small store is ready within this
- * time.
+ * The longest that a query normally waits for the index; `RESUME_MS` is the exception. The index of
+ * a small store is ready within this time.
  */
 const INDEX_WAIT_MS = 1_000;
 /** The minimum wait for the index, even if starting the process used up the timeout. */
@@ -67,7 +67,7 @@ interface Answer {
   readonly isWhole: boolean;
 }
 
-/** The context of a list query. */
+/** The caller of a list query, and inputs that are not part of the query itself. */
 export interface ListQueryContext {
   /** The restrictions of the caller's token. Nothing outside them is returned or counted. */
   readonly limits?: TokenRestrictions | undefined;
@@ -94,7 +94,7 @@ interface PooledConnection {
   readonly search: PayloadSearch;
 }
 
-/** The queries that run on a pooled connection. */
+/** All list queries except handler statistics, which use a separate connection. */
 type PooledQuery = Exclude<IndexQuery, HandlerStatsQuery>;
 
 /**

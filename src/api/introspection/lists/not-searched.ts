@@ -13,8 +13,8 @@ export type NoPayloadSearchReason = keyof typeof REASONS;
 /**
  * Refuses filter terms that search inputs or results if the SQL index does not store those. The
  * answer would be wrong: `input:order` would match nothing, and `-input:keep` would match
- * everything, which a command might then cancel or purge.
- *
+ * everything, which a command might then cancel or purge. A `contains:` that is not negated is
+ * allowed, since it also searches ids, keys and errors.
  * @throws QueryError
  */
 export function refuseUnindexedPayloadTerms(

@@ -7,7 +7,10 @@ const ERROR_CHARACTERS_MAX = 300;
  * cause.
  */
 const VARIABLE_PARTS = /\b(?:[a-z]{2,6}_1[0-9A-Za-z]{10,}|[0-9a-f]{8}[0-9a-f-]{4,}|\d[\d.:-]*)\b/gi;
-/** Replaces each variable part of an error message. */
+/**
+ * The text that stands for each variable part, such as an id or a number, in a normalized error
+ * message.
+ */
 export const VARIABLE_PART_MARK = "…";
 
 /**
@@ -19,7 +22,10 @@ export function holdsKeyLock({ status, target }: InvocationRow): boolean {
   return hasBegun && isExclusive(target);
 }
 
-/** Returns the first line of the invocation's final error, or else of its last attempt's error. */
+/**
+ * Returns the first line of the invocation's final error, or else of its last attempt's error. It
+ * hides signed tokens, and truncates a long line.
+ */
 export function errorOf(row: InvocationRow): string | undefined {
   const failure = failureOf(row);
   if (failure === undefined) return undefined;

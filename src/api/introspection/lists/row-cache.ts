@@ -29,7 +29,7 @@ interface Marked {
   readonly mark: symbol;
 }
 
-/** A statement, and the connection that would run it. */
+/** An SQL statement, and the function that runs it on a cache miss. */
 interface Statement {
   readonly sql: string;
   readonly read: (sql: string) => Promise<readonly Row[]>;

@@ -14,7 +14,8 @@ export const MINUTE_MS = 60_000;
 export const HISTOGRAM_MINUTES = 60;
 const MINUTES_AHEAD = 30;
 /**
- * The latest minutes, which are counted again for every response. Earlier minutes no longer change.
+ * The number of latest minutes that are counted again for every response. Earlier minutes no longer
+ * change.
  */
 const FRESH_MINUTES = 2;
 /**

@@ -7,7 +7,10 @@ import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import type { SqlIndex } from "../sql-index/sql-index.ts";
 import { HAS_OWN_RESULT_SQL } from "./conditions.ts";
 
-/** The latest successful runs of a handler. */
+/**
+ * The median duration of a handler's latest 100 successful invocations, and the ids of up to two of
+ * them.
+ */
 interface LatestRuns {
   readonly medianMs: number;
   readonly ids: readonly string[];
@@ -50,8 +53,8 @@ export class UsualRuns {
   }
 
   /**
-   * Returns a handler's median duration and the id of its latest successful invocation. Returns an
-   * empty object while the SQL index is being built.
+   * Returns a handler's median duration and the id of its latest successful invocation other than
+   * `query.except`. Returns an empty object while the SQL index is being built.
    */
   async answer(query: HandlerStatsQuery): Promise<{ readonly usual?: TypicalRunStats | null }> {
     if (!this.#isReady()) return {};

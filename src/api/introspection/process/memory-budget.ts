@@ -23,7 +23,7 @@ export interface MemorySettings {
   readonly indexBytes?: number | undefined;
   /** The memory limit of the container. It applies regardless of the other settings. */
   readonly limitBytes?: number | undefined;
-  /** Contents are encrypted, so the SQL index is in memory. */
+  /** True if stored data is encrypted, in which case the SQL index is kept in memory. */
   readonly isSecret: boolean;
 }
 
@@ -57,7 +57,10 @@ export function memoryBudgetOf(settings: MemorySettings): MemoryBudget {
   };
 }
 
-/** The most that the engine gets under a container's limit, whatever is configured. */
+/**
+ * Returns the most memory, in bytes, that DuckDB may use under a container's limit, whatever is
+ * configured.
+ */
 export function engineBytesWithin(limitBytes = Number.POSITIVE_INFINITY): number {
   return Math.floor(Math.max(limitBytes / 4, limitBytes - OVERHEAD_BYTES_MAX - NODE_BYTES));
 }

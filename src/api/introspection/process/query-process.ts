@@ -109,7 +109,8 @@ export class QueryProcess {
   }
 
   /**
-   * Returns 0 after the process has ended, and on systems that do not report the size (Linux does).
+   * Returns the resident memory of the process. Returns 0 after the process has ended, and on
+   * systems that do not report the size (Linux does).
    */
   residentBytes(): number {
     const { pid } = this.#child;

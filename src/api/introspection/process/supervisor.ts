@@ -49,7 +49,9 @@ export interface QuerySupervisorOptions {
   spawn(callbacks: Pick<QueryProcessOptions, "onMessage" | "onEnd">, mayResume: boolean): Process;
   readonly timeoutMs: number;
   readonly memoryBytesMax: number;
-  /** The process ends after that long without a request, unless it keeps an index. */
+  /**
+   * The process is stopped after this time without a request, unless it maintains the SQL index.
+   */
   readonly idleTimeoutMs: number;
   readonly logger: Logger;
   /** The node's side of the SQL index. */
@@ -131,7 +133,10 @@ export class QuerySupervisor {
     return [...this.#jobs].map(({ request }) => request).filter((each) => each.kind === kind);
   }
 
-  /** @param signal cancels the request when its client has disconnected */
+  /**
+   * Runs a request in the query process, once any delay of its client is over.
+   * @param signal cancels the request when its client has disconnected
+   */
   run(request: SupervisedRequest, signal?: AbortSignal): void {
     const job: Job = {
       request,

@@ -30,7 +30,7 @@ const VERSIONS = `SELECT id, CASE
   THEN hash(id, created_at, modified_at, journal_size, stored_status, payload_key) END AS version
   FROM ${SQL_INDEX_TABLE}`;
 
-/** True if the scan reads all journals, and nothing of their payloads. */
+/** True if the scan reads all journals, without a row limit and without payload columns. */
 export function isWorthCaching({ table, columns, filters, rowsMax }: TableScan): boolean {
   const { isOfJournals, payloads = [] } = tableNamed(table);
   const { invocationId, scope, withScopes } = filters[0] ?? {};

@@ -24,13 +24,16 @@ import type { QueryFormat } from "./worker-protocol.ts";
 export interface PointQueryOptions {
   readonly sources: TableSources;
   readonly tableContext: TableContext;
-  /** What the caller's token may see, for checking the statement. `sources` filter the rows. */
+  /**
+   * The permissions of the caller's token, against which the statement is checked. Rows are
+   * filtered by `sources`.
+   */
   readonly view: ClientView;
 }
 
 /** The result of trying to answer a statement on the node's event loop. */
 export interface PointQueryResult {
-  /** The statement as text, or already prepared. The query process continues from this form. */
+  /** The statement as text, or already translated. The query process continues from this form. */
   readonly statement: string | PreparedStatement;
   /** The encoded response. Undefined if the query process has to run the statement. */
   readonly pieces?: readonly Uint8Array[];

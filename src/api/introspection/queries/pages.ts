@@ -58,7 +58,7 @@ async function* inTurn<Row>(
   }
 }
 
-/** The values of rows, by column. */
+/** Converts rows into one array of values per column. */
 export function toColumnValues(
   columns: readonly Column<never>[],
   rows: readonly never[],

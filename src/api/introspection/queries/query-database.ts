@@ -34,7 +34,7 @@ const FORMS: Readonly<Partial<Record<ColumnType, BufferedColumn["form"]>>> = {
   duration: "interval",
 };
 
-/** A column of a table to fill. */
+/** The name and type of a column in a DuckDB table that a query creates. */
 export interface EngineColumn {
   readonly name: string;
   readonly type: ColumnType;
@@ -242,7 +242,7 @@ export class QueryDatabase {
   }
 }
 
-/** Appends rows, given by column. */
+/** Appends rows to a DuckDB table. Each batch is one array of values per column. */
 export interface TableFiller {
   append(columns: readonly (readonly Cell[])[]): void;
   finish(): void;

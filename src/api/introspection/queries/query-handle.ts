@@ -44,7 +44,10 @@ export interface QueryHandleOptions {
   readonly rowsMax: number;
   /** Lets only one page be read at a time, across all queries. */
   readonly gate: PageGate;
-  /** Called when the client stops reading before the end of the response. */
+  /**
+   * Cancels the query if it is still running. Called whenever the client stops reading, also at the
+   * end of the response.
+   */
   readonly onLeft: () => void;
   readonly onGone: () => void;
 }

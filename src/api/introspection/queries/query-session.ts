@@ -47,7 +47,9 @@ type Pages = readonly (readonly Cell[][])[];
 
 /** The dependencies of a `QuerySession`. */
 export interface QuerySessionOptions {
-  /** Defines what the response may show. */
+  /**
+   * The permissions of the caller's token: which rows, payloads and tables the response may show.
+   */
   readonly view: ClientView;
   readonly settings: QueryProcessSettings;
   readonly databases: QueryDatabases;
@@ -85,7 +87,7 @@ export class QuerySession {
   readonly #over = Promise.withResolvers<void>();
   #hasStarted = false;
   #database: QueryDatabase | undefined;
-  /** Resolves when the client has taken the last chunk. */
+  /** Resolves when the client has consumed the chunk that was sent most recently. */
   #taken: Promise<void> | undefined;
 
   constructor(queryId: number, options: QuerySessionOptions) {
@@ -428,7 +430,10 @@ function failureOf({ failure }: ScanMessage & { readonly kind: "scan-failed" }):
 
 const IDLE: SqlIndexProgress = { state: "off", part: 0, rows: 0 };
 
-/** The engine shows the line of the statement where it failed, which clients do not expect. */
+/**
+ * Removes the excerpt of the translated SQL that DuckDB appends to an error message. Clients do not
+ * expect it.
+ */
 function withoutLine(message: string): string {
   return message.split("\n\nLINE ", 1)[0] ?? message;
 }

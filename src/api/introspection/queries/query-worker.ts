@@ -71,7 +71,7 @@ let engine: Promise<QueryEngine> | undefined;
 let hasAnswered = false;
 
 process.title = "stet query";
-// An orderly exit would wait for statements that may never end.
+// Kills this process immediately. An orderly exit would wait for statements that may never end.
 const die = () => process.kill(process.pid, "SIGKILL");
 socket.on("close", die);
 process.on("exit", die);

@@ -9,7 +9,7 @@ import { type PreparedStatement, prepareStatement } from "./statement.ts";
 /** A statement that takes longer than this to translate moves to a separate thread. */
 const TURN_MS = 100;
 const HEAP_MIB_MAX = 256;
-/** In the bundle, the thread's file is next to the file of the query process. */
+/** The script of the worker thread. In the bundle, it is next to the file of the query process. */
 const THREAD = `./statement-thread${import.meta.url.endsWith(".ts") ? ".ts" : ".mjs"}`;
 const CALL = new Script("read()");
 const context = createContext();

@@ -118,7 +118,10 @@ function describeStatement(sql: string): string | undefined {
   );
 }
 
-/** @throws QueryError if there is no such table */
+/**
+ * Returns the FROM, WHERE and ORDER BY clauses that list a table's columns.
+ * @throws QueryError if there is no such table
+ */
 function columnsOf(name: string): string {
   const names = name.toLowerCase().split(".");
   findKnownTable(names, UNRESTRICTED_VIEW);

@@ -63,7 +63,10 @@ export type ToQueryProcess =
       readonly queryId: number;
       /** The statement as text, or already prepared. */
       readonly statement: string | PreparedStatement;
-      /** Defines what the response may show. */
+      /**
+       * The permissions of the caller's token: which rows, payloads and tables the response may
+       * show.
+       */
       readonly view: ClientView;
       readonly format: QueryFormat;
     }

@@ -3,7 +3,7 @@ import type { Cell } from "../table.ts";
 import type { ColumnStorageType, SqlIndexColumn } from "./index-columns.ts";
 import { TextBuffer } from "./text-buffer.ts";
 
-/** Rows that the engine takes at a time. */
+/** The number of rows in one DuckDB data chunk, the unit in which rows are appended. */
 export const CHUNK_ROWS = 2_048;
 
 /**
@@ -48,7 +48,7 @@ export class ColumnBuffer {
     this.#texts = WIDTHS[form] === 0 ? new TextBuffer(CHUNK_ROWS) : undefined;
   }
 
-  /** Call it at most once for each row. A row that is not set is null. */
+  /** Sets the value of a row, at most once for each row. A row that is not set is null. */
   set(row: number, cell: NonNullable<Cell>): void {
     this.#valid[row >> 3] = (this.#valid[row >> 3] as number) | (1 << (row & 7));
     this.#validCount++;

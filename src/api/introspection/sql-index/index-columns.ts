@@ -78,11 +78,11 @@ export function visibleIndexRowsSql(limits: TokenRestrictions | undefined, from:
   return within === undefined ? from : `(SELECT * FROM ${from} WHERE ${within} LIMIT ${ALL_ROWS})`;
 }
 
-/** Selects the rows of the index that a table shows. */
+/** The parameters with which an SQL table is defined as a view of the index. */
 export interface SqlIndexSelection {
   /** The name of the index table. */
   readonly from: string;
-  /** The version of the server. */
+  /** The server version, which is not stored in the index and is inserted as a constant. */
   readonly version: string;
   /** Restricts the rows to these queues. */
   readonly queueNumbers: readonly bigint[] | undefined;

@@ -96,8 +96,8 @@ export class SqlIndexLink {
   }
 
   /**
-   * Called when the query process has ended, so that the next process gets no responses to the old
-   * one's requests.
+   * Disconnects from a query process that has ended: stops collecting changes, and drops the
+   * responses to its pending requests, so that the next process does not get them.
    */
   detach(): void {
     this.#processCount++;

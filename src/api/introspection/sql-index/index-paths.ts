@@ -9,8 +9,8 @@ const FILES = ["invocations-1.db", "invocations-2.db"];
 const COMPANIONS = ["", ".wal", ".wal.checkpoint", ".wal.recovery"];
 
 /**
- * The SQL index uses these files in turn. Each build starts in a file of its own, since readers
- * may still have the previous one open.
+ * Returns the two files that successive builds of the SQL index alternate between, since readers
+ * may still have the previous file open.
  */
 export function sqlIndexPaths(folder: string): readonly string[] {
   return FILES.map((name) => join(folder, name));

@@ -56,7 +56,10 @@ export type FromSqlIndex =
   | { readonly kind: "index-merged"; readonly byteCount: number }
   /** The index is saved up to these log positions, by partition. */
   | { readonly kind: "index-saved"; readonly places: ReadonlyMap<number, number> }
-  /** The index has failed, and restarts with the next query. The node must stop sending changes. */
+  /**
+   * The index was discarded, after a failure (`reason`) or at the node's request. The node must
+   * stop sending changes; the next query starts a new index.
+   */
   | { readonly kind: "index-ended"; readonly reason: string | undefined };
 
 /** Messages from the node to the index in the query process. */

@@ -23,7 +23,10 @@ import { StateVersionMarkers, TIME_SLICE_MS } from "./state-marks.ts";
 /** The qualified name of the index table, valid in any statement. */
 export const SQL_INDEX_TABLE = `${SQL_INDEX_DATABASE}.invocation`;
 
-/** Holds the log positions that the index has reached; the largest of each partition counts. */
+/**
+ * The table of the log positions that the index has reached. Only the largest position of each
+ * partition counts.
+ */
 const STATES = `${SQL_INDEX_DATABASE}.states`;
 
 /**
@@ -90,7 +93,9 @@ export class SqlIndexStore {
   /** Rows that were added or removed since the file was written. */
   #unwrittenRows = 0;
 
-  /** @param connection for this store alone; the database is attached */
+  /**
+   * @param connection a connection that only this store uses, with the index's database attached
+   */
   constructor(connection: EngineConnection, tableContext: TableContext, keepsPayloads: boolean) {
     this.#keepsPayloads = keepsPayloads;
     this.#connection = connection;
@@ -472,8 +477,8 @@ function partitionKeyIn(id: Uint8Array): bigint {
 }
 
 /**
- * Returns the 64-bit row key of an invocation id. Two invocations that were created in the same
- * millisecond never share a key.
+ * Returns the 64-bit row key of an invocation id, folded from the id's random part. The index
+ * assumes that invocations created in the same millisecond have different keys.
  */
 export function rowKeyOf(id: Uint8Array): bigint {
   for (let i = 0; i < 8; i++) {

@@ -168,7 +168,7 @@ export class PayloadTable {
     this.#hasDropped = true;
   }
 
-  /** Removes the rows of dropped keys, and the signatures of blocks that have few rows left. */
+  /** Removes the rows of dropped keys, and the Bloom filters of blocks that have few rows left. */
   async sweep(): Promise<void> {
     if (!this.#hasDropped) return;
     this.#hasDropped = false;

@@ -1,7 +1,7 @@
 /**
- * The search index of payloads. Consecutive payloads form a block, whose signature is a Bloom
- * filter of every sequence of five characters in it. A search reads only the blocks whose
- * signatures have all the bits of its text.
+ * The table of Bloom filters for the search in payloads. Consecutive payloads form a block, whose
+ * filter has every sequence of five characters in it. A search reads only the blocks whose filters
+ * have all the bits of its text.
  */
 import type { DuckDBAppender } from "@duckdb/node-api";
 import { SQL_INDEX_DATABASE } from "./index-paths.ts";

@@ -38,7 +38,7 @@ export interface SqlIndexOptions {
   readonly memoryRowsMax?: number | undefined;
   /** Memory that the engine keeps while no statement runs; the rest is in the file. */
   readonly bytesMax: number;
-  /** True while a statement or a list may need more memory. */
+  /** True while an SQL statement or a list query runs. The index then postpones freeing memory. */
   isQuerying(): boolean;
   /** True if the index stores inputs and results. Always false if contents are encrypted. */
   readonly keepsPayloads: boolean;
@@ -52,7 +52,7 @@ export interface SqlIndexProgress {
   readonly state: "off" | "building" | "ready";
   /** The fraction of the partitions that have been read, from 0 to 1. */
   readonly part: number;
-  /** Rows that were read. */
+  /** The number of rows that the build has read so far. */
   readonly rows: number;
 }
 

@@ -52,7 +52,7 @@ export class TextBuffer {
     }
   }
 
-  /** The bytes must not change before `moveTo`. */
+  /** Sets a row to a binary or UTF-8 value. The bytes must not change before `moveTo`. */
   setBytes(row: number, bytes: Uint8Array): void {
     if (bytes.length > JOINED_LENGTH_MAX) this.#long.set(row, bytes);
     else {

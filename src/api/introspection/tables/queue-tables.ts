@@ -156,7 +156,10 @@ const CAUSES: readonly (readonly [name: string, words: string, cause: string | u
   ["deployment_concurrency", "", undefined],
 ];
 
-/** A column for each cause, with the time that was spent on it. */
+/**
+ * Returns a duration column for each cause of blocking. It has the time `spent` if that cause
+ * blocks the row, and otherwise 0.
+ */
 function causeColumns(
   nameOf: (cause: string) => string,
   spent: string,
@@ -220,7 +223,7 @@ const sysVqueueEntryStatus = queueTable({
   ],
 });
 
-/** All rows of a group have the same queue id, so any one will do. */
+/** SQL for the queue id in a `GROUP BY queue_number`. All rows of a group have the same id. */
 const ANY_QUEUE_ID = `any_value(vqueue_id)`;
 const IS_PAUSED = "(queue_number IN (SELECT number FROM stet_paused_queues))";
 const LOCK_NAME = `CASE WHEN target_service_ty = 'virtual_object' AND cause = 'lock'

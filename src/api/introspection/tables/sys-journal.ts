@@ -9,7 +9,9 @@ import { defineColumns, PARTITION_KEY, table } from "../table.ts";
 /** Up to this length, checking for ASCII in a loop is cheaper than calling `isUtf8`. */
 const SHORT_BYTES_MAX = 64;
 
-/** The scan reads encoded entries; `JournalDecoder` makes rows of them. */
+/**
+ * The `sys_journal` table. Its scan yields encoded entries, which `JournalDecoder` turns into rows.
+ */
 export const sysJournal = table<JournalRow, StoredJournalRun>({
   name: "sys_journal",
   description: "One row for each entry in the journals of invocations",

@@ -120,7 +120,7 @@ type Slots = Pick<LimitPathUsage, "path" | "running" | "cause" | "rule">;
 
 /**
  * An internal table with the used slots of each limit, from which the queue tables read. If
- * coordinator partitions manage the limits, it has a placeholder row even while no limit is in use.
+ * coordinator partitions manage the limits, it has a dummy row even while no limit is in use.
  */
 export const limitSlots = table<Slots>({
   name: "stet_limit_slots",

@@ -17,7 +17,10 @@ export const sysRules = table<FlowRule>({
   scan: ({ rules }) => [rules().rules],
 });
 
-/** A separate table, since Restate's tools expect `sys_rules` to have only Restate's columns. */
+/**
+ * The rules with all their settings. It is separate from `sys_rules`, since Restate's tools expect
+ * that table to have only Restate's columns.
+ */
 export const sysRuleLimits = table<FlowRule>({
   name: "sys_rule_limits",
   description: "One row for each rule, with everything that it sets; null where it sets nothing",

@@ -92,8 +92,9 @@ async function bodyOf(run: CommandRun<CallOptions>, isSent: boolean): Promise<Ca
   const found = handlers.find(({ name }) => name === handler);
   const given = await readInputArgument({ text: input, file }, found, headers["content-type"]);
   const isWorkflowRun = found?.ty === "Workflow";
-  // Generate an idempotency key if the user gave none. Without a key, the server may discard the
-  // result before this command reads it.
+  // A call that waits for its result gets an idempotency key if the user gave none, unless it
+  // starts a workflow. Without a key, the server may discard the result before this command reads
+  // it.
   const ownKey = idempotencyKey ?? (isSent || isWorkflowRun ? undefined : randomUUID());
   const fields = { key, scope, delay, idempotency_key: ownKey, ...given };
   const present = Object.entries(fields).filter(([, value]) => value !== undefined);

@@ -34,7 +34,10 @@ export interface ChangeInvocationsOptions extends ScopeOptions {
 }
 
 const QUERY = "ids, Service, Service/handler, Object/key, Object/key/handler, or filter words";
-/** Above this number of invocations, the server changes them in a rate-limited operation. */
+/**
+ * Above this number of invocations, the server changes them in a rate-limited bulk operation,
+ * unless `--limit` is given.
+ */
 const FEW_MAX = 500;
 /** Up to this number of invocations, the list is short enough to need no summary by cause. */
 const UNCOUNTED_MAX = 10;

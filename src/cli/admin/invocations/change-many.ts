@@ -23,7 +23,8 @@ export async function runBulkOperation(
 ): Promise<0 | 1> {
   const { client, options } = run;
   const perSecond = parseCount(options.perSecond, { min: 1, name: "pace" });
-  // Wait for the SQL index, which operations need in full.
+  // Wait until the node has built its SQL index of invocations, which a bulk operation needs in
+  // full.
   await fetchInvocationPage(run, { limit: 1 });
   const preview = (show: string) => {
     const body = { verb: verb.name, show, dry_run: true } satisfies OperationBody;

@@ -18,7 +18,8 @@ export const JOURNAL_COLUMNS = "id, index, entry_type, name, appended_at, entry_
 type EntryFields = Readonly<Record<string, unknown>>;
 
 /**
- * Describes an entry of any kind by its fields, such as the target of a call or the end of a sleep.
+ * Formats the details of a journal entry of any kind, such as the target of a call or the end of a
+ * sleep.
  */
 export function describeStep(row: JournalRow, times: TimeFormatter): string {
   const { name = row.name, ty: _, ...fields } = fieldsOf(row);

@@ -74,8 +74,8 @@ export async function listInvocationsByFilter(
 }
 
 /**
- * Returns the filters to try in order. A single text that matches no ID, key or error may be a
- * target such as `Order/7`.
+ * Returns the filters to try in order, until one matches. A single argument is tried as search text
+ * first, and then as a target such as `Order/7`.
  */
 function meaningsOf(parameters: readonly string[]): readonly string[] {
   const words = joinFilterWords(parameters);
@@ -86,8 +86,8 @@ function meaningsOf(parameters: readonly string[]): readonly string[] {
 }
 
 /**
- * Combines filter words and options into one filter. It excludes completed invocations, unless it
- * has a state or `--all` is set.
+ * Combines filter words and options into one filter. The filter excludes completed invocations,
+ * unless the user named a state or gave `--all`.
  */
 function filterOf({ options }: CommandRun<ListOptions>, given: string): string {
   if (options.zombie === true || options.virtualObjectsOnly === true) {

@@ -20,7 +20,10 @@ import {
 import { withPayloads } from "./read-payloads.ts";
 import { explainInvocations } from "./reasons.ts";
 
-/** Matches the statuses of SQL. Any other `--status` value is a filter word. */
+/**
+ * Matches the values of the SQL column `status`. Any other `--status` value makes the command list
+ * by filter words instead of SQL.
+ */
 const STATUSES = /^(?:scheduled|pending|ready|running|suspended|backing-off|completed|paused)$/;
 
 /** Parses a list option, which may be repeated or have comma-separated values. */

@@ -23,8 +23,8 @@ export function shorten(text: string): string {
 }
 
 /**
- * Removes the truncated previews of input and result from a row, since those fields hold whole
- * payloads in the JSON output of commands.
+ * Removes the truncated previews of input and result from a row. In JSON output, the fields with
+ * these names hold the whole payloads.
  */
 export function withoutPreviews({ input, result, found, ...row }: ListedInvocation) {
   return row;

@@ -26,8 +26,8 @@ interface TailOptions {
 }
 
 /**
- * Initial polling interval. `PAUSES_MS_MAX` caps the interval after a poll with updates, without
- * updates, and after a failure.
+ * Initial polling interval. It doubles with each poll, up to a cap in `PAUSES_MS_MAX` that depends
+ * on whether the poll found updates, found none, or failed.
  */
 const POLL_MS = 500;
 const PAUSES_MS_MAX = { news: POLL_MS, quiet: 3_000, failed: 15_000 } as const;

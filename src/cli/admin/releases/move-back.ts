@@ -17,7 +17,10 @@ import { chooseRelease, DEPLOYMENT_ARGUMENT, releasePath } from "./read-releases
 /** Maximum number of rows in the table. JSON output has all rows. */
 const ROWS_MAX = 200;
 
-/** Describes each outcome of a move, with what an operator can do about it. */
+/**
+ * The text for each outcome of moving an invocation back to the old deployment, with what an
+ * operator can do about it.
+ */
 const OUTCOMES: Readonly<Record<MoveOutcome, string>> = {
   movable: "can move",
   moved: "moved",
@@ -59,8 +62,9 @@ function finish(run: CommandRun, id: string, invocations: readonly InvocationMov
 }
 
 /**
- * Requests the move page by page. Ctrl-C lets the current page finish, so that the outcome of each
- * paused invocation is known.
+ * Moves the invocations back page by page, or only checks them in a dry run. Ctrl-C lets the
+ * current page finish, so that the outcome is known for each invocation that the server has paused
+ * for the move.
  */
 async function moveAllPages(run: CommandRun, id: string, options: MoveBackRequest) {
   const { client, terminal, environment } = run;

@@ -67,8 +67,8 @@ export function printRelease(run: CommandRun, release: ReleaseReply): string {
 }
 
 /**
- * Prints a gradual release's statistics at its current traffic share. For a finished release,
- * prints the statistics that Stet based its decision on.
+ * Returns a table of a gradual release's statistics at its current traffic share. For a finished
+ * release, it has the statistics that Stet based its decision on.
  */
 export function printReleaseStats(run: CommandRun, { figures, history }: ReleaseReply): string {
   const all: readonly ReleaseStats[] = figures ?? [history.at(-1)?.figures ?? []].flat();

@@ -213,8 +213,8 @@ async function tryRules(run: CommandRun, body: object): Promise<WrittenRules> {
 }
 
 /**
- * Returns the API path for setting a rule. It prefers Restate's path, which all server versions
- * have, but which refuses patterns that have to be stored as a hash.
+ * Returns the API path for setting or deleting a rule. It prefers Restate's path, which all server
+ * versions have, but which refuses patterns that have to be stored as a hash.
  */
 function routeOf(pattern: string): string {
   return hashPattern(pattern) === pattern ? "/limits/rules" : "/stet/rules";

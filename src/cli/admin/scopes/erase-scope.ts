@@ -187,8 +187,8 @@ class Erasure {
   }
 
   /**
-   * Sends a removal request. Most refusals are only recorded, since the final count shows what is
-   * left.
+   * Sends a removal request. Throws if it is forbidden or fails temporarily. Other refusals are
+   * only recorded, since the final count shows what is left.
    */
   async #send(path: string, request: AdminRequest): Promise<void> {
     try {

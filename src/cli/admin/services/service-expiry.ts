@@ -49,7 +49,8 @@ async function countOn(
 }
 
 /**
- * Finishes counting how many objects a dry run's change would expire, and prints these forecasts.
+ * Fetches the remaining pages of the forecasts that a dry run returned, and prints how many objects
+ * the change would expire.
  * @returns the forecasts, and a warning to put before the prompt, which is empty unless state would
  *   expire immediately
  */

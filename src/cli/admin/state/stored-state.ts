@@ -20,7 +20,7 @@ import {
 } from "../scope-option.ts";
 import { sqlLiteral } from "../sql-text.ts";
 
-/** Values by name, as they are stored. */
+/** The state of one object or workflow: the stored bytes of each value, by name. */
 export type StoredState = ReadonlyMap<string, Uint8Array>;
 
 interface StateRow {
@@ -204,8 +204,8 @@ export interface StateChange {
 
 export const WRITE_TIMING_NOTE = "Stet changes it as soon as no call runs for the key.";
 /**
- * Larger UTF-8 values are sent as a string, since each byte takes up to four characters in a JSON
- * array.
+ * A UTF-8 value above this size is sent as a string instead of a JSON array of bytes, in which each
+ * byte takes up to four characters.
  */
 const LISTED_BYTES_MAX = 64 * 1024;
 const WAIT_MS_MAX = 60_000;
@@ -216,7 +216,7 @@ const POLL_MS = 100;
 
 /**
  * Changes the state of a key as soon as no call is running for it.
- * @throws OperatorError if the write fails, or is still waiting for a running call
+ * @throws OperatorError if the write fails, or is still waiting for a running call at the timeout
  */
 export async function writeState(client: AdminClient, change: StateChange): Promise<void> {
   const { service, key, scope, before, after, force } = change;

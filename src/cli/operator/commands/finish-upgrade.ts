@@ -54,8 +54,9 @@ async function finish(run: CommandRun): Promise<undefined> {
 }
 
 /**
- * Returns the services whose stored metadata will begin to apply. Returns undefined if the node
- * cannot list them (as in version 0.4.0), since the command must still work there.
+ * Returns the services whose stored metadata takes effect when the upgrade is finished. Returns
+ * undefined if the node cannot list them (as in version 0.4.0), since the command must still work
+ * there.
  */
 async function findServices(run: CommandRun): Promise<readonly UpgradedService[] | undefined> {
   try {

@@ -14,8 +14,8 @@ export const RECORD_SLICE_BYTES = 1024 * 1024;
  */
 const WEIGHTS = { batch: 512, record: 512, header: 128 };
 /**
- * One more header than a call may have, so that an oversized record is refused without parsing
- * millions of headers.
+ * Maximum number of headers parsed per record. It is one more than a call may have, so that an
+ * oversized record is refused without parsing millions of headers.
  */
 const HEADERS_MAX = 10_001;
 const HAS_APPEND_TIME = 1 << 3;

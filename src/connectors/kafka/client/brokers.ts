@@ -52,7 +52,10 @@ export class Brokers {
     this.#contacts = settings.bootstrap;
   }
 
-  /** Sends a request. Rejects if any part of the response has an error. */
+  /**
+   * Sends a request. Rejects if any part of the response has an error, except for Fetch, whose
+   * error codes the caller must check.
+   */
   ask<Name extends RequestName>(
     address: BrokerAddress,
     name: Name,

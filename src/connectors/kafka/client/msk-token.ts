@@ -16,7 +16,10 @@ import {
 
 const LIFETIME_S = 900;
 
-/** Signs with the node's own credentials. @throws ServerError `KAFKA_PROPERTIES_INVALID` */
+/**
+ * Returns a function that creates tokens, signed with the node's own AWS credentials.
+ * @throws ServerError `KAFKA_PROPERTIES_INVALID`
+ */
 export function mskTokenSource(
   properties: KafkaProperties,
   aws: CredentialDependencies,

@@ -7,7 +7,10 @@ import { brokerErrorOf, describeFailure } from "./failure.ts";
 
 const ALL_REPLICAS = -1;
 const REPLICATION_TIMEOUT_MS = 15_000;
-/** Half of the brokers' default limit. A larger message is sent in a batch by itself. */
+/**
+ * Maximum size of a batch: half of the brokers' default limit. A larger message is sent in a batch
+ * by itself.
+ */
 const BATCH_BYTES_MAX = 512 * 1024;
 /** The maximum overhead of a record, beyond its contents. */
 const RECORD_BYTES = 32;

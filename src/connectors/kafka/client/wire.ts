@@ -45,7 +45,10 @@ const DEDICATED_POOLS: Partial<Record<RequestName, string>> = { Fetch: "fetch", 
 export interface BrokerTransport {
   /** Returns the newest version of a request that both sides support. */
   versionOf(address: BrokerAddress, name: RequestName): Promise<number>;
-  /** Sends a request. Rejects with a `ResponseError` if any part of the response has an error. */
+  /**
+   * Sends a request. Rejects with a `ResponseError` if any part of the response has an error,
+   * except for Fetch, whose error codes the caller must check.
+   */
   ask<Name extends RequestName>(
     address: BrokerAddress,
     name: Name,

@@ -188,7 +188,10 @@ export class Consumer implements RunningSource {
     return true;
   }
 
-  /** Reads one assignment until the topic changes. Rejects when the group rebalances. */
+  /**
+   * Reads the partitions assigned to this member, and sends heartbeats and commits, until the topic
+   * or the properties change or the subscription stops. Rejects when the group rebalances.
+   */
   async #read(
     link: SubscriptionClient,
     topic: TopicMetadata,

@@ -43,8 +43,8 @@ export function latestFingerprint({ fingerprints }: StreamProgress): RecordFinge
 }
 
 /**
- * Returns the fingerprint of the last Kafka record that was read, or undefined if a record up to it
- * is unprocessed or a later record has already become a call.
+ * Returns the latest fingerprint if its Kafka record is exactly the last one processed: all records
+ * up to it are processed, and no later record has become a call. Otherwise returns undefined.
  */
 export function finalFingerprint(standing: StreamProgress): RecordFingerprint | undefined {
   const { highestOffset = -1, resumeOffset = 0 } = standing;

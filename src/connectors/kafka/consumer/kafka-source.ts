@@ -96,8 +96,9 @@ export class KafkaSource implements SourceKind {
   }
 
   /**
-   * Fixes `latest` as the end of each partition at creation, regardless of when a node begins to
-   * read.
+   * Returns the initial position of a new subscription, so that `latest` means the end of each
+   * partition at creation, whenever a node begins to read. Returns undefined for `earliest`, or if
+   * the brokers do not respond in time.
    */
   async begin(subscription: NewSubscription): Promise<SubscriptionPosition | undefined> {
     if (startsEarliest(this.#clusterOf(subscription))) return undefined;

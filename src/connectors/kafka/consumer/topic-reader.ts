@@ -87,8 +87,8 @@ export class TopicReader {
   readonly #delivery: RecordDelivery;
   readonly #unpacking: BatchUnpacker;
   /**
-   * The partitions that received records most recently come last, so that none starves when
-   * responses are full.
+   * The read cursor of each partition. Those that received records most recently come last, so that
+   * none starves when responses are full.
    */
   readonly #cursors = new Map<number, Cursor>();
   readonly #fetching = new Set<string>();

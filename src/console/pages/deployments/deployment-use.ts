@@ -1,4 +1,7 @@
-/** Works out how a deployment is used: for new calls, in a release, or by its remaining runs. */
+/**
+ * Works out what a deployment is still used for: new calls, a gradual release, or its unfinished
+ * runs.
+ */
 import type { DeploymentUse } from "#core/api-types/lists";
 import type { DeploymentRights } from "#core/api-types/overview";
 import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";

@@ -15,8 +15,8 @@ interface MoveRunsProps {
 }
 
 /**
- * Moves the runs of an old deployment to the newest code, after a replay has checked that they can
- * continue there.
+ * Moves the runs of an old deployment to the newest code. A replay first checks whether they can
+ * continue there, and the user may move them regardless.
  */
 export function MoveRuns({ from, count, successors }: MoveRunsProps) {
   const reports = useSignal<readonly ReplayReport[]>([]);

@@ -1,7 +1,7 @@
 import type { ReleaseSideStats, ReleaseStats } from "#core/api-types/releases";
 import { escapeInvisible, formatCount, formatDuration, formatShare } from "../../model/format.ts";
 
-/** With more handlers than this, the figures of each handler are collapsed. */
+/** With more handlers than this, the per-handler statistics start collapsed. */
 const OPEN_MAX = 4;
 
 /**

@@ -23,7 +23,10 @@ export function HighlightedText({ text, searched = [] }: { readonly text: string
   );
 }
 
-/** Shows names and values on one line. */
+/**
+ * Shows the name-value pairs of a payload or of business fields on one line, with search matches
+ * highlighted.
+ */
 export function NameValuePairs({
   pairs,
   searched,

@@ -110,8 +110,8 @@ function keptResult(row: ListedInvocation | undefined): Payload | undefined {
 }
 
 /**
- * For a run that holds or waits for an object's lock, links to the object's whole queue. For a
- * waiting run, also links to the lock holder.
+ * Links to the queue of an object's lock, if the run waits for the lock or others wait behind it.
+ * For a waiting run, also links to the lock holder.
  */
 function KeyQueue({ run }: { readonly run: InvocationView }) {
   const [wait] = run.waiting_for;

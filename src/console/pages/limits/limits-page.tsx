@@ -19,11 +19,11 @@ import { RulePanel, UsageMeter } from "./rule-panel.tsx";
 import { QuotaUsageMeter, RuleUsage } from "./rule-usage.tsx";
 
 const EVERY_MS = 2_000;
-/** The pause between polls is at least this many times the duration of the last query. */
+/** The pause between polls is at least this many times the duration of the last poll. */
 const REST_FACTOR = 20;
 /**
- * The pause is normally this many times the query's duration, but no longer than `USUAL_MS_MAX`, so
- * that the page stays current.
+ * The pause between polls is normally this many times the duration of the last poll, but no longer
+ * than `USUAL_MS_MAX`, so that the page stays current.
  */
 const USUAL_REST_FACTOR = 100;
 const USUAL_MS_MAX = 10_000;

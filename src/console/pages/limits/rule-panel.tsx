@@ -8,7 +8,7 @@ import { Gauge } from "../../parts/table.tsx";
 import { FlowFields, readFlowFields } from "./flow-fields.tsx";
 
 interface RulePanelProps {
-  /** Undefined while the user creates a new rule. */
+  /** The rule to edit, or undefined while the user creates a new one. */
   readonly rule: FlowRule | undefined;
   readonly usages: readonly RuleUsageRow[];
   readonly onChange: (warnings?: readonly string[]) => void;

@@ -16,7 +16,7 @@ interface ServiceMapProps {
   readonly chosen: string | null;
 }
 
-/** The minimum sizes of a column and a row, in pixels. */
+/** The minimum width of a column and height of a row of the map, in pixels. */
 const COLUMN = 190;
 const COLUMN_NARROW = 86;
 const ROW = 84;

@@ -2,8 +2,8 @@ import type { IndexProgress as State } from "#core/api-types/lists";
 import { formatCount } from "../../model/format.ts";
 
 /**
- * Shows the progress of building the index. Until it is complete, pages show only some of the
- * unfinished runs.
+ * Shows the progress of building the invocation index. Until it is complete, counts are too low and
+ * ended runs are missing.
  */
 export function IndexingNotice({ indexing }: { readonly indexing: State | null }) {
   if (indexing === null) return null;

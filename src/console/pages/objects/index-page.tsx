@@ -23,7 +23,10 @@ const ADVICE = 'Add metadata like stet.index = "status, touched", and register i
 /** Matches one condition. Spaces separate conditions, except inside quotes. */
 const WORD = /(?:"(?:\\.|[^"\\])*"|\S)+/g;
 
-/** The list of objects, or a message that explains why there is none if a retry would not help. */
+/**
+ * The list of objects, or the message of an error that a retry would not fix, such as a missing
+ * index.
+ */
 type Answer = ObjectListWithFields | string;
 
 export function StateIndexPage() {

@@ -9,7 +9,10 @@ import { copyText } from "../../frame/copy.ts";
 import { linkTo } from "../../frame/router.ts";
 import { type PrintableCall, printCurl, printTypeScript } from "../../model/print-call.ts";
 
-/** A longer input is not inlined in the command, which reads it from a file instead. */
+/**
+ * An input of more bytes than this is not inlined in the copied command, which reads it from a file
+ * instead.
+ */
 const INPUT_BYTES_MAX = 20_000;
 
 /**

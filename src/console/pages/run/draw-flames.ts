@@ -10,7 +10,7 @@ const LABELLED_PIXELS = 28;
 interface Drawing {
   readonly axis: Axis;
   readonly chosen: FlameChartBar | undefined;
-  /** The flames on the critical path. All other flames are drawn pale. */
+  /** The bars on the critical path. The other bars are drawn pale, unless their step failed. */
   readonly critical: ReadonlySet<FlameChartBar>;
 }
 

@@ -21,7 +21,10 @@ import { openRun, useFlameKeys, type Zoom } from "./flame-keys.ts";
 import { TimeMarks } from "./time-marks.tsx";
 
 const EVERY_MS = 3_000;
-/** The number of called runs loaded at first, and added each time the user requests more. */
+/**
+ * The number of callees' runs that the flame chart loads at first, and adds each time the user
+ * requests more.
+ */
 const RUNS = 200;
 
 interface FlamesProps {
@@ -93,8 +96,8 @@ export function Flames({ run, steps }: FlamesProps) {
 }
 
 /**
- * Loads the runs that a run called. It keeps loading while the run is unfinished, or when the user
- * requests more.
+ * Loads the steps of the runs that a run called. It polls while the run is unfinished, and loads
+ * more runs on request or after a zoom.
  */
 function useCalledRuns(run: InvocationView, steps: readonly Step[], zoom: Signal<Zoom>) {
   const latest = useRef({ run, steps });

@@ -34,7 +34,7 @@ interface Known {
   readonly depth?: number;
   readonly steps: readonly Step[];
   readonly waits: readonly WaitingFor[];
-  /** The steps that came next in an earlier run. */
+  /** The steps expected next, taken from an earlier run of the same handler. */
   readonly next: readonly Step[];
   readonly attempts: readonly FailedAttempt[];
   /** Search text that a row's kind, name or result must contain. */
@@ -116,7 +116,10 @@ export function stepLineAtTime(line: StepLine, atMs: number | undefined): StepLi
   return { ...line, step, attempts, state: stateOf(step, attempts.length) };
 }
 
-/** Merges consecutive steps of the same kind into one row if their names differ only in numbers. */
+/**
+ * Merges consecutive steps of the same kind, state and depth into one row if their names differ
+ * only in numbers.
+ */
 export function foldRepeats(lines: readonly StepLine[]): readonly StepLine[] {
   const folded: StepLine[] = [];
   for (const line of lines) {

@@ -54,7 +54,7 @@ export function RunActions({ run }: { readonly run: InvocationView }) {
   );
 }
 
-/** Opens the rerun form on the run's page. Lists of runs call this too. */
+/** Navigates to the run's page, with the rerun form open. */
 export function offerRerun(id: string): void {
   navigate(linkTo(["invocations", id], { again: "yes" }), {
     replace: currentView.peek().path[1] === id,

@@ -35,7 +35,7 @@ import { OverviewStrip, type VisibleRange } from "./strip.tsx";
 import { type TimeCursor, useTimeCursor } from "./time-line.tsx";
 import { useUnfoldedCalls } from "./unfolded-calls.ts";
 
-/** With fewer steps, the overview strip would add nothing to the rows. */
+/** A run with fewer steps gets no overview strip, which would add nothing to the step table. */
 const STRIP_STEPS_MIN = 30;
 /** A table with at most this many rows is shorter than the panel beside it. */
 const FEW_LINES_MAX = 7;

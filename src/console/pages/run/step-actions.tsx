@@ -18,7 +18,7 @@ import { LoadStatus } from "../../parts/sentence.tsx";
 import { ResultForm } from "./complete-wait.tsx";
 
 const NAMED_MAX = 8;
-/** Longer values are not offered for editing. */
+/** An input or result of more bytes than this is not offered for editing before a rerun. */
 const EDITED_BYTES_MAX = 256_000;
 const HAS_EFFECTS = ["run", "call", "send"];
 const TAKES_RESULTS = ["run", "call", "signal"];

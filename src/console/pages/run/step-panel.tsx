@@ -19,7 +19,7 @@ import { StreamLink } from "./stream-link.tsx";
 
 interface StepPanelProps {
   readonly run: InvocationView;
-  /** The selected row, as it was at the displayed time. */
+  /** The selected row of the step table, as it was at the time cursor's position. */
   readonly line: StepLine;
   /** The current steps of the run, regardless of the displayed time. */
   readonly steps: readonly Step[];

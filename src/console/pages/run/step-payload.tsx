@@ -6,7 +6,10 @@ import { formatBytes } from "../../model/format.ts";
 import { type Payload, printBytes, type Step } from "../../model/step.ts";
 import { PayloadView } from "../../parts/payload.tsx";
 
-/** Values longer than this are loaded only when the user requests them. */
+/**
+ * A step's input or result of more bytes than this is loaded in full only when the user requests
+ * it.
+ */
 export const AUTO_LOAD_BYTES_MAX = 256_000;
 
 interface StepPayloadProps {

@@ -14,7 +14,10 @@ const BAR_PIXELS_MIN = 3;
 const INDENT_PIXELS = 16;
 /** The number of characters available for the name of a call's target. */
 const NAME_CHARACTERS = 28;
-/** A failed attempt gets its own cross only if it is more than this many pixels from the next. */
+/**
+ * A failed attempt is marked with a cross on the step's bar only if the next failed attempt is more
+ * than this many pixels away.
+ */
 const CROSS_PIXELS = 8;
 const RECORDED = "Its result is recorded: this step will never run again";
 
@@ -23,7 +26,10 @@ interface StepRowProps {
   readonly axis: Axis;
   readonly unfold: (line: StepLine) => void;
   readonly nowMs: number;
-  /** The time that the page shows. `lineX` is the position of its cursor, in pixels. */
+  /**
+   * The past time that the page shows, or undefined for the present. `lineX` is the position of the
+   * time cursor, in pixels.
+   */
   readonly atMs: number | undefined;
   readonly lineX: number;
   readonly usual: HandlerStepStats | null | undefined;

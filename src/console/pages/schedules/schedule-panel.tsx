@@ -98,7 +98,7 @@ function Answer({ next, sentence, idle_reason }: ScheduleReply) {
   );
 }
 
-/** Shows why the last firing did not succeed. */
+/** Shows why the schedule's last firing did not succeed. Shows nothing if it did. */
 function LastProblem({ results: [last] }: ScheduleReply) {
   if (last === undefined || last.reason === null) return null;
   return (

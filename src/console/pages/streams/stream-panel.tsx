@@ -19,7 +19,10 @@ import { Ago } from "../../parts/time.tsx";
 const EVERY_MS = 2_000;
 /** The pause between polls of a stream that is up to date, so that messages arrive in batches. */
 const PAUSE_MS = 150;
-/** The text scrolls with new messages while the user is within this many pixels of the end. */
+/**
+ * The message view follows new messages while the user has scrolled to within this many pixels of
+ * its end.
+ */
 const NEAR_END = 40;
 const TITLE_CHARACTERS = 100;
 

@@ -80,8 +80,8 @@ function parseField(text: string): TemplateField | undefined {
 }
 
 /**
- * Reads a field of a call: a string as it is, and any other value as JSON. `null` and an empty
- * string count as missing.
+ * Reads the value of a template's field from a call: a string as it is, and any other value as
+ * JSON. `null` counts as missing, and so does an empty string unless it is the key.
  */
 export function readField(field: TemplateField, call: TemplateInput): string | UnreadableField {
   const value = readValue(field, call);

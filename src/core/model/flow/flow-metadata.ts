@@ -13,7 +13,7 @@ import { checkFlowSettings, FlowSettingError } from "./flow-settings.ts";
 import { type HandlerGroupSettings, POLICY_PARSERS } from "./group-metadata.ts";
 import { parseAmount } from "./rate-text.ts";
 
-/** The names of the metadata, without `stet.` in front. */
+/** The keys of the flow-control metadata, without the prefix `stet.`. */
 export const FLOW_METADATA = [
   "limit",
   "cost",
@@ -55,7 +55,10 @@ export interface FlowDeclaration {
   readonly isUncombined?: boolean;
 }
 
-/** Called for each invalid field. An invalid field has no effect. */
+/**
+ * Receives each invalid field of the flow-control metadata, with the reason. An invalid field has
+ * no effect.
+ */
 export type OnFlowProblem = (
   declaration: FlowDeclaration,
   field: FlowMetadataName,
@@ -68,8 +71,8 @@ export const UNITS_MAX = 8;
 export const POLICY_FIELDS = ["debounce", "batch", "singleton"] as const;
 const CONCURRENCY_MAX = 2 ** 32 - 1;
 /**
- * A name that is too long for a component of a limit path is cut to this many characters, followed
- * by part of its hash.
+ * A service or handler name that is not a valid component of a limit path is cut to this many
+ * characters, followed by part of its hash.
  */
 const NAME_START_LENGTH = 27;
 

@@ -48,10 +48,12 @@ export interface FlowSettings {
 
 export type FlowField = keyof FlowSettings;
 
-/** A field that is missing stays as it is; null or an empty list removes it. */
+/**
+ * Changes to a rule's settings. A missing field stays as it is; null or an empty list removes it.
+ */
 export type FlowChanges = { readonly [K in FlowField]?: FlowSettings[K] | null | undefined };
 
-/** All fields, in display order. */
+/** All settings of a rule other than concurrency, in display order. */
 export const FLOW_FIELDS = [
   "rates",
   "burst",

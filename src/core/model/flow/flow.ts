@@ -52,9 +52,9 @@ export interface Budget {
 
 /** The limits that a rule sets besides its concurrency. */
 export interface FlowLimits {
-  /** At most one for each unit and period. */
+  /** The rate limits, at most one for each unit and period. */
   readonly rates: readonly Rate[];
-  /** At most one for each unit and period. */
+  /** The budgets, at most one for each unit and period. */
   readonly budgets: readonly Budget[];
   /**
    * The fair-queueing weight of this limit path relative to its sibling paths, as a whole number.
@@ -88,7 +88,10 @@ export interface CallFlow {
    * its limit and scope. The implicit unit `calls` is not listed.
    */
   readonly cost: Units;
-  /** If undefined, the call has the priority of the calling invocation, or else the default. */
+  /**
+   * The requested priority; a lower number is more urgent. If undefined, the call has the priority
+   * of the calling invocation, or else the default.
+   */
   readonly priority?: number | undefined;
   readonly group?: CallGroup | undefined;
   /**

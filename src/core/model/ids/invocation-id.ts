@@ -28,11 +28,11 @@ function formatId(partitionKey: Uint8Array, uuid: Uint8Array, uuidOffset: number
   writeBase62(partitionKey, 0, KEY_FIELD);
   writeBase62(uuid, uuidOffset, UUID_FIELD);
   // A single `fromCharCode` makes a flat string. Concatenation would leave a rope, which is slow to
-  // read. Only this function and the parser may cast to the branded type.
+  // read.
   return String.fromCharCode(...codes) as InvocationId;
 }
 
-/** The 24 bytes of an invocation id; the caller owns them. */
+/** Decodes an invocation id into a new array of 24 bytes. */
 export function invocationIdToBytes(id: InvocationId): Uint8Array {
   const target = new Uint8Array(INVOCATION_ID_BYTES);
   decodePayload(id, target, 0);
@@ -87,12 +87,15 @@ export function partitionKeyHigh32(id: InvocationId): number {
   return (outer | inner) >>> 0;
 }
 
-/** Builds the id of a partition key (8 bytes, big-endian) and a uuid (16 bytes). */
+/** Builds an invocation id from a partition key (8 bytes, big-endian) and a uuid (16 bytes). */
 export function invocationIdFromParts(partitionKey: Uint8Array, uuid: Uint8Array): InvocationId {
   return formatId(partitionKey, uuid, 0);
 }
 
-/** An id with the same partition key and another uuid, as restart-as-new needs it. */
+/**
+ * Returns an invocation id with the same partition key and another uuid, so that a restart stays in
+ * the same partition.
+ */
 export function withUuid(id: InvocationId, uuid: Uint8Array): InvocationId {
   return (id.slice(0, UUID_START) + encodeBase62(uuid, 0, 16)) as InvocationId;
 }

@@ -18,7 +18,7 @@ export type ParsedId<T> =
 const RESOURCE_TYPES = new Set(["inv", "dp", "sub", "snap", "mut", "vq", "sign", "prom"]);
 const ULID_DIGITS = 22;
 
-/** Wraps an error as the outcome of a parser. */
+/** Wraps an error as the failed result of parsing an id. */
 export function idError(error: IdError): { readonly ok: false; readonly error: IdError } {
   return { ok: false, error };
 }
@@ -62,7 +62,7 @@ export function parseResourceId(type: UlidResource, text: string): ParsedId<Uint
 
 /** Makes a deployment id from a fresh ULID. */
 export function deploymentIdFromUlid(ulid: Uint8Array): DeploymentId {
-  // Only this function and the parser may cast to the branded type.
+  // The cast is safe: the text is a well-formed deployment id.
   return formatResourceId("dp", ulid) as DeploymentId;
 }
 

@@ -70,7 +70,7 @@ export function readFailure(reader: ByteReader): Failure {
   return { code: clampFailureCode(code), message, metadata, stacktrace: undefined };
 }
 
-/** Error codes beyond 65535 count as 500. */
+/** Returns 500 for an error code above 65535, and any other code unchanged. */
 export function clampFailureCode(code: number): number {
   return code > FAILURE_CODE_MAX ? 500 : code;
 }

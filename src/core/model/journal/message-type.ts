@@ -55,7 +55,10 @@ export function contentTagsOf(type: number): UserContentFieldTags | undefined {
   return type >= 0x8000 ? NOTIFIED : CONTENT_TAGS.get(type);
 }
 
-/** Type codes of notifications: 0x8000 and the low byte of the command they complete. */
+/**
+ * Type codes of notifications. A completion's code is 0x8000 plus the low byte of the command that
+ * it completes.
+ */
 export const NOTIFICATION_TYPES = {
   getLazyState: 0x8002,
   getLazyStateKeys: 0x8006,

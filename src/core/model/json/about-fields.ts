@@ -16,7 +16,10 @@ export const ABOUT_FIELDS_MAX = 8;
 const FIELD = /^(?:([^=]{1,40})=)?\s*(?:\$(?![^.[]))?(.{0,200})$/s;
 const STEP = /(?:^|\.)([^.[\]\s=]+)|\[(\d{1,6})\]|\["([^"]+)"\]/gy;
 
-/** Returns the valid fields, and a message about the first invalid one. */
+/**
+ * Parses the text of `stet.about`. Returns the valid fields, at most `ABOUT_FIELDS_MAX`, and a
+ * message if one is invalid or there are too many.
+ */
 export function parseAboutFields(text: string): {
   readonly fields: readonly LabelledInputPath[];
   readonly problem: string | undefined;

@@ -4,7 +4,10 @@ import type { JsonPath } from "./json-scan.ts";
 
 /** The field at the end of a path. */
 export interface ContractField {
-  /** The kind of its JSON value. 64-bit integers are numbers, although JSON has them as strings. */
+  /**
+   * The kind of the field's JSON value. 64-bit integers are numbers, although JSON has them as
+   * strings.
+   */
   readonly type: "number" | "bool" | "enum" | "text" | "list" | "map" | "message";
   /** Without presence, protobuf cannot tell the default value from a field that is not set. */
   readonly hasPresence: boolean;
@@ -21,7 +24,10 @@ export interface ContractPath {
    * field.
    */
   readonly steps: JsonPath;
-  /** Undefined if the message lacks the path, or allows any value at it. */
+  /**
+   * The field at the end of the path. Undefined if the message lacks the path, or allows any value
+   * at it.
+   */
   readonly field?: ContractField | undefined;
   /**
    * Set if the path is invalid: says which segment the message type lacks, and what to write

@@ -125,7 +125,10 @@ function walk(bytes: Uint8Array, start: number, visit: Visit): number {
   }
 }
 
-/** Compares without decoding, since an object may have millions of members. */
+/**
+ * Returns whether the member name at `start` equals `wanted`. It does not decode the name, since an
+ * object may have millions of members.
+ */
 function isName(bytes: Uint8Array, start: number, wanted: string): boolean {
   let at = start + 1;
   for (let i = 0; i < wanted.length; ) {

@@ -125,7 +125,8 @@ export function splitDueTime(
 }
 
 /**
- * Packs several encrypted values into one: the mark, then each value after its four-byte length.
+ * Packs several values, encrypted or plain, into one encrypted value: the mark and the kind, then
+ * each part after its four-byte length.
  */
 export function packParts(kind: number, parts: readonly Uint8Array[]): Uint8Array {
   const size = parts.reduce((sum, { length }) => sum + 4 + length, ENCRYPTED_MARK_BYTES);

@@ -3,7 +3,9 @@
 /** The prefix of every signed token. No API token of a client begins with it. */
 export const SIGNED_TOKEN_PREFIX = "stet_signed.";
 
-/** Also matches a truncated token, and a token whose punctuation a proxy has percent-encoded. */
+/**
+ * Matches a signed token, even if it is truncated or a proxy has percent-encoded its punctuation.
+ */
 const TOKEN =
   /stet(?:_|%(?:25)*5[fF])signed(?:\.|%(?:25)*2[eE])(?:[\w.-]|%(?:25)*(?:2[dDeE]|5[fF]))+/g;
 

@@ -36,7 +36,7 @@ export interface ManifestOutput {
 
 export interface ManifestHandler {
   readonly name: string;
-  /** Undefined when the manifest leaves it to the service type. */
+  /** The handler's type. Undefined if the manifest omits it, so that the service type decides. */
   readonly type: HandlerType | undefined;
   readonly documentation?: string | undefined;
   readonly metadata?: Readonly<Record<string, string>> | undefined;
@@ -60,6 +60,6 @@ export interface Manifest {
   readonly minProtocolVersion: number;
   readonly maxProtocolVersion: number;
   readonly lambdaCompression: "zstd" | undefined;
-  /** In the order of the manifest, duplicates included. */
+  /** The services in the order of the manifest, duplicates included. */
   readonly services: readonly ManifestService[];
 }

@@ -24,7 +24,10 @@ export interface StreamExpiry {
   readonly expiresAtMs: number | undefined;
 }
 
-/** The headers `Producer-Id`, `Producer-Epoch` and `Producer-Seq`. */
+/**
+ * The values of the headers `Producer-Id`, `Producer-Epoch` and `Producer-Seq`, with which a stream
+ * deduplicates a client's appends.
+ */
 export interface StreamProducer {
   readonly id: string;
   readonly epoch: number;
@@ -46,7 +49,7 @@ export type StreamWrite =
       readonly contentType: string;
       readonly messages: StreamMessages | undefined;
       readonly closes: boolean;
-      /** The header `Stream-Seq`. */
+      /** The header `Stream-Seq`, which must increase from one append to the next. */
       readonly order: string | undefined;
       readonly producer: StreamProducer | undefined;
       /**

@@ -10,7 +10,10 @@ import type {
 import { reply } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 
-/** A segment is removed as a whole, so entries may stay this much longer. */
+/**
+ * The time span of one segment of the audit log. A segment is removed as a whole, so entries may be
+ * kept this much longer.
+ */
 const SEGMENT_MS = 24 * 60 * 60_000;
 const SEGMENT_BYTES = 1024 * 1024;
 /**
@@ -88,7 +91,7 @@ function append(turn: Turn, text: string): void {
   audit.putSegment({ ...segment, last: number, hash, bytes, endMs: turn.nowMs });
 }
 
-/** The segment that takes the next entry. */
+/** Returns the segment for the next entry: the newest, or a new one if that is full or too old. */
 function openSegment(turn: Turn): AuditSegment {
   const newest = turn.state.audit.newestSegment();
   if (newest === undefined) return followUp(turn, { last: 0, hash: NO_HASH });

@@ -155,7 +155,8 @@ function pause(
     enterPaused(turn, { status, draft, cause: event.cause });
     return;
   }
-  // The invocation was resumed or cancelled after the operator requested the pause.
+  // The attempt stopped for an operator's pause, but the invocation has been resumed or cancelled
+  // since. Continue it.
   releaseLimits(turn, id, status.metadata, "halted");
   resume(turn, id, status);
 }

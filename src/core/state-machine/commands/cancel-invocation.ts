@@ -27,6 +27,8 @@ export function applyCancelInvocation(turn: Turn, command: CommandOf<"cancel-inv
  *   scheduled, inboxed          -> free     it never started: waiting callers get CANCELED
  *   invoked, suspended, paused  -> (same)   append the cancel signal, waking it
  *   completed, free             -> (same)   only reply
+ *
+ * An inboxed invocation that has run before gets the cancel signal too.
  */
 export function cancel(turn: Turn, id: InvocationId): PartitionReply {
   const status = turn.state.invocations.get(id);

@@ -44,7 +44,7 @@ export function applyDeliver(turn: Turn, command: CommandOf<"deliver">): void {
   turn.state.deliveries.setLastSequence(producer, last);
 }
 
-/** Applies one message from another invocation, of this partition or another. */
+/** Applies one outbox message, from this partition or another. */
 export function applyMessage(turn: Turn, message: OutboxMessage): void {
   switch (message.kind) {
     case "invoke":

@@ -12,8 +12,8 @@ import {
 import type { Turn } from "../turn.ts";
 
 /**
- * Applies the leader's plans for due schedules. Ignores a plan whose schedule has changed its wake
- * time since.
+ * Applies the calls and next due times that the leader has computed for due schedules. Skips a
+ * schedule whose wake time has changed since.
  */
 export function applyFireSchedules(turn: Turn, { turns }: CommandOf<"fire-schedules">): void {
   for (const due of turns) applyTurn(turn, due);
@@ -33,8 +33,8 @@ function applyTurn(turn: Turn, due: ScheduleWakeUp): void {
 }
 
 /**
- * Returns whether a plan is still valid. A record may have changed the schedule since the leader
- * read it, without changing its wake time.
+ * Returns whether the leader's plan for a due schedule is still valid. A record may have changed
+ * the schedule since the leader read it, without changing its wake time.
  */
 function isCurrent({ revision, startsWaiting = false }: ScheduleWakeUp, status: ScheduleStatus) {
   const isSameCall = revision === undefined || revision === status.revision;

@@ -6,8 +6,8 @@ import { replyIfEnded } from "../repeated-request.ts";
 import type { Turn } from "../turn.ts";
 
 /**
- * Accepts an invocation from a client. A `send` gets its reply now, a `call` when the invocation
- * ends.
+ * Accepts an invocation from a client. A `call` gets its reply when the invocation ends. A `send`
+ * gets it now, unless it has to wait for admission under a limit.
  */
 export function applyInvoke(turn: Turn, command: CommandOf<"invoke">): void {
   if (replyIfEnded(turn, command)) return;

@@ -8,12 +8,15 @@ import { dropWaitingExpiry } from "../objects/expiry.ts";
 import { mutatedInstance, replaceState } from "../replace-state.ts";
 import type { Turn } from "../turn.ts";
 
-/** Replaces the state of a keyed instance, after the exclusive work that is queued before it. */
+/**
+ * Replaces the state of a keyed instance. If a virtual object is locked, the change queues in its
+ * inbox behind the earlier calls.
+ */
 export function applyPatchState(turn: Turn, command: CommandOf<"patch-state">): void {
   const { mutation, requestId, promisesOf } = command;
   const isAwaited = mutation.waiter !== undefined;
   const instance = mutatedInstance(mutation);
-  // If the run exists, its promises are removed only when it is purged.
+  // If the workflow's run still exists, its promises are removed only when the run is purged.
   if (promisesOf !== undefined && turn.state.invocations.get(promisesOf) === undefined) {
     clearPromises(turn, promisesOf, instance);
   }

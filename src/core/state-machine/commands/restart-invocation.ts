@@ -25,7 +25,7 @@ import { reopenWriters } from "../streams/callers.ts";
 import type { Turn } from "../turn.ts";
 import { changedPin } from "./resume-invocation.ts";
 
-/** First protocol version whose journals may be cut and continued. */
+/** The first protocol version that allows a restart from a journal prefix. */
 const PREFIX_PROTOCOL_VERSION_MIN = 6;
 
 /** Starts a completed invocation again under a new id, from its input or a journal prefix. */

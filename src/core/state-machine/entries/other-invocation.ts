@@ -15,7 +15,7 @@ export function applySendSignal(
   send(turn, { kind: "signal", targetId, signal, result });
 }
 
-/** Completes with the result of another invocation, when it has one. */
+/** Completes the command with the result of another invocation, once that has ended. */
 export function applyAttach(
   turn: Turn,
   issuer: CommandIssuer,
@@ -25,7 +25,9 @@ export function applyAttach(
   attachTo(turn, issuer, { targetId, completionId, notificationType });
 }
 
-/** Completes with the result of another invocation, or with void if it has none yet. */
+/**
+ * Completes the command with the result of another invocation, or with void if that has not ended.
+ */
 export function applyGetOutput(
   turn: Turn,
   issuer: CommandIssuer,

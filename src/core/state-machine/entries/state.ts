@@ -33,7 +33,7 @@ export function applyGetLazyStateKeys(
   });
 }
 
-/** Writes one value; visible to shared handlers from here on. */
+/** Sets one state value of the object. Shared handlers see it immediately. */
 export function applySetState(
   turn: Turn,
   issuer: CommandIssuer,
@@ -42,7 +42,7 @@ export function applySetState(
   change(turn, issuer, key, value);
 }
 
-/** Removes one value. */
+/** Removes one state value of the object. */
 export function applyClearState(
   turn: Turn,
   issuer: CommandIssuer,

@@ -56,7 +56,10 @@ export interface AdmissionCandidate {
   readonly id: InvocationId;
   readonly metadata: InvocationMetadata;
   readonly sinks: readonly ResponseSink[];
-  /** Present if it has run before. */
+  /**
+   * The invocation's journal position and pinned deployment, if it has run before or was restarted
+   * with a journal.
+   */
   readonly resumed: StartedInvocationFields | undefined;
   readonly inboxedAtMs: number | undefined;
 }
@@ -81,8 +84,8 @@ export function admit(turn: Turn, candidate: AdmissionCandidate): void {
 }
 
 /**
- * Takes the concurrency slots and starts, or waits for them, or for the end of a pause. The lock is
- * already held.
+ * Starts an invocation if its limits allow that, or else queues it for a limit or for the end of a
+ * pause. An exclusive invocation already holds the lock of its key.
  */
 export function startOrWait(turn: Turn, candidate: AdmissionCandidate): void {
   const { metadata } = candidate;

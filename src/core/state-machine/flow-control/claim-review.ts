@@ -23,8 +23,9 @@ import {
 } from "./tickets.ts";
 
 /**
- * Ends an expired lease, and fails requests for permits that have waited too long. Does nothing if
- * the deadline has moved or the timer has fired before.
+ * Handles an invocation's flow-control timer: ends its expired lease on slots, and fails requests
+ * for permits that have waited too long. Does nothing if the deadline has moved or the timer has
+ * fired before.
  */
 export function fireClaimsTimer(turn: Turn, id: InvocationId, timeMs: number): void {
   const claims = turn.state.limits.claims.get(id);
@@ -122,8 +123,8 @@ function isNoLongerKept(rules: readonly PartitionRule[], { purpose, state, ticke
 }
 
 /**
- * Applies the current rules to claims from before an upgrade, a change of rules, or the resumption
- * of a held service.
+ * Applies the current rules to the listed invocations' tickets, after an upgrade or a change of
+ * rules. Also frees the capacity of the calls in `held`, whose service a paused cluster holds back.
  */
 export function applyReviewClaims(turn: Turn, command: CommandOf<"review-claims">): void {
   const { invocations, limits } = turn.state;

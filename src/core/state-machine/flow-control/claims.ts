@@ -12,7 +12,7 @@ import { hasFairQueueing, limitPaths } from "./slots-and-rules.ts";
 import { type Claims, coordinatorOf, type HeldTicket, type WantedTicket } from "./tickets.ts";
 import { hasWaitRule, limitOf } from "./wait-rule.ts";
 
-/** An invocation whose metadata has `hasClaims`. */
+/** An invocation that has a row of flow-control state (`Claims`). */
 export interface Claimant {
   readonly id: InvocationId;
   readonly metadata: InvocationMetadata;
@@ -144,8 +144,8 @@ export function grantOf(turn: Turn, id: InvocationId, askNumber: number | undefi
 }
 
 /**
- * Replies "accepted" to the clients whose one-way calls were waiting to learn whether a limit
- * refuses the invocation.
+ * Replies to the clients whose one-way calls were waiting to learn whether a limit refuses the
+ * invocation: it is accepted.
  */
 export function replyToWaitingSends(turn: Turn, { id, metadata }: Claimant): void {
   const { senders } = claimsOf(turn.state, id);

@@ -22,7 +22,7 @@ import {
 } from "./tickets.ts";
 
 const FIRST_LEASE_MS = 2_000;
-/** The longest lease is about 24 days. */
+/** Caps the doubling of a lease, at about 24 days. */
 const DOUBLINGS_MAX = 20;
 const DEFERRED_LEASE_MS_MAX = 600_000;
 /** Leases end at multiples of this, so that one record fires many timers. */
@@ -62,7 +62,10 @@ export function lacksLease(rules: readonly PartitionRule[], claims: Claims, isFi
   );
 }
 
-/** Starts the lease of a call that holds a ticket while it waits, unless one is running. */
+/**
+ * Starts the time limit (lease) on the tickets that a call holds while it waits for another. Does
+ * nothing if a lease is running or none is needed.
+ */
 export function startLease(turn: Turn, { id, isFirst }: TicketCollector): void {
   const claims = claimsOf(turn.state, id);
   if (!lacksLease(turn.state.rules(), claims, isFirst)) return;

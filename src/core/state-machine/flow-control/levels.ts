@@ -3,7 +3,7 @@ import type { LimitRule, PartitionRule } from "../command.ts";
 import { matchingRule } from "./slots-and-rules.ts";
 import { levelsOf } from "./tickets.ts";
 
-/** One level of a path, with the rule that applies to it. */
+/** One level (prefix) of a limit path, with the rule that applies to it. */
 export interface LimitLevel {
   readonly path: string;
   /** The number of levels above this one. */

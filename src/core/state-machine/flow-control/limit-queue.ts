@@ -11,7 +11,7 @@ interface Level {
   readonly below: Set<Level>;
   /** Waiters whose limit key ends at this level. */
   readonly waiters: IndexedHeap<LimitWaiter>;
-  /** The child levels that have an eligible waiter and are not parked. */
+  /** The child levels that have an eligible waiter and are not marked as full (`isParked`). */
   readonly open: IndexedHeap<Level>;
   /** The first eligible waiter at or below this level. */
   first: LimitWaiter | undefined;

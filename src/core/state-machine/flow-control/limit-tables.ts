@@ -86,7 +86,7 @@ export interface LevelBlock {
   readonly untilMs: number | undefined;
   /**
    * Restricts which tickets the block stops. `budget` stops those that may not overspend. Any other
-   * value stops only the side queues with that tag; see `coordinator/obstacles.ts`.
+   * value stops only the queues with that tag; see `coordinator/obstacles.ts`.
    */
   readonly tag?: string | undefined;
   /** The cost of the ticket that the budget could not cover. */
@@ -112,8 +112,8 @@ export interface FairQueueOrder {
    */
   oldestDeferred(path: string): string | undefined;
   /**
-   * Returns the names of the blocks on a limit path that stop only side queues (tagged queues), in
-   * no particular order.
+   * Returns the names of the blocks on a limit path that stop only queues with a certain tag, in no
+   * particular order.
    */
   tagBlocksAt(path: string): readonly string[];
   /** Returns whether any queue has the tag of this block. */
@@ -175,16 +175,14 @@ export function shortageOf({ cause, tag }: LevelBlock): string {
   return cause === "work" ? "work" : "units";
 }
 
-/**
- * Returns whether a block stops only the side queues with its tag, instead of a whole limit path.
- */
+/** Returns whether a block stops only the queues with its tag, instead of a whole limit path. */
 export function isTagBlock({ tag }: LevelBlock): boolean {
   return tag !== undefined && tag !== "budget";
 }
 
 /**
  * Returns the row name of a block on a limit path. `lack` is `slots`, `units`, `budget`, `work` or
- * a side queue's tag. The counter of the placeholders with that tag has the same name.
+ * a queue's tag. The counter of the placeholders with that tag has the same name.
  */
 export function blockName(path: string, lack: string): string {
   return `${path}/:${lack}`;

@@ -90,7 +90,10 @@ function settlementOf({ grantedMs, reserved }: Reservation, used: Used = []): Us
   return used.length === 0 ? [] : [{ grantedMs, reserved, used }];
 }
 
-/** Reports the start of the tickets that were granted in the records up to the index `upTo`. */
+/**
+ * Reports to the limits' coordinators that work has started under the tickets that charge units and
+ * were granted up to the log index `upTo`.
+ */
 export function reportStarts(turn: Turn, id: InvocationId, upTo: number): void {
   const selects = ({ state, grantedIndex, ticket }: HeldTicket): boolean =>
     state === "granted" && grantedIndex <= upTo && ticket.charge.length > 0;
@@ -239,7 +242,9 @@ export function returnTicketsOnEnd(turn: Turn, claimant: Claimant, isSuccess: bo
   deleteClaims(turn, id);
 }
 
-/** Gives back one permit, which its handler has used. */
+/**
+ * Returns the capacity of a permit that its handler releases, and reports the units that it used.
+ */
 export function returnPermit(
   turn: Turn,
   id: InvocationId,

@@ -25,7 +25,10 @@ export function limitPaths({ target, limitKey }: SlotHolder): readonly string[] 
   return paths;
 }
 
-/** True if every level that has a rule has a free slot. */
+/**
+ * Returns whether every prefix of the invocation's limit path has a free concurrency slot, or no
+ * rule.
+ */
 export function hasCapacity(turn: Turn, limited: SlotHolder): boolean {
   if (turn.state.rules().length === 0) return true;
   return limitPaths(limited).every((path) => hasFreeSlot(turn, path));
@@ -51,7 +54,10 @@ export function acquireSlots(turn: Turn, limited: SlotHolder): void {
   }
 }
 
-/** Frees the slots. The caller then finds a waiter for them with `nextWaiter`. */
+/**
+ * Frees an invocation's concurrency slot on every prefix of its limit path. The caller then finds a
+ * waiter for them with `nextWaiter`.
+ */
 export function releaseSlots(turn: Turn, limited: SlotHolder): void {
   for (const path of limitPaths(limited)) {
     const inUse = turn.state.flow.slotsInUse(path);

@@ -30,7 +30,7 @@ import {
 import { addUnits } from "./units.ts";
 import { hasWaitRule, limitOf } from "./wait-rule.ts";
 
-/** An invocation that collects the tickets for an attempt. */
+/** An invocation that requests capacity (tickets) from its limits for its next attempt. */
 export interface TicketCollector {
   readonly id: InvocationId;
   readonly metadata: InvocationMetadata;

@@ -109,9 +109,15 @@ export type TicketMessage =
        * for capacity that its own invocation holds.
        */
       readonly isForced: boolean;
-      /** Confirm if the ticket is queued, since a caller waits to learn whether it is refused. */
+      /**
+       * Asks the coordinator for a `queue-ticket` response if it queues the ticket, for example
+       * because a caller waits to learn whether it is refused.
+       */
       readonly wantsReceipt: boolean;
-      /** The coordinator may have the ticket already. */
+      /**
+       * True if the request is sent again for repair, so the coordinator may have the ticket
+       * already.
+       */
       readonly isRepeated: boolean;
     }
   | {
@@ -167,11 +173,11 @@ export type TicketMessageOf<Kind extends TicketMessage["kind"]> = Extract<
   { readonly kind: Kind }
 >;
 
-/** A ticket with its purpose. */
+/** A ticket that an invocation plans to request, and what it needs the ticket for. */
 export interface WantedTicket {
   readonly ticket: Ticket;
   /**
-   * The purposes are:
+   * The reason why the invocation needs the ticket:
    * - `run` lets the invocation run.
    * - `kept` holds slots until the invocation ends.
    * - `permit` backs a permit.

@@ -73,8 +73,9 @@ export function handlerLimitOf(
 }
 
 /**
- * The limit that a call counts against. A call keeps the `stet.limit` with which it was accepted,
- * since it may be pinned to a deployment that still uses the old provider.
+ * Returns the limit path that a call counts against. A call keeps the `stet.limit` with which it
+ * was accepted, since it may be pinned to a deployment that still uses the old provider. If it had
+ * none, or only the default path of its service or handler, the handler's current limit applies.
  */
 export function limitOf(
   rules: readonly PartitionRule[],

@@ -19,7 +19,8 @@ export interface GroupMember {
   /** The full request with its input list, while the call waits for a batch. */
   readonly call?: InvocationRequest | undefined;
   /**
-   * The call is a numbered source record, so neither its group nor a limit may refuse it any more.
+   * True if the call comes from an ingested record, such as a Kafka record. Neither its group nor a
+   * limit may refuse it any more.
    */
   readonly isRecord?: boolean | undefined;
   /**
@@ -160,7 +161,7 @@ export type GroupMessage =
       readonly result: InvocationResult | undefined;
       readonly hasRun: boolean;
     }
-  /** The coordinator's order to a call. */
+  /** The coordinator tells a member of the group to run or to cancel. */
   | {
       readonly kind: "group-order";
       readonly targetId: InvocationId;
@@ -185,8 +186,8 @@ export type GroupInstruction = Extract<GroupMessage, { readonly kind: "group-ord
  */
 export const SHARED_COMPLETION_ID = 0;
 /**
- * The `completionId` that marks a group's answer to a member as a refusal. Nothing has run, so the
- * call's idempotency key can be used again.
+ * A pseudo completion id that marks a group's result for a member as a refusal. Nothing has run, so
+ * the call's idempotency key can be used again.
  */
 export const REFUSED_COMPLETION_ID = 1;
 

@@ -43,7 +43,10 @@ const OF_NEW_CALL = {
   isRefused: undefined,
 };
 
-/** Admits a call that is due, through its group if it has one. */
+/**
+ * Admits a call whose start time has come. A call of a debounce, batch or singleton joins its group
+ * first.
+ */
 export function admitOrJoinGroup(turn: Turn, candidate: AdmissionCandidate): void {
   const { metadata } = candidate;
   const group = metadata.flow?.group;
@@ -149,8 +152,8 @@ export function changeGroup<Call extends { readonly flow?: CallFlow | undefined 
 }
 
 /**
- * Marks a call that a singleton sends to itself. The call may reach the group after its sender
- * ends.
+ * Marks a call that a singleton sends to itself without a delay as a sequel, which gets its own
+ * run. The mark is needed since the call may reach the group after its sender has ended.
  */
 export function markSingletonSelfCall(
   { state }: Turn,
@@ -217,13 +220,14 @@ export function applyGroupResult(
 }
 
 /**
- * Returns whether a call is an ingested record whose work another run does even if its full
- * singleton drops it. Its repeat must be a duplicate: a new try would run after newer records.
+ * Returns whether a call is an ingested record for a singleton in mode `next` or `join`. If the
+ * full singleton drops it, another run still does its work. A redelivery must then count as a
+ * duplicate, or it would run after newer records.
  */
 function isServedRecord(metadata: InvocationMetadata): boolean {
   const { group, refusable } = metadata.flow ?? {};
   const isServed = group?.mode === "next" || group?.mode === "join";
-  // Only records of format 6 have `refusable`.
+  // Only ingested records from data format 6 on have `refusable`.
   return isServed && refusable !== undefined && isSourceRecord(metadata);
 }
 

@@ -53,7 +53,10 @@ export function joinWindow(turn: Turn, known: Group, message: GroupJoinRequest):
   turn.state.groups.put(groupId, { ...group, waiting, window, handler });
 }
 
-/** Handles a group's timer: runs the waiting calls, unless later calls have extended the window. */
+/**
+ * Handles a group's timer: runs the waiting calls, unless later calls have extended the window. For
+ * a row that orders ingested records, it ends the overdue waits instead.
+ */
 export function wakeGroup(
   turn: Turn,
   { groupId, timeMs }: Timer & { readonly kind: "group" },

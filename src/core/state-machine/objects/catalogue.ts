@@ -17,7 +17,10 @@ export interface ObjectRule {
    * `KEY_ORDER_INDEX_SOURCE`. Empty if the service has no index.
    */
   readonly sources: readonly string[];
-  /** Unreadable state gets a distinct index value instead of `null`. See `fieldReader`. */
+  /**
+   * True if state that cannot be read gets a distinct index value instead of `null`. See
+   * `fieldReader`.
+   */
   readonly marksUnreadable?: boolean | undefined;
 }
 
@@ -118,7 +121,7 @@ export interface CatalogueTables {
   removeQueue(service: string): void;
 }
 
-/** A step of catalogue maintenance that a leader proposes. */
+/** A step that a leader proposes to maintain the index and the expiry queue of objects. */
 export type CatalogueStep =
   /**
    * Applies the services' current expiry and index rules, if the catalogue differs from them, for

@@ -1,4 +1,7 @@
-/** Updates the catalogue after a change of the rules, and scans the objects that already exist. */
+/**
+ * Updates the index and the expiry queue of objects after a change of the rules, and scans the
+ * objects that already exist.
+ */
 import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
 import type { CataloguedService, CatalogueStep, ObjectRule } from "./catalogue.ts";
@@ -8,8 +11,8 @@ import { enqueueForExpiry, indexObject } from "./state-changes.ts";
 type Followed = Pick<PartitionState, "rules" | "catalogue">;
 
 /**
- * Returns the rules that the catalogue has not applied yet, with an empty rule for each service
- * whose rule was removed.
+ * Returns the expiry and index rules that the partition has not applied yet, with an empty rule for
+ * each service whose rule was removed.
  */
 export function findUnappliedRules(state: Followed): readonly ObjectRule[] {
   const services = state.catalogue.services();

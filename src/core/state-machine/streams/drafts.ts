@@ -81,7 +81,10 @@ function findTooManyDiscarded(head: StreamHead): StreamRefusal | undefined {
   return streamRefusal("STREAM_FULL", head, `can have at most ${DISCARDED_MAX} discarded drafts`);
 }
 
-/** Commits the named draft, so that readers keep its messages even if another draft is open. */
+/**
+ * Ends the caller's writer and makes the named draft permanent. If a later run of the step has
+ * discarded that draft, its messages are appended again.
+ */
 export function commitDraft(
   edit: StreamEdit,
   caller: StreamCaller,
@@ -109,8 +112,7 @@ export function commitDraft(
 }
 
 /**
- * Ends the open writer, if there is one.
- *
+ * Ends the stream's open writer (a handler's streamed step), if there is one.
  * @param keepsDraft whether to keep the open draft; defaults to the option with which the writer
  *   was opened
  */

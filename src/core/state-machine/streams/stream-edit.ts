@@ -174,8 +174,7 @@ export function streamSuccess({ end, isClosed }: StreamHead, isNew: boolean): St
 }
 
 /**
- * Builds a refusal.
- *
+ * Builds the refusal of an operation on a stream.
  * @param rest continues a sentence that begins with the name of the stream
  */
 export function streamRefusal(

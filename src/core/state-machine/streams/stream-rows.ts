@@ -15,7 +15,7 @@ export interface StreamPosition extends StreamOffset {
   readonly count: number;
 }
 
-/** One append. Its row never changes. */
+/** The stored messages of one append to a stream. The row never changes. */
 export interface StreamChunk extends StreamMessages {
   /**
    * Each offset of a stream includes a hash. `before` is that of the offset before this append, and
@@ -23,7 +23,10 @@ export interface StreamChunk extends StreamMessages {
    */
   readonly before: number;
   readonly after: number;
-  /** Whether the append belongs to a draft. */
+  /**
+   * True if the append belongs to a draft: the output of one run of a step, which may still be
+   * discarded.
+   */
   readonly isDraft?: boolean | undefined;
   /**
    * Set only in a reset message, which retracts a failed step's output: the number of messages that
@@ -32,7 +35,10 @@ export interface StreamChunk extends StreamMessages {
   readonly drop?: number | undefined;
 }
 
-/** Identifies one incarnation of an invocation. */
+/**
+ * The invocation that calls a stream. `incarnation` distinguishes it from earlier invocations with
+ * the same id.
+ */
 export interface StreamCaller {
   readonly invocationId: InvocationId;
   readonly incarnation: number;
@@ -59,7 +65,7 @@ export interface OpenDraft extends AppendDedupState {
   readonly count: number;
 }
 
-/** A draft that has ended. A commit may still name it. */
+/** A draft (the messages of one run of a step) that has ended. A commit may still name it. */
 export interface PastDraft {
   readonly id: string;
   /** The draft's messages are between the positions `from` and `to`. */
@@ -96,7 +102,7 @@ export interface WaitingRead extends StreamCaller {
   readonly sinceMs: number;
 }
 
-/** Everything about a stream but its messages. */
+/** The metadata of a stream: all of its state except the messages. */
 export interface StreamHead extends StreamAddress, StreamExpiry, AppendDedupState {
   readonly contentType: string;
   /**
@@ -147,9 +153,12 @@ export interface ChunkRange {
 
 export interface StreamTables {
   head(id: InvocationId): StreamHead | undefined;
-  /** Prefetches heads that the record will read, so that the store loads them together. */
+  /**
+   * Prefetches the metadata of streams that the record will read, so that the store loads it with
+   * one read.
+   */
   expect(ids: readonly InvocationId[]): void;
-  /** Stores a head, or deletes it if `head` is undefined. */
+  /** Stores a stream's metadata, or deletes it if `head` is undefined. */
   putHead(id: InvocationId, head: StreamHead | undefined): void;
   /** Reads the appends in a range, which must be between the start and the end of the stream. */
   chunks(id: InvocationId, range: ChunkRange): readonly StreamChunk[];

@@ -34,7 +34,7 @@ const ANSWERED_BYTES_MAX = 4 * 1024 * 1024;
 const encoder = new TextEncoder();
 const [PAGE_START, COMMA] = [encoder.encode('{"messages":['), encoder.encode(",")];
 
-/** A handler's call that awaits a response. */
+/** A handler's call to a stream that awaits a response. */
 export type AwaitingCaller = StreamCaller & { readonly completionId: number };
 
 /** Returns the next page for a handler, or undefined if the handler has to wait for messages. */

@@ -1,6 +1,6 @@
 import type { MetricRegistry } from "../registry.ts";
 
-/** Deliveries of outgoing events. */
+/** Metrics of the deliveries of outgoing events. */
 export function eventFamilies(registry: MetricRegistry) {
   return {
     attempts: registry.counter(

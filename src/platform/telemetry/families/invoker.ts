@@ -65,7 +65,7 @@ export function invokerFamilies(registry: MetricRegistry) {
   };
 }
 
-/** Connections to deployments. */
+/** Metrics of the connections to deployments. */
 export function connectionFamilies(registry: MetricRegistry) {
   const counter = (name: string, help: string) => registry.counter(`connection_pool_${name}`, help);
   const summary = (name: string, help: string) =>

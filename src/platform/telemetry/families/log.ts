@@ -1,6 +1,6 @@
 import type { MetricRegistry } from "../registry.ts";
 
-/** Metrics of the shared log, under the names that Restate uses for its log. */
+/** Metrics of the node's replicated log, under the names that Restate uses for its log. */
 export function logFamilies(registry: MetricRegistry) {
   const sequencer = "bifrost_sequencer";
   const loglet = "bifrost_replicatedloglet";

@@ -1,6 +1,6 @@
 import type { MetricRegistry } from "../registry.ts";
 
-/** Snapshots of partitions in an object store. */
+/** Metrics of the partition snapshots in an object store. */
 export function snapshotFamilies(registry: MetricRegistry) {
   return {
     uploads: registry.counter(

@@ -1,7 +1,7 @@
 import type { FamilyDescription, MetricSample } from "../metric-family.ts";
 import type { MetricRegistry } from "../registry.ts";
 
-/** A distribution as the engine reports it. */
+/** The quantiles and totals of one duration that the storage engine measures, in microseconds. */
 export interface EngineDistribution {
   readonly p50: number;
   readonly p95: number;

@@ -3,7 +3,7 @@ import type { MetricRegistry } from "../registry.ts";
 const BY_STREAM = ["subscription", "stream"];
 const BY_TOPIC = ["subscription", "topic", "partition"];
 
-/** Subscriptions to Kafka topics and outbox tables. */
+/** Metrics of the subscriptions to Kafka topics and outbox tables. */
 export function subscriptionFamilies(registry: MetricRegistry) {
   return {
     records: registry.counter(

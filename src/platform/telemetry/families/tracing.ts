@@ -1,6 +1,6 @@
 import type { MetricRegistry } from "../registry.ts";
 
-/** The export of traces. */
+/** Metrics of the export of traces. */
 export function tracingFamilies(registry: MetricRegistry) {
   const exported = registry.counter(
     "stet_tracing_spans_exported_total",

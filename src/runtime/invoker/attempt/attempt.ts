@@ -7,8 +7,9 @@
  * | `half-closed` | ended        | terminal message, failure, abort timeout: `over`             |
  * | `over`        | ended, reset | never; everything later is ignored                           |
  *
- * Pure: `advance(attempt, event)` changes the attempt and returns what the shell must do. Journal
- * entries get their order here; what they do to the partition is decided elsewhere.
+ * The state machine does no I/O: `advanceAttempt` changes the attempt, and returns the actions for
+ * `AttemptStream` to carry out. Journal entries get their order here, but their effect on the
+ * partition is decided elsewhere.
  */
 
 import type {
@@ -38,13 +39,16 @@ export interface AttemptContext extends CallingHandler {
   readonly version: ProtocolVersion;
   /** True if the invocation was already bound to a deployment and protocol version. */
   readonly isPinned: boolean;
-  /** Journal messages that are replayed. */
+  /** The number of journal entries that the attempt replays. */
   readonly knownEntries: number;
   /** Number of commands among the replayed messages. */
   readonly commandCount: number;
   /** True if the replay contains an Output command. */
   readonly hasOutput: boolean;
-  /** The request is ended right after the replay. */
+  /**
+   * True if the request ends right after the replay, instead of staying open as a bidirectional
+   * stream.
+   */
   readonly isRequestResponse: boolean;
   readonly abortTimeoutMs: number;
   readonly bodyBytesMax: number;
@@ -129,7 +133,7 @@ export type AttemptOutcome =
       readonly isReset: boolean;
     };
 
-/** Mutable state of an attempt; only `advance` changes it. */
+/** The mutable state of an attempt. Only `advanceAttempt` and its helpers change it. */
 export interface Attempt {
   readonly context: AttemptContext;
   phase: "live" | "half-closed" | "over";
@@ -154,8 +158,7 @@ export interface Attempt {
 }
 
 /**
- * An attempt whose replay is about to be written.
- *
+ * Creates the state of an attempt whose replay is about to be written.
  * @param unfinishedSteps steps of the replay that have no result; the attempt keeps the map
  */
 export function createAttempt(

@@ -17,7 +17,7 @@ export interface RelatedCommand {
   readonly body: Uint8Array;
 }
 
-/** A failure without a related command. */
+/** Builds the failure of an attempt from a message, without a related journal command. */
 export function attemptFailureOf(
   documentedCode: string | undefined,
   message: string,
@@ -26,7 +26,7 @@ export function attemptFailureOf(
   return toAttemptFailure(failureOf(code, message), documentedCode);
 }
 
-/** A failure that the deployment described itself. */
+/** Wraps a `Failure` as the failure of an attempt, without a related journal command. */
 export function toAttemptFailure(
   failure: Failure,
   documentedCode: string | undefined,

@@ -35,7 +35,10 @@ const COMMANDS_START = 0x0400;
 const CUSTOM_START = 0xfc00;
 const RESET = { isReset: true } as const;
 
-/** Applies one message, or fails the attempt if the message is too large to read. */
+/**
+ * Applies one protocol message from the deployment. Fails the attempt if the message is too large,
+ * malformed or unexpected.
+ */
 export function advanceMessage(
   attempt: Attempt,
   frame: Frame | OversizeFrame,

@@ -12,9 +12,7 @@ export function halfClose(attempt: Attempt): readonly AttemptAction[] {
   return [HALF_CLOSE];
 }
 
-/**
- * Ends the attempt with the outcome that the handler chose. The rest of the response is drained.
- */
+/** Ends the attempt with an outcome that is not retried. The rest of the response is drained. */
 export function finish(attempt: Attempt, outcome: AttemptOutcome): readonly AttemptAction[] {
   const wasLive = attempt.phase === "live";
   attempt.phase = "over";

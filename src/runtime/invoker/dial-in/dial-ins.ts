@@ -25,8 +25,8 @@ const WAIT_MS = 5_000;
 const WAITING_MAX = 10_000;
 
 /**
- * A handler that sent this many bytes on one stream does not split its response into several
- * requests. If that stream breaks, a proxy's size limit may be the cause.
+ * If a stream breaks after this many bytes, the error suggests a proxy's size limit as the cause:
+ * the handler evidently does not split its response into several requests.
  */
 const PROXY_BYTES_MIN = 1.1 * REQUEST_BYTES_MAX;
 
@@ -204,7 +204,10 @@ async function takeAnswers(
   if (!exchange.isOver) throw new Error("The handlers have left");
 }
 
-/** @throws Error if the piece is truncated */
+/**
+ * Passes the data of one piece of a response, which arrives as a separate request, to the exchange.
+ * @throws Error if the piece is truncated
+ */
 async function takePiece(
   parts: AsyncIterable<Uint8Array>,
   exchange: DialInExchange,

@@ -126,7 +126,7 @@ export class DialInExchange implements RequestStream {
     if (!this.#isOver && this.#waiting.length === 0) this.#send({});
   }
 
-  /** Ends without a complete response. */
+  /** Ends the exchange without a complete response, and reports the error to the invoker. */
   fail(error: TransportError): void {
     if (this.#isOver) return;
     this.#finish();

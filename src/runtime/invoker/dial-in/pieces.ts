@@ -22,7 +22,10 @@ const WAITING_MAX = 4;
 export class ResponsePieces {
   readonly #waiting = new Map<number, WaitingPiece>();
 
-  /** Resolves when the piece has been read, or will not be. */
+  /**
+   * Stores a piece under its number, evicting the oldest if too many wait. Resolves when the piece
+   * has been read or discarded.
+   */
   add(number: number, parts: Parts): Promise<void> {
     for (const [other, { end }] of this.#waiting) {
       if (this.#waiting.size < WAITING_MAX) break;
@@ -35,8 +38,8 @@ export class ResponsePieces {
   }
 
   /**
-   * Reads the piece with which the response continues.
-   * @throws Error if the piece is missing or incomplete
+   * Yields the parts of the piece with this number, with which the response continues.
+   * @throws Error if the piece is missing, or its request breaks
    */
   async *read(number: number): AsyncGenerator<Uint8Array> {
     const piece = this.#waiting.get(number);

@@ -104,7 +104,7 @@ export class AttemptStream
   #lastActivityMs = 0;
   #isRequestEnded = false;
   #isClosed = false;
-  /** Gathers the events of one chunk. */
+  /** The events from the received chunk that have not been reported yet. */
   #events: AttemptEvent[] = [];
   #outcome: AttemptOutcome | undefined;
   #unappliedBytes = 0;
@@ -163,7 +163,10 @@ export class AttemptStream
     return this.#attempt.hasHead;
   }
 
-  /** True once a command or a proposal was stored. */
+  /**
+   * True once the handler has sent a journal command or the result of a `ctx.run` step in this
+   * attempt.
+   */
   get hasProgress(): boolean {
     return this.#attempt.hasProgress;
   }
@@ -190,7 +193,7 @@ export class AttemptStream
     return this.#attempt.isAwaiting;
   }
 
-  /** A step of the handler may be running. */
+  /** Whether a `ctx.run` step of the handler may be running. */
   get isInStep(): boolean {
     return isInStep(this.#attempt) || this.#request?.hidesSteps === true;
   }
@@ -222,13 +225,16 @@ export class AttemptStream
     this.#advanceAndSettle({ kind: "command-durable", commandIndex });
   }
 
-  /** Sends the short acknowledgement that a proposal requested. */
+  /**
+   * Acknowledges the result of a `ctx.run` step to the handler, without sending the result back.
+   */
   acknowledgeRun(entryIndex: number, completionId: number): void {
     this.#advanceAndSettle({ kind: "run-durable", entryIndex, completionId });
   }
 
   /**
-   * Called when the partition has applied the oldest pending report of events.
+   * Frees the bytes of the oldest pending report of events, once the partition has applied it.
+   *
    * @param leftCount the invocation's reports that are still pending, including flow control
    *   reports, which this stream did not send
    */
@@ -336,7 +342,7 @@ export class AttemptStream
     else this.#lookUp(this.#held);
   }
 
-  /** Waits until the earlier commands are applied, so that the handler sees its own changes. */
+  /** Starts a command's lookup once earlier ones are applied, so that it sees their changes. */
   #lookUp(held: HeldCommand): void {
     if (held.isLookupStarted || this.#reportBytes.length > 0 || this.#attempt.phase === "over")
       return;
@@ -371,7 +377,7 @@ export class AttemptStream
     this.#finishStream();
   }
 
-  /** Called by `Deadlines`. */
+  /** Handles the expiry of the stream's current timer. `Deadlines` calls this. */
   fire(): void {
     if (this.#timer === "farewell") {
       this.#leaveForGood();

@@ -3,11 +3,13 @@ import type { ResolvedDeployment } from "#runtime/schema/index";
 import type { AttemptInput } from "../invoker-contract.ts";
 import type { AttemptResult } from "../invoker-observer.ts";
 
-/** An attempt that has read its journal. */
+/**
+ * The information with which the trace of an attempt begins, once the attempt has read its journal.
+ */
 export interface BegunAttempt {
   readonly invocationId: InvocationId;
   readonly input: AttemptInput;
-  /** Undefined if no deployment can run it. */
+  /** The deployment and protocol version of the attempt. Undefined if no deployment can run it. */
   readonly plan: { readonly deployment: ResolvedDeployment; readonly version: number } | undefined;
   /** Number of the attempt since the invoker received the invocation, from 1. */
   readonly number: number;
@@ -25,7 +27,8 @@ export interface AttemptTrace {
   /** Records the handler's events, and adds the trace context to its calls in place. */
   note(events: AttemptEvent[]): void;
   /**
-   * Ends the trace. `abandoned` means that the invocation was killed or its node no longer leads.
+   * Ends the trace. `abandoned` means that the invoker dropped the attempt, as when the invocation
+   * was killed or its node no longer leads.
    */
   end(result: AttemptResult | "abandoned", cause?: AttemptFailure): void;
 }

@@ -16,7 +16,7 @@ import type { InvocationId } from "#core/model/index";
  */
 export const CRASH_MARKER_BYTES_MIN: number = 4 * 1024 * 1024;
 
-/** Crashes after which an invocation is paused. */
+/** An invocation is paused after this many crashes during the reading of its messages. */
 const CRASHES_MAX = 2;
 /**
  * Maximum of polls for which an invocation suspected of a crash waits for other large messages to

@@ -31,7 +31,9 @@ export interface AttemptRequestInfo {
   readonly traceParent: string | undefined;
 }
 
-/** Deployments whose paths and headers are cached. Beyond this number, the cache is cleared. */
+/**
+ * The most deployments whose paths and headers are cached. At this number, the cache is cleared.
+ */
 const CACHED_DEPLOYMENTS_MAX = 1000;
 
 /** Builds the requests that start attempts. */

@@ -22,7 +22,10 @@ export class PendingFinalReports {
     return this.#invocations.values();
   }
 
-  /** Called when the oldest pending report of an invocation is applied. */
+  /**
+   * Notes that the partition has applied one report of an invocation, and forgets the invocation
+   * after its last.
+   */
   onApplied(invocationId: InvocationId, token: AttemptToken): void {
     const active = this.#invocations.get(invocationId);
     if (active?.token === token && --active.unappliedReports === 0) this.forget(invocationId);

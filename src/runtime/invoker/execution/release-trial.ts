@@ -64,7 +64,10 @@ export interface ReleaseTrial {
    */
   timeFromNow(): void;
   note(events: readonly AttemptEvent[]): void;
-  /** @param failure set if the attempt has failed */
+  /**
+   * Records the attempt's outcome for the gradual release.
+   * @param failure set if the attempt has failed
+   */
   end(result: AttemptResult | "abandoned", failure?: ReleaseTrialFailure): void;
 }
 

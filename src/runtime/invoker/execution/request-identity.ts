@@ -36,7 +36,9 @@ export class RequestIdentity {
   readonly #expirationMs: number;
   readonly #joseHeader: string;
   readonly #cache = new Map<string, CachedToken>();
-  /** `publickeyv1_…`: what users paste into the configuration of an SDK. */
+  /**
+   * The public key in the form `publickeyv1_…`, which users paste into the configuration of an SDK.
+   */
   readonly keyId: string;
 
   /** @throws Error if the PEM holds no Ed25519 private key */
@@ -57,10 +59,9 @@ export class RequestIdentity {
   }
 
   /**
-   * Headers for a request.
-   *
+   * Returns the headers with the signed token for a request.
    * @param audience path without the prefix of the deployment: `/discover`, `/invoke/Svc/handler`
-   * @param subject  key of the object or workflow; undefined for everything else
+   * @param subject key of the object or workflow; undefined for everything else
    */
   headersFor(audience: string, subject: string | undefined): IdentityHeaders {
     const nowMs = this.#clock.nowMs();

@@ -100,7 +100,10 @@ export class InvocationLimits implements Deadline {
     this.#active.report([{ kind: "ask-limits", number: this.#askNumber }]);
   }
 
-  /** Accepts a grant. Returns true if it is the response that the retry was waiting for. */
+  /**
+   * Accepts an admission (a grant) from the invocation's limits. Returns true if it is the response
+   * that a retry was waiting for.
+   */
   take({ index, atMs, askNumber, owesReport, backOffOn }: LimitGrant): boolean {
     const isAnswer = this.isAsking && askNumber === this.#askNumber;
     if (this.isAsking && !isAnswer) return false;
@@ -117,7 +120,10 @@ export class InvocationLimits implements Deadline {
     return isAnswer;
   }
 
-  /** Called by `Deadlines`. */
+  /**
+   * Polls whether the attempt has begun, and reports its start to the limits one poll later.
+   * `Deadlines` calls this.
+   */
   fire(): void {
     const { stream } = this.#active;
     const upTo = this.#seenIndex;

@@ -20,8 +20,9 @@ const RETRY_MS = 50;
 type Timing = Pick<InvokerOptions, "clock" | "scheduler">;
 
 /**
- * Resolves when an invocation may use its last grant, or has ended. Returns undefined if it may use
- * the grant immediately.
+ * Confirms that this node still leads if the invocation's last admission by a rate or budget (its
+ * grant) is old. Resolves when it may use the grant, or has ended. Returns undefined if no check is
+ * needed.
  */
 export function confirmGrant(active: ActiveInvocation, timing: Timing): Promise<void> | undefined {
   const grantedAtMs = active.limits?.grantedAtMs;
@@ -46,8 +47,8 @@ export function holdLatePermit(active: ActiveInvocation, timing: Timing): void {
 }
 
 /**
- * Retries after errors and never fails the attempt, since a loss of leadership drops the invocation
- * anyway.
+ * Resolves once this node has confirmed that it still leads, or the invocation has ended. It
+ * retries after errors, since a loss of leadership drops the invocation anyway.
  */
 async function confirmLead(active: ActiveInvocation, { clock, scheduler }: Timing): Promise<void> {
   for (let late = 0; late < LATE_ANSWERS_MAX && active.phase !== "over"; ) {

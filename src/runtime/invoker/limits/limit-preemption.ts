@@ -34,7 +34,10 @@ export class LimitPreemption implements Deadline {
     this.#silent = silent;
   }
 
-  /** Must be called for each attempt under a limit. */
+  /**
+   * Adds an invocation to the polled slot holders. The invoker calls this for each attempt under a
+   * limit.
+   */
   watch(active: ActiveInvocation): void {
     this.#holders.set(active, 0);
     if (this.heapIndex === NOT_SCHEDULED || this.#pollMs > PREEMPT_WAIT_MS_MIN)

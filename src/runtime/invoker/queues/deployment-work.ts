@@ -22,7 +22,7 @@ interface CountedInvocations {
   readonly stored: Pick<StoredQueues, "all">;
 }
 
-/** Invocations that are counted before yielding to the event loop. */
+/** `countWorkByDeployment` yields to the event loop after this many invocations. */
 const VISITS_PER_TICK_MAX = 10_000;
 
 /**
@@ -62,8 +62,8 @@ export async function countWorkByDeployment(
 }
 
 /**
- * Returns undefined while the invocation waits for a limit or an earlier attempt, since more
- * handler capacity would not help it.
+ * Returns the state under which an invocation is counted. Undefined while it waits for a limit or
+ * an earlier attempt, since more handler capacity would not help it.
  */
 function stateOf({ phase, limits, stream }: ActiveInvocation): WorkState | undefined {
   if (phase === "ready") return "ready";

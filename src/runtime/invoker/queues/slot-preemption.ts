@@ -18,9 +18,15 @@ const CONNECTING_POLLS_MAX = 4;
  * preempted. The deployment is just slow then.
  */
 const FREE_SLOTS_POLLS_MAX = 40;
-/** Polls for which streams must have queued before handlers under a limit are preempted. */
+/**
+ * Handlers under a flow control limit are preempted to free a stream only after streams have queued
+ * for this many polls.
+ */
 const LIMITED_POLLS_MIN = 100;
-/** The shortest wait that is preempted. A shorter wait may end before the handler has suspended. */
+/**
+ * A handler is preempted only after it has waited this long. A shorter wait may end before the
+ * handler has suspended.
+ */
 export const PREEMPT_WAIT_MS_MIN = 100;
 /** Idle time after which a handler counts as waiting, even if it does not report that. */
 const SILENCE_MS_MIN = 2000;
@@ -70,18 +76,26 @@ export class SlotPreemption implements Deadline {
     this.#reserveCount = Math.floor(parts.slotCount / RESERVE_SHARE);
   }
 
-  /** Must be called after an invocation has requested a slot. */
+  /**
+   * Starts preempting idle handlers if slots are scarce. The invoker calls this after each request
+   * for a slot.
+   */
   onAcquired(): void {
     if (this.heapIndex === NOT_SCHEDULED && this.#missingSlots() > 0) this.#poll();
   }
 
-  /** Must be called after a stream was opened. */
+  /**
+   * Starts polling a transport for streams that queue. The invoker calls this after it has opened a
+   * stream.
+   */
   onOpened(transport: Transport): void {
     if (!this.#transports.has(transport)) this.#transports.set(transport, 0);
     if (this.heapIndex === NOT_SCHEDULED) this.#deadlines.schedule(this, POLL_INTERVAL_MS);
   }
 
-  /** Called by `Deadlines`. */
+  /**
+   * Polls for scarce slots and queued streams, and preempts idle handlers. `Deadlines` calls this.
+   */
   fire(): void {
     this.#poll();
   }

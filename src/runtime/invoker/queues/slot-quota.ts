@@ -4,7 +4,10 @@ import { IntrusiveQueue, type IntrusiveQueueItem } from "./intrusive-queue.ts";
 export interface SlotWaiter extends IntrusiveQueueItem<SlotWaiter> {
   readonly service: string;
   readonly partitionId: number;
-  /** Called when the slot is granted. The callee must eventually call `release`, exactly once. */
+  /**
+   * Called when the slot is granted. The invocation must later free it with `SlotQuota.release`,
+   * exactly once.
+   */
   start(): void;
 }
 
@@ -36,7 +39,10 @@ interface Share {
 export class SlotQuota {
   readonly #slotCount: number;
   readonly #slotsMaxOf: (service: string) => number | undefined;
-  /** Grows with the names of services that ever ran here, which the registry bounds. */
+  /**
+   * The slots and queues of each service. Entries are never removed, but the registry bounds their
+   * number.
+   */
   readonly #shares = new Map<string, Share>();
   /** Services with waiting invocations, in round-robin order. */
   #turns: Share[] = [];

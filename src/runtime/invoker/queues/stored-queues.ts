@@ -45,7 +45,10 @@ export class StoredQueues {
     return [...this.#hosts.values()].flatMap((queues) => [...queues.values()]);
   }
 
-  /** Returns true if the invocation is to stay in the store for now. */
+  /**
+   * Returns true if too many invocations wait in memory, so that this one is only counted and stays
+   * in the partition's store.
+   */
   keeps(host: InvokerHost, handover: InvocationHandover): boolean {
     const queue = this.#hosts.get(host)?.get(keyOf(handover));
     const isCounted = queue !== undefined && handover.isFromPass === true;

@@ -18,7 +18,10 @@ import { decideRetry } from "./retry-policy.ts";
  * retries, which costs little.
  */
 const LARGE_OUTAGE_MIN = 100;
-/** Time for which one failure also counts for the retries of other invocations. */
+/**
+ * How long one retry's failure also counts as the failure of other invocations' retries, which are
+ * then not sent.
+ */
 const SHARED_MS = 2_000;
 /** Each service still sends one retry per this interval, to probe whether it is back. */
 const PROBE_MS = 100;
@@ -27,8 +30,8 @@ const GATEWAY_DOWN_MS = 5_000;
 /** Gateway errors further apart than this, more than usual retries, belong to different outages. */
 const GATEWAY_GAP_MS = 120_000;
 /**
- * When a deployment recovers, at most this many retries that were started ahead of time may be
- * without a response.
+ * When a deployment recovers, waiting retries start ahead of time. At most this many of them may
+ * await a response at once.
  */
 const STARTED_MAX = 128;
 
@@ -125,7 +128,10 @@ export class Outages {
     active.end();
   }
 
-  /** Counts the parked invocations that have the same service and deployment. */
+  /**
+   * Counts the parked invocations that wait for the same service and deployment as an invocation
+   * with this destination would.
+   */
   parkedFor({ target: { service, handler }, pinnedId }: InvocationDestination): number {
     if (this.parked.size === 0) return 0;
     const schema = this.#parts.options.schema();
@@ -162,7 +168,10 @@ export class Outages {
     }
   }
 
-  /** Called when an invocation stops backing off, or its attempt ends. */
+  /**
+   * Stops tracking an invocation in its deployment's outage, when it stops backing off or its
+   * attempt ends.
+   */
   remove(active: ActiveInvocation): void {
     const startedBy = this.#started.size > 0 ? this.#started.get(active) : undefined;
     if (startedBy !== undefined) {
@@ -271,7 +280,7 @@ export class Outages {
   }
 
   /**
-   * Called when the deployment has sent messages for an attempt. After a large outage, this starts
+   * Records that the deployment has sent messages for an attempt. After a large outage, this starts
    * waiting invocations early.
    */
   noteAnswer(active: ActiveInvocation): void {

@@ -151,7 +151,10 @@ export class ParkedInvocations {
     return { active: this.#unpark(row), isDue: firstDue !== undefined };
   }
 
-  /** Returns a copy for reading. The invocation stays parked. */
+  /**
+   * Returns a read-only copy of a parked invocation, which stays parked. Undefined if it is not
+   * parked.
+   */
   copyOf(id: InvocationId): ActiveInvocation | undefined {
     const row = this.#rows.find(id);
     return row === undefined ? undefined : this.#activeAt(row, id);

@@ -16,10 +16,10 @@ const ID_WORDS = INVOCATION_ID_BYTES / 4;
 export const INTEGER_COLUMNS = { attemptCount: 6, budgetUsed: 7, failuresSinceEntry: 8 } as const;
 const BEFORE = 9;
 const BEHIND = 10;
-/** The next row with the same hash, or the next free one. */
+/** The column that links to the next row with the same hash, or to the next free row. */
 const CHAIN = 11;
 const INTEGER_COUNT = 12;
-/** Columns of a row's values that do not fit into 32 bits. */
+/** Offsets of the 64-bit float columns in a row, for values that do not fit into 32 bits. */
 export const FLOAT_COLUMNS = {
   token: 0,
   failingSinceMs: 1,

@@ -1,7 +1,10 @@
 import { backoffMs } from "#async/backoff";
 import type { InvocationId } from "#core/model/index";
 
-/** Repetitions that start without delay, since a race between two events can cause a few. */
+/**
+ * An invocation may suspend this many times in a row without progress before it is delayed, since a
+ * race between two events can cause a few repetitions.
+ */
 const UNDELAYED_MAX = 3;
 const BACKOFF = { firstMs: 10, maxMs: 10_000 };
 /** If an invocation resumes later than this after its suspension, it is not delayed. */
@@ -39,7 +42,10 @@ export class RepeatedSuspensions {
     this.#byInvocation.set(invocationId, { journalLength, count, suspendedAtMs: nowMs });
   }
 
-  /** Records that an attempt ended in another way, or that the invocation is over. */
+  /**
+   * Resets an invocation's count of suspensions, after an attempt that made progress or did not
+   * suspend, or when the invocation is aborted.
+   */
   forget(invocationId: InvocationId): void {
     this.#byInvocation.delete(invocationId);
   }

@@ -23,7 +23,7 @@ const UNANSWERED_MAX = 1_024;
  * After this time a request no longer counts against `UNANSWERED_MAX`: its handler is just slow.
  */
 const LONG_MS = 60_000;
-/** Due retries that are processed before yielding to the event loop. */
+/** The backlog yields to the event loop after processing this many due retries. */
 const RETRIES_PER_TICK_MAX = 10_000;
 
 export interface RetryBacklogOptions {
@@ -155,7 +155,10 @@ export class RetryBacklog implements Deadline {
   }
 }
 
-/** True if the attempt has a response, has ended, or was sent by the given time. */
+/**
+ * Whether the deployment can be assumed to have a retry: its response has begun, or its stream was
+ * opened for an attempt that started by `sentByMs`. Also true once the attempt has ended.
+ */
 function isTaken({ phase, stream, startedAtMs }: ActiveInvocation, sentByMs: number): boolean {
   if (stream !== undefined) return stream.hasHead || startedAtMs <= sentByMs;
   return phase === "over" || phase === "backing-off";

@@ -4,7 +4,7 @@ import type { RetryPolicy } from "#runtime/schema/index";
 /** The longest delay that a deployment may request, one year. Longer delays are clamped. */
 export const RETRY_DELAY_MS_MAX = 365 * 24 * 3600 * 1000;
 
-/** Policy of attempts that fail before their handler is known. */
+/** The retry policy for attempts that fail before their handler, and so its policy, is known. */
 export const DEFAULT_RETRY_POLICY: RetryPolicy = {
   initialIntervalMs: 500,
   factor: 2,

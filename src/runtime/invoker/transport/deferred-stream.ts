@@ -21,7 +21,10 @@ export class DeferredStream implements RequestStream {
   #isOver = false;
   #isPaused = false;
 
-  /** @param options.bytesMax body bytes recorded; beyond, the stream fails (SEND_QUEUE_FULL) */
+  /**
+   * @param options.bytesMax the most body bytes that are buffered; beyond that, the stream fails
+   *   with SEND_QUEUE_FULL
+   */
   constructor(options: {
     readonly request: OpenRequest;
     readonly handlers: StreamHandlers;

@@ -6,7 +6,10 @@ import { TransportError } from "./transport.ts";
 /** The parsed URL to which a transport connects. */
 export type DeploymentTarget = UrlAddress;
 
-/** @throws TransportError INVALID_REQUEST if the address names no host */
+/**
+ * Parses the URI of an HTTP or gRPC deployment.
+ * @throws TransportError INVALID_REQUEST if the URI is invalid or names a Lambda function
+ */
 export function deploymentTargetOf(uri: string): DeploymentTarget {
   const address = parseDeploymentAddress(uri);
   if (address === undefined || address.scheme === "lambda") throw unusable(uri);
@@ -14,10 +17,10 @@ export function deploymentTargetOf(uri: string): DeploymentTarget {
 }
 
 /**
- * The request target for `suffix` below a deployment: prefix, suffix, then the query of the URI.
- *
+ * Builds the path of a request to a deployment: the URI's path, then `suffix`, then the URI's
+ * query.
  * @param suffix starts with a slash: "/discover", "/invoke/Greeter/greet"
- * @throws TransportError INVALID_REQUEST if it is no address of a deployment
+ * @throws TransportError INVALID_REQUEST if the URI is no address of a deployment
  */
 export function deploymentPath(uri: string, suffix: string): string {
   const address = parseDeploymentAddress(uri);

@@ -46,7 +46,8 @@ const KEPT_IDLE_MS_MAX = 10_000;
 const CLOSING_MS_MAX = 1000;
 
 /**
- * Each stream needs a connection, and more than this could exhaust the process's file descriptors.
+ * The most HTTP/1.1 connections to one deployment. Each request needs its own, and more could
+ * exhaust the process's file descriptors.
  */
 export const CONNECTIONS_MAX = 1024;
 
@@ -160,7 +161,10 @@ function count(lists: NodeJS.ReadOnlyDict<readonly unknown[]>): number {
   return Object.values(lists).reduce((total, list) => total + (list?.length ?? 0), 0);
 }
 
-/** One request; `fail` and the events of node:http both end it, whichever comes first. */
+/**
+ * One HTTP/1.1 request and its response. It ends at `fail` or at an event of `node:http`, whichever
+ * comes first.
+ */
 class Http1Stream implements RequestStream {
   readonly #handlers: StreamHandlers;
   readonly #metrics: ConnectionMetrics;
@@ -257,7 +261,10 @@ class Http1Stream implements RequestStream {
     this.#metrics.utilization.observe(1);
   }
 
-  /** The connection outlives this request, and is counted until it closes. */
+  /**
+   * Counts a new connection in the metrics when it opens and when it closes, which may be after
+   * this request.
+   */
   #watchConnection(socket: Socket): void {
     const { connectionsOpened, connectionsClosed, connectionsFailed } = this.#metrics;
     let isOpen = false;
@@ -355,7 +362,10 @@ class Http1Stream implements RequestStream {
     if (!this.#isEnded) this.#request?.destroy();
   }
 
-  /** True if the peer closed a reused connection while the request was in flight. */
+  /**
+   * Whether the request has had neither a response nor 100 Continue, and was sent so recently that
+   * its reused connection was probably already closing.
+   */
   #metClosingConnection(): boolean {
     const startedAtMs = this.#startedAtMs ?? Number.NEGATIVE_INFINITY;
     const isUnanswered = this.#response === undefined && !this.#isReceived;

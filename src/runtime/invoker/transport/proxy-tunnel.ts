@@ -40,7 +40,10 @@ export function connectToProxy(proxy: URL): Socket {
     : connectTcp({ host, port, noDelay: true });
 }
 
-/** Emits "connect" when bytes flow to the deployment. */
+/**
+ * A stream that tunnels to a deployment through an HTTP proxy. It emits "connect" when the proxy
+ * has accepted the CONNECT request.
+ */
 export class ProxyTunnel extends Duplex {
   readonly #target: DeploymentTarget;
   readonly #proxy: URL;

@@ -23,7 +23,10 @@ import { WRITE_HIGH_WATER_BYTES } from "./transport-options.ts";
 
 /** Most bytes that all requests may buffer for a resend. A request beyond it is sent only once. */
 const KEPT_BYTES_MAX = 128 * 1024 * 1024;
-/** The first resend is immediate. Later ones back off, for about 14 s in total. */
+/**
+ * The most resends of one request. The first is immediate. Later ones back off, for about 14 s in
+ * total.
+ */
 const REPETITIONS_MAX = 20;
 const BACKOFF = { firstMs: 10, maxMs: 1000 };
 
@@ -92,7 +95,7 @@ class ResendableStream implements RequestStream, StreamHandlers {
   readonly #owner: ResendingTransport;
   readonly #request: OpenRequest;
   readonly #handlers: StreamHandlers;
-  /** The stream in use; undefined during a pause. */
+  /** The stream in use. Undefined while the request waits to be resent. */
   #inner: RequestStream | undefined;
   /** All written data, for resending. Undefined once it is no longer needed or was too large. */
   #kept: Uint8Array[] | undefined = [];

@@ -12,17 +12,24 @@ export interface TransportLimits {
   readonly streamsPerConnectionMax: number;
   /** Connections to one deployment. Streams beyond wait in the queue. */
   readonly connectionsMax: number;
-  /** Streams that wait for a connection; beyond, `onError` with QUEUE_FULL. */
+  /** The most streams that wait for a connection. Further ones fail with QUEUE_FULL. */
   readonly queuedStreamsMax: number;
-  /** Body bytes a stream holds back; beyond, `onError` with SEND_QUEUE_FULL. */
+  /**
+   * The most unsent body bytes that one stream buffers. Beyond that, it fails with SEND_QUEUE_FULL.
+   */
   readonly sendQueueBytesMax: number;
-  /** Decoded size of a response head (RFC 9113, 6.5.2); beyond, the stream is reset. */
+  /**
+   * The limit on the decoded size of response headers (RFC 9113, 6.5.2). Beyond it, the stream is
+   * reset.
+   */
   readonly headerListBytesMax: number;
 }
 
 /** The settings for connecting to one deployment. Times are in milliseconds, windows in bytes. */
 export interface TransportOptions extends TransportLimits {
-  /** Covers TCP, TLS and the peer's first SETTINGS frame. */
+  /**
+   * The timeout for opening a connection. It covers TCP, TLS and the peer's first SETTINGS frame.
+   */
   readonly connectTimeoutMs: number;
   /**
    * Idle time, less up to 20% of jitter, after which a connection with open streams sends a PING.
@@ -39,9 +46,15 @@ export interface TransportOptions extends TransportLimits {
   readonly idleCloseMs: number;
   readonly streamWindowBytes: number;
   readonly connectionWindowBytes: number;
-  /** Both windows grow up to this size if the bandwidth-delay product requires it. */
+  /**
+   * The flow-control windows of streams and connections grow up to this size if the bandwidth-delay
+   * product requires it.
+   */
   readonly windowBytesMax: number;
-  /** Trust anchors beside the system's, and whether certificates are verified at all. */
+  /**
+   * The certificate authorities to trust in addition to those that Node bundles, and whether
+   * certificates are verified at all. If any are given, the system's are not used.
+   */
   readonly tls: {
     readonly certificateAuthorities?: readonly string[];
     readonly rejectUnauthorized?: boolean;
@@ -52,7 +65,9 @@ export interface TransportOptions extends TransportLimits {
   readonly proxies: ProxyRules;
   /** Loads the system's trusted certificates. Called before the first use of TLS. */
   readonly trustSystem: () => void;
-  /** "own": our HTTP/2 framing; "node": the stock client of node:http2. */
+  /**
+   * Selects the HTTP/2 client: "own" is Stet's implementation, and "node" is that of `node:http2`.
+   */
   readonly http2Client: "own" | "node";
   readonly metrics: ConnectionMetrics;
 }

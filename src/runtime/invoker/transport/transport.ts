@@ -82,7 +82,10 @@ const UNSENT_CODES: ReadonlySet<TransportErrorCode> = new Set([
   "QUEUE_FULL",
 ]);
 
-/** SDKs, proxies and the Lambda API return these statuses only if they have not run a handler. */
+/**
+ * The HTTP statuses that SDKs, proxies and the Lambda API return only if they have not run a
+ * handler.
+ */
 export const REFUSAL_STATUSES: ReadonlySet<number> = new Set([401, 403, 404, 405, 413, 415, 429]);
 
 /**
@@ -118,7 +121,10 @@ export function describeCause(error: Error): string {
 export interface StreamHandlers {
   /** Delivers the status and headers. The `headers` object may be shared between responses. */
   onHead(status: number, headers: ResponseHeaders): void;
-  /** `chunk` is a slice of the receive buffer: valid only during the call, copy it to keep it. */
+  /**
+   * Delivers a part of the body. `chunk` is a slice of the receive buffer and is valid only during
+   * the call, so copy it to keep it.
+   */
   onData(chunk: Uint8Array): void;
   /** Delivers the trailers, if there are any, before `onEnd`. */
   onTrailers?(headers: ResponseHeaders): void;
@@ -128,7 +134,7 @@ export interface StreamHandlers {
    */
   onEnd(): void;
   onError(error: TransportError): void;
-  /** `bufferedBytes` fell back to zero after a `write` had returned false. */
+  /** Called when `bufferedBytes` has fallen back to zero after a `write` returned false. */
   onDrain?(): void;
 }
 
@@ -178,8 +184,9 @@ export interface OpenRequest {
   /** HTTP/2 only: called when a request that waited for a connection, or for its ping, is sent. */
   readonly onDequeued?: () => void;
   /**
-   * HTTP/1.1 only: if set, the peer is asked to confirm that it has the request, and this is called
-   * when it does. Many servers hold back the head of a response until its first body bytes.
+   * If set, the peer is asked to confirm that it has the request, and this is called when it does.
+   * Many servers hold back the head of a response until its first body bytes. Only HTTP/1.1 and
+   * dial-in transports support this.
    */
   readonly onReceived?: (() => void) | undefined;
 }

@@ -10,7 +10,7 @@ export interface CacheBudgets {
   readonly instances: CacheBudget;
   /** Number of cached stream heads (the metadata rows of users' streams). */
   readonly streams: CacheBudget;
-  /** Bytes of states, promises and inboxes. */
+  /** Bytes of the cached state, promises and inboxes of objects and workflows. */
   readonly groups: CacheBudget;
   /** Bytes of the per-journal state that appending needs. */
   readonly journals: CacheBudget;

@@ -8,11 +8,11 @@ export const IMAGE_BLOCK_KINDS = {
   rows: 2,
   end: 3,
   /**
-   * Says that a base image follows, and then log records to replay on it. The body is the base
-   * image's log index.
+   * A block that announces a base image, followed by log records to replay on it. Its body is the
+   * base image's log index.
    */
   base: 4,
-  /** Records of the log. */
+  /** A block of log records. */
   records: 5,
 } as const;
 

@@ -12,7 +12,7 @@ import {
 import { withInlineRules } from "../metadata/partition-metadata.ts";
 import { readJournals, statusInRow } from "../rows/ended-rows.ts";
 
-/** Rows between two calls of `pause`. */
+/** The digest yields to other work (calls `pause`) after this many rows. */
 const ROWS_PER_STEP = 256;
 const DIGEST_BYTES = 16;
 const GATHERED_BYTES = 32 * 1024;

@@ -33,7 +33,7 @@ const BLOCK_BYTES = 128 * 1024;
  * Extra buffer space for rewriting the metadata row, whose encoding may grow with larger numbers.
  */
 const MORE_BYTES = 64;
-/** Bytes of the partition in every key, which an image leaves out. */
+/** The length of the partition id at the start of every key, which an image leaves out. */
 const PARTITION_BYTES = 2;
 
 /** One row of an image; the key starts with the table. */
@@ -47,7 +47,10 @@ interface ReadBlock {
   readonly rows: readonly ImageRow[];
 }
 
-/** A consistent view of a partition that can be sent. Close it in any case. */
+/**
+ * A consistent snapshot of a partition's tables that can be sent as a stream of bytes. The caller
+ * must always close it.
+ */
 export class PartitionImage {
   /** The applied index whose state the image holds. */
   readonly index: number;

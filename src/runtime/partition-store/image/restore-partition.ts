@@ -7,7 +7,7 @@ import { partitionMetadataCodec } from "../metadata/partition-metadata.ts";
 import type { ImageBlock } from "./image-blocks.ts";
 import { readRows } from "./partition-image.ts";
 
-/** Bytes of rows that are written together. */
+/** A restore writes its rows in batches of about this many bytes. */
 const BATCH_BYTES = 1024 * 1024;
 
 /**

@@ -40,7 +40,10 @@ const noteCodec = message<ChangeNote>({
 });
 
 const ID_BYTES = 24;
-/** Maximum of noted ids that the copy has not read. Beyond it, rebuilding the copy is cheaper. */
+/**
+ * The most invocation ids in change notes that the SQL copy of the invocations has not read. Beyond
+ * it, rebuilding the copy is cheaper.
+ */
 const IDS_MAX = 2_000_000;
 
 export interface ChangeNotesOptions {
@@ -54,7 +57,10 @@ export interface ChangeNotesOptions {
   isAllowed(): boolean;
 }
 
-/** Writes the change notes for all partitions of a node, while an SQL copy exists. */
+/**
+ * Writes change notes, which list the invocations that each flush changed, for all partitions of a
+ * node. It does so only while an SQL copy of the invocations exists.
+ */
 export class ChangeNotes {
   readonly #options: ChangeNotesOptions;
   /**
@@ -90,7 +96,10 @@ export class ChangeNotes {
     return true;
   }
 
-  /** Notes a row that is about to be written to the engine. */
+  /**
+   * Adds an invocation's row, which is about to be written to the engine, to its partition's next
+   * change note.
+   */
   add(key: Uint8Array): void {
     this.#noted.get(partitionOfKey(key))?.push(key);
   }
@@ -125,7 +134,10 @@ export class ChangeNotes {
     await this.#options.engine.write(batch);
   }
 
-  /** True if so many ids were noted that rebuilding the copy is cheaper than reading them. */
+  /**
+   * True if so many ids were noted that rebuilding the SQL copy of the invocations is cheaper than
+   * reading them.
+   */
   get isFull(): boolean {
     return this.#idCount > IDS_MAX;
   }

@@ -116,7 +116,10 @@ export class MetadataRows {
     this.#keys = keys;
   }
 
-  /** @throws ClusterError `FORMAT_UNSUPPORTED` */
+  /**
+   * Reads a partition's metadata with its rules, or returns the initial metadata if none is stored.
+   * @throws ClusterError `FORMAT_UNSUPPORTED`
+   */
   async read(engine: KeyValueReader, partitionId: number): Promise<PartitionMetadata> {
     const row = await engine.get(this.#keys.facts);
     if (row === undefined) return INITIAL_METADATA;

@@ -17,7 +17,7 @@ import {
 import { statusEndOffset, statusInRow } from "../rows/ended-rows.ts";
 import { PageSize, readRange } from "./large-rows.ts";
 
-/** Consecutive entries of a journal. */
+/** Consecutive entries of one journal, in their encoded form. */
 export interface StoredJournalRun {
   /** The 24 bytes of the invocation's id. */
   readonly id: Uint8Array;

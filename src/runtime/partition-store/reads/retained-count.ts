@@ -6,7 +6,7 @@ import { PartitionTables } from "../scans.ts";
 
 type Kind = InvocationStatus["kind"] | undefined;
 
-/** Rows that are read together. */
+/** The number of rows that a count reads before it yields to other work. */
 const PAGE_ROWS = 1_024;
 
 /**

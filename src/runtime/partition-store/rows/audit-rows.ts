@@ -32,7 +32,7 @@ export class AuditRows implements AuditTable {
   readonly #segments: ResidentTable<number, AuditSegment>;
   readonly #sources: ResidentTable<number, AuditSource>;
   readonly #undo: UndoLog;
-  /** First entry of the newest segment. */
+  /** The number of the first entry in the newest segment. */
   #newest = 0;
 
   constructor(context: TableContext) {

@@ -29,7 +29,7 @@ const ROWS_MAX = 256;
 /** Each new row removes up to this many old ones, so the table shrinks in bounded steps. */
 const FORGOTTEN_PER_ROW_MAX = 2;
 
-/** A row that grows until it is full. */
+/** One stored row of ended requests. Requests are appended to it until it has `ROW_LENGTH`. */
 interface Row {
   timeMs: number;
   readonly requests: EndedRequest[];

@@ -87,7 +87,10 @@ export class FlowRows implements FlowTables {
     this.#undo.push(() => this.#queue.reopen(path));
   }
 
-  /** Makes the queue check all levels again, since this record changes the rules. */
+  /**
+   * Makes the queue of waiting invocations check all limit paths again, since the current log
+   * record changes the rules.
+   */
   onRulesChanged(): void {
     this.#queue.reopenAll();
     this.#undo.push(() => this.#queue.reopenAll());

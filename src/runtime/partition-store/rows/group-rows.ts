@@ -13,7 +13,10 @@ export const CALL_GROUP_LAYOUT: RowLayout<InvocationId, Group> = {
   ...valueFormOfCodec(groupCodec),
 };
 
-/** The cache is small, since the row of a batch may have a megabyte. */
+/**
+ * The most call groups in one generation of the cache. It is small, since the row of a batch may
+ * have a megabyte.
+ */
 const CACHED_MAX = 64;
 
 /** Creates the table of the call groups that this partition coordinates. */

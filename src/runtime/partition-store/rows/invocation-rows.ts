@@ -11,7 +11,8 @@ import { JournalRows } from "./journal-rows.ts";
 import { invocationFormat } from "./row-formats.ts";
 
 /**
- * A call that waits at least this long to start is evicted from the caches, and read again later.
+ * A call that may wait this long or longer in its call group (such as a debounce or batch) is
+ * evicted from the caches, and read again later.
  */
 const LONG_WAIT_MS = 10_000;
 

@@ -9,7 +9,10 @@ import type { InstanceMetadata } from "./row-formats.ts";
 /** Maximum of remembered scopes. */
 const SCOPES_MAX = 1_000;
 
-/** This row is stored beside the tables, and is no part of the replicated state. */
+/**
+ * The codec of the row that lists a partition's scopes. That row is stored beside the tables, and
+ * is no part of the replicated state.
+ */
 const scopesCodec = message<{ readonly scopes: readonly string[] }>({
   scopes: repeated(1, string),
 });

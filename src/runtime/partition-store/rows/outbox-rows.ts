@@ -18,7 +18,9 @@ export const OUTBOX_LAYOUT: RowLayout<number, OutboxMessage> = {
   ...valueFormOfCodec(outboxMessageCodec),
 };
 
-/** Up to this many rows are removed one by one; more are removed as a range. */
+/**
+ * Up to this many delivered outbox messages are deleted one by one. More are deleted as a range.
+ */
 const REMOVED_ONE_BY_ONE_MAX = 1_024;
 
 /** Messages to other partitions, by ascending number. The numbers may have gaps. */

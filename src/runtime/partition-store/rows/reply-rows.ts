@@ -11,7 +11,7 @@ import { KEYED_BY_NUMBER, type RowLayout, valueFormOfCodec } from "../tables/row
 import type { TableContext } from "../tables/table-registry.ts";
 import type { UndoLog } from "../tables/undo-log.ts";
 
-/** Keyed by the log index of the request's record. */
+/** The table of remembered replies, keyed by the log index of each request's record. */
 const REPLIES: RowLayout<number, RememberedReply> = {
   table: "request",
   ...KEYED_BY_NUMBER,
@@ -24,7 +24,7 @@ const REPLIES: RowLayout<number, RememberedReply> = {
 const COUNT_MAX = 4_096;
 /** Each new reply removes up to this many old ones, so the table shrinks in bounded steps. */
 const FORGOTTEN_PER_RECORD_MAX = 2;
-/** The list of indexes is shortened once this many of them are forgotten. */
+/** The forgotten entries at the start of `#indexes` are cut off once there are this many. */
 const TRIM_COUNT = 1_024;
 
 /** Remembered replies to requests that must not take effect twice. All are in memory. */
@@ -33,7 +33,10 @@ export class ReplyRows implements ReplyTable {
   readonly #undo: UndoLog;
   readonly #assert: RowAssertion;
   readonly #indexById = new Map<string, number>();
-  /** Log indexes, ascending; those before `#first` are forgotten. */
+  /**
+   * The log indexes of the remembered replies, ascending. Those before `#first` are already
+   * forgotten.
+   */
   #indexes: number[] = [];
   #first = 0;
 

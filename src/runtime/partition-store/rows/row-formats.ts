@@ -44,7 +44,10 @@ const storedInstanceCodec = message<StoredInstance>({
   grouped: optional(4, groupedCallsCodec),
 });
 
-/** @param takeJournal returns the entries to store in the row of an ended invocation */
+/**
+ * Defines how the rows of invocation statuses are keyed, encoded and cached.
+ * @param takeJournal returns the entries to store in the row of an ended invocation
+ */
 export function invocationFormat(
   partitionId: number,
   { invocations: budget }: CacheBudgets,

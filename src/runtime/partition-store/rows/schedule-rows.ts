@@ -15,7 +15,10 @@ export const SCHEDULE_LAYOUT: RowLayout<InvocationId, ScheduleStatus> = {
   ...valueFormOfCodec(scheduleCodec),
 };
 
-/** The cache is small, since a schedule is needed only when it is due. */
+/**
+ * The most schedules in one generation of the cache. It is small, since a schedule is needed only
+ * when it is due.
+ */
 const CACHED_MAX = 1_024;
 /**
  * A schedule is evicted from memory if it has no running call, and its next wake-up is more than

@@ -19,7 +19,10 @@ export const RESPONSE_SINK_PAGE_LAYOUT: RowLayout<number, StoredSinkPage> = {
   ...valueFormOfCodec(sinkPageCodec),
 };
 
-/** The cache is small, since each page is read only once. */
+/**
+ * The most pages of waiting callers in one generation of the cache. It is small, since each page is
+ * read only once.
+ */
 const CACHED_MAX = 1_024;
 
 /**

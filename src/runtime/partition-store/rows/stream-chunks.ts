@@ -62,7 +62,10 @@ export class StreamChunks implements StoredTable {
     });
   }
 
-  /** Removes the first appends of a stream, or all. */
+  /**
+   * Removes a stream's appends from position `from` to before `to`. The range must begin at the
+   * stream's first stored append.
+   */
   remove(id: InvocationId, from: number, to: number): void {
     if (from === to) return;
     for (const runs of [this.#pending, this.#writing]) {
@@ -96,7 +99,10 @@ export class StreamChunks implements StoredTable {
     throw new CacheMissSignal({ load });
   }
 
-  /** The appends of a range, or the part of it that has to be loaded first. */
+  /**
+   * Returns the appends of a range if all are in memory, or else the part of the range that has to
+   * be loaded first.
+   */
   find(id: InvocationId, range: ChunkRange, loaded: LoadedChunks): StreamChunk[] | ChunkRange {
     const [pending, writing] = [this.#pending.get(id), this.#writing.get(id)];
     const found: StreamChunk[] = [];

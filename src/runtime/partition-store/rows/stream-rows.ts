@@ -34,8 +34,8 @@ const STREAM_SENDERS: RowLayout<string, SenderLastBatch> = {
 };
 
 /**
- * A head with more list items than this is evicted once written, since the cache counts heads, not
- * bytes.
+ * The head of a stream is evicted once written if its lists (producers, discarded, waiting) have
+ * more items than this, since the cache counts heads, not bytes.
  */
 const CACHED_ITEMS_MAX = 100;
 

@@ -14,7 +14,10 @@ import {
   writeUint64,
 } from "../keys.ts";
 
-/** Timers fire at their due time. Expiries are handled by the cleaner's next pass. */
+/**
+ * The table in which a timer is stored. Those in `timer` fire at their due time. Those in `expiry`
+ * end a retention period, and are handled by the cleaner's next pass.
+ */
 type TimerTable = "timer" | "expiry";
 
 /** The key parts that distinguish timers of the same kind and time. */
@@ -23,7 +26,10 @@ interface Parts {
    * The id of the invocation, schedule, group or stream that owns the timer. Stored in 24 bytes.
    */
   owner: InvocationId;
-  /** Stored in 4 bytes, after the number of the kind. */
+  /**
+   * A number that distinguishes the owner's timers, such as a sleep's completion id. Stored in 4
+   * bytes, after the number of the kind.
+   */
   number: number;
   /**
    * Distinguishes runs of invocations with the same id (their incarnation). Stored in 8 bytes, or

@@ -10,7 +10,10 @@ import { WriteOnlyTable } from "./write-only-table.ts";
 /** Up to this many rows are deleted one by one. More are deleted as a range. */
 const REMOVED_ONE_BY_ONE_MAX = 1_024;
 
-/** The events of invocations that are not in their journals, numbered per invocation. */
+/**
+ * The table of invocations' events, such as failed attempts and pauses. They are no journal
+ * entries, and are numbered per invocation.
+ */
 export class EventTable extends WriteOnlyTable {
   readonly #prefix: Uint8Array;
 

@@ -95,7 +95,10 @@ export class RowGroupTable<V> {
     return group.rows.get(key);
   }
 
-  /** All rows, in no order. */
+  /**
+   * Returns all rows of a group, in no particular order. Throws `CacheMissSignal` unless all are in
+   * memory.
+   */
   entries(parent: string): ReadonlyMap<string, V> {
     const group = this.#group(parent);
     if (!group.isWhole) throw new CacheMissSignal({ load: () => this.#loadAll(parent) });

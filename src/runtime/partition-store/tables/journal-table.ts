@@ -37,7 +37,7 @@ const EARLIER_WEIGHT = JOURNAL_WEIGHT + 400;
 const PAGE_ROWS = 256;
 /** Maximum of entries in one stored row. It bounds the row's size if entries are small. */
 const CHUNK_ENTRIES_MAX = 256;
-/** Body bytes of one stored row after which another begins. */
+/** A stored row of a journal ends once its entries' bodies reach this many bytes. */
 const CHUNK_BYTES_MAX = 64 * 1024;
 /** Maximum of body bytes of a journal that is stored in the row of its ended invocation. */
 const SHORT_BYTES_MAX = 2 * 1024;
@@ -52,7 +52,10 @@ const REMOVED_ONE_BY_ONE_MAX = 16;
  */
 const POSSIBLE_ROWS_MAX = 8;
 
-/** Shared by journals without notifications, which are most; never changed. */
+/**
+ * The empty map that all journals without notifications share, which are most. It must not be
+ * modified.
+ */
 const NO_NOTIFICATIONS = new Map<NotificationKey, NotificationOutcome>();
 
 /** The cached state of a journal that appending needs. */

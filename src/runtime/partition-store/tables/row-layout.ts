@@ -45,13 +45,13 @@ export const KEYED_BY_TEXT: KeyForm<string> = {
   readKey: (key) => readTextKey(key.subarray(TABLE_PREFIX_BYTES)),
 };
 
-/** Values that are a single number. */
+/** The value codec of tables whose values are a single number. */
 export const NUMBER_VALUES: ValueForm<number> = {
   encode: uint64Key,
   decode: (bytes) => readUint64(bytes, 0),
 };
 
-/** Values that a codec of `core/records` encodes. */
+/** Adapts a codec of `core/records` to encode and decode a table's values. */
 export function valueFormOfCodec<V>(codec: Codec<V>): ValueForm<V> {
   return { encode: (value) => encodeShared(codec, value), decode: (bytes) => decode(codec, bytes) };
 }

@@ -59,7 +59,7 @@ interface Row<V> {
   isStored: boolean | undefined;
   /** The stored value, while the row is dirty. */
   storedBefore: V | undefined;
-  /** The value waits for the next flush. */
+  /** True if the value has changed and waits for the next flush. */
   isDirty: boolean;
   /** The row may leave memory as soon as it is written. */
   isReleased: boolean;
@@ -166,8 +166,8 @@ export class RowTable<V extends object> {
     // Read again if a flush has ended meanwhile, since it may have written and evicted newer rows.
     if (flushCount !== this.#flushCount) return this.loadMany(names);
     for (const [i, name] of names.entries()) {
-      // Skip a row that a concurrent load has cached meanwhile. No log record is applied during a
-      // load.
+      // Skip a row that was cached during the read, by another load or by a log record. The cached
+      // value is at least as new.
       if (this.#cache.get(name) !== undefined) continue;
       const bytes = rows[i];
       const value = bytes === undefined ? undefined : this.#format.decode(bytes);

@@ -7,7 +7,7 @@ interface Step {
 export class UndoLog {
   #newest: Step | undefined;
 
-  /** True between records. */
+  /** True if there is nothing to undo, as always between two log records. */
   get isEmpty(): boolean {
     return this.#newest === undefined;
   }

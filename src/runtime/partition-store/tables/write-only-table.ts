@@ -11,7 +11,7 @@ interface PendingRow {
   readonly key: () => Uint8Array;
   /** Undefined if the row is deleted. */
   readonly value: (() => Uint8Array) | undefined;
-  /** The engine holds no row under this key. */
+  /** True if the engine holds no row under this key, so that a removal need not be written. */
   readonly isNew: boolean;
 }
 
@@ -46,6 +46,7 @@ export class WriteOnlyTable {
   }
 
   /**
+   * Adds a row to the next flush.
    * @param name identifies the row among the unwritten ones
    * @param key called at most once, when the row is written, as is `value`
    */

@@ -15,7 +15,9 @@ export class LogTap {
   /** Log index of each buffered record. `#ends` has its end offset in the buffer. */
   #indexes: number[] = [];
   #ends: number[] = [];
-  /** The tap holds every record after this index. */
+  /**
+   * The buffer holds every record after this log index. Undefined until the first record is pushed.
+   */
   #after: number | undefined;
 
   get after(): number | undefined {

@@ -27,7 +27,10 @@ const BATCH_RECORDS = 256;
 /** The tables are flushed after this many bytes of records. */
 const FLUSH_BYTES = 2 * 1024 * 1024;
 
-/** Returns the block that precedes an image at `index` if blocks of records follow that image. */
+/**
+ * Encodes the header of a backup that consists of an image at log index `index`, followed by blocks
+ * of records.
+ */
 export function baseImageHeaderBlock(index: number): Uint8Array {
   const writer = new ByteWriter();
   writer.writeVarint(index);

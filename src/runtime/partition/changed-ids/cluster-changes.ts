@@ -13,7 +13,7 @@ export interface ClusterChangesOptions {
   readonly nodeId: number;
   readonly calls: NodeCalls;
   readonly scheduler: Scheduler;
-  /** Reports the changes on this node. */
+  /** Source of the invocation changes on this node. */
   readonly feed: InvocationNotifier;
   /** Nodes that may lead partitions. */
   nodeIds(): readonly number[];

@@ -45,7 +45,8 @@ export interface InspectionRequest extends PartitionQueryRequest {
 
 export interface LeaderTimeout {
   /**
-   * Timeout for finding a leader that responds; defaults to that of calls. Not sent to the leader.
+   * Timeout for finding a leader that responds. Defaults to the timeout that invocation requests
+   * use. Not sent to the leader.
    */
   readonly leaderTimeoutMs?: number | undefined;
 }

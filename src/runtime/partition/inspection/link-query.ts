@@ -10,7 +10,7 @@ import { findLinkWaitEndReason, type LinkWaitEndReason } from "./link-wait.ts";
 
 export interface SignedLinkTarget {
   readonly invocationId: InvocationId;
-  /** The index of an awakeable. */
+  /** Signal index of the awakeable, if the link completes one. */
   readonly signal: number | undefined;
   readonly promise: string | undefined;
 }

@@ -23,8 +23,9 @@ export const UNSCOPED_CONTENT_OWNER: EncryptionContext = { scope: undefined };
 const MESSAGE_LENGTH_MAX = 1_000;
 
 /**
- * Returns the input of an attempt (target, pinned deployment, journal), or the error why the
- * invocation must not run.
+ * Returns the input of an attempt (target, pinned deployment, journal), or an error that says why
+ * the invocation must not run.
+ * @throws ServerError `INVOCATION_NOT_FOUND` if the invocation is no longer running
  */
 export function attemptInput(state: PartitionState, id: InvocationId): AttemptInput | ServerError {
   const status = state.invocations.get(id);
@@ -63,7 +64,10 @@ export function attemptInput(state: PartitionState, id: InvocationId): AttemptIn
   };
 }
 
-/** Like `attemptInput`, for encrypted contents. Returns an error if their key was destroyed. */
+/**
+ * Returns the input of an attempt, with its contents decrypted. Returns an error if the invocation
+ * must not run, as when its encryption key was destroyed.
+ */
 export function decryptedInput(
   stored: PartitionState,
   id: InvocationId,

@@ -3,8 +3,8 @@ import type { Random } from "#base/random";
 import type { RetentionExpiry } from "#core/state-machine/index";
 
 /**
- * Selects expiries up to `upToMs`. It starts after `after`, because scanning past deleted rows is
- * slow.
+ * Selects the retained invocations that expire up to `upToMs`. The scan starts behind `after`,
+ * because scanning past deleted rows is slow.
  */
 export interface ExpiryRange {
   readonly after: RetentionExpiry | undefined;
@@ -28,8 +28,8 @@ export interface CleanerOptions {
 const PAGE = 256;
 
 /**
- * Removes what has outlived its retention, page by page. Each page is proposed only after the
- * previous page is applied, so live work never queues behind much cleanup.
+ * Purges completed invocations and journals whose retention has expired, page by page. Each page is
+ * proposed only after the previous page is applied, so live work never queues behind much cleanup.
  */
 export class Cleaner {
   readonly #options: CleanerOptions;

@@ -18,7 +18,10 @@ export class ExpiryWindow {
     return Math.min(this.#page[0]?.timeMs ?? NEVER, this.#unknownFromMs);
   }
 
-  /** Called when a record has added an entry with this time. */
+  /**
+   * Registers that a log record has queued an entry with this time. Drops the cached entries from
+   * that time on, so that they are read again.
+   */
   note(timeMs: number): void {
     if (timeMs <= this.#after.timeMs) this.#after = { timeMs, instance: "" };
     this.#unknownFromMs = Math.min(this.#unknownFromMs, timeMs);

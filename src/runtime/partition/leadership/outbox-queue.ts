@@ -3,9 +3,11 @@ import type { ScheduledCall } from "#base/clock";
 import { messageBytesOf } from "#core/records/command-kinds";
 import type { DeliveredMessage } from "#core/state-machine/index";
 
-/** Most messages in one record. */
+/**
+ * Most outbox messages in one delivery, which becomes one log record of the receiving partition.
+ */
 export const BATCH_MAX = 64;
-/** Most payload bytes in one record, unless its only message is larger. */
+/** Most payload bytes in one delivery, unless its only message is larger. */
 const BATCH_BYTES_MAX = 1024 * 1024;
 /** Limits on the messages that one queue keeps in memory. */
 const COUNT_MAX = 4_096;
@@ -71,7 +73,7 @@ export class OutboxQueue {
     return this.#held.length - this.#start - this.#inFlightCount;
   }
 
-  /** All messages that were not sent yet. */
+  /** Number of messages that were not sent yet, in memory or in the table. */
   get waitingCount(): number {
     return this.readyCount + (this.#recent?.length ?? 0) + this.#storedCount;
   }

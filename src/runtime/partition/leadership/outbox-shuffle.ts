@@ -109,7 +109,7 @@ export class OutboxShuffle {
     this.#queueOf(message).add({ sequence, message });
   }
 
-  /** Sends what was added. */
+  /** Sends the queued messages to their receiving partitions. */
   flush(): void {
     for (const queue of this.#queues.values()) this.#pump(queue);
   }

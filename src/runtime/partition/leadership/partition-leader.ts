@@ -87,7 +87,7 @@ export interface LeaderOptions {
    * Rejects with `PARTITION_NOT_LEADER`. Returns undefined if the partition has only one replica.
    */
   confirm(): Promise<void> | undefined;
-  /** `onLost` is called when leadership ends before the record is applied. */
+  /** Proposes a command. `onLost` is called if leadership ends before the record is applied. */
   propose(command: Command, onApplied?: () => void, onLost?: () => void): ProposeResult;
 }
 
@@ -117,7 +117,7 @@ export class PartitionLeader implements InvokerHost {
   readonly #unusedGrants = new UnusedLimitGrants();
   readonly #recovered = Promise.withResolvers<void>();
   #isClosed = false;
-  // These are passed to `buildCommand` for every request, so they are created only once.
+  // `buildCommand` gets these members for every request, so they are created only once.
   readonly #read: PartitionStore["read"] = (query) => this.#options.store.read(query);
   readonly #triggers = { lastMs: 0 };
   readonly #isReplicated = () => this.#options.services.replicaNodes(this.partitionId).length > 1;
@@ -222,7 +222,7 @@ export class PartitionLeader implements InvokerHost {
     this.#replies.rejectAll();
   }
 
-  /** Proposes new rules. */
+  /** Proposes the node's rules (such as limits) to the partition, and notifies the tasks. */
   updateRules(rules: readonly PartitionRule[]): void {
     const command = { kind: "update-rules", rules } as const;
     const review = () => this.#options.services.invoker.reviewLimits(this);
@@ -276,7 +276,7 @@ export class PartitionLeader implements InvokerHost {
     return this.#options.confirm();
   }
 
-  /** Handles a request; see `PartitionProcessor.submit`. */
+  /** Serves a read from the tables, and proposes any other request. Resolves with the reply. */
   submit(
     request: PartitionRequest,
     deduplicationId: string | undefined,

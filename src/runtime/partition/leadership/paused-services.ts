@@ -22,7 +22,10 @@ export class PausedServices {
     this.#store = store;
   }
 
-  /** Rejects with `CLUSTER_PAUSED` if this is a call, a signal or a wait for a held service. */
+  /**
+   * Rejects with `CLUSTER_PAUSED` if the request is a call, a signal or a wait for a service that
+   * is still paused.
+   */
   async admit(request: PartitionRequest): Promise<void> {
     const kind = requestKindOf(request);
     const owner = kind.owner(request);
@@ -37,7 +40,7 @@ export class PausedServices {
     if (!this.#runs(service)) throw pausedRefusal(this.#store.partitionId, service);
   }
 
-  /** Whether an effect would start an attempt of a held service. */
+  /** Returns true if the effect would start an attempt of a service that is still paused. */
   holds(effect: Effect): boolean {
     return effect.kind === "invoke" && !this.#runs(effect.target.service);
   }

@@ -5,7 +5,10 @@ import type { PartitionStore } from "#runtime/partition-store/index";
 import type { LeaderServices } from "./leader-services.ts";
 import type { UnusedLimitGrants } from "./paused-services.ts";
 
-/** Poll interval for handlers that an earlier leader left running. They get five seconds to end. */
+/**
+ * Poll interval for handlers that an earlier leader left running. They get five seconds to end; the
+ * new leader waits `BUSY_POLLS_MAX` polls, which is slightly longer.
+ */
 const BUSY_POLL_MS = 50;
 const BUSY_POLLS_MAX = 120;
 /**
@@ -49,7 +52,10 @@ export async function recoverAttempts(recovery: AttemptRecoveryContext): Promise
   if (waiting.length > 0) await recoverWhenIdle(recovery, waiting);
 }
 
-/** Hands the invoker the invocations that it left in the store, as it gets capacity for them. */
+/**
+ * Passes running invocations from the store to the invoker as it gains capacity. The invoker left
+ * them in the store because it was full.
+ */
 export async function drainStoredQueues(recovery: AttemptRecoveryContext): Promise<void> {
   const { services, store, leader, isClosed } = recovery;
   const { invoker, scheduler, random } = services;
@@ -103,7 +109,8 @@ async function recoverAttempt(
 ): Promise<void> {
   const { services, store, leader } = recovery;
   const read = () => store.readStored((state) => state.invocations.get(id));
-  // No record may be applied between reading the status and handing it over.
+  // No log record may be applied between reading the status and passing the invocation to the
+  // invoker.
   let status = read();
   for (; status instanceof Promise; status = read()) await status;
   // An attempt that has just ended is still stored as running, until its report is applied.

@@ -23,7 +23,10 @@ export function proposalRefusalError(
   );
 }
 
-/** Returns the error for a request to a held service. `service` is undefined if it is unknown. */
+/**
+ * Returns the `CLUSTER_PAUSED` error for a request to a paused service. `service` is undefined if
+ * it is unknown.
+ */
 export function pausedRefusal(partitionId: number, service: string | undefined): ServerError {
   const advice =
     service === undefined

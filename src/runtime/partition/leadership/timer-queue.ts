@@ -163,7 +163,8 @@ export class TimerQueue {
   }
 
   /**
-   * Drops the later half of the timers from memory. They are read again when they are nearly due.
+   * Keeps only the earliest `WINDOW` timers in memory. The rest are read from the store again once
+   * those have fired.
    */
   #shrink(): void {
     const earliest = this.#heap.items.toSorted(compareTimers).slice(0, WINDOW);

@@ -46,7 +46,7 @@ export class WaitGraph {
   readonly #queuedAt = new Map<string, InvocationId[]>();
   /**
    * The slot holders of each limit path that the search has queried. The list is empty if the path
-   * has free slots.
+   * has free slots, or if the query failed.
    */
   readonly #holdersOf = new Map<string, readonly InvocationId[]>();
   readonly #dependents = new Map<string, ReadonlySet<InvocationId>>();
@@ -94,7 +94,10 @@ export class WaitGraph {
     return this.#permitWaiters.has(id);
   }
 
-  /** Whether an invocation, or anything that it waits for, needs a slot of a level. */
+  /**
+   * Returns true if an invocation, or anything that it waits for, needs a concurrency slot at the
+   * limit path `level`.
+   */
   dependsOn(id: InvocationId, level: string): boolean {
     const known = this.#dependents.get(level);
     if (known !== undefined) return known.has(id);

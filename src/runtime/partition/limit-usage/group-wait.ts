@@ -22,7 +22,9 @@ export interface GroupWait {
   readonly dueMs: number | undefined;
 }
 
-/** Most rows to scan when looking for the closed runs of one debounce or batch group. */
+/**
+ * Most rows to scan for the debounces or batches of one group that have stopped collecting calls.
+ */
 const RUNS_MAX = 200;
 
 /**

@@ -25,7 +25,9 @@ import {
   type SlotGrant,
 } from "./slot-holders.ts";
 
-/** A held slot of one level, as a row for SQL. */
+/**
+ * One row of the SQL table of slot holders: a call that holds a concurrency slot at one limit path.
+ */
 export interface LimitHolderRow extends Omit<SlotHolder, "doing"> {
   readonly level: string;
   readonly rule: string | undefined;

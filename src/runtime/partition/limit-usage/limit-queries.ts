@@ -30,7 +30,10 @@ export interface LimitWaitRow extends LimitQueuePosition {
   readonly sinceMs: number;
 }
 
-/** Queries the coordinator partitions of limits. The rules determine which partitions those are. */
+/**
+ * A client for querying the coordinator partitions of limits, with the rules that determine which
+ * partitions those are.
+ */
 export type LimitCoordinators = PartitionInspection & {
   readonly rules: { readonly known: readonly PartitionRule[] | undefined };
 };
@@ -115,8 +118,8 @@ function readPositions(state: PartitionState, names: readonly string[], nowMs: n
 }
 
 /**
- * Returns the partitions that can coordinate a limit with a rule. Empty unless the rules use fair
- * turns.
+ * Returns the partitions that can coordinate a limit for which a rule exists. Empty unless the
+ * rules use fair queueing.
  */
 export function coordinatorPartitions(coordinators: LimitCoordinators): readonly number[] {
   const rules = coordinators.rules.known ?? [];
@@ -145,8 +148,8 @@ export async function* queryPartitionPages<Row>(
 }
 
 /**
- * Yields all levels in use, even those without a rule. Yields no page unless the rules use fair
- * turns.
+ * Yields the usage of all limit paths in use, even those without a rule. Yields no page unless the
+ * rules use fair queueing.
  */
 export function scanLimitLevels(
   coordinators: LimitCoordinators,

@@ -2,20 +2,29 @@ import type { Clock } from "#base/clock";
 import type { PartitionHost } from "../partition-host.ts";
 import type { CoordinatorReader } from "./level-use.ts";
 
-/** The rest after a sample is `restFactor` times as long as the sample took, within bounds. */
+/**
+ * Sets the minimum time between the starts of two samples: `restFactor` times as long as the last
+ * sample took, within the bounds.
+ */
 export interface SamplingPace {
   readonly restMsMin: number;
   readonly restFactor: number;
   readonly restMsMax: number;
 }
 
-/** Takes samples one at a time, so that they use only a small share of the node. */
+/**
+ * Runs a sampling function when it is due, never concurrently. Slow samples are spaced further
+ * apart, so that they use only a small share of the node's time.
+ */
 export class Sampler {
   readonly #clock: Clock;
   readonly #pace: SamplingPace;
   readonly #sample: (nowMs: number) => Promise<void>;
   #sampledAtMs = 0;
-  /** Infinite while a sample is being taken. */
+  /**
+   * Minimum time from the start of the last sample to the next one. Infinite while a sample is
+   * being taken.
+   */
   #restMs = 0;
 
   constructor(clock: Clock, pace: SamplingPace, sample: (nowMs: number) => Promise<void>) {

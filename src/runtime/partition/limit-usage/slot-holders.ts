@@ -20,7 +20,7 @@ export interface SlotGrant {
 }
 
 export interface LevelGrants {
-  /** The grants of the level, or only some if there are many. */
+  /** The slots that are held at the limit path, or only some if there are many. */
   readonly grants: readonly SlotGrant[];
   /** Time of the newest grant that was found; 0 if none has a time. */
   readonly newestMs: number;
@@ -40,7 +40,8 @@ export interface GrantSearchOptions {
 const PAGE_ROWS = 500;
 
 /**
- * Finds the holders of a level: first among its tickets, then among running calls without a ticket.
+ * Finds the calls that hold slots at a limit path: first among its granted tickets, then among
+ * running calls without a ticket.
  */
 export async function readSlotGrants(
   coordinator: CoordinatorReader,
@@ -80,7 +81,10 @@ export async function readSlotGrants(
   return { grants, newestMs };
 }
 
-/** Returns true if these grants are still all the holders of a level, which saves a new search. */
+/**
+ * Returns true if these grants are still all the slots that are held at a limit path, which saves a
+ * new search.
+ */
 export async function areSlotHoldersUnchanged(
   coordinator: CoordinatorReader,
   level: string,

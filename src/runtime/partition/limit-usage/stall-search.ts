@@ -15,7 +15,7 @@ import { type CoordinatorReader, oldestWaitByLevel } from "./level-use.ts";
 import { areSlotHoldersUnchanged, type LevelGrants, readSlotGrants } from "./slot-holders.ts";
 import { EXAMINED_HOLDERS_MAX, findStalledCalls, STALL_MS } from "./standstill.ts";
 
-/** A level or a group at which calls have made no progress for five minutes. */
+/** A limit path or a call group at which calls have made no progress for five minutes. */
 export interface Stall {
   readonly kind: "limit" | "group";
   /** The path of the level, or the id of the group. */
@@ -57,7 +57,10 @@ interface Holders {
 /** The search of a partition ends once it has found this many stalls. */
 const STALLS_MAX = 10;
 const NAMED_HOLDERS_MAX = 3;
-/** Most levels, and most groups, that one round examines. The next round continues after them. */
+/**
+ * Most limit paths, and most call groups, that one round of the stall search examines, besides
+ * known stalls. The next round continues after them.
+ */
 const CANDIDATES_MAX = 200;
 /**
  * If a limit has more slot holders than a search remembers, the search result is reused for this

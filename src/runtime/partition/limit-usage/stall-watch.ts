@@ -49,7 +49,10 @@ export class StallWatch {
     return all.filter(([, stalls]) => stalls.length > 0);
   }
 
-  /** The groups of this node by service, as of the last round. */
+  /**
+   * Counts of call groups and their waiting calls by service, over the partitions that this node
+   * leads, as of the last round.
+   */
   get groups(): ReadonlyMap<string, GroupUse> {
     const sums = new Map<string, GroupUse>();
     for (const { search } of this.#searches.values()) {

@@ -20,7 +20,7 @@ import { queryTicketPositions } from "./limit-queries.ts";
  * A stall requires that calls have waited this long, and that nothing has progressed in that time.
  */
 export const STALL_MS = 300_000;
-/** Most holders of one level that are examined. */
+/** Most slot holders of one limit path that the stall search examines. */
 export const EXAMINED_HOLDERS_MAX = 200;
 /**
  * Most calls to examine. If none of them makes progress, the search assumes that the rest are

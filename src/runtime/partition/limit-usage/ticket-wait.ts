@@ -52,7 +52,8 @@ const PERIODS_MAX = 100;
 const WAIT_MS_MAX = 10 * 365 * 86_400_000;
 
 /**
- * Returns the level and cause that delay a ticket longest, with its position and expected start.
+ * Returns the limit path and the cause that delay a ticket longest, with its queue position and
+ * expected start.
  */
 export function estimateTicketWait(
   context: ForecastContext,

@@ -83,7 +83,10 @@ async function confirm(
   return lost.map(({ callerId }) => callerId);
 }
 
-/** Runs a filter on each wait in the partition of its callee. */
+/**
+ * Sends each wait to the filter inspector `name` on its callee's partition, and returns the waits
+ * that pass.
+ */
 async function askCallees(
   inspection: PartitionInspection,
   name: string,

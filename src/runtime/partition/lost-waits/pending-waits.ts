@@ -28,7 +28,10 @@ const WAITS_MAX = 1_000;
 /** Number of journals that are read concurrently. */
 const JOURNALS = 32;
 
-/** Reads a page of what invocations wait for. */
+/**
+ * Reads a page of the calls whose results the partition's invocations are waiting for, starting
+ * behind the invocation `after`.
+ */
 export async function readWaits(
   tables: PartitionTables,
   after: InvocationId | undefined,

@@ -12,8 +12,8 @@ export interface CallWait {
 }
 
 /**
- * Returns a name for the receiver of a result, which is the same for the waiting entry and its
- * sink.
+ * Returns a key for the receiver of a call's result: the calling invocation and its completion id.
+ * The caller's wait and the callee's response sink get the same key.
  */
 export function receiverNameOf({
   callerId,

@@ -58,7 +58,7 @@ export interface ForwardedRequest {
   readonly request: PartitionRequest;
 }
 
-/** Messages of another partition's outbox. */
+/** A batch of outbox messages, addressed to the leader of the receiving partition `partitionId`. */
 export interface OutboxDelivery {
   readonly partitionId: number;
   readonly command: CommandOf<"deliver">;
@@ -79,7 +79,10 @@ export interface DigestRequest {
   readonly index: number;
 }
 
-/** The digest at the requested index; undefined if this replica passed it without computing one. */
+/**
+ * A replica's digest at the requested log index. It is undefined if the replica has not computed
+ * one there, or no longer keeps it.
+ */
 export interface DigestReply {
   readonly digest: string | undefined;
   /**
@@ -244,7 +247,10 @@ export function encodeNotLeader(notLeader: NotLeaderResponse): Uint8Array {
   return encodeTagged(NOT_LEADER, notLeaderCodec, notLeader);
 }
 
-/** Encodes an error of the leader that the caller has to see. */
+/**
+ * Encodes the response with which a leader refuses a request. The calling node throws the error
+ * again.
+ */
 export function encodeRefusal(error: ServerError): Uint8Array {
   return encodeTagged(REFUSED, refusalCodec, { code: error.code, message: error.message });
 }
@@ -266,7 +272,10 @@ export function decodeLeaderResponse<T>(
   throw serverErrorOf(refusalCodec.read(reader), partitionId);
 }
 
-/** Returns true for errors that are sent back to the caller in the response. */
+/**
+ * Returns true for an error with which a leader refuses a request: any `ServerError` except
+ * `PARTITION_NOT_LEADER`, which makes the caller try another node.
+ */
 export function isRefusal(error: unknown): error is ServerError {
   return error instanceof ServerError && !hasCode(error, "PARTITION_NOT_LEADER");
 }

@@ -26,7 +26,7 @@ export interface LeaderOperation<T> {
   payload(): Uint8Array;
   /** Called after each failed try, which may nevertheless have taken effect. */
   onRepeated(): void;
-  /** True if a leader may have accepted the operation before. */
+  /** True if this is a retry, so a leader may already have accepted the operation. */
   readonly isRepeated?: boolean;
   /** Timeout for retries while no node accepts the operation. With 0, each node is tried once. */
   readonly leaderTimeoutMs?: number | undefined;

@@ -62,7 +62,10 @@ export class LocalBuckets {
     return this.#bucketsOf(service);
   }
 
-  /** Clears the cache. Call it when the leader of a partition changes. */
+  /**
+   * Clears the cached bucket lists, and makes the next call check the load again. Call it when the
+   * leader of a partition changes.
+   */
   forget(): void {
     this.#byService.clear();
     this.#checkedAtMs = Number.NEGATIVE_INFINITY;

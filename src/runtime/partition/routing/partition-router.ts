@@ -134,7 +134,10 @@ export class PartitionRouter {
     this.#directory.wakeAll();
   }
 
-  /** Called when a local replica learns of a leader change. */
+  /**
+   * Wakes the requests that wait for the partition's leader, and clears the cached local buckets.
+   * Called when a local replica learns of a leader change.
+   */
   wake(partitionId: number): void {
     this.localBuckets.forget();
     this.#directory.wake(partitionId);
@@ -234,7 +237,10 @@ export class PartitionRouter {
     }
   }
 
-  /** Takes a replica out of use. If it is unreachable, the next comparison tries again. */
+  /**
+   * Quarantines a diverged replica, which takes it out of use. If its node is unreachable, the next
+   * digest comparison tries again.
+   */
   async quarantine(node: number, state: DigestRequest): Promise<void> {
     const { peers, processor } = this.#options;
     if (node === peers.nodeId) {

@@ -12,7 +12,10 @@ const NOT_FLUSHED = 0;
 const LATEST_ENTRIES_MAX = 2_048;
 const LATEST_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Partition tables on top of `RemoteTables`, which can only be scanned forwards. */
+/**
+ * Typed access to the tables of a partition that another node leads. The underlying `RemoteTables`
+ * can only scan forwards.
+ */
 export class ForwardScanTables extends PartitionTables {
   /** Reads the whole journal, and yields only its last entries, newest first. */
   override async *latestEntries(id: Uint8Array): AsyncIterable<JournalEntry> {

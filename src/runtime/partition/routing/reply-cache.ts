@@ -47,8 +47,8 @@ export class ReplyCache {
   }
 
   /**
-   * Wraps a caller so that the node keeps waiting for the reply after it leaves, since it may only
-   * have lost its connection.
+   * Wraps a caller so that its disconnect is reported only after `KEPT_MS`. The node thus keeps
+   * waiting for the reply, since the caller may only have lost its connection.
    */
   outwait(caller: Caller): Caller {
     return {

@@ -66,7 +66,10 @@ export type BuiltCommand =
 /** A request that must be written to the partition's log. */
 export type LoggedRequest = Exclude<PartitionRequest, ReadRequest>;
 
-/** Turns a request into a command, with all that it depends on resolved. */
+/**
+ * Turns a request into a log command. The leader resolves everything that depends on its clock, the
+ * registry or randomness, so that all replicas apply the same command.
+ */
 export function buildCommand(
   request: LoggedRequest,
   context: CommandBuildContext,

@@ -5,7 +5,10 @@ import type { PartitionRequest } from "../client.ts";
 
 type Batch = Extract<PartitionRequest, { readonly kind: "import-rows" }>;
 
-/** Encrypts each row with the key of its scope. @throws ServerError `KEY_DESTROYED` */
+/**
+ * Encrypts each imported row with the key of its scope.
+ * @throws ServerError `KEY_DESTROYED`
+ */
 export function encryptImport(batch: Batch, encryption: Encryption): Batch {
   const encryptorOf = (scope: string | undefined) => {
     encryption.requireKey(scope);

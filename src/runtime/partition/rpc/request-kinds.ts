@@ -32,13 +32,13 @@ type Encrypt<Of> = (
 type Need = readonly [feature: FormatFeature, what: string];
 
 /**
- * The subject that a restricted token is checked against: a target, an invocation, or the whole
- * cluster, which such a token may not use.
+ * The subject of a request, against which a token's restrictions are checked: a call target, an
+ * invocation, or the whole cluster. Restricted tokens may not make requests to the whole cluster.
  */
 export type RequestOwner = RestrictedTarget | { readonly invocationId: InvocationId } | "cluster";
 
 interface RequestKind<Of> {
-  /** Encrypts the user data in the request. */
+  /** Encrypts the user data in the request. `"none"` if the request carries no user data. */
   readonly contents: IfHasUserContents<Of, Encrypt<Of>, "none">;
   /**
    * Returns the storage format feature that a request needs because earlier versions would not
@@ -196,8 +196,7 @@ export function requestKindOf({ kind }: PartitionRequest): AnyKind {
 }
 
 /**
- * The same request with its contents encrypted.
- *
+ * Returns the request with its user data encrypted.
  * @throws ServerError `KEY_DESTROYED`
  */
 export const encryptRequest: Encrypt<LoggedRequest> = (request, encryption, store) => {

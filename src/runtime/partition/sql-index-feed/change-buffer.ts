@@ -19,7 +19,7 @@ export interface RowChange {
    * the log index.
    */
   readonly beforeMs: number;
-  /** Bits of `AWAITED` that say what the invocation waits for in its journal. */
+  /** The `AWAIT_KIND_BITS` flags that say what the invocation waits for in its journal. */
   readonly awaits: number;
   /**
    * The invocation's status in the format of `index-rows.ts`; empty if there is none. In a

@@ -137,7 +137,7 @@ export class IndexRowEncoder {
     }
   }
 
-  /** Returns the `AWAITED` bits of running attempts that wait without having suspended. */
+  /** Returns the `AWAIT_KIND_BITS` flags of running attempts that wait without having suspended. */
   async #readAwaited(
     changes: readonly AttemptChange[],
   ): Promise<ReadonlyMap<InvocationId, number>> {

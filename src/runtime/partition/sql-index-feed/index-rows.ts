@@ -14,9 +14,12 @@ import { journalChunkCodec, journalEntryCodec, statusCodec } from "#core/records
 import { encodeEndedRow, keepsJournal } from "#runtime/partition-store/index";
 import { RowReader } from "./row-reader.ts";
 
-/** A search covers only this many bytes of each input and each result. */
+/** The SQL index's text search covers only this many bytes of each input and each result. */
 export const SEARCHED_BYTES_MAX = 4 * 1024;
-/** A longer row may contain a result or an input that must be truncated. */
+/**
+ * A stored row of up to this size goes to the SQL index unchanged. A longer row is encoded anew,
+ * since its result or input may have to be truncated.
+ */
 export const WHOLE_ROW_BYTES_MAX = SEARCHED_BYTES_MAX;
 
 /**

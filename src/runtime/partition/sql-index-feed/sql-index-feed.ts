@@ -171,13 +171,19 @@ export class SqlIndexFeed implements InvocationWriteListener {
     this.#handOverLarge();
   }
 
-  /** Called when the tables of a partition are new or have been replaced. */
+  /**
+   * Opens a partition's change notes (the stored ids of changed invocations), and invalidates the
+   * rows reported so far. Called when its tables are new or have been replaced.
+   */
   async open(partitionId: number): Promise<void> {
     await this.#options.notes.open(partitionId);
     this.reset(partitionId);
   }
 
-  /** Called once the partition's processor exists. */
+  /**
+   * Starts recording a partition's change notes, if the feed has a listener. Called once the
+   * partition's processor exists.
+   */
   opened(partitionId: number): void {
     if (this.hasListener) this.#beginNotes(partitionId);
   }
@@ -248,7 +254,11 @@ export class SqlIndexFeed implements InvocationWriteListener {
     return encoder.writer.take();
   }
 
-  /** Polls the leaders of these partitions, and waits until the local replicas have caught up. */
+  /**
+   * Polls the leaders of these partitions, and waits until the local replicas have caught up.
+   * Resolves with false if a replica lags for too long, or if passing on a leader's rows had to
+   * stop.
+   */
   async #learn(partitionIds: readonly number[]): Promise<boolean> {
     const learned = this.#polling.then(() =>
       Promise.allSettled(

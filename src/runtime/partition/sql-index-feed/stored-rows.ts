@@ -10,9 +10,12 @@ import {
 import { AwaitKindSearch } from "./awaited.ts";
 import { appendInputToStatus, encodeIndexRow, WHOLE_ROW_BYTES_MAX } from "./index-rows.ts";
 
-/** The SQL index gets an invocation in this form, with its input and what it waits for. */
+/**
+ * An invocation read from the store for the SQL index: its encoded status, optionally followed by
+ * its input, and what it waits for.
+ */
 export interface StoredRow extends Omit<StoredInvocation, "row"> {
-  /** Bits of `AWAITED`. */
+  /** The `AWAIT_KIND_BITS` flags of a suspended invocation; 0 for any other. */
   readonly awaits: number;
 }
 
@@ -56,7 +59,10 @@ export async function* readStoredRows(
   }
 }
 
-/** Like `readStoredRows`, but only for these ids. Skips ids that do not exist. */
+/**
+ * Yields, in pages, the stored invocations with these ids, with what they wait for. Skips ids that
+ * do not exist.
+ */
 export async function* readStoredRowsById(
   tables: PartitionTables,
   ids: readonly Uint8Array[],
@@ -98,7 +104,10 @@ function shortened(row: Uint8Array): Uint8Array {
   return encodeIndexRow(decode(statusCodec, row), journalEntriesInRow(row)[0]);
 }
 
-/** Returns the `AWAITED` bits of an invocation, from its stored journal. `id` is its 24-byte id. */
+/**
+ * Returns the `AWAIT_KIND_BITS` flags of an invocation, from its stored journal. `id` is its
+ * 24-byte id.
+ */
 export async function readAwaitKindBits(
   tables: PartitionTables,
   id: Uint8Array,

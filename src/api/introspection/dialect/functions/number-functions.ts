@@ -3,7 +3,10 @@ import type { SqlFunctionSpec } from "./function-row.ts";
 /** One-argument math functions that have the same name in DuckDB. */
 const SAME = "asinh atan cos cosh cot degrees exp radians sin sinh sqrt tan tanh".split(" ");
 
-/** Returns -inf for 0 and NaN for negative numbers, as Restate does. The engine would fail. */
+/**
+ * Returns the SQL for a logarithm that is -inf for 0 and NaN for negative numbers, as in Restate.
+ * DuckDB would fail on these.
+ */
 function logarithm(name: string): string {
   return `CASE WHEN $1 > 0 THEN ${name}($1) WHEN $1 = 0 THEN -1e0 / 0 ELSE 0e0 / 0 END`;
 }

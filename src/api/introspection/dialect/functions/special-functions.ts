@@ -140,8 +140,8 @@ const toDate: SpecialFunction = ([value, format], name) => {
 };
 
 /**
- * Translates the flags of a regular expression. Only those that have the same letter in the engine
- * are allowed.
+ * Translates the flags of a regular expression. It allows only g, i, m and s, which have the same
+ * letters in DuckDB.
  */
 function flagsOf(value: TypedExpression | undefined, name: string): string {
   if (value === undefined) return "";

@@ -23,7 +23,10 @@ const FIRST_DELAY_MS = 1_000;
 const DELAY_MS_MAX = 60_000;
 /** The back-off ends when its width reaches this number of calls. */
 const WIDTH_MAX = 1_024;
-/** One more probe is granted after this time, so that long calls cannot keep the level closed. */
+/**
+ * During a back-off, one more call is granted as a probe after this time, so that long calls cannot
+ * block the limit.
+ */
 const PROBE_TIMEOUT_MS = 10_000;
 /** A level drops its back-off state this long after the delay has ended. */
 const REMEMBERED_MS = 600_000;
@@ -32,7 +35,7 @@ export function isBackOffOver({ closedUntilMs }: BackOff, nowMs: number): boolea
   return nowMs >= closedUntilMs + REMEMBERED_MS;
 }
 
-/** Returns the time at which the next call may be granted. */
+/** Returns the time at which a limit that is backing off may grant its next call. */
 export function nextGrantTimeMs({ closedUntilMs, allowance, lastGrantMs }: BackOff): number {
   return allowance > 0 ? closedUntilMs : Math.max(closedUntilMs, lastGrantMs + PROBE_TIMEOUT_MS);
 }

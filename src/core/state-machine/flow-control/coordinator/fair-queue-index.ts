@@ -54,11 +54,11 @@ export class FairQueueIndex implements FairQueueOrder {
   /** The entries of each limit path, one for each ticket class. */
   readonly #byPath = new Map<string, Entry[]>();
   /**
-   * The side queues of tickets that were moved aside (tagged queues), by the name of the block that
-   * stops them.
+   * The tagged queues, whose tickets were moved aside so that others can pass, by the name of the
+   * block that stops them.
    */
   readonly #byTag = new Map<string, Set<Entry>>();
-  /** For each limit path, the names of the blocks that stop only a side queue (tagged queue). */
+  /** For each limit path, the names of the blocks that stop only the queues with a certain tag. */
   readonly #tagBlocks = new Map<string, Set<string>>();
   /** Heaps of queues, oldest first. A queue is listed under each key that `ageKeysOf` returns. */
   readonly #byAge = new Map<string, IndexedHeap<Entry>>();

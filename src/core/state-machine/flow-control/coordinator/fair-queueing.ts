@@ -29,7 +29,7 @@ const PRIORITY_FACTOR = 10;
  */
 export const RESUMED_CALL_WEIGHT = 1_000;
 
-/** Appends a ticket to its queue, or to the side queue with that `tag` if one is given. */
+/** Appends a ticket to its queue, or to the separate queue for `tag` if one is given. */
 export function enqueue(turn: Turn, ticket: Ticket, sinceMs: number, tag?: string): QueuePosition {
   const { nodes, queued } = turn.state.limits;
   const levels = limitLevelsWithRules(turn.state.rules(), ticket.path);

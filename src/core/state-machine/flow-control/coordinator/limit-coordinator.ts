@@ -193,7 +193,7 @@ function nextHead(turn: Turn, queue: string): Head {
 
 /**
  * Checks whether the first ticket of a queue can be granted. If not, blocks its limit path or moves
- * the ticket to a side queue (tagged queue), and returns true.
+ * the ticket aside to a tagged queue, and returns true.
  */
 function holdBackIfBlocked(turn: Turn, head: Head, levels: readonly LimitLevel[]): boolean {
   const block = findObstacle(turn, head.ticket, levels);
@@ -209,7 +209,7 @@ function holdBackIfBlocked(turn: Turn, head: Head, levels: readonly LimitLevel[]
 }
 
 /**
- * Returns the tag of a side queue in which earlier calls wait that need the same limit next as this
+ * Returns the tag of a queue in which earlier calls wait that need the same limit next as this
  * ticket's call. The ticket must join that queue instead of overtaking them.
  */
 function findEarlierTag(turn: Turn, { ticket, lane: queue }: Head, levels: readonly LimitLevel[]) {
@@ -220,8 +220,8 @@ function findEarlierTag(turn: Turn, { ticket, lane: queue }: Head, levels: reado
 }
 
 /**
- * Moves a ticket to the side queue with this tag, so that other tickets can pass it. The ticket
- * keeps its arrival time.
+ * Moves a ticket to the queue with this tag, so that other tickets can pass it. The ticket keeps
+ * its arrival time.
  */
 function moveAside(turn: Turn, head: Head, tag: string): void {
   const { ticket, sinceMs } = head;
@@ -242,8 +242,7 @@ function moveAside(turn: Turn, head: Head, tag: string): void {
 }
 
 /**
- * Unblocks a side queue (tagged queue) after the ticket that blocked it has left, since the next
- * ticket may fit.
+ * Unblocks a tagged queue after the ticket that blocked it has left, since the next ticket may fit.
  */
 function endTagBlock({ state: { limits } }: Turn, queue: string): void {
   const tag = parseQueueTag(queue);

@@ -1,10 +1,11 @@
 /**
- * The usage of one level's rates and budgets. The functions in this file never modify a meter, but
- * return new values.
+ * The usage of the rates and budgets of one limit path. The functions in this file never modify a
+ * meter, but return new values.
  *
- * A granted charge is `pending` until its start is reported. It then counts against each rate for
- * one more period, in a sliding window of 100 slices. Grants are also paced, so that they spread
- * evenly over the period, apart from a burst. A budget is a plain sum for each calendar period.
+ * The units of a granted ticket (its charge) are `pending` until its start is reported. They then
+ * count against each rate for one more period, in a sliding window of 100 slices. Grants are also
+ * paced, so that they spread evenly over the period, apart from a burst. A budget is a plain sum
+ * for each calendar period.
  */
 import { type Budget, CALLS_UNIT, type FlowLimits, type Rate, type Units } from "#core/model/index";
 import type { LevelBlock } from "../limit-tables.ts";
@@ -41,14 +42,14 @@ export interface BudgetUse {
   readonly spent: number;
 }
 
-/** A level's meter together with its limits and the current time. */
+/** The usage counters of a limit path, together with its limits and the current time. */
 export interface MeterReading {
   readonly meter: Meter;
   readonly limits: FlowLimits;
   readonly nowMs: number;
 }
 
-/** The reason why a charge does not fit a level, and until when. */
+/** The reason why a limit path cannot grant a ticket's units, and until when. */
 export type Shortage = Omit<LevelBlock, "path">;
 
 export const EMPTY_METER: Meter = { pending: [], rates: [], budgets: [], backOff: undefined };
@@ -56,7 +57,10 @@ export const EMPTY_METER: Meter = { pending: [], rates: [], budgets: [], backOff
 const SLICES = 100;
 const BURST_SHARE = 10;
 
-/** Returns the shortage that ends last, or undefined if the charge fits now. */
+/**
+ * Returns the budget, rate or back-off that delays a ticket's units the longest, or undefined if
+ * they can be granted now.
+ */
 export function findShortage(
   reading: MeterReading,
   charge: Units,

@@ -119,8 +119,8 @@ function isFilled(
 }
 
 /**
- * Returns whether the reason for blocking a side queue (tagged queue) still holds. Removing the
- * block needlessly would touch every queue with that tag.
+ * Returns whether the reason for blocking the queues with a tag still holds. Removing the block
+ * needlessly would touch every queue with that tag.
  */
 export function tagBlockStillApplies(
   turn: StateAtTime,

@@ -1,8 +1,8 @@
 /**
  * The names of the nodes in the fair queueing tree. The components of `openai/3/acme/=/new` are:
  * the limit, the ticket class, the next component of the limit path, a marker that the path ends
- * here, and the kind of ticket. A side queue, for tickets that were moved aside to let others pass,
- * has a tag after the kind: `new~over.1.5000.tokens`.
+ * here, and the kind of ticket. A queue of tickets that were moved aside to let others pass has a
+ * tag after the kind: `new~over.1.5000.tokens`.
  */
 import type { Units } from "#core/model/index";
 import { ALL_LEVELS, limitRootOf, type Ticket } from "../tickets.ts";
@@ -80,8 +80,8 @@ export function isRefusableQueue(name: string): boolean {
 }
 
 /**
- * Returns the tag of the side queue for tickets that cost at least `count`, and wait because the
- * budget at `depth` of their path cannot cover that.
+ * Returns the tag of the queue for tickets that cost at least `count`, and wait because the budget
+ * at `depth` of their path cannot cover that.
  */
 export function deferralTag(depth: number, unit: string, count: number): string {
   return `over.${depth}.${count}.${unit}`;

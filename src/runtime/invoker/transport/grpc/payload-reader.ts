@@ -1,7 +1,7 @@
 /** Extracts the payload from gRPC messages, each of which has a single bytes field. */
 
 const PREFIX_BYTES = 5;
-/** Tag of the field `data`. */
+/** The protobuf tag of the field `data`. */
 const DATA = 0x0a;
 const LENGTH_BYTES_MAX = 5;
 

@@ -5,7 +5,10 @@
 import type { FetchedResponse } from "../fetch-once.ts";
 import type { RequestStream, StreamHandlers, TransportError } from "../transport.ts";
 
-/** The response is handed over in parts, so that its reader can pause between them. */
+/**
+ * The size of the parts in which a response is delivered, so that its reader can pause between
+ * them.
+ */
 const CHUNK_BYTES = 256 * 1024;
 
 export interface BufferedStreamOptions {
@@ -24,11 +27,11 @@ export class BufferedStream implements RequestStream {
    * sets it.
    */
   hidesSteps = false;
-  /** Set by the transport: Lambda may have the request, and has not throttled it. */
+  /** True while Lambda may have the request and has not throttled it. The transport sets it. */
   isSent = false;
   readonly #parts: BufferedStreamOptions;
   readonly #abandon = new AbortController();
-  /** Undefined once the request has ended. */
+  /** The request body that was written so far. Undefined once the request has ended. */
   #written: Uint8Array[] | undefined = [];
   /** The part of the response that is not delivered yet. */
   #unread: Uint8Array | undefined;

@@ -28,7 +28,10 @@ export interface LambdaTransportOptions {
   readonly endpoint: string;
   /** Creates the transport to the Lambda service. */
   connect(endpoint: string): Transport;
-  /** @throws CredentialsError */
+  /**
+   * Returns the provider of the AWS credentials that sign the calls.
+   * @throws CredentialsError
+   */
   credentials(): CredentialProvider;
   /** Size from which requests are compressed; undefined if the function's SDK cannot read that. */
   readonly compressFromBytes: number | undefined;
@@ -38,9 +41,13 @@ export interface LambdaTransportOptions {
   readonly jitter: () => number;
 }
 
-/** A throttled call has not run, so it is sent again without a failed attempt, for some 4 s. */
+/**
+ * A call fails after Lambda has throttled it this many times while finishing no other call, which
+ * takes some 4 s. Until then it is resent without counting as a failed attempt, since it has not
+ * run.
+ */
 const SENDS_MAX = 8;
-/** A function runs for 15 minutes at most. */
+/** The timeout of a call. A Lambda function runs for 15 minutes at most. */
 const CALL_MS_MAX = 16 * 60_000;
 const THROTTLED = 429;
 /**

@@ -70,8 +70,8 @@ export class LambdaThrottle {
   }
 
   /**
-   * Called when a call gives up. If no call is running at all, the queued calls fail with the same
-   * error.
+   * Fails all queued calls with the error of a call that was throttled too often, unless some call
+   * is still running.
    */
   giveUp(error: Error): void {
     if (this.#running > 0) return;

@@ -66,11 +66,14 @@ const EMPTY = Buffer.alloc(0);
 /** The pool's callbacks. None is called synchronously from a call that the pool makes. */
 export interface ConnectionOwner {
   onReady(connection: Http2Connection): void;
-  /** A slot may be free, or the number of slots changed. */
+  /**
+   * Called when the connection may have capacity for another stream, or its limit on streams has
+   * changed.
+   */
   onSlotsChanged(connection: Http2Connection): void;
   /** The connection accepts no more streams. */
   onDraining(connection: Http2Connection): void;
-  /** Called once; `error` says why if it never became ready. */
+  /** Called once, when the connection has closed. `error` is set only if it never became ready. */
   onClosed(connection: Http2Connection, error: TransportError | undefined): void;
 }
 
@@ -164,7 +167,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     this.#socket.on("close", () => this.#onSocketClosed());
   }
 
-  /** Slots for more streams right now. */
+  /** The number of further streams that can be opened now. */
   get freeSlots(): number {
     return this.#state === "ready" ? this.slots - this.#streams.size : 0;
   }
@@ -525,7 +528,10 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     this.#finish(error, false);
   }
 
-  /** The only transition into the closed state. */
+  /**
+   * Closes the connection and fails its open streams. This is the only transition into the closed
+   * state.
+   */
   #finish(error: TransportError | undefined, isFlushed: boolean): void {
     if (this.#state === "closed") return;
     const wasConnecting = this.#state === "connecting";

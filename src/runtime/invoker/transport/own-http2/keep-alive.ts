@@ -12,9 +12,12 @@ import type { ScheduledCall } from "#base/clock";
 import { zeroAsInfinity } from "../or-never.ts";
 import type { TransportOptions } from "../transport-options.ts";
 
-/** Pings come up to this part of the interval early, so that they do not all coincide. */
+/**
+ * Keep-alive pings are sent up to this fraction of the interval early, so that those of different
+ * connections do not coincide.
+ */
 const JITTER = 0.2;
-/** Spreads consecutive serials evenly over [0, 1). */
+/** Multiples of this ratio spread consecutive connection numbers evenly over [0, 1). */
 const GOLDEN_RATIO = 0.618_033_988_749_895;
 /**
  * A quiet connection counts as alive for this many round trips. A ping costs one, which is little
@@ -42,7 +45,7 @@ const EARLY_PINGS_MAX = 2;
 const LATEST_SHARE = 0.25;
 
 export class KeepAlive {
-  /** Set by the connection when its first stream opens and its last one ends. */
+  /** True while the connection has open streams. The connection sets it. */
   hasStreams = false;
   /**
    * Shortest time in which the peer has responded to anything; infinite before its first response.
@@ -190,8 +193,8 @@ export class KeepAlive {
   }
 
   /**
-   * The acknowledgement may be queued behind much data, so only total silence since the ping is a
-   * timeout.
+   * Times the connection out if nothing at all has arrived for the ping timeout. Other data extends
+   * the wait, since the acknowledgement may be queued behind it.
    */
   #onDeadline(): void {
     const silentMs = this.#nowMs() - Math.max(this.heardAtMs, this.#probedAtMs ?? 0);

@@ -41,7 +41,10 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
   readonly #options: TransportOptions;
   readonly #encoder: HpackEncoder;
   readonly #nowMs: () => number;
-  /** In order of opening: the first with a slot is used, so that surplus ones become idle. */
+  /**
+   * The usable connections, oldest first. Streams prefer the first with a free slot, so that
+   * surplus connections become idle.
+   */
   #connections: Http2Connection[] = [];
   #closing = new Set<Http2Connection>();
   #queue: Http2Stream[] = [];

@@ -7,12 +7,12 @@ import {
 } from "#platform/http2/head-decoder";
 import type { ResponseHeaders } from "../transport.ts";
 
-/** A decoded block: the head of a response, an interim head, or trailers. */
+/** A decoded header block: the head of a response, an interim head, or trailers. */
 export interface ResponseHead {
-  /** 0 for trailers, which have no `:status`. */
+  /** The HTTP status, or 0 for trailers and malformed blocks. */
   readonly status: number;
   readonly headers: ResponseHeaders;
-  /** -1 if not declared. */
+  /** The value of `content-length`, or -1 if the header is absent. */
   readonly contentLength: number;
   /**
    * The reason why the block is malformed, which is a stream error (RFC 9113, 8.1.1). Undefined if

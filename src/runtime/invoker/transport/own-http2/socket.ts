@@ -27,7 +27,10 @@ export interface SocketHooks {
   readonly onConnect: (error?: TransportError) => void;
 }
 
-/** Starts to connect. Direct reads bypass the stream machinery: one buffer, one callback. */
+/**
+ * Starts to connect to a deployment. Without a proxy, reads bypass Node's streams and go through
+ * one reused buffer.
+ */
 export function openSocket(
   target: DeploymentTarget,
   options: TransportOptions,
@@ -53,7 +56,10 @@ export function openSocket(
   return socket;
 }
 
-/** A connection to an http deployment through a proxy; emits "connect". */
+/**
+ * Opens a connection to an http deployment through a proxy. The socket emits "connect" when it is
+ * ready.
+ */
 export function openPlain(target: DeploymentTarget, proxy: URL): ByteSocket {
   return isForwardingProxy(proxy) ? connectToProxy(proxy) : new ProxyTunnel(target, proxy);
 }

@@ -38,7 +38,7 @@ export interface StreamQueue {
 
 export class Http2Stream implements RequestStream {
   readonly request: OpenRequest;
-  /** Set by the connection; 0 while queued. */
+  /** The HTTP/2 stream id, or 0 until a connection has taken the stream. */
   id = 0;
   /** Bytes that the peer allows us to send on this stream. May be negative (section 6.9.2). */
   sendWindow = 0;
@@ -112,7 +112,7 @@ export class Http2Stream implements RequestStream {
     this.#receiveWindow = options.windowBytes;
   }
 
-  /** True once no handler will be called any more. */
+  /** True once the stream will call none of its callbacks any more. */
   get finished(): boolean {
     return this.#finished;
   }
@@ -155,7 +155,10 @@ export class Http2Stream implements RequestStream {
     this.#dropWaiting();
   }
 
-  /** A connection took the stream: `id` and `sendWindow` are set and HEADERS is written. */
+  /**
+   * Starts sending the request body, once a connection has set `id` and `sendWindow` and written
+   * the HEADERS frame.
+   */
   attach(connection: Http2Connection): void {
     this.#connection = connection;
     this.#creditTo = connection;
@@ -259,7 +262,7 @@ export class Http2Stream implements RequestStream {
     this.#scheduleDrain();
   }
 
-  /** A header block arrived: interim head, head or trailers. */
+  /** Handles a received header block: an interim head, the head or trailers. */
   receiveHead(head: ResponseHead, endStream: boolean): void {
     if (this.#remoteEnded) {
       this.#violate("HEADERS after the end", HTTP2_ERROR.STREAM_CLOSED);
@@ -293,9 +296,8 @@ export class Http2Stream implements RequestStream {
   }
 
   /**
-   * A DATA frame arrived.
-   *
-   * @returns bytes that are held for later and must not return to the connection's window yet
+   * Handles a received DATA frame.
+   * @returns bytes that are buffered for later and must not return to the connection's window yet
    */
   receiveData(data: ReceivedData): number {
     if (!this.#headSeen || this.#remoteEnded) {

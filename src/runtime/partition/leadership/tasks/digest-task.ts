@@ -1,7 +1,7 @@
 import { DigestCheck } from "../digest-check.ts";
 import type { TaskContext } from "../leader-task.ts";
 
-/** Compares the replicas from time to time. */
+/** Creates the leader task that periodically compares the digests of the partition's replicas. */
 export function digestTask(context: TaskContext): DigestCheck {
   const { partitionId, store, services, onError } = context;
   return new DigestCheck({

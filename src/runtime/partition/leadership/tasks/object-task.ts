@@ -18,7 +18,7 @@ import { ExpiryWindow } from "../expiry-window.ts";
 import type { ExpiryProgress } from "../leader-statistics.ts";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
 
-/** Most objects in one record. */
+/** Most objects that one log record visits or expires. */
 const STEP_OBJECTS = 32;
 /**
  * When prefetching for a log record, the rows of this many objects are read per event loop
@@ -30,7 +30,10 @@ const WALK_PAGE = 1_000;
 const RETRY_MS = 100;
 /** Longest delay of a system timer. For later due times, the timer is re-armed. */
 const DELAY_MAX_MS = 60_000;
-/** Expiry is stuck when objects have waited this long and no expiry handler has ended. */
+/**
+ * Expiry counts as stuck when objects have waited this long for running expiry handlers, and none
+ * of those has ended.
+ */
 const STUCK_MS = 5 * 60_000;
 const NEVER = Number.POSITIVE_INFINITY;
 const EXPIRY_CALL = {
@@ -45,7 +48,10 @@ const EXPIRY_CALL = {
 /** The leader's in-memory state for one service, in addition to its stored catalogue row. */
 class ServiceState {
   window = new ExpiryWindow();
-  /** Monotonic time since which no further expiry handler could be started. */
+  /**
+   * Monotonic time since which the maximum of running expiry handlers has kept further ones from
+   * starting. Undefined if expiry is not blocked.
+   */
   blockedAtMs: number | undefined;
   /**
    * The current scan of the service's objects, with the names to process next. The store was
