@@ -28,7 +28,7 @@ export interface NodePlatform {
 }
 
 /** The state of one partition that a new cluster starts with. */
-export interface PartitionSeed {
+export interface PartitionSeedData {
   readonly partitionId: number;
   /** Log index at which the partition's snapshot was taken. The new log continues after it. */
   readonly index: number;
@@ -42,11 +42,11 @@ export interface PartitionSeed {
   /**
    * Called when reading the snapshot has failed. Returns another snapshot to try, or `undefined`.
    */
-  replacement?(error: unknown): Promise<PartitionSeed | undefined>;
+  replacement?(error: unknown): Promise<PartitionSeedData | undefined>;
 }
 
 /** The initial data of a new cluster that does not start empty, such as a restored backup. */
-export interface ClusterSeed {
+export interface ClusterSeedData {
   /**
    * Identifies the source of the data. Nodes that are given the same origin belong to one cluster.
    */
@@ -63,7 +63,7 @@ export interface ClusterSeed {
    */
   readonly documents: readonly { readonly name: string; readonly contents: Uint8Array }[];
   /** The snapshots of the partitions to restore. Partitions that are left out start empty. */
-  readonly partitions: readonly PartitionSeed[];
+  readonly partitions: readonly PartitionSeedData[];
 }
 
 /**
@@ -71,12 +71,16 @@ export interface ClusterSeed {
  * into a node's storage engine.
  */
 export interface RestoreDataSource {
-  find(): Promise<ClusterSeed>;
+  find(): Promise<ClusterSeedData>;
   /**
    * Durably replaces a partition's rows with its snapshot. It is called before any state machine
    * runs.
    */
-  write(engine: KeyValueEngine, partition: PartitionSeed, partitionCount: number): Promise<void>;
+  write(
+    engine: KeyValueEngine,
+    partition: PartitionSeedData,
+    partitionCount: number,
+  ): Promise<void>;
 }
 
 export interface ClusterLogOptions {
@@ -261,7 +265,7 @@ export type EarlyClusterComponents = Pick<
 >;
 
 /** Health of the log that all groups of this node share. */
-export type StorageState = "ready" | "disk-full" | "failed";
+export type LogStorageState = "ready" | "disk-full" | "failed";
 
 /** Totals over all groups of this node since the process started, and the current backlog. */
 export interface ClusterStatistics {
@@ -288,7 +292,7 @@ export interface Cluster {
   readonly transport: NodeTransport;
   readonly engine: KeyValueEngine;
   /** State of the log's disk. Proposals are refused unless it is `ready`. */
-  readonly storageState: StorageState;
+  readonly storageState: LogStorageState;
   /** The storage format version in which records may be written. All nodes can read it. */
   readonly format: number;
   statistics(): ClusterStatistics;

@@ -12,15 +12,15 @@ export type {
   Cluster,
   ClusterLogOptions,
   ClusterOptions,
-  ClusterSeed,
+  ClusterSeedData,
   ClusterStatistics,
   ClusterTiming,
   EarlyClusterComponents,
+  LogStorageState,
   NodePlatform,
-  PartitionSeed,
+  PartitionSeedData,
   RestoreDataSource,
   StartPhase,
-  StorageState,
 } from "./cluster-options.ts";
 export { readRestoreOrigin } from "./formation/cluster-seed.ts";
 export type { LogDisk, LogFile } from "./log-store/log-disk.ts";
@@ -42,8 +42,8 @@ export { deferToNextLoopTurn, systemClock, systemRandom } from "./node/runtime.t
 export { startCluster } from "./node/start-cluster.ts";
 export type {
   ConfigReply,
-  DocumentReply,
   ListedNodeReply,
+  MetadataDocumentReply,
   NodeReply,
   OperatorReplies,
   PartitionReplicaReply,
@@ -62,12 +62,12 @@ export type {
 } from "./placement/node-report.ts";
 export type { Replication } from "./placement/replication.ts";
 export type {
-  AddressCalls,
   ConnectionTrust,
   LinkSecurity,
   NodeCallHandler,
   NodeCallOptions,
   NodeCalls,
+  NodeCallsByAddress,
   NodeTransport,
   NodeTransportOptions,
   PeerStatus,

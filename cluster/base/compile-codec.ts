@@ -45,7 +45,7 @@ const UNKNOWN = Symbol("unknown fields");
  * Creates the codec of a message. Decoded objects have their properties in declaration order.
  * @param keepsUnknown whether to keep fields that only a newer version knows, and write them back
  */
-export function compileMessage<T>(
+export function compileMessageCodec<T>(
   fields: Readonly<Record<string, Field<unknown>>>,
   keepsUnknown = false,
 ): Codec<T> {
@@ -69,7 +69,7 @@ export function compileMessage<T>(
 }
 
 /** Creates the codec of a union from the kind, field number and codec of each case. */
-export function compileUnion<T>(
+export function compileUnionCodec<T>(
   cases: readonly (readonly [kind: string, number: number, codec: Codec<T>])[],
 ): Codec<T> {
   const codecs = cases.map(([, number, codec]) => [`codec${number}`, codec]);

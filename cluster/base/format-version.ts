@@ -11,7 +11,7 @@ export interface StoredFormat {
   readonly minReaderVersion: number;
 }
 
-export interface FormatReader {
+export interface ReaderFormatSupport {
   /** Describes the data, as the start of a sentence: `The log in "/data"`. */
   readonly what: string;
   /** Newest format that this build knows. */
@@ -23,7 +23,7 @@ export interface FormatReader {
  *
  * @throws ClusterError `FORMAT_UNSUPPORTED`, with both versions and what to do
  */
-export function requireReadableFormat(stored: StoredFormat, reader: FormatReader): void {
+export function requireReadableFormat(stored: StoredFormat, reader: ReaderFormatSupport): void {
   if (stored.minReaderVersion <= reader.formatVersion) return;
   throw new ClusterError(
     "FORMAT_UNSUPPORTED",

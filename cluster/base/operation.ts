@@ -84,14 +84,14 @@ export function isPublicOperation({ access, subject }: Operation): boolean {
  */
 export type OperationSpec = Pick<Operation, "access" | "subject" | "text">;
 
-export function read(subject: OperationSubject, text: string): OperationSpec {
+export function readOperation(subject: OperationSubject, text: string): OperationSpec {
   return { access: "read", subject, text };
 }
 
-export function readPayloads(subject: OperationSubject, text: string): OperationSpec {
+export function readPayloadsOperation(subject: OperationSubject, text: string): OperationSpec {
   return { access: "read-payloads", subject, text };
 }
 
-export function change(subject: OperationSubject, text: string): OperationSpec {
+export function changeOperation(subject: OperationSubject, text: string): OperationSpec {
   return { access: "change", subject, text };
 }

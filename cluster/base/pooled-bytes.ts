@@ -10,7 +10,7 @@ let taken = 0;
  * Returns zeroed bytes for a short-lived message. Small arrays share a pooled buffer, since
  * allocating a separate array of more than 64 bytes costs several times as much.
  */
-export function pooledBytes(count: number): Uint8Array {
+export function allocatePooledBytes(count: number): Uint8Array {
   if (count > POOLED_BYTES_MAX) return new Uint8Array(count);
   if (taken + count > pool.byteLength) {
     pool = new ArrayBuffer(POOL_BYTES);

@@ -4,13 +4,13 @@ const COPIES_MAX = 16;
 
 export const REPLICATION_SYNTAX_HINT = `a count from 1 to ${COPIES_MAX}, or {zone: Z, node: N}`;
 
-export interface ReplicationCopies {
+export interface ReplicationCopyCounts {
   readonly nodeCopies: number;
   readonly zoneCopies: number;
 }
 
 /** Reads `2`, `{node: 2}`, `{zone: 2, node: 3}` or `zone=2,node=3`; undefined for anything else. */
-export function parseReplicationSetting(text: string): ReplicationCopies | undefined {
+export function parseReplicationSetting(text: string): ReplicationCopyCounts | undefined {
   const copies = readCopies(text.trim());
   const zoneCopies = copies?.get("zone") ?? copies?.get("region") ?? 1;
   const nodeCopies = copies?.get("node") ?? zoneCopies;
@@ -19,7 +19,7 @@ export function parseReplicationSetting(text: string): ReplicationCopies | undef
 }
 
 /** Formats a replication setting in a form that `parseReplicationSetting` accepts. */
-export function formatReplication({ nodeCopies, zoneCopies }: ReplicationCopies): string {
+export function formatReplication({ nodeCopies, zoneCopies }: ReplicationCopyCounts): string {
   return zoneCopies === 1 ? `{node: ${nodeCopies}}` : `{zone: ${zoneCopies}, node: ${nodeCopies}}`;
 }
 

@@ -13,7 +13,7 @@ const SECRET_NAMES = [
 ];
 
 /** Returns a copy of the options in which `change` has replaced each secret value. */
-export function mapSecrets<Value, Changed>(
+export function mapSecretOptions<Value, Changed>(
   options: Readonly<Record<string, Value>>,
   change: (value: Value, name: string) => Changed,
 ): Readonly<Record<string, Value | Changed>> {
@@ -26,7 +26,9 @@ export function mapSecrets<Value, Changed>(
 }
 
 export function wrapSecretOptions(options: OptionsWithSecrets): OptionsWithSecrets {
-  return mapSecrets(options, (value) => (typeof value === "string" ? new Secret(value) : value));
+  return mapSecretOptions(options, (value) =>
+    typeof value === "string" ? new Secret(value) : value,
+  );
 }
 
 export function revealSecretOptions(options: OptionsWithSecrets): Options {
@@ -38,17 +40,17 @@ export function revealSecretOptions(options: OptionsWithSecrets): Options {
   );
 }
 
-export function maskSecrets(options: OptionsWithSecrets): Options {
-  return revealSecretOptions(mapSecrets(options, () => SECRET_MASK));
+export function maskSecretOptions(options: OptionsWithSecrets): Options {
+  return revealSecretOptions(mapSecretOptions(options, () => SECRET_MASK));
 }
 
 /**
  * Returns a copy of the options with `change` applied to each `Secret`. Used when they are stored
  * in a metadata document.
  */
-export function mapWrappedSecrets(
+export function mapWrappedSecretOptions(
   options: OptionsWithSecrets,
   change: (secret: Secret) => Secret,
 ): OptionsWithSecrets {
-  return mapSecrets(options, (value) => change(value as Secret));
+  return mapSecretOptions(options, (value) => change(value as Secret));
 }

@@ -11,7 +11,7 @@ export const MESSAGE_BYTES_MAX: number = 120 * MIB;
 const ENVELOPE_BYTES_MAX = 8 * MIB;
 
 /** The most bytes of one RPC request or reply between nodes. Larger ones are refused. */
-export const CALL_BYTES_MAX: number = MESSAGE_BYTES_MAX + ENVELOPE_BYTES_MAX;
+export const NODE_RPC_BYTES_MAX: number = MESSAGE_BYTES_MAX + ENVELOPE_BYTES_MAX;
 
 /** Bytes of the largest message on a stream between nodes: one record of the log. */
-export const STREAM_MESSAGE_BYTES_MAX: number = 2 * CALL_BYTES_MAX;
+export const STREAM_MESSAGE_BYTES_MAX: number = 2 * NODE_RPC_BYTES_MAX;

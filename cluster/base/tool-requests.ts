@@ -1,4 +1,4 @@
-import type { ToolServiceName } from "./service-table.ts";
+import type { ToolRpcServiceName } from "./service-table.ts";
 
 /**
  * The audit fields, dry-run support and size limit of an RPC that tools may call. They apply on the
@@ -16,12 +16,12 @@ export interface ToolRequestSpec {
    * that field.
    */
   readonly hasDryRun?: true;
-  /** Set if the service accepts requests larger than `REQUEST_BYTES_MAX`. */
+  /** Set if the service accepts requests larger than `DEFAULT_REQUEST_BYTES_MAX`. */
   readonly isLarge?: true;
 }
 
 /** The size limit of a request whose route or service does not declare a higher one. */
-export const REQUEST_BYTES_MAX = 64 * 1024;
+export const DEFAULT_REQUEST_BYTES_MAX = 64 * 1024;
 
 function records(target: readonly string[], ...details: readonly string[]): ToolRequestSpec {
   return { records: { target, details } };
@@ -34,7 +34,7 @@ const NAME_ONLY = records([]);
  * Describes the request of each RPC service that tools may call. The type makes a missing row a
  * compile error.
  */
-const TABLE: Readonly<Record<ToolServiceName, ToolRequestSpec>> = {
+const TABLE: Readonly<Record<ToolRpcServiceName, ToolRequestSpec>> = {
   "cluster.provision": {
     ...records([], "partitionCount", "nodeCopies", "zoneCopies"),
     hasDryRun: true,

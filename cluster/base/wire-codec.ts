@@ -7,7 +7,7 @@
  */
 import { ByteReader, WireFormatError } from "./byte-reader.ts";
 import { ByteWriter } from "./byte-writer.ts";
-import { compileMessage, compileUnion, type PrimitiveWireType } from "./compile-codec.ts";
+import { compileMessageCodec, compileUnionCodec, type PrimitiveWireType } from "./compile-codec.ts";
 
 /** Writes and reads values of one type in protobuf's wire format. */
 export interface Codec<T> {
@@ -73,7 +73,7 @@ export const bytes: Codec<Uint8Array> = {
  * A string codec with a narrower type, for a brand or union that was validated before it was
  * written.
  */
-export function text<T extends string>(): Codec<T> {
+export function narrowedString<T extends string>(): Codec<T> {
   return string as unknown as Codec<T>;
 }
 
@@ -81,7 +81,7 @@ export function text<T extends string>(): Codec<T> {
  * Creates the codec of a string enum, which is stored as the index in `words`. Add new words only
  * at the end.
  */
-export function word<const T extends string>(...words: readonly T[]): Codec<T> {
+export function stringEnum<const T extends string>(...words: readonly T[]): Codec<T> {
   const positions = new Map(words.map((item, position) => [item, position]));
   return {
     wireType: 0,
@@ -102,7 +102,7 @@ export function field<T>(number: number, codec: Codec<T>, initial?: T): Field<T>
 }
 
 /** A field with protobuf's default behaviour: the empty value `initial` is not written. */
-export function plain<T>(number: number, codec: Codec<T>, initial: T): Field<T> {
+export function omittedIfEmpty<T>(number: number, codec: Codec<T>, initial: T): Field<T> {
   return { number, presence: "plain", codec, initial: () => initial };
 }
 
@@ -118,7 +118,7 @@ export function repeated<T>(number: number, codec: Codec<T>): Field<readonly T[]
 
 /** Declares the fields of a message; property order is the order of the declaration. */
 export function message<T extends object>(fields: { [K in keyof T]-?: Field<T[K]> }): Codec<T> {
-  return compileMessage(fields as Readonly<Record<string, Field<unknown>>>);
+  return compileMessageCodec(fields as Readonly<Record<string, Field<unknown>>>);
 }
 
 /**
@@ -128,7 +128,7 @@ export function message<T extends object>(fields: { [K in keyof T]-?: Field<T[K]
 export function preservingMessage<T extends object>(
   fields: { [K in keyof T]-?: Field<T[K]> },
 ): Codec<T> {
-  return compileMessage(fields as Readonly<Record<string, Field<unknown>>>, true);
+  return compileMessageCodec(fields as Readonly<Record<string, Field<unknown>>>, true);
 }
 
 /** A case of a union: its field number, and the codec of its fields other than `kind`. */
@@ -142,7 +142,7 @@ export function variant<T extends { readonly kind: string }>(
   number: number,
   fields: { [K in Exclude<keyof T, "kind">]-?: Field<T[K]> },
 ): Variant<T> {
-  return { number, codecOf: (kind) => compileMessage({ kind: constant(kind), ...fields }) };
+  return { number, codecOf: (kind) => compileMessageCodec({ kind: constant(kind), ...fields }) };
 }
 
 /**
@@ -153,7 +153,10 @@ export function preservingVariant<T extends { readonly kind: string }>(
   number: number,
   fields: { [K in Exclude<keyof T, "kind">]-?: Field<T[K]> },
 ): Variant<T> {
-  return { number, codecOf: (kind) => compileMessage({ kind: constant(kind), ...fields }, true) };
+  return {
+    number,
+    codecOf: (kind) => compileMessageCodec({ kind: constant(kind), ...fields }, true),
+  };
 }
 
 function constant(kind: string): Field<unknown> {
@@ -165,7 +168,9 @@ export function union<T extends { readonly kind: string }>(
   cases: { [K in T["kind"]]: Variant<Extract<T, { readonly kind: K }>> },
 ): Codec<T> {
   const entries = Object.entries(cases) as [string, Variant<T>][];
-  return compileUnion(entries.map(([kind, { number, codecOf }]) => [kind, number, codecOf(kind)]));
+  return compileUnionCodec(
+    entries.map(([kind, { number, codecOf }]) => [kind, number, codecOf(kind)]),
+  );
 }
 
 /** A pair, written as a message with the fields 1 and 2. */
@@ -221,7 +226,7 @@ export function encodeTagged<T>(tag: number, codec: Codec<T>, value: T): Uint8Ar
  * Encodes one value into memory that is shared with other results. This is faster than `encode`,
  * but meant for short-lived results: keeping one retains up to 64 KiB.
  */
-export function encodeShared<T>(codec: Codec<T>, value: T): Uint8Array {
+export function encodeToSharedChunk<T>(codec: Codec<T>, value: T): Uint8Array {
   codec.write(sharingWriter.cutTo(0), value);
   return sharingWriter.finishShared();
 }

@@ -23,7 +23,7 @@ const DISTRIBUTION =
   /^(\S+) P50 : (\S+) P95 : (\S+) P99 : (\S+) P100 : (\S+) COUNT : (\d+) SUM : (\d+)$/;
 
 /** Reads RocksDB's property `rocksdb.options-statistics`; lines that are cut short are skipped. */
-export function parseStatistics(
+export function parseRocksDbStatistics(
   text: string,
 ): Pick<EngineStatistics, "counters" | "distributions"> {
   const counters = new Map<string, number>();

@@ -5,7 +5,7 @@ import { createRequire } from "node:module";
  *
  * @throws Error that says what to install if the machine lacks a library that it is linked against
  */
-export function loadNativeBinding(): unknown {
+export function loadRocksDbBinding(): unknown {
   try {
     return createRequire(import.meta.url)("rocksdb-native");
   } catch (error) {

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { assert } from "#base/assert";
-import { type EngineStatistics, parseStatistics } from "./engine-statistics.ts";
+import { type EngineStatistics, parseRocksDbStatistics } from "./engine-statistics.ts";
 import {
   type KeyRange,
   type KeyValueEngine,
@@ -12,8 +12,8 @@ import {
   SCAN_LIMIT_MAX,
   type ScanOptions,
 } from "./key-value-engine.ts";
-import { loadNativeBinding } from "./native-binding.ts";
-import { DELETE, PUT, type WriteBatch } from "./write-batch.ts";
+import { loadRocksDbBinding } from "./native-binding.ts";
+import { BATCH_DELETE, BATCH_PUT, type WriteBatch } from "./write-batch.ts";
 
 /** Memory and table settings. All other settings keep the defaults of the RocksDB binding. */
 export interface RocksDbOptions {
@@ -159,7 +159,7 @@ export async function openRocksDbEngine(
 }
 
 function loadRocksDb(): NativeClass {
-  return loadNativeBinding() as NativeClass;
+  return loadRocksDbBinding() as NativeClass;
 }
 
 /**
@@ -415,7 +415,7 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
       if (value !== undefined) properties.set(name, Number(value));
     }
     const text = (await this.session.getProperty(STATISTICS_PROPERTY)) ?? "";
-    return { ...parseStatistics(text), properties };
+    return { ...parseRocksDbStatistics(text), properties };
   }
 
   /**
@@ -512,8 +512,8 @@ function storeFailure(cause: unknown): Error {
 function addOperations(native: NativeWriteBatch, { kinds, first, second }: WriteBatch): void {
   for (let i = 0; i < kinds.length; i++) {
     const kind = kinds[i];
-    if (kind === PUT) native.tryPut(first[i] as Uint8Array, second[i] as Uint8Array);
-    else if (kind === DELETE) native.tryDelete(first[i] as Uint8Array);
+    if (kind === BATCH_PUT) native.tryPut(first[i] as Uint8Array, second[i] as Uint8Array);
+    else if (kind === BATCH_DELETE) native.tryDelete(first[i] as Uint8Array);
     else native.tryDeleteRange(first[i] as Uint8Array, second[i] as Uint8Array);
   }
 }

@@ -1,7 +1,7 @@
 /** The code of a put in `WriteBatch.kinds`. The codes of the other operations follow. */
-export const PUT = 0;
-export const DELETE = 1;
-export const DELETE_RANGE = 2;
+export const BATCH_PUT = 0;
+export const BATCH_DELETE = 1;
+export const BATCH_DELETE_RANGE = 2;
 
 /**
  * Builds one atomic write in flat arrays: operation `i` is (`kinds[i]`, `first[i]`, `second[i]`).
@@ -30,16 +30,16 @@ export class WriteBatch {
   }
 
   put(key: Uint8Array, value: Uint8Array): void {
-    this.#push(PUT, key, value);
+    this.#push(BATCH_PUT, key, value);
   }
 
   delete(key: Uint8Array): void {
-    this.#push(DELETE, key, key);
+    this.#push(BATCH_DELETE, key, key);
   }
 
   /** Deletes all keys from `start` inclusive to `end` exclusive. */
   deleteRange(start: Uint8Array, end: Uint8Array): void {
-    this.#push(DELETE_RANGE, start, end);
+    this.#push(BATCH_DELETE_RANGE, start, end);
   }
 
   #push(kind: number, first: Uint8Array, second: Uint8Array): void {

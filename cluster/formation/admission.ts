@@ -1,12 +1,12 @@
 import { assertPresent } from "#base/assert";
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import type { AddressCalls, NodeCalls } from "#transport";
+import type { NodeCalls, NodeCallsByAddress } from "#transport";
 import { INTRODUCE_SERVICE, JOIN_SERVICE, type JoinReply } from "../membership/first-contact.ts";
 import type { IntroductionReply } from "../membership/founder-choice.ts";
 import {
-  decodeNodes,
-  encodeNodes,
+  decodeNodesDocument,
+  encodeNodesDocument,
   NODES_DOCUMENT,
   type NodesDocument,
 } from "../membership/nodes-document.ts";
@@ -26,7 +26,7 @@ interface ForwardedRegistration extends NodeRegistration {
 }
 
 export interface NodeAdmissionOptions {
-  readonly calls: NodeCalls & AddressCalls;
+  readonly calls: NodeCalls & NodeCallsByAddress;
   readonly metadata: Metadata;
   readonly clusterFingerprint: bigint;
   readonly nodeId: number;
@@ -58,7 +58,7 @@ export class NodeAdmission {
     }
     const document = await this.#options.metadata.get(NODES_DOCUMENT);
     const { directoryId, isForwarded } = registration;
-    const nodes = document === undefined ? [] : decodeNodes(document.contents).nodes;
+    const nodes = document === undefined ? [] : decodeNodesDocument(document.contents).nodes;
     const isKnown = isForwarded === true || nodes.some((each) => each.directoryId === directoryId);
     if (!isKnown) await this.#checkAddress(registration);
     return encodeJson(await this.register(registration));
@@ -108,12 +108,12 @@ export class NodeAdmission {
       if (document === undefined) {
         throw new ClusterError("NOT_PROVISIONED", "The cluster is still being provisioned");
       }
-      const before = decodeNodes(document.contents);
+      const before = decodeNodesDocument(document.contents);
       result = registerNode(before, registration, {
         isTaken: (nodeId) => nodeId === self || !this.#options.isSurelyDead(nodeId),
       });
       if (result.kind === "refused") throw new ClusterError(result.code, result.reason);
-      return isSame(before, result.document) ? undefined : encodeNodes(result.document);
+      return isSame(before, result.document) ? undefined : encodeNodesDocument(result.document);
     });
     const registered = assertPresent(result, "the document was edited");
     if (registered.kind === "refused") throw new ClusterError(registered.code, registered.reason);

@@ -4,7 +4,7 @@
 
 import { ClusterError } from "#base/cluster-error";
 import { type KeyValueEngine, WriteBatch } from "#engine";
-import type { ClusterOptions, ClusterSeed, PartitionSeed } from "../cluster-options.ts";
+import type { ClusterOptions, ClusterSeedData, PartitionSeedData } from "../cluster-options.ts";
 import type { DataDirectory } from "../membership/data-directory.ts";
 import { machineOf } from "../membership/machines.ts";
 import type { NodeRecord } from "../membership/nodes-document.ts";
@@ -30,7 +30,7 @@ export interface StagedRestore {
   readonly origin?: string;
   readonly partitionCount: number;
   readonly documents: readonly { readonly name: string; readonly base64: string }[];
-  readonly partitions: readonly Pick<PartitionSeed, "partitionId" | "index" | "term">[];
+  readonly partitions: readonly Pick<PartitionSeedData, "partitionId" | "index" | "term">[];
 }
 
 /**
@@ -145,12 +145,12 @@ export async function readRestoreOrigin(metadata: Metadata): Promise<string | un
 }
 
 async function stageImages(
-  seed: ClusterSeed,
+  seed: ClusterSeedData,
   directory: DataDirectory,
-  write: (partition: PartitionSeed) => Promise<void>,
+  write: (partition: PartitionSeedData) => Promise<void>,
 ): Promise<StagedRestore> {
   directory.writeText(SEED_NAME, BEGUN);
-  const partitions: PartitionSeed[] = [];
+  const partitions: PartitionSeedData[] = [];
   for (const partition of seed.partitions) partitions.push(await stageImage(partition, write));
   const staged: StagedRestore = {
     origin: seed.origin,
@@ -174,9 +174,9 @@ async function stageImages(
  * the snapshot that was written.
  */
 async function stageImage(
-  wanted: PartitionSeed,
-  write: (partition: PartitionSeed) => Promise<void>,
-): Promise<PartitionSeed> {
+  wanted: PartitionSeedData,
+  write: (partition: PartitionSeedData) => Promise<void>,
+): Promise<PartitionSeedData> {
   let partition = wanted;
   for (let tries = 0; ; tries++) {
     try {

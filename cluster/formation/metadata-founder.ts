@@ -1,8 +1,8 @@
 import type { ClusterOptions } from "../cluster-options.ts";
 import { type DataDirectory, FORMAT_VERSION } from "../membership/data-directory.ts";
 import {
-  decodeNodes,
-  encodeNodes,
+  decodeNodesDocument,
+  encodeNodesDocument,
   NODES_DOCUMENT,
   type ProvisionedSettings,
 } from "../membership/nodes-document.ts";
@@ -41,11 +41,11 @@ export async function markLostNodesGone({
   await group.whenLeader();
   await editDocument(metadata, NODES_DOCUMENT, (document) => {
     if (document === undefined) return undefined;
-    const before = decodeNodes(document.contents);
+    const before = decodeNodesDocument(document.contents);
     const nodes = before.nodes.map((node) =>
       lostNodes.includes(node.nodeId) ? { ...node, storageState: "gone" as const } : node,
     );
-    return encodeNodes({ ...before, nodes });
+    return encodeNodesDocument({ ...before, nodes });
   });
 }
 
@@ -73,6 +73,11 @@ export async function writeInitialMetadata(founder: InitialMetadataOptions): Pro
     const replication = { nodeCopies, zoneCopies };
     await writeRestoredMetadata(seed, metadata, { founder: record, replication });
   }
-  const contents = encodeNodes({ nodes: [record], burntIds: [], settings, format: FORMAT_VERSION });
+  const contents = encodeNodesDocument({
+    nodes: [record],
+    burntIds: [],
+    settings,
+    format: FORMAT_VERSION,
+  });
   await metadata.put(NODES_DOCUMENT, contents, 0);
 }

@@ -8,8 +8,8 @@ import {
   checksum,
   dataViewOf,
   decodeBatchHeader,
+  LogRecordKind,
   RECORD_HEADER_BYTES,
-  RecordKind,
   readUint64,
 } from "./record-format.ts";
 
@@ -24,7 +24,7 @@ export interface EncodedLogRecord {
 }
 
 /** A record as read from disk. Its fields depend on its kind. */
-export type LogRecord =
+export type DecodedLogRecord =
   | {
       readonly kind: "entries";
       readonly group: number;
@@ -67,7 +67,7 @@ export type LogRecord =
 /** A complete batch whose checksums are all valid. */
 export interface DecodedLogBatch {
   readonly header: BatchHeader;
-  readonly records: readonly LogRecord[];
+  readonly records: readonly DecodedLogRecord[];
   /** Offset right after the last record, before padding. */
   readonly end: number;
 }
@@ -83,7 +83,7 @@ export function readBatch(
   const end = offset + BATCH_HEADER_BYTES + header.bodyBytes;
   if (end > bytes.length) return undefined;
   const seed = batchChecksumSeed(salt, header.sequence);
-  const records: LogRecord[] = [];
+  const records: DecodedLogRecord[] = [];
   let position = offset + BATCH_HEADER_BYTES;
   while (position < end && records.length < header.recordCount) {
     const length = verifiedLength({ bytes, offset: position, seed }, end);
@@ -104,7 +104,7 @@ export function readEntries(source: EncodedLogRecord): Entry[] | undefined {
   if (verifiedLength(source, bytes.length) === undefined) return undefined;
   const view = dataViewOf(bytes);
   const body = offset + RECORD_HEADER_BYTES;
-  if (view.getUint32(body, true) !== RecordKind.entries) return undefined;
+  if (view.getUint32(body, true) !== LogRecordKind.entries) return undefined;
   const firstIndex = readUint64(view, body + 8);
   const term = readUint64(view, body + 16);
   const count = view.getUint32(body + 32, true);
@@ -132,13 +132,13 @@ function verifiedLength(source: EncodedLogRecord, end: number): number | undefin
   return view.getUint32(offset, true) === expected ? length : undefined;
 }
 
-function decodeRecord(bytes: Uint8Array, offset: number, length: number): LogRecord {
+function decodeRecord(bytes: Uint8Array, offset: number, length: number): DecodedLogRecord {
   const view = dataViewOf(bytes);
   const body = offset + RECORD_HEADER_BYTES;
   const kind = view.getUint32(body, true);
   const group = view.getUint32(body + 4, true);
   switch (kind) {
-    case RecordKind.entries:
+    case LogRecordKind.entries:
       return {
         kind: "entries",
         group,
@@ -150,7 +150,7 @@ function decodeRecord(bytes: Uint8Array, offset: number, length: number): LogRec
         offset,
         bytes: length,
       };
-    case RecordKind.hardState:
+    case LogRecordKind.hardState:
       return {
         kind: "hard-state",
         group,
@@ -158,22 +158,22 @@ function decodeRecord(bytes: Uint8Array, offset: number, length: number): LogRec
         vote: readUint64(view, body + 16),
         commit: readUint64(view, body + 24),
       };
-    case RecordKind.compaction:
-    case RecordKind.reset:
+    case LogRecordKind.compaction:
+    case LogRecordKind.reset:
       return {
-        kind: kind === RecordKind.reset ? "reset" : "compaction",
+        kind: kind === LogRecordKind.reset ? "reset" : "compaction",
         group,
         index: readUint64(view, body + 8),
         term: readUint64(view, body + 16),
       };
-    case RecordKind.configuration:
+    case LogRecordKind.configuration:
       return {
         kind: "configuration",
         group,
         index: readUint64(view, body + 8),
         confState: decodeConfState(view, body + 16),
       };
-    case RecordKind.replica:
+    case LogRecordKind.replica:
       return {
         kind: "replica",
         group,

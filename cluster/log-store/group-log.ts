@@ -4,8 +4,8 @@ import type {
   ConfState,
   Entry,
   HardState,
-  InitialState,
-  LogGap,
+  InitialRaftState,
+  MissingIndexReason,
   RaftStorage,
   Snapshot,
 } from "#raft";
@@ -14,7 +14,7 @@ import type { LogPosition } from "./log-batch.ts";
 import { RecordIndex, type RecordLocation } from "./record-index.ts";
 
 /** Membership as of a log index. */
-export interface StoredConfiguration {
+export interface StoredConfState {
   readonly index: number;
   readonly confState: ConfState;
 }
@@ -23,7 +23,7 @@ export interface StoredConfiguration {
 export type EntriesReader = (location: RecordLocation) => readonly Entry[];
 
 /** A run of entries that has become durable, or was found on disk. */
-export interface DurableEntries {
+export interface DurableEntryRange {
   readonly firstIndex: number;
   readonly lastIndex: number;
   readonly term: number;
@@ -80,7 +80,7 @@ export class GroupLog implements RaftStorage {
   #durableIndex = 0;
   #appendedBytes = 0;
   #hardState: HardState = { term: 0, vote: 0, commit: 0 };
-  #configurations: StoredConfiguration[] = [];
+  #configurations: StoredConfState[] = [];
   /** Indexes of membership changes that were found on disk, ascending. */
   #changes: number[] = [];
   /** Runs of equal terms, by the first index of each. */
@@ -109,7 +109,7 @@ export class GroupLog implements RaftStorage {
   }
 
   /** Memberships by ascending index. The first is the membership at the compacted index. */
-  get configurations(): readonly StoredConfiguration[] {
+  get configurations(): readonly StoredConfState[] {
     return this.#configurations;
   }
 
@@ -144,7 +144,7 @@ export class GroupLog implements RaftStorage {
     return this.#records.bytes;
   }
 
-  initialState(): InitialState {
+  initialState(): InitialRaftState {
     return { hardState: this.#hardState, confState: this.confStateAt(this.#appliedIndex) };
   }
 
@@ -156,7 +156,7 @@ export class GroupLog implements RaftStorage {
     return this.#lastIndex;
   }
 
-  term(index: number): number | LogGap {
+  term(index: number): number | MissingIndexReason {
     if (index < this.#compacted.index) return "compacted";
     if (index > this.#lastIndex) return "unavailable";
     if (index === this.#compacted.index) return this.#compacted.term;
@@ -166,7 +166,7 @@ export class GroupLog implements RaftStorage {
     return (runs[i] as LogPosition).term;
   }
 
-  entries(lo: number, hi: number, bytesMax: number): Entry[] | LogGap {
+  entries(lo: number, hi: number, bytesMax: number): Entry[] | MissingIndexReason {
     if (lo < this.firstIndex()) return "compacted";
     if (hi > this.#lastIndex + 1) return "unavailable";
     const found: Entry[] = [];
@@ -278,7 +278,7 @@ export class GroupLog implements RaftStorage {
    * @param generation this log's generation when they were appended; entries replaced since then
    *   are skipped
    */
-  recordLocation(durable: DurableEntries, generation: number): void {
+  recordLocation(durable: DurableEntryRange, generation: number): void {
     const last = Math.min(durable.lastIndex, this.#truncatedSince(generation) - 1);
     if (last < durable.firstIndex || last <= this.#compacted.index) return;
     this.#records.push(durable.location, durable.firstIndex);
@@ -326,7 +326,7 @@ export class GroupLog implements RaftStorage {
   }
 
   /** Adds entries that recovery found on disk. Call it in the order in which they were written. */
-  recover(found: DurableEntries): void {
+  recover(found: DurableEntryRange): void {
     if (found.lastIndex <= this.#compacted.index) return;
     const firstIndex = Math.max(found.firstIndex, this.#compacted.index + 1);
     if (firstIndex <= this.#lastIndex) this.#truncateFrom(firstIndex);
@@ -386,7 +386,7 @@ export class GroupLog implements RaftStorage {
   /** Keeps the newest membership at or below the compacted index, and all above it. */
   #forgetConfigurations(): void {
     const known = this.#configurations;
-    while (known.length > 1 && (known[1] as StoredConfiguration).index <= this.#compacted.index) {
+    while (known.length > 1 && (known[1] as StoredConfState).index <= this.#compacted.index) {
       known.shift();
     }
   }

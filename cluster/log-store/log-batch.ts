@@ -7,8 +7,8 @@ import {
   checksum,
   dataViewOf,
   encodeBatchHeader,
+  LogRecordKind,
   RECORD_HEADER_BYTES,
-  RecordKind,
   writeUint64,
 } from "./record-format.ts";
 
@@ -152,7 +152,7 @@ export class LogBatch<Log extends GroupLogState> {
   }
 
   addHardState(group: number, hardState: HardState): void {
-    const start = this.#begin(RecordKind.hardState, group, 24);
+    const start = this.#begin(LogRecordKind.hardState, group, 24);
     writeUint64(this.#view, start + 8, hardState.term);
     writeUint64(this.#view, start + 16, hardState.vote);
     writeUint64(this.#view, start + 24, hardState.commit);
@@ -160,15 +160,15 @@ export class LogBatch<Log extends GroupLogState> {
   }
 
   addCompaction(group: number, position: LogPosition): void {
-    this.#addPosition(RecordKind.compaction, group, position);
+    this.#addPosition(LogRecordKind.compaction, group, position);
   }
 
   addReset(group: number, position: LogPosition): void {
-    this.#addPosition(RecordKind.reset, group, position);
+    this.#addPosition(LogRecordKind.reset, group, position);
   }
 
   addReplica(group: number, replica: StoredReplica): void {
-    const start = this.#begin(RecordKind.replica, group, 12);
+    const start = this.#begin(LogRecordKind.replica, group, 12);
     writeUint64(this.#view, start + 8, replica.replicaId);
     this.#view.setUint32(start + 16, STORED_REPLICA_STATES.indexOf(replica.fate), true);
     this.#end(start + 20);
@@ -182,7 +182,11 @@ export class LogBatch<Log extends GroupLogState> {
       confState.learnersNext,
     ];
     const idCount = lists.reduce((count, ids) => count + ids.length, 0);
-    const start = this.#begin(RecordKind.configuration, group, 12 + lists.length * 4 + idCount * 8);
+    const start = this.#begin(
+      LogRecordKind.configuration,
+      group,
+      12 + lists.length * 4 + idCount * 8,
+    );
     writeUint64(this.#view, start + 8, index);
     this.#view.setUint32(start + 16, confState.autoLeave ? 1 : 0, true);
     let offset = start + 20;
@@ -237,7 +241,7 @@ export class LogBatch<Log extends GroupLogState> {
     }
     const recordOffset = this.length;
     const firstInsertion = this.#insertions.length;
-    const start = this.#begin(RecordKind.entries, log.group, bodyBytes);
+    const start = this.#begin(LogRecordKind.entries, log.group, bodyBytes);
     const view = this.#view;
     writeUint64(view, start + 8, first.index);
     writeUint64(view, start + 16, first.term);

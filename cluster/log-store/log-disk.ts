@@ -43,7 +43,7 @@ export interface LogFileInfo {
 }
 
 /** A request to create a log file and fill it with zeros. */
-export interface Preallocation {
+export interface PreallocationRequest {
   readonly name: string;
   readonly bytes: number;
   /**
@@ -69,7 +69,7 @@ export interface LogDisk {
    */
   checkSpace?(callback: DiskCallback): void;
   /** Creates a file of zeros whose blocks are allocated and durable. */
-  preallocate(request: Preallocation, callback: DiskCallback): void;
+  preallocate(request: PreallocationRequest, callback: DiskCallback): void;
   /** Renames durably. */
   rename(from: string, to: string, callback: DiskCallback): void;
   remove(name: string, callback: DiskCallback): void;
@@ -129,7 +129,7 @@ export class DirectoryLogDisk implements LogDisk {
     return new DurableFile(this.#path(name));
   }
 
-  preallocate(request: Preallocation, callback: DiskCallback): void {
+  preallocate(request: PreallocationRequest, callback: DiskCallback): void {
     const path = this.#path(request.name);
     open(path, "w", FILE_MODE, (error, descriptor) => {
       if (error !== null) return callback(error);
@@ -251,7 +251,11 @@ function syncDirectoryNow(directory: string): void {
  * Fills a file with zeros. It writes and syncs small chunks, so that the log's own writes do not
  * wait behind a large one.
  */
-function writeZeros(descriptor: number, request: Preallocation, callback: DiskCallback): void {
+function writeZeros(
+  descriptor: number,
+  request: PreallocationRequest,
+  callback: DiskCallback,
+): void {
   const { bytes } = request;
   const zeros = new Uint8Array(Math.min(bytes, PREALLOCATE_CHUNK_BYTES));
   let position = 0;

@@ -4,13 +4,13 @@ import { ClusterError } from "#base/cluster-error";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { ConfState, Entry, HardState } from "#raft";
-import { type LogRecord, readEntries } from "./batch-reader.ts";
+import { type DecodedLogRecord, readEntries } from "./batch-reader.ts";
 import { GroupLog } from "./group-log.ts";
 import { LogBatch, type LogPosition, type StoredReplica } from "./log-batch.ts";
 import { createLogDisk, type LogDisk } from "./log-disk.ts";
 import { batchChecksumSeed } from "./record-format.ts";
 import type { RecordLocation } from "./record-index.ts";
-import { type RecordOrigin, type RecoveredLog, recoverLog } from "./recovery.ts";
+import { type RecoveredLog, type RecoveredRecordSource, recoverLog } from "./recovery.ts";
 import { segmentName } from "./segment-name.ts";
 import { SegmentWriter } from "./segment-writer.ts";
 
@@ -410,7 +410,7 @@ export class LogStore {
     this.#isDirtySegments = true;
   }
 
-  #recover(record: LogRecord, origin: RecordOrigin): void {
+  #recover(record: DecodedLogRecord, origin: RecoveredRecordSource): void {
     if (record.kind === "replica") {
       this.#recoverReplica(record.group, record);
       return;

@@ -11,7 +11,7 @@ import { crc32 } from "node:zlib";
 import type { StoredFormat } from "#base/format-version";
 
 /** The kinds of records, with their numbers on disk. */
-export const RecordKind = {
+export const LogRecordKind = {
   /**
    * Consecutive entries of one term. They replace all earlier entries from their first index on.
    */
@@ -35,7 +35,7 @@ export const BATCH_MAGIC = 0x4843_5442;
  * Format of the segments that this build writes. Format 2 added the records that name the replica.
  * Raise it for every new kind of record that an older build does not know.
  */
-export const FORMAT_VERSION = 2;
+export const SEGMENT_FORMAT_VERSION = 2;
 export const SEGMENT_HEADER_BYTES = 64;
 export const BATCH_HEADER_BYTES = 32;
 /** Size of a record's header, which holds its checksum and length. */
@@ -93,11 +93,11 @@ export function encodeSegmentHeader(header: SegmentHeader): Uint8Array {
   const bytes = new Uint8Array(SEGMENT_HEADER_BYTES);
   const view = dataViewOf(bytes);
   view.setUint32(0, SEGMENT_MAGIC, true);
-  view.setUint32(8, FORMAT_VERSION, true);
+  view.setUint32(8, SEGMENT_FORMAT_VERSION, true);
   view.setUint32(12, header.salt, true);
   writeUint64(view, 16, header.sequence);
   writeUint64(view, 24, header.previousEnd);
-  view.setUint32(32, FORMAT_VERSION, true);
+  view.setUint32(32, SEGMENT_FORMAT_VERSION, true);
   view.setUint32(4, checksum(bytes.subarray(8, SEGMENT_HEADER_BYTES), SEGMENT_MAGIC), true);
   return bytes;
 }

@@ -1,7 +1,7 @@
 import { assertPresent } from "#base/assert";
 import { ClusterError } from "#base/cluster-error";
 import { requireReadableFormat } from "#base/format-version";
-import { type LogRecord, readBatch } from "./batch-reader.ts";
+import { type DecodedLogRecord, readBatch } from "./batch-reader.ts";
 import type { LogDisk, LogFile } from "./log-disk.ts";
 import {
   ALIGNMENT_BYTES,
@@ -9,7 +9,7 @@ import {
   BATCH_MAGIC,
   decodeBatchHeader,
   decodeSegmentHeader,
-  FORMAT_VERSION,
+  SEGMENT_FORMAT_VERSION,
   SEGMENT_HEADER_BYTES,
   type StoredSegmentHeader,
 } from "./record-format.ts";
@@ -42,10 +42,10 @@ export interface RecoveredLog {
 }
 
 /** Receives each record, in the order in which the records were written. */
-export type RecordVisitor = (record: LogRecord, origin: RecordOrigin) => void;
+export type RecordVisitor = (record: DecodedLogRecord, origin: RecoveredRecordSource) => void;
 
 /** The segment and batch that contain a visited record. */
-export interface RecordOrigin {
+export interface RecoveredRecordSource {
   readonly segment: number;
   readonly batch: number;
 }
@@ -133,7 +133,7 @@ function readSegment(disk: LogDisk, sequence: number): SegmentFile {
     const isStarted = header !== undefined && header.sequence === sequence;
     if (isStarted) {
       const what = `Segment ${name} of the log`;
-      requireReadableFormat(header, { what, formatVersion: FORMAT_VERSION });
+      requireReadableFormat(header, { what, formatVersion: SEGMENT_FORMAT_VERSION });
     }
     return { sequence, bytes, header: isStarted ? header : undefined };
   } finally {

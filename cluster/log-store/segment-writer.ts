@@ -2,7 +2,11 @@ import { assert, assertPresent } from "#base/assert";
 import type { Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { DiskCallback, LogDisk, LogFile } from "./log-disk.ts";
-import { encodeSegmentHeader, FORMAT_VERSION, SEGMENT_HEADER_BYTES } from "./record-format.ts";
+import {
+  encodeSegmentHeader,
+  SEGMENT_FORMAT_VERSION,
+  SEGMENT_HEADER_BYTES,
+} from "./record-format.ts";
 import type { RecoveredSegment } from "./recovery.ts";
 import {
   PREALLOCATING_SEGMENT_NAME,
@@ -30,7 +34,7 @@ interface SealedBatch {
 }
 
 /** Called when a batch is durable, with its location. */
-export type WrittenCallback = (segment: number, offset: number) => void;
+export type BatchDurableCallback = (segment: number, offset: number) => void;
 
 /**
  * Bytes of zeros that follow the first batch of a segment which is created on demand, because no
@@ -88,7 +92,7 @@ export class SegmentWriter {
     this.#position = last.end;
     // Never append to a segment of an older format: older builds rely on its header to mean that
     // they can read all of it.
-    this.#currentBytes = last.formatVersion === FORMAT_VERSION ? last.bytes : last.end;
+    this.#currentBytes = last.formatVersion === SEGMENT_FORMAT_VERSION ? last.bytes : last.end;
   }
 
   /** Sequence number of the segment that is written to; zero before the first batch. */
@@ -131,7 +135,7 @@ export class SegmentWriter {
   }
 
   /** Writes one sealed batch; its parts must stay as they are until the callback. */
-  write(parts: readonly Uint8Array[], callback: WrittenCallback): void {
+  write(parts: readonly Uint8Array[], callback: BatchDurableCallback): void {
     let bytes = 0;
     for (const part of parts) bytes += part.length;
     if (!this.#hasSpaceFor(bytes)) {
@@ -194,11 +198,14 @@ export class SegmentWriter {
     return this.#file !== undefined && this.#position + bytes <= this.#currentBytes;
   }
 
-  #writeToNext(batch: SealedBatch, callback: WrittenCallback): void {
+  #writeToNext(batch: SealedBatch, callback: BatchDurableCallback): void {
     const sequence = this.currentSegment + 1;
     const finish = (file: LogFile, size: number): void => {
       const end = SEGMENT_HEADER_BYTES + batch.bytes;
-      this.#startSegment({ sequence, bytes: size, end, formatVersion: FORMAT_VERSION }, file);
+      this.#startSegment(
+        { sequence, bytes: size, end, formatVersion: SEGMENT_FORMAT_VERSION },
+        file,
+      );
       this.#finishWrite();
       callback(sequence, SEGMENT_HEADER_BYTES);
     };

@@ -4,14 +4,14 @@ import { ClusterError } from "#base/cluster-error";
 import type { Conditions } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import {
+  type ContactNodesOptions,
   type ContactResult,
   contactNodesToJoin,
-  type FirstContactOptions,
   type JoinReply,
 } from "./first-contact.ts";
 import type { FounderElection, ProvisioningMode } from "./founder-choice.ts";
 
-export interface ClusterSearchOptions extends FirstContactOptions {
+export interface ClusterSearchOptions extends ContactNodesOptions {
   readonly seedAddresses: readonly string[];
   /**
    * Resolves a seed address to the addresses of all nodes behind it. Left out if every address is a

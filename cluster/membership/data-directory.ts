@@ -47,7 +47,7 @@ export type MemberIdentity = Pick<
   "clusterFingerprint" | "nodeId" | "isFounder" | "isForcedIdBurnt"
 >;
 
-export interface NodeNames {
+export interface ConfiguredNodeIdentity {
   readonly clusterName: string;
   readonly nodeName: string;
   /** The id that the node is configured to have. */
@@ -109,7 +109,7 @@ export class DataDirectory {
    * @param files already locked; the lock is released if this fails, and otherwise by `close`
    * @throws ClusterError `DATA_DIRECTORY_MISMATCH`, `FORMAT_UNSUPPORTED`
    */
-  static open(files: DirectoryFiles, names: NodeNames, random: Random): DataDirectory {
+  static open(files: DirectoryFiles, names: ConfiguredNodeIdentity, random: Random): DataDirectory {
     const { path } = files;
     try {
       const found = readMarker(files);
@@ -214,7 +214,11 @@ export class DataDirectory {
   }
 }
 
-function firstIdentity(files: DirectoryFiles, names: NodeNames, random: Random): DirectoryIdentity {
+function firstIdentity(
+  files: DirectoryFiles,
+  names: ConfiguredNodeIdentity,
+  random: Random,
+): DirectoryIdentity {
   const strangers = files.list().filter((name) => !name.startsWith(".") && !name.endsWith(".sock"));
   if (strangers.length > 0) {
     throw mismatch(
@@ -238,7 +242,7 @@ function firstIdentity(files: DirectoryFiles, names: NodeNames, random: Random):
 
 interface MarkerContext {
   readonly path: string;
-  readonly names: NodeNames;
+  readonly names: ConfiguredNodeIdentity;
   readonly random: Random;
 }
 

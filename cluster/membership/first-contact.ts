@@ -1,6 +1,6 @@
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import type { AddressCalls } from "#transport";
+import type { NodeCallsByAddress } from "#transport";
 import type { FounderCandidate, IntroductionReply, NodeIntroduction } from "./founder-choice.ts";
 import type { NodeRecord } from "./nodes-document.ts";
 import type { NodeRegistration } from "./register-node.ts";
@@ -59,8 +59,8 @@ export type ContactResult = { readonly address: string } & (
 );
 
 /** The dependencies for contacting nodes by address. */
-export interface FirstContactOptions {
-  readonly calls: AddressCalls;
+export interface ContactNodesOptions {
+  readonly calls: NodeCallsByAddress;
   readonly registration: NodeRegistration;
 }
 
@@ -82,7 +82,7 @@ const FINAL = new Set([
  * @throws ClusterError if this node can never join that cluster
  */
 export async function contactNodesToJoin(
-  options: FirstContactOptions,
+  options: ContactNodesOptions,
   addresses: readonly string[],
   introduction: NodeIntroduction,
 ): Promise<readonly ContactResult[]> {
@@ -109,7 +109,7 @@ export async function contactNodesToJoin(
  * the node there is a member, or its version lacks this RPC.
  */
 async function introduce(
-  { calls }: FirstContactOptions,
+  { calls }: ContactNodesOptions,
   address: string,
   introduction: NodeIntroduction,
 ): Promise<ContactResult | "member" | "starting" | "unknown"> {
@@ -133,7 +133,7 @@ async function introduce(
  * the backup or snapshots that it was restored from.
  */
 export async function findRestoreOrigins(
-  calls: AddressCalls,
+  calls: NodeCallsByAddress,
   addresses: readonly string[],
 ): Promise<readonly string[]> {
   const introduction: NodeIntroduction = { isFounding: false };
@@ -148,7 +148,7 @@ export async function findRestoreOrigins(
 }
 
 async function askToJoin(
-  { calls, registration }: FirstContactOptions,
+  { calls, registration }: ContactNodesOptions,
   address: string,
 ): Promise<ContactResult> {
   try {

@@ -1,4 +1,4 @@
-import type { StorageState, WorkerState } from "./nodes-document.ts";
+import type { NodeStorageState, WorkerState } from "./nodes-document.ts";
 
 export interface NodeInfo {
   readonly nodeId: number;
@@ -16,7 +16,7 @@ export interface NodeInfo {
   /** Name of the first node on the same machine. Missing if the node is alone on its machine. */
   readonly machine?: string | undefined;
   readonly workerState: WorkerState;
-  readonly storageState: StorageState;
+  readonly storageState: NodeStorageState;
   /** True while the local node and the described node receive each other's messages. */
   readonly isAlive: boolean;
 }

@@ -2,14 +2,14 @@ import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { ClusterError } from "#base/cluster-error";
 import type { ConditionFinding, Conditions } from "#base/conditions";
 import { decodeJson } from "#base/json-bytes";
-import { msToNextSecond } from "#base/next-second";
-import type { AddressCalls } from "#transport";
+import { delayAlignedToSecondMs } from "#base/next-second";
+import type { NodeCallsByAddress } from "#transport";
 import { INTRODUCE_SERVICE } from "./first-contact.ts";
 import type { IntroductionReply } from "./founder-choice.ts";
 import type { Membership, NodeInfo } from "./membership.ts";
 
 export interface ConnectivityProberOptions {
-  readonly calls: AddressCalls;
+  readonly calls: NodeCallsByAddress;
   readonly membership: Membership;
   /** The configured addresses at which this node looks for its cluster. */
   readonly seedAddresses: readonly string[];
@@ -45,9 +45,12 @@ export class ConnectivityProber {
   start(): void {
     if (this.#isClosed) return;
     const { clock, scheduler } = this.#options;
-    this.#next = scheduler.after(msToNextSecond(clock.monotonicMs(), PROBE_INTERVAL_MS), () => {
-      void this.#probe().finally(() => this.start());
-    });
+    this.#next = scheduler.after(
+      delayAlignedToSecondMs(clock.monotonicMs(), PROBE_INTERVAL_MS),
+      () => {
+        void this.#probe().finally(() => this.start());
+      },
+    );
   }
 
   close(): void {

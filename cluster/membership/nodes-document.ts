@@ -1,7 +1,15 @@
 import { assert } from "#base/assert";
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
-import { field, optional, preservingMessage, repeated, string, uint, word } from "#base/wire-codec";
+import {
+  field,
+  optional,
+  preservingMessage,
+  repeated,
+  string,
+  stringEnum,
+  uint,
+} from "#base/wire-codec";
 
 /**
  * A node's operator-set state. Only an `active` node gets partition replicas, and a `disabled` node
@@ -10,7 +18,7 @@ import { field, optional, preservingMessage, repeated, string, uint, word } from
 export type WorkerState = "active" | "draining" | "disabled";
 
 /** Whether a node may hold replicas. `gone` means that its replicas must be replaced now. */
-export type StorageState = "read-write" | "read-only" | "gone";
+export type NodeStorageState = "read-write" | "read-only" | "gone";
 
 /** The cluster's record of one node, whether the node is running or not. */
 export interface NodeRecord {
@@ -27,7 +35,7 @@ export interface NodeRecord {
   /** Failure domain, as region or region.zone; empty when it was not given. */
   readonly location: string;
   readonly workerState: WorkerState;
-  readonly storageState: StorageState;
+  readonly storageState: NodeStorageState;
   /** Name of the first node on the same machine. Missing if the node is alone on its machine. */
   readonly machine?: string | undefined;
 }
@@ -65,8 +73,8 @@ const record = preservingMessage<NodeRecord>({
   address: field(4, string),
   roles: repeated(5, string),
   location: field(6, string),
-  workerState: field(7, word("active", "draining", "disabled")),
-  storageState: field(8, word("read-write", "read-only", "gone")),
+  workerState: field(7, stringEnum("active", "draining", "disabled")),
+  storageState: field(8, stringEnum("read-write", "read-only", "gone")),
   machine: optional(9, string),
 });
 
@@ -84,14 +92,14 @@ const documentCodec = preservingMessage<NodesDocument>({
   format: optional(4, uint),
 });
 
-export function encodeNodes(document: NodesDocument): Uint8Array {
+export function encodeNodesDocument(document: NodesDocument): Uint8Array {
   const writer = new ByteWriter();
   writer.writeVarint(FORMAT_VERSION);
   documentCodec.write(writer, document);
   return writer.finish();
 }
 
-export function decodeNodes(contents: Uint8Array): NodesDocument {
+export function decodeNodesDocument(contents: Uint8Array): NodesDocument {
   const reader = new ByteReader(contents);
   const format = reader.readVarint();
   assert(format === FORMAT_VERSION, "the nodes have a format that this build reads");

@@ -2,7 +2,7 @@ import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
 import { type KeyValueEngine, WriteBatch } from "#engine";
 import type { MetadataDocument } from "./metadata.ts";
-import type { MetadataChange, MetadataStore, StoredMetadata } from "./metadata-store.ts";
+import type { MetadataStore, MetadataStoreChange, StoredMetadata } from "./metadata-store.ts";
 
 /**
  * The first key byte of the rows that the cluster layer stores. The application's keys never start
@@ -34,7 +34,7 @@ export class EngineMetadataStore implements MetadataStore {
     return { appliedIndex, documents };
   }
 
-  write(change: MetadataChange): Promise<void> {
+  write(change: MetadataStoreChange): Promise<void> {
     const batch = new WriteBatch();
     if (change.isReplacement) batch.deleteRange(DOCUMENT_PREFIX, DOCUMENT_END);
     for (const [name, document] of change.documents) {

@@ -31,7 +31,7 @@ type ChangedDocuments = Map<string, MetadataDocument | undefined>;
 type DocumentListener = (document: MetadataDocument | undefined) => void;
 
 /** A request to put or delete a metadata document. */
-export type MetadataRequest = Pick<
+export type MetadataWriteRequest = Pick<
   MetadataCommand,
   "kind" | "name" | "expectedVersion" | "contents"
 >;
@@ -108,7 +108,7 @@ export class MetadataGroup implements StateMachine {
    * Proposes a change. This works only on the leader.
    * @throws ClusterError `OVERLOADED` if nothing was done, `NOT_LEADER` if the outcome is unknown
    */
-  request(request: MetadataRequest): Promise<AppliedMetadataWrite> {
+  request(request: MetadataWriteRequest): Promise<AppliedMetadataWrite> {
     const { log, requester } = this.#options;
     const requestId = this.#nextRequestId++;
     const outcome = log.propose(encodeMetadataCommand({ ...request, requester, requestId }));

@@ -7,7 +7,7 @@ export interface StoredMetadata {
 }
 
 /** One atomic change of the store. */
-export interface MetadataChange {
+export interface MetadataStoreChange {
   readonly appliedIndex: number;
   /** New state of the documents that changed, by name; `undefined` removes one. */
   readonly documents: ReadonlyMap<string, MetadataDocument | undefined>;
@@ -25,7 +25,7 @@ export interface MetadataStore {
    * Applies a change atomically, in the order of the calls. The change is durable only after
    * `flush`.
    */
-  write(change: MetadataChange): Promise<void>;
+  write(change: MetadataStoreChange): Promise<void>;
   /** Makes every write so far durable. */
   flush(): Promise<void>;
 }

@@ -1,5 +1,5 @@
 /** A node as the metadata group sees it. */
-export interface MetadataNode {
+export interface MetadataVoterCandidate {
   readonly nodeId: number;
   /** The machine that the node runs on. Each machine has at most one vote. */
   readonly machine: string;
@@ -38,14 +38,14 @@ const METADATA_VOTERS_MAX = 5;
  * from its machine.
  */
 export function planMetadataMembers(
-  nodes: readonly MetadataNode[],
+  nodes: readonly MetadataVoterCandidate[],
   voters: readonly number[],
 ): MetadataMembers {
   const machines = Map.groupBy(
     nodes.filter((node) => node.mayVote),
     ({ machine }) => machine,
   );
-  const worth = (node: MetadataNode): number => worthOf(node, voters);
+  const worth = (node: MetadataVoterCandidate): number => worthOf(node, voters);
   const byWorth = [...machines.values()].toSorted(
     (left, right) =>
       Math.max(...right.map(worth)) - Math.max(...left.map(worth)) ||
@@ -60,8 +60,11 @@ export function planMetadataMembers(
 }
 
 /** Chooses the node that votes for a machine, given that machine's nodes. */
-function voterOf(nodes: readonly MetadataNode[], voters: readonly number[]): MetadataNode {
-  const worth = (node: MetadataNode): number => {
+function voterOf(
+  nodes: readonly MetadataVoterCandidate[],
+  voters: readonly number[],
+): MetadataVoterCandidate {
+  const worth = (node: MetadataVoterCandidate): number => {
     const isFit = !node.isGone && (node.isAlive || voters.includes(node.nodeId));
     return node.isFirst && isFit ? Number.POSITIVE_INFINITY : worthOf(node, voters);
   };
@@ -69,13 +72,13 @@ function voterOf(nodes: readonly MetadataNode[], voters: readonly number[]): Met
 }
 
 /** Ranks a node as a voter: current voters highest, then live nodes, and gone nodes lowest. */
-function worthOf(node: MetadataNode, voters: readonly number[]): number {
+function worthOf(node: MetadataVoterCandidate, voters: readonly number[]): number {
   if (node.isGone) return 0;
   if (voters.includes(node.nodeId)) return 3;
   return node.isAlive ? 2 : 1;
 }
 
-function lowestId(nodes: readonly MetadataNode[]): number {
+function lowestId(nodes: readonly MetadataVoterCandidate[]): number {
   return Math.min(...nodes.map(({ nodeId }) => nodeId));
 }
 
@@ -83,6 +86,6 @@ function oddUpTo(count: number): number {
   return count === 0 || count % 2 === 1 ? count : count - 1;
 }
 
-function ids(nodes: readonly MetadataNode[]): number[] {
+function ids(nodes: readonly MetadataVoterCandidate[]): number[] {
   return nodes.map(({ nodeId }) => nodeId).sort((left, right) => left - right);
 }

@@ -3,7 +3,17 @@ import { sleep, withTimeout } from "#async/sleep";
 import { assert } from "#base/assert";
 import type { Clock, Scheduler } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
-import { bool, bytes, decode, encode, field, message, string, uint, word } from "#base/wire-codec";
+import {
+  bool,
+  bytes,
+  decode,
+  encode,
+  field,
+  message,
+  string,
+  stringEnum,
+  uint,
+} from "#base/wire-codec";
 import type { NodeCalls } from "#transport";
 import type { PartitionLog } from "../multiraft/partition-log.ts";
 import type { Metadata, MetadataDocument, MetadataWriteResult } from "./metadata.ts";
@@ -11,7 +21,7 @@ import {
   type AppliedMetadataWrite,
   METADATA_CONTENTS_BYTES_MAX,
   type MetadataGroup,
-  type MetadataRequest,
+  type MetadataWriteRequest,
 } from "./metadata-group.ts";
 
 export interface ReplicatedMetadataOptions {
@@ -53,8 +63,8 @@ interface RetryOptions {
   readonly onFailed?: (code: string) => void;
 }
 
-const requestCodec = message<MetadataRequest>({
-  kind: field(1, word("put", "delete")),
+const requestCodec = message<MetadataWriteRequest>({
+  kind: field(1, stringEnum("put", "delete")),
   name: field(2, string),
   expectedVersion: field(3, uint),
   contents: field(4, bytes),
@@ -119,7 +129,7 @@ export class ReplicatedMetadata implements Metadata {
     this.#isClosed = true;
   }
 
-  async #write(request: MetadataRequest): Promise<MetadataWriteResult> {
+  async #write(request: MetadataWriteRequest): Promise<MetadataWriteResult> {
     let isDoubtful = false;
     const transferMs = request.contents.length / BYTES_PER_MS_MIN;
     const result = await this.#retry(() => this.#attempt(request, ATTEMPT_MS + transferMs), {
@@ -139,7 +149,7 @@ export class ReplicatedMetadata implements Metadata {
    * Sends a write to the current leader once. Resolves when this node has applied the outcome too,
    * or has waited `timeoutMs` for that.
    */
-  async #attempt(request: MetadataRequest, timeoutMs: number): Promise<AppliedMetadataWrite> {
+  async #attempt(request: MetadataWriteRequest, timeoutMs: number): Promise<AppliedMetadataWrite> {
     const { log, group, calls, nodeId } = this.#options;
     if (log.isLeader) return group.request(request);
     const { leaderNode } = log;
@@ -153,7 +163,7 @@ export class ReplicatedMetadata implements Metadata {
   }
 
   /** Whether the document is in exactly the state that this request would have produced. */
-  #isOwnEffect(request: MetadataRequest, version: number): boolean {
+  #isOwnEffect(request: MetadataWriteRequest, version: number): boolean {
     const document = this.#options.group.get(request.name);
     if (request.kind === "delete") return version === 0 && document === undefined;
     if (version !== request.expectedVersion + 1 || document?.version !== version) return false;

@@ -19,7 +19,7 @@ export interface CompactionTarget {
  * to a limit beyond which a snapshot is cheaper. If the member's node is down, it keeps them for
  * about as long as a restart takes.
  */
-export class Compaction {
+export class LogCompactor {
   readonly #host: ReplicaHost;
   readonly #group: CompactionTarget;
   /** The log index up to which the state machine has flushed its state to disk. */

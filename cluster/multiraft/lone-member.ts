@@ -14,7 +14,7 @@ const PAGE_BYTES = 4 * 1024 * 1024;
  * the replica would wait for their votes. So they become empty entries. The group begins a new
  * history, whose terms are higher than all terms of the other replicas.
  */
-export function makeLoneMember(
+export function forceSingleMemberGroup(
   store: LogStore,
   log: GroupLog,
   { replicaId, appliedIndex }: { readonly replicaId: number; readonly appliedIndex: number },

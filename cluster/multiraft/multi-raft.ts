@@ -17,14 +17,14 @@ import type { LogPosition } from "../log-store/log-batch.ts";
 import { createLogDisk, type LogDisk } from "../log-store/log-disk.ts";
 import { LogStore } from "../log-store/log-store.ts";
 import { CapacityWaiters } from "./capacity-waiters.ts";
-import { makeLoneMember } from "./lone-member.ts";
+import { forceSingleMemberGroup } from "./lone-member.ts";
 import type { RaftMetrics } from "./raft-metrics.ts";
 import { Replica } from "./replica.ts";
 import type { ReplicaHost, ReplicaLimits } from "./replica-host.ts";
 import { SnapshotSender } from "./snapshot-sender.ts";
 import { SnapshotStaging } from "./snapshot-staging.ts";
 
-export interface ReplicaDirectory {
+export interface ReplicaNodeLookup {
   nodeOf(group: number, replicaId: number): number | undefined;
   replicaOn(group: number, nodeId: number): number | undefined;
   /**
@@ -56,7 +56,7 @@ export interface MultiRaftOptions {
    * lost leader.
    */
   readonly peers?: Pick<NodePeers, "isAlive" | "onPeerChange">;
-  readonly replicas: ReplicaDirectory;
+  readonly replicas: ReplicaNodeLookup;
   readonly limits?: Partial<ReplicaLimits>;
   readonly metrics: RaftMetrics;
   /**
@@ -277,7 +277,7 @@ export class MultiRaft implements ReplicaHost {
    */
   leaveOthersBehind(replica: Replica, appliedIndex: number): Promise<void> {
     const { log, replicaId } = replica;
-    const sequence = makeLoneMember(this.store, log, { replicaId, appliedIndex });
+    const sequence = forceSingleMemberGroup(this.store, log, { replicaId, appliedIndex });
     return this.#written(replica, sequence);
   }
 

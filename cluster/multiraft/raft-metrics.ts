@@ -52,7 +52,7 @@ export interface AppliedBatchTiming {
 }
 
 /** Records how long a batch waited after its commit, its size, and how long applying took. */
-export function observeApply(
+export function recordApplyMetrics(
   host: { readonly metrics: RaftMetrics; nowMs(): number },
   { isLeader, count, committedMs, startMs }: AppliedBatchTiming,
 ): void {
@@ -64,7 +64,7 @@ export function observeApply(
 }
 
 /** Counts elections and leaders of one group by watching its core. */
-export class ElectionWatch {
+export class ElectionMetricsRecorder {
   readonly #metrics: RaftMetrics;
   readonly #group: number;
   #role: RaftRole = "follower";

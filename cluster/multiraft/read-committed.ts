@@ -7,7 +7,7 @@ import type { CommittedPage } from "./partition-log.ts";
 const PAGE_BYTES = 128 * 1024;
 
 /** Reads a page of committed entries; implements `PartitionLog.read`. */
-export function readCommitted(
+export function readCommittedPage(
   log: GroupLog,
   after: number,
   upTo: number,

@@ -14,7 +14,7 @@ import {
 import type { GroupLog } from "../log-store/group-log.ts";
 import { AppendTracker } from "./append-tracker.ts";
 import { Applier } from "./applier.ts";
-import { Compaction } from "./compaction.ts";
+import { LogCompactor } from "./compaction.ts";
 import { createRaftCore } from "./core.ts";
 import { GroupMembers } from "./group-members.ts";
 import { LeaderLossCampaigner } from "./leader-loss.ts";
@@ -27,8 +27,8 @@ import type {
 } from "./partition-log.ts";
 import { ProposalQueue } from "./proposal-queue.ts";
 import { Quiescence } from "./quiescence.ts";
-import { ElectionWatch, observeApply } from "./raft-metrics.ts";
-import { readCommitted } from "./read-committed.ts";
+import { ElectionMetricsRecorder, recordApplyMetrics } from "./raft-metrics.ts";
+import { readCommittedPage } from "./read-committed.ts";
 import { notLeaderError, ReadWaiters } from "./read-waiters.ts";
 import { evictCachedEntries } from "./release-entries.ts";
 import type { ReplicaHost } from "./replica-host.ts";
@@ -58,9 +58,9 @@ export class Replica implements PartitionLog {
   readonly #proposals: ProposalQueue;
   readonly #appends: AppendTracker;
   readonly #quiescence: Quiescence;
-  readonly #compaction: Compaction;
+  readonly #compaction: LogCompactor;
   readonly #leaderLoss: LeaderLossCampaigner;
-  readonly #elections: ElectionWatch;
+  readonly #elections: ElectionMetricsRecorder;
   #machine: StateMachine | undefined;
   #parts: RunningReplicaParts | undefined;
   /** The Raft core. It duplicates `#parts.node` for the hot path. */
@@ -84,7 +84,7 @@ export class Replica implements PartitionLog {
       this.#guard(() => this.#machine?.onCapacity?.()),
     );
     this.#leaderLoss = new LeaderLossCampaigner(host, this, this.#members);
-    this.#elections = new ElectionWatch(host.metrics, log.group);
+    this.#elections = new ElectionMetricsRecorder(host.metrics, log.group);
     this.#quiescence = new Quiescence({
       quietTicks: host.limits.quietTicks,
       livePeers: () => this.#members.livePeers(),
@@ -92,7 +92,7 @@ export class Replica implements PartitionLog {
       onWake: () => host.schedule(this),
     });
     const group = { log, members: this.#members, node: () => this.#node };
-    this.#compaction = new Compaction(host, group);
+    this.#compaction = new LogCompactor(host, group);
   }
 
   get partitionId(): number {
@@ -221,7 +221,7 @@ export class Replica implements PartitionLog {
   }
 
   read(after: number, upTo: number): CommittedPage | undefined {
-    return readCommitted(this.log, after, upTo);
+    return readCommittedPage(this.log, after, upTo);
   }
 
   transferLeadership(nodeId: number): void {
@@ -417,7 +417,7 @@ export class Replica implements PartitionLog {
       fail: (error) => this.#fail(error),
       nowMs: () => this.#host.nowMs(),
       onApplied: (count, committedMs, startMs) =>
-        observeApply(this.#host, { isLeader: this.isLeader, count, committedMs, startMs }),
+        recordApplyMetrics(this.#host, { isLeader: this.isLeader, count, committedMs, startMs }),
     });
   }
 

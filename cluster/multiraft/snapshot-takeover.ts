@@ -4,7 +4,7 @@ import type { SnapshotStaging, StagedSnapshot } from "./snapshot-staging.ts";
 import type { StateMachine } from "./state-machine.ts";
 
 /** The storage responses to an append with a snapshot, split by when they may be delivered. */
-export interface SnapshotResponses {
+export interface SnapshotStorageResponses {
   /** Responses to deliver once the log and the received snapshot are durable. */
   readonly written: readonly Message[];
   /** The response to deliver once the state machine has restored the snapshot. */
@@ -15,7 +15,7 @@ export interface SnapshotResponses {
  * Splits the responses to a log append that includes a snapshot: those to deliver once the write is
  * durable, and the one to deliver once the snapshot is restored.
  */
-export function splitSnapshotResponses(responses: readonly Message[]): SnapshotResponses {
+export function splitSnapshotResponses(responses: readonly Message[]): SnapshotStorageResponses {
   const answer = assertPresent(
     responses.find(({ snapshot }) => snapshot !== undefined),
     "storage answers a snapshot",

@@ -2,7 +2,10 @@ import type { Replica } from "../multiraft/replica.ts";
 import { METADATA_GROUP } from "../placement/replica-locations.ts";
 
 /** The fields of a replica that are needed to find the nodes of its group's members. */
-export type GroupMember = Pick<Replica, "group" | "replicaId" | "appliedIndex" | "nodeOf"> & {
+export type ReplicaMembershipView = Pick<
+  Replica,
+  "group" | "replicaId" | "appliedIndex" | "nodeOf"
+> & {
   readonly log: Pick<Replica["log"], "confStateAt">;
 };
 
@@ -11,7 +14,9 @@ export type GroupMember = Pick<Replica, "group" | "replicaId" | "appliedIndex" |
  * with it, and its fellow voters in the metadata group. A learner of the metadata group does not
  * need to watch that group's nodes.
  */
-export function findGroupPeerNodes(replicas: readonly GroupMember[]): ReadonlySet<number> {
+export function findGroupPeerNodes(
+  replicas: readonly ReplicaMembershipView[],
+): ReadonlySet<number> {
   const nodes = new Set<number>();
   for (const replica of replicas) {
     // Count both the newest membership in the log and the applied one, which holds until the change

@@ -8,7 +8,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { KeyValueEngine } from "#engine";
 import type { PartitionTable } from "#partitioning";
 import type { NodeCalls, NodeIdentity, NodeTransport } from "#transport";
-import type { Cluster, ClusterStatistics, StorageState } from "../cluster-options.ts";
+import type { Cluster, ClusterStatistics, LogStorageState } from "../cluster-options.ts";
 import { buildNodeRegistration, otherSeedAddresses } from "../formation/bootstrap.ts";
 import { markRestoreFinished, readRestoreOrigin } from "../formation/cluster-seed.ts";
 import {
@@ -29,7 +29,7 @@ import { enableNewestFormat, isOnlyNode } from "../operators/format-upgrade.ts";
 import { OperatorServices } from "../operators/operator-services.ts";
 import {
   RECOVER_ALONE_SERVICE,
-  requestReports,
+  requestNodeReports,
   TRANSFER_LEADER_SERVICE,
 } from "../placement/controller.ts";
 import {
@@ -41,10 +41,10 @@ import { PARTITION_TABLE_DOCUMENT } from "../placement/partition-table-codec.ts"
 import { findGroupPeerNodes } from "./close-nodes.ts";
 import { type NodeBaseResources, NodeComponents } from "./node-machinery.ts";
 import {
+  buildReplicaReports,
   drainLeadership,
   encodeNodeReport,
   handleLeaderTransfer,
-  reportReplicas,
 } from "./node-services.ts";
 
 /** The delays between retries of work that failed in the background. */
@@ -118,7 +118,7 @@ export class ClusterNode implements Cluster {
     return this.#parts.metadata;
   }
 
-  get storageState(): StorageState {
+  get storageState(): LogStorageState {
     return this.#machinery?.multiRaft.storageState ?? "ready";
   }
 
@@ -156,7 +156,7 @@ export class ClusterNode implements Cluster {
   }
 
   replicaStatus(): readonly ReplicaReport[] {
-    return this.#machinery === undefined ? [] : reportReplicas(this.#machinery.multiRaft);
+    return this.#machinery === undefined ? [] : buildReplicaReports(this.#machinery.multiRaft);
   }
 
   /** Returns this node's status report, for the controller and for operators. */
@@ -194,7 +194,7 @@ export class ClusterNode implements Cluster {
       deadlineMs,
       isAlive: (nodeId) => this.transport.isAlive(nodeId),
       isNeighbour: (nodeId) => this.#isNeighbour(nodeId),
-      reportsOf: (nodeIds, timeoutMs) => requestReports(this.transport, nodeIds, timeoutMs),
+      reportsOf: (nodeIds, timeoutMs) => requestNodeReports(this.transport, nodeIds, timeoutMs),
     });
   }
 

@@ -17,14 +17,14 @@ import { MultiRaft } from "../multiraft/multi-raft.ts";
 import type { Replica } from "../multiraft/replica.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
 import { ClusterDocuments } from "../placement/cluster-documents.ts";
-import { PlacementController, requestReports } from "../placement/controller.ts";
+import { PlacementController, requestNodeReports } from "../placement/controller.ts";
 import { replicaCanLead } from "../placement/node-report.ts";
 import { RaftGroupController, type TargetMembership } from "../placement/raft-group-controller.ts";
 import { METADATA_GROUP } from "../placement/replica-locations.ts";
 import { ReplicaManager } from "../placement/replica-manager.ts";
 import { targetMembershipOf, targetMembershipVersion } from "./group-targets.ts";
 import { deferToNextLoopTurn } from "./runtime.ts";
-import { controllerSettings, raftLimits } from "./timing.ts";
+import { placementSettingsOf, raftLimits } from "./timing.ts";
 
 /** The parts of a node that exist before its groups start. */
 export interface NodeBaseResources {
@@ -141,7 +141,7 @@ export class NodeComponents {
       clock,
       scheduler,
       logger,
-      settings: controllerSettings(options.timing),
+      settings: placementSettingsOf(options.timing),
       isLeader: () => this.metadataReplica.isLeader && !host.isStopping(),
     });
   }
@@ -163,7 +163,7 @@ export class NodeComponents {
       mayShrink: (group, change) =>
         group === METADATA_GROUP || (options.mayShrink?.(group - 1, change) ?? true),
       mayLead: async (group, nodeId) => {
-        const [report] = await requestReports(transport, [nodeId]);
+        const [report] = await requestNodeReports(transport, [nodeId]);
         return report !== undefined && replicaCanLead(report, group - 1);
       },
       clock,

@@ -5,19 +5,19 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { MultiRaft } from "../multiraft/multi-raft.ts";
 import type { Replica } from "../multiraft/replica.ts";
 import {
+  buildReplicaReport,
   type NodeReport,
   nodeCanLead,
   type ReplicaReport,
-  reportReplica,
 } from "../placement/node-report.ts";
 import { raftGroupOfPartition } from "../placement/replica-manager.ts";
 
 /** Reports of all replicas of a node, the metadata group's first. */
-export function reportReplicas(multiRaft: MultiRaft): readonly ReplicaReport[] {
+export function buildReplicaReports(multiRaft: MultiRaft): readonly ReplicaReport[] {
   return multiRaft
     .replicas()
     .map((replica) =>
-      reportReplica(replica.partitionId, replica.status(), (id) => replica.nodeOf(id)),
+      buildReplicaReport(replica.partitionId, replica.status(), (id) => replica.nodeOf(id)),
     );
 }
 
@@ -45,7 +45,7 @@ export function handleLeaderTransfer(multiRaft: MultiRaft, payload: Uint8Array):
   return encodeJson({});
 }
 
-export interface DrainOptions {
+export interface LeadershipDrainOptions {
   readonly multiRaft: MultiRaft;
   readonly nodeId: number;
   readonly clock: Clock;
@@ -72,7 +72,7 @@ const REPEAT_MS = 300;
  * Transfers the leadership of every group that this node leads, concurrently. Resolves when no
  * group with a suitable successor is left, or at the deadline.
  */
-export async function drainLeadership(options: DrainOptions): Promise<void> {
+export async function drainLeadership(options: LeadershipDrainOptions): Promise<void> {
   const { multiRaft, clock, scheduler } = options;
   const endMs = clock.monotonicMs() + options.deadlineMs;
   const requestedAtMs = new Map<number, number>();
@@ -111,7 +111,10 @@ interface Candidate {
 }
 
 /** Returns the live voters on other nodes, if this replica leads. */
-function candidatesOf(replica: Replica, { nodeId, isAlive }: DrainOptions): readonly Candidate[] {
+function candidatesOf(
+  replica: Replica,
+  { nodeId, isAlive }: LeadershipDrainOptions,
+): readonly Candidate[] {
   if (!replica.isLeader || replica.isStopped) return [];
   const { confState, progress } = replica.status();
   return progress.flatMap(({ id, match }) => {
@@ -127,7 +130,7 @@ function candidatesOf(replica: Replica, { nodeId, isAlive }: DrainOptions): read
 function bestOf(
   candidates: readonly Candidate[],
   group: number,
-  { isNeighbour }: DrainOptions,
+  { isNeighbour }: LeadershipDrainOptions,
 ): number | undefined {
   const away = candidates.filter(({ node }) => !isNeighbour(node));
   const open = away.length === 0 ? candidates : away;

@@ -1,6 +1,6 @@
 import type { ClusterLogOptions, ClusterTiming } from "../cluster-options.ts";
 import type { ReplicaLimits } from "../multiraft/replica-host.ts";
-import type { ControllerSettings } from "../placement/controller.ts";
+import type { PlacementControllerSettings } from "../placement/controller.ts";
 
 const PENDING_BYTES_MAX = 32 * 1024 * 1024;
 /** The limit of pending bytes for the whole node, as a multiple of the limit for one group. */
@@ -26,7 +26,9 @@ export function raftLimits(
  * Returns the settings of the placement controller, with defaults for the timings that are not
  * given.
  */
-export function controllerSettings(timing: Partial<ClusterTiming> = {}): ControllerSettings {
+export function placementSettingsOf(
+  timing: Partial<ClusterTiming> = {},
+): PlacementControllerSettings {
   return {
     replicaDeadAfterMs: timing.replicaDeadAfterMs ?? 600_000,
     returnCooldownMs: timing.returnCooldownMs ?? 60_000,

@@ -2,13 +2,13 @@ import { ClusterError } from "#base/cluster-error";
 import type { Cluster } from "../cluster-options.ts";
 import { BASELINE_FORMAT_VERSION, FORMAT_VERSION } from "../membership/data-directory.ts";
 import {
-  decodeNodes,
-  encodeNodes,
+  decodeNodesDocument,
+  encodeNodesDocument,
   NODES_DOCUMENT,
   type NodesDocument,
 } from "../membership/nodes-document.ts";
 import { editDocument } from "../metadata/edit-document.ts";
-import { collectReports } from "../placement/controller.ts";
+import { requestLiveNodeReports } from "../placement/controller.ts";
 import type { NodeReport } from "../placement/node-report.ts";
 import type { FinishUpgradeReply } from "./replies.ts";
 
@@ -23,15 +23,15 @@ import type { FinishUpgradeReply } from "./replies.ts";
 export async function enableNewestFormat(
   cluster: Pick<Cluster, "calls" | "membership" | "metadata">,
 ): Promise<FinishUpgradeReply> {
-  const reports = await collectReports(cluster);
+  const reports = await requestLiveNodeReports(cluster);
   let previousFormat = FORMAT_VERSION;
   await editDocument(cluster.metadata, NODES_DOCUMENT, (document) => {
     if (document === undefined) throw new ClusterError("NOT_PROVISIONED", "There are no nodes");
-    const nodes = decodeNodes(document.contents);
+    const nodes = decodeNodesDocument(document.contents);
     previousFormat = nodes.format ?? BASELINE_FORMAT_VERSION;
     if (previousFormat >= FORMAT_VERSION) return undefined;
     requireKnown(nodes, reports);
-    return encodeNodes({ ...nodes, format: FORMAT_VERSION });
+    return encodeNodesDocument({ ...nodes, format: FORMAT_VERSION });
   });
   return { format: Math.max(previousFormat, FORMAT_VERSION), previousFormat };
 }

@@ -4,7 +4,7 @@ import type { PartitionReplica } from "#partitioning";
 import { nodesOrMachinesLabel, oneNodePerMachine } from "../membership/machines.ts";
 import type { NodeInfo } from "../membership/membership.ts";
 import { mayHoldReplicas } from "../membership/nodes-document.ts";
-import { collectReports, TRANSFER_LEADER_SERVICE } from "../placement/controller.ts";
+import { requestLiveNodeReports, TRANSFER_LEADER_SERVICE } from "../placement/controller.ts";
 import {
   type LeaderReport,
   leaderReportsByPartition,
@@ -36,11 +36,11 @@ import type {
   PartitionsReply,
   TransferReply,
 } from "./replies.ts";
-import { hasMajority, rankRecoveryCandidates, runningReplicasOf } from "./survivors.ts";
+import { rankRecoveryCandidates, runningReplicasOf, survivorsFormQuorum } from "./survivors.ts";
 import {
   editPartition,
   editPartitionTable,
-  type JsonRequest,
+  type OperatorRequestBody,
   readPartitionTable,
   readWholeNumber,
   requirePartition,
@@ -50,7 +50,7 @@ import {
 const CALL_TIMEOUT_MS = 3_000;
 
 /** Handles operators' calls about partitions and cluster-wide settings. */
-export class OperatorPartitions {
+export class PartitionOperatorService {
   readonly #options: OperatorServiceOptions;
 
   constructor(options: OperatorServiceOptions) {
@@ -59,7 +59,7 @@ export class OperatorPartitions {
 
   async list(): Promise<PartitionsReply> {
     const { cluster } = this.#options;
-    const partitions = await this.rows(await collectReports(cluster));
+    const partitions = await this.rows(await requestLiveNodeReports(cluster));
     const nodes = cluster.membership.nodes().map(({ nodeId, nodeName }) => ({ nodeId, nodeName }));
     return { partitions, nodes };
   }
@@ -88,7 +88,7 @@ export class OperatorPartitions {
   }
 
   /** Puts a partition on given nodes, or stops and resumes its automatic placement. */
-  async setPlacement(request: JsonRequest): Promise<ChangedPartitionReply> {
+  async setPlacement(request: OperatorRequestBody): Promise<ChangedPartitionReply> {
     const partitionId = readWholeNumber(request, "partitionId");
     const { nodes: nodeIds, isFrozen } = request;
     if (nodeIds !== undefined) this.#checkNodes(nodeIds);
@@ -108,7 +108,7 @@ export class OperatorPartitions {
    * Pins a partition's leader to a node, or unpins it with `null`. Also freezes and unfreezes the
    * leadership.
    */
-  async pin(request: JsonRequest): Promise<ChangedPartitionReply> {
+  async pin(request: OperatorRequestBody): Promise<ChangedPartitionReply> {
     const partitionId = readWholeNumber(request, "partitionId");
     const { nodeId, isFrozen } = request;
     const result = await editPartition(this.#options.cluster.metadata, partitionId, (partition) => {
@@ -126,7 +126,7 @@ export class OperatorPartitions {
    * Transfers leadership if the partition has a leader. Otherwise the stored pin suffices: the
    * controller moves the leader to the pinned node later.
    */
-  async #transferIfLed(request: JsonRequest): Promise<void> {
+  async #transferIfLed(request: OperatorRequestBody): Promise<void> {
     try {
       await this.transfer(request);
     } catch (error) {
@@ -135,13 +135,13 @@ export class OperatorPartitions {
   }
 
   /** Requests that a partition's leader transfer leadership to a node now. */
-  async transfer(request: JsonRequest): Promise<TransferReply> {
+  async transfer(request: OperatorRequestBody): Promise<TransferReply> {
     const { cluster } = this.#options;
     const partitionId = readWholeNumber(request, "partitionId");
     const nodeId = readWholeNumber(request, "nodeId");
     const table = await readPartitionTable(this.#options.cluster.metadata);
     requireReplicaOnNode(requirePartition(table, partitionId), nodeId);
-    const leader = leaderReportsByPartition(await collectReports(cluster)).get(partitionId);
+    const leader = leaderReportsByPartition(await requestLiveNodeReports(cluster)).get(partitionId);
     if (leader === undefined) {
       throw new ClusterError("NOT_LEADER", `Partition ${partitionId} has no leader now`);
     }
@@ -159,7 +159,9 @@ export class OperatorPartitions {
    */
   async balance(): Promise<OperatorReplies["partitions.balance"]> {
     const { cluster, controller } = this.#options;
-    const leader = leaderReportsByPartition(await collectReports(cluster)).get(METADATA_PARTITION);
+    const leader = leaderReportsByPartition(await requestLiveNodeReports(cluster)).get(
+      METADATA_PARTITION,
+    );
     if (leader === undefined) throw new ClusterError("NOT_LEADER", "The metadata has no leader");
     if (leader.nodeId === cluster.membership.self.nodeId) {
       controller.balanceNow();
@@ -186,7 +188,7 @@ export class OperatorPartitions {
   /**
    * Changes the number of copies. Unless forced, it refuses a number that the nodes cannot hold.
    */
-  async setConfig(request: JsonRequest): Promise<ChangedConfigReply> {
+  async setConfig(request: OperatorRequestBody): Promise<ChangedConfigReply> {
     const nodeCopies = readWholeNumber(request, "nodeCopies");
     const zoneCopies =
       request["zoneCopies"] === undefined ? 1 : readWholeNumber(request, "zoneCopies");
@@ -297,7 +299,7 @@ function describePartition(
     term: leader?.term,
     commit: leader?.commit,
     isUnderReplicated: voters.length < completeCount,
-    hasQuorum: newest !== undefined && hasMajority(newest, present),
+    hasQuorum: newest !== undefined && survivorsFormQuorum(newest, present),
     members: allReplicas(partition).map((replica) => ({ ...replica, ...reportOf(replica) })),
   };
 }

@@ -2,7 +2,7 @@ import { ClusterError } from "#base/cluster-error";
 import { encodeJson } from "#base/json-bytes";
 import { editDocument } from "../metadata/edit-document.ts";
 import type { MetadataDocument } from "../metadata/metadata.ts";
-import { collectReports, RECOVER_ALONE_SERVICE } from "../placement/controller.ts";
+import { RECOVER_ALONE_SERVICE, requestLiveNodeReports } from "../placement/controller.ts";
 import {
   allReplicas,
   type PartitionPlacement,
@@ -12,14 +12,14 @@ import type { OperatorServiceOptions } from "./operator-services.ts";
 import type { ChangedPartitionReply, RecoverReply, SurvivingReplicaReply } from "./replies.ts";
 import {
   allVotersOf,
-  hasMajority,
   rankRecoveryCandidates,
   runningReplicasOf,
   type SurvivingReplica,
+  survivorsFormQuorum,
 } from "./survivors.ts";
 import {
   editPartition,
-  type JsonRequest,
+  type OperatorRequestBody,
   readPartitionTable,
   readWholeNumber,
   requirePartition,
@@ -35,7 +35,7 @@ const RECOVER_TIMEOUT_MS = 8_000;
 const RECOVERIES_DOCUMENT = "unsafe_recoveries";
 
 /** Handles operators' calls for replicas that are corrupt or lost. */
-export class OperatorRecovery {
+export class RecoveryOperatorService {
   readonly #options: OperatorServiceOptions;
 
   constructor(options: OperatorServiceOptions) {
@@ -48,7 +48,7 @@ export class OperatorRecovery {
    * @throws ClusterError `CONFLICT` if too few other replicas are alive, or the members are already
    *   changing
    */
-  async rebuild(request: JsonRequest): Promise<ChangedPartitionReply> {
+  async rebuild(request: OperatorRequestBody): Promise<ChangedPartitionReply> {
     const partitionId = readWholeNumber(request, "partitionId");
     const nodeId = readWholeNumber(request, "nodeId");
     const { cluster } = this.#options;
@@ -86,7 +86,7 @@ export class OperatorRecovery {
    * @throws ClusterError `CONFLICT` while a majority is reachable, `INVALID_REQUEST` without
    *   `acceptDataLoss`
    */
-  async unsafeRecover(request: JsonRequest): Promise<RecoverReply> {
+  async unsafeRecover(request: OperatorRequestBody): Promise<RecoverReply> {
     const { cluster } = this.#options;
     const { metadata } = cluster;
     const partitionId = readWholeNumber(request, "partitionId");
@@ -94,7 +94,7 @@ export class OperatorRecovery {
       throw new ClusterError("INVALID_REQUEST", 'Nothing is done without "acceptDataLoss": true');
     }
     const partition = requirePartition(await readPartitionTable(metadata), partitionId);
-    const reports = await collectReports(cluster);
+    const reports = await requestLiveNodeReports(cluster);
     const present = runningReplicasOf(partition, reports);
     const found = rankRecoveryCandidates(present);
     const survivors = found.map(describeSurvivor);
@@ -105,7 +105,7 @@ export class OperatorRecovery {
       throw new ClusterError("NODE_UNREACHABLE", `No replica of partition ${partitionId} answers`);
     }
     // Use the membership of the newest log, since other logs may hold an outdated one.
-    if (hasMajority(found[0] ?? best, found)) {
+    if (survivorsFormQuorum(found[0] ?? best, found)) {
       const text = `A majority of partition ${partitionId} is reachable: it needs no recovery`;
       throw new ClusterError("CONFLICT", text);
     }

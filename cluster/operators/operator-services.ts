@@ -7,20 +7,20 @@ import type { NodeCalls } from "#transport";
 import type { Cluster } from "../cluster-options.ts";
 import { nodesOrMachinesLabel, oneNodePerMachine } from "../membership/machines.ts";
 import {
-  decodeNodes,
-  encodeNodes,
+  decodeNodesDocument,
+  encodeNodesDocument,
   findNode,
   mayHoldReplicas,
   NODES_DOCUMENT,
   type NodeRecord,
+  type NodeStorageState,
   type NodesDocument,
-  type StorageState,
   type WorkerState,
   withNode,
   withoutNode,
 } from "../membership/nodes-document.ts";
 import { editDocument } from "../metadata/edit-document.ts";
-import { collectReports, type PlacementController } from "../placement/controller.ts";
+import { type PlacementController, requestLiveNodeReports } from "../placement/controller.ts";
 import {
   holdsMetadataVote,
   leaderReportsByPartition,
@@ -34,10 +34,19 @@ import {
 import { allReplicas, type PlacementTable, routingTableOf } from "../placement/placement-table.ts";
 import { explainImpossibleReplication } from "../placement/replication.ts";
 import { enableNewestFormat } from "./format-upgrade.ts";
-import { OperatorPartitions } from "./operator-partitions.ts";
-import { OperatorRecovery } from "./operator-recovery.ts";
-import type { ChangedNodeReply, DocumentReply, OperatorReplies, StatusReply } from "./replies.ts";
-import { type JsonRequest, readWholeNumber, requirePartitionTable } from "./table-editor.ts";
+import { PartitionOperatorService } from "./operator-partitions.ts";
+import { RecoveryOperatorService } from "./operator-recovery.ts";
+import type {
+  ChangedNodeReply,
+  MetadataDocumentReply,
+  OperatorReplies,
+  StatusReply,
+} from "./replies.ts";
+import {
+  type OperatorRequestBody,
+  readWholeNumber,
+  requirePartitionTable,
+} from "./table-editor.ts";
 
 /** The dependencies of the handlers of operators' calls. */
 export interface OperatorServiceOptions {
@@ -63,11 +72,13 @@ type Handled = Exclude<keyof OperatorReplies, "cluster.provision">;
 
 /** A handler for every service, typed with the reply that tools expect. */
 type Handlers = {
-  readonly [Service in Handled]: (request: JsonRequest) => Promise<OperatorReplies[Service]>;
+  readonly [Service in Handled]: (
+    request: OperatorRequestBody,
+  ) => Promise<OperatorReplies[Service]>;
 };
 
 const WORKER_STATES: readonly WorkerState[] = ["active", "draining", "disabled"];
-const STORAGE_STATES: readonly StorageState[] = ["read-write", "read-only", "gone"];
+const STORAGE_STATES: readonly NodeStorageState[] = ["read-write", "read-only", "gone"];
 
 /**
  * Handles the calls that tools make, on any node, with JSON requests and responses.
@@ -77,13 +88,13 @@ const STORAGE_STATES: readonly StorageState[] = ["read-write", "read-only", "gon
  */
 export class OperatorServices {
   readonly #options: OperatorServiceOptions;
-  readonly recovery: OperatorRecovery;
-  readonly #partitions: OperatorPartitions;
+  readonly recovery: RecoveryOperatorService;
+  readonly #partitions: PartitionOperatorService;
 
   constructor(options: OperatorServiceOptions) {
     this.#options = options;
-    this.recovery = new OperatorRecovery(options);
-    this.#partitions = new OperatorPartitions(options);
+    this.recovery = new RecoveryOperatorService(options);
+    this.#partitions = new PartitionOperatorService(options);
   }
 
   register(calls: NodeCalls): void {
@@ -119,7 +130,7 @@ export class OperatorServices {
     };
     for (const service of Object.keys(handlers) as Handled[]) {
       calls.register(service, async (payload) => {
-        const reply = await handlers[service](decodeJson(payload) as JsonRequest);
+        const reply = await handlers[service](decodeJson(payload) as OperatorRequestBody);
         return encodeJson(reply);
       });
     }
@@ -131,7 +142,7 @@ export class OperatorServices {
    */
   async #status(): Promise<StatusReply> {
     const { cluster, clusterName, describeProgram } = this.#options;
-    const reports = await collectReports(cluster);
+    const reports = await requestLiveNodeReports(cluster);
     const metadataLeader = leaderReportsByPartition(reports).get(METADATA_PARTITION);
     return {
       clusterName,
@@ -155,7 +166,7 @@ export class OperatorServices {
 
   async #listNodes(): Promise<OperatorReplies["nodes.list"]> {
     const { cluster } = this.#options;
-    const reports = await collectReports(cluster);
+    const reports = await requestLiveNodeReports(cluster);
     // Read the local copy, since the list is needed most when no majority is available.
     const document = await cluster.metadata.get(PARTITION_TABLE_DOCUMENT);
     const table = document && decodePartitionTable(document.contents, document.version);
@@ -177,7 +188,7 @@ export class OperatorServices {
     };
   }
 
-  async #removeNode(request: JsonRequest): Promise<OperatorReplies["nodes.remove"]> {
+  async #removeNode(request: OperatorRequestBody): Promise<OperatorReplies["nodes.remove"]> {
     const nodeId = readWholeNumber(request, "nodeId");
     await this.#requireEmpty(nodeId);
     await this.#editNodes((document) => {
@@ -215,7 +226,7 @@ export class OperatorServices {
   async #untilVoteless(nodeId: number): Promise<void> {
     const { cluster, scheduler } = this.#options;
     for (let i = 0; i < VOTE_CHECKS_MAX; i++) {
-      if (!holdsMetadataVote(nodeId, await collectReports(cluster))) return;
+      if (!holdsMetadataVote(nodeId, await requestLiveNodeReports(cluster))) return;
       await sleep(scheduler, VOTE_CHECK_MS);
     }
     throw new ClusterError(
@@ -225,7 +236,7 @@ export class OperatorServices {
   }
 
   async #setState(
-    request: JsonRequest,
+    request: OperatorRequestBody,
     change: Partial<Pick<NodeRecord, "workerState" | "storageState">>,
   ): Promise<ChangedNodeReply> {
     const nodeId = readWholeNumber(request, "nodeId");
@@ -253,7 +264,7 @@ export class OperatorServices {
   #editNodes(edit: (document: NodesDocument) => NodesDocument): Promise<number> {
     return editDocument(this.#options.cluster.metadata, NODES_DOCUMENT, (document) => {
       if (document === undefined) throw new ClusterError("NOT_PROVISIONED", "There are no nodes");
-      return encodeNodes(edit(decodeNodes(document.contents)));
+      return encodeNodesDocument(edit(decodeNodesDocument(document.contents)));
     });
   }
 
@@ -267,7 +278,7 @@ export class OperatorServices {
    * Returns a document as base64. The nodes document and the partition table are also returned
    * decoded.
    */
-  async #getMetadata(request: JsonRequest): Promise<DocumentReply> {
+  async #getMetadata(request: OperatorRequestBody): Promise<MetadataDocumentReply> {
     const name = textOf(request, "name");
     if (this.#options.secretDocuments?.includes(name)) {
       throw new ClusterError("INVALID_REQUEST", `"${name}" holds keys, which no node shows`);
@@ -276,7 +287,8 @@ export class OperatorServices {
     if (document === undefined) return { name, version: 0 };
     const { version, contents } = document;
     const base64 = Buffer.from(contents).toString("base64");
-    if (name === NODES_DOCUMENT) return { name, version, base64, value: decodeNodes(contents) };
+    if (name === NODES_DOCUMENT)
+      return { name, version, base64, value: decodeNodesDocument(contents) };
     if (name !== PARTITION_TABLE_DOCUMENT) return { name, version, base64 };
     const table = decodePartitionTable(contents, version);
     const value = JSON.parse(JSON.stringify(table, bigintsAsText));
@@ -284,7 +296,7 @@ export class OperatorServices {
   }
 
   /** Replaces a document with the given bytes, or with the encoding of the given value. */
-  async #putMetadata(request: JsonRequest): Promise<OperatorReplies["metadata.put"]> {
+  async #putMetadata(request: OperatorRequestBody): Promise<OperatorReplies["metadata.put"]> {
     const { metadata } = this.#options.cluster;
     const name = textOf(request, "name");
     const version = readWholeNumber(request, "version");
@@ -301,7 +313,7 @@ export class OperatorServices {
     return result;
   }
 
-  async #listMetadata(request: JsonRequest): Promise<OperatorReplies["metadata.list"]> {
+  async #listMetadata(request: OperatorRequestBody): Promise<OperatorReplies["metadata.list"]> {
     const prefix = typeof request["prefix"] === "string" ? request["prefix"] : "";
     return { names: await this.#options.cluster.metadata.list(prefix) };
   }
@@ -325,7 +337,7 @@ function nodeIn(document: NodesDocument, nodeId: number): NodeRecord {
  * Returns the contents that a request gives for a document. For the cluster's own documents, it
  * refuses a value that is not valid in their format.
  */
-function contentsOf(name: string, request: JsonRequest): Uint8Array {
+function contentsOf(name: string, request: OperatorRequestBody): Uint8Array {
   const { value } = request;
   if (value === undefined) return Buffer.from(textOf(request, "base64"), "base64");
   if (name !== NODES_DOCUMENT && name !== PARTITION_TABLE_DOCUMENT) {
@@ -333,8 +345,8 @@ function contentsOf(name: string, request: JsonRequest): Uint8Array {
   }
   try {
     if (name === NODES_DOCUMENT) {
-      const contents = encodeNodes(value as NodesDocument);
-      decodeNodes(contents);
+      const contents = encodeNodesDocument(value as NodesDocument);
+      decodeNodesDocument(contents);
       return contents;
     }
     const table = JSON.parse(JSON.stringify(value), keysAsNumbers) as PlacementTable;
@@ -355,13 +367,17 @@ function bigintsAsText(_key: string, value: unknown): unknown {
   return typeof value === "bigint" ? value.toString() : value;
 }
 
-function textOf(request: JsonRequest, name: string): string {
+function textOf(request: OperatorRequestBody, name: string): string {
   const value = request[name];
   if (typeof value === "string" && value !== "") return value;
   throw new ClusterError("INVALID_REQUEST", `"${name}" is a text`);
 }
 
-function wordOf<T extends string>(request: JsonRequest, name: string, words: readonly T[]): T {
+function wordOf<T extends string>(
+  request: OperatorRequestBody,
+  name: string,
+  words: readonly T[],
+): T {
   const word = words.find((candidate) => candidate === request[name]);
   if (word !== undefined) return word;
   throw new ClusterError("INVALID_REQUEST", `"${name}" is one of ${words.join(", ")}`);

@@ -8,8 +8,8 @@
  */
 import type { NodeInfo } from "../membership/membership.ts";
 import type {
+  NodeStorageState,
   ProvisionedSettings,
-  StorageState,
   WorkerState,
 } from "../membership/nodes-document.ts";
 import type { NodeReport, ReplicaReport } from "../placement/node-report.ts";
@@ -33,7 +33,7 @@ export interface OperatorReplies {
   readonly "partitions.balance": { readonly controllerNode: number };
   readonly "config.get": ConfigReply;
   readonly "config.set": ChangedConfigReply;
-  readonly "metadata.get": DocumentReply;
+  readonly "metadata.get": MetadataDocumentReply;
   readonly "metadata.put": { readonly isWritten: boolean; readonly version: number };
   readonly "metadata.list": { readonly names: readonly string[] };
 }
@@ -73,7 +73,7 @@ export interface ListedNodeReply extends NodeReply {
 export interface ChangedNodeReply {
   readonly nodeId: number;
   readonly workerState?: WorkerState;
-  readonly storageState?: StorageState;
+  readonly storageState?: NodeStorageState;
 }
 
 export interface ReplicaLocation {
@@ -172,7 +172,7 @@ export interface ConfigReply {
 /** The cluster's settings after a change. */
 export type ChangedConfigReply = Omit<ConfigReply, "partitionCount">;
 
-export interface DocumentReply {
+export interface MetadataDocumentReply {
   readonly name: string;
   /** The document's version, or 0 if it does not exist. */
   readonly version: number;

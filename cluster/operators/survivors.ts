@@ -41,7 +41,7 @@ export function rankRecoveryCandidates(answering: readonly SurvivingReplica[]): 
 /**
  * Whether the survivors are a quorum of a replica's membership, so that they can elect a leader.
  */
-export function hasMajority(
+export function survivorsFormQuorum(
   { voters, votersOutgoing }: SurvivingReplica,
   survivors: readonly SurvivingReplica[],
 ): boolean {

@@ -15,7 +15,7 @@ import {
 import type { ChangedPartitionReply } from "./replies.ts";
 
 /** The JSON body of an operator's call, before it is validated. */
-export type JsonRequest = Readonly<Record<string, unknown>>;
+export type OperatorRequestBody = Readonly<Record<string, unknown>>;
 
 /** The partition table as this node has applied it. */
 export async function readPartitionTable(metadata: Metadata): Promise<PlacementTable> {
@@ -76,7 +76,7 @@ export function requireReplicaOnNode(
 }
 
 /** Reads a field that must be a non-negative integer. */
-export function readWholeNumber(request: JsonRequest, name: string): number {
+export function readWholeNumber(request: OperatorRequestBody, name: string): number {
   const value = request[name];
   if (typeof value === "number" && Number.isSafeInteger(value) && value >= 0) return value;
   throw new ClusterError("INVALID_REQUEST", `"${name}" is a whole number`);

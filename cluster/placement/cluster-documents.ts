@@ -1,12 +1,16 @@
 import type { PartitionTable } from "#partitioning";
-import { decodeNodes, NODES_DOCUMENT, type NodesDocument } from "../membership/nodes-document.ts";
+import {
+  decodeNodesDocument,
+  NODES_DOCUMENT,
+  type NodesDocument,
+} from "../membership/nodes-document.ts";
 import type { Metadata, MetadataDocument } from "../metadata/metadata.ts";
 import { decodePartitionTable, PARTITION_TABLE_DOCUMENT } from "./partition-table-codec.ts";
 import { type PlacementTable, routingTableOf } from "./placement-table.ts";
 import { ReplicaLocations } from "./replica-locations.ts";
 
 /** Receives changes of the nodes document and the partition table. */
-export interface DocumentListener {
+export interface ClusterDocumentsListener {
   onNodes(nodes: NodesDocument): void;
   /**
    * Called for each new version of the partition table, except the first, which startup waits for
@@ -21,14 +25,14 @@ export interface DocumentListener {
 export class ClusterDocuments {
   /** The node of each replica, according to the newest partition table. */
   readonly locations = new ReplicaLocations();
-  readonly #listener: DocumentListener;
+  readonly #listener: ClusterDocumentsListener;
   readonly #tableListeners = new Set<(table: PartitionTable) => void>();
   #nodes: NodesDocument | undefined;
   #placement: PlacementTable | undefined;
   #table: PartitionTable | undefined;
   #isClosed = false;
 
-  constructor(listener: DocumentListener) {
+  constructor(listener: ClusterDocumentsListener) {
     this.#listener = listener;
   }
 
@@ -75,7 +79,7 @@ export class ClusterDocuments {
 
   #takeNodes(document: MetadataDocument | undefined): void {
     if (document === undefined || this.#isClosed) return;
-    this.#nodes = decodeNodes(document.contents);
+    this.#nodes = decodeNodesDocument(document.contents);
     this.#listener.onNodes(this.#nodes);
     this.#listener.onChange();
   }

@@ -1,23 +1,23 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
-import { msToNextSecond } from "#base/next-second";
+import { delayAlignedToSecondMs } from "#base/next-second";
 import type { NodeCalls } from "#transport";
 import type { Membership } from "../membership/membership.ts";
 import {
-  decodeNodes,
-  encodeNodes,
+  decodeNodesDocument,
+  encodeNodesDocument,
   NODES_DOCUMENT,
   type NodeRecord,
 } from "../membership/nodes-document.ts";
 import type { Metadata } from "../metadata/metadata.ts";
 import {
-  type ControllerDecision,
   decidePlacement,
+  type PlacementDecision,
   type PlacementSettings,
   toPlacementNode,
 } from "./decide.ts";
-import { NodeHealthLog } from "./node-health-log.ts";
+import { NodeHealthTracker } from "./node-health-log.ts";
 import { NODE_REPORT_SERVICE, type NodeReport } from "./node-report.ts";
 import {
   decodePartitionTable,
@@ -34,7 +34,7 @@ export const TRANSFER_LEADER_SERVICE = "cluster.transfer-leader";
 export const RECOVER_ALONE_SERVICE = "cluster.recover-alone";
 
 /** The placement settings, plus the intervals between the controller's rounds. */
-export interface ControllerSettings extends PlacementSettings {
+export interface PlacementControllerSettings extends PlacementSettings {
   readonly roundMs: number;
   /** Milliseconds between rounds shortly after the controller has changed the table. */
   readonly busyRoundMs: number;
@@ -45,14 +45,14 @@ export interface ControllerSettings extends PlacementSettings {
 /**
  * Dependencies of the controller, which runs on every node but acts only on the metadata leader.
  */
-export interface ControllerOptions {
+export interface PlacementControllerOptions {
   readonly metadata: Metadata;
   readonly membership: Membership;
   readonly calls: NodeCalls;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly logger: Logger;
-  readonly settings: ControllerSettings;
+  readonly settings: PlacementControllerSettings;
   /** True while this node leads the metadata group. */
   isLeader(): boolean;
 }
@@ -90,8 +90,8 @@ const EAGER_ROUNDS = 10;
  * over. A write by a deposed controller fails the document's version check.
  */
 export class PlacementController {
-  readonly #options: ControllerOptions;
-  readonly #health: NodeHealthLog;
+  readonly #options: PlacementControllerOptions;
+  readonly #health: NodeHealthTracker;
   #timer: ScheduledCall | undefined;
   #isRunning = false;
   #isPoked = false;
@@ -102,9 +102,9 @@ export class PlacementController {
   #balancedAtMs = 0;
   #spreadUntilMs = 0;
 
-  constructor(options: ControllerOptions) {
+  constructor(options: PlacementControllerOptions) {
     this.#options = options;
-    this.#health = new NodeHealthLog(options.clock);
+    this.#health = new NodeHealthTracker(options.clock);
   }
 
   /** Starts the periodic rounds. A round acts only while this node leads the metadata group. */
@@ -174,7 +174,7 @@ export class PlacementController {
     const quietMs = this.#quietRounds > QUIET_ROUNDS ? QUIET_FACTOR * roundMs : roundMs;
     this.#eagerRounds = hasChanged ? EAGER_ROUNDS : this.#eagerRounds - 1;
     const nowMs = clock.monotonicMs();
-    const pauseMs = this.#eagerRounds > 0 ? busyRoundMs : msToNextSecond(nowMs, quietMs);
+    const pauseMs = this.#eagerRounds > 0 ? busyRoundMs : delayAlignedToSecondMs(nowMs, quietMs);
     this.#schedule(this.#isPoked ? 0 : pauseMs);
   }
 
@@ -197,10 +197,10 @@ export class PlacementController {
     const tableDocument = await metadata.get(PARTITION_TABLE_DOCUMENT);
     const table =
       tableDocument && decodePartitionTable(tableDocument.contents, tableDocument.version);
-    const reports = table === undefined ? [] : await collectReports(this.#options);
+    const reports = table === undefined ? [] : await requestLiveNodeReports(this.#options);
     const isBalancing = this.#isBalancingDue(nowMs);
     const decision = decidePlacement({
-      nodes: decodeNodes(nodesDocument.contents),
+      nodes: decodeNodesDocument(nodesDocument.contents),
       table,
       reports,
       health: (nodeId) => this.#health.of(nodeId),
@@ -218,10 +218,11 @@ export class PlacementController {
     return nowMs < this.#spreadUntilMs || nowMs - this.#balancedAtMs >= leaderBalanceIntervalMs;
   }
 
-  async #carryOut(decision: ControllerDecision, nodesVersion: number): Promise<boolean> {
+  async #carryOut(decision: PlacementDecision, nodesVersion: number): Promise<boolean> {
     const { metadata, clock } = this.#options;
     const { table, nodes, transfers } = decision;
-    if (nodes !== undefined) await metadata.put(NODES_DOCUMENT, encodeNodes(nodes), nodesVersion);
+    if (nodes !== undefined)
+      await metadata.put(NODES_DOCUMENT, encodeNodesDocument(nodes), nodesVersion);
     if (table !== undefined) {
       const isFirst = table.version === 0;
       await this.#writeTable(table);
@@ -254,19 +255,19 @@ export class PlacementController {
 const NO_BYTES = new Uint8Array(0);
 
 /** Requests a report from every live node. Nodes that do not respond in time are left out. */
-export function collectReports({
+export function requestLiveNodeReports({
   membership,
   calls,
-}: Pick<ControllerOptions, "membership" | "calls">): Promise<readonly NodeReport[]> {
+}: Pick<PlacementControllerOptions, "membership" | "calls">): Promise<readonly NodeReport[]> {
   const living = membership.nodes().filter(({ isAlive }) => isAlive);
-  return requestReports(
+  return requestNodeReports(
     calls,
     living.map(({ nodeId }) => nodeId),
   );
 }
 
 /** Requests a report from each given node. Nodes that do not respond in time are left out. */
-export async function requestReports(
+export async function requestNodeReports(
   calls: NodeCalls,
   nodeIds: readonly number[],
   timeoutMs = REPORT_TIMEOUT_MS,

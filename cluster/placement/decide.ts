@@ -14,7 +14,7 @@ import {
   leaderReportsByPartition,
   type NodeReport,
   nodeCanLead,
-  observedGroup,
+  observedGroupOf,
 } from "./node-report.ts";
 import { allReplicas, nodeOfReplica, type PlacementTable } from "./placement-table.ts";
 import {
@@ -45,7 +45,7 @@ export interface PlacementSettings {
 }
 
 /** The documents, node reports and liveness that `decidePlacement` works from. */
-export interface ControllerInput {
+export interface PlacementRoundInput {
   readonly nodes: NodesDocument;
   readonly table: PlacementTable | undefined;
   readonly reports: readonly NodeReport[];
@@ -61,27 +61,27 @@ export interface ControllerInput {
  * The documents to write and the leadership transfers to request. An unchanged document is
  * `undefined`.
  */
-export interface ControllerDecision {
+export interface PlacementDecision {
   readonly table: PlacementTable | undefined;
   readonly nodes: NodesDocument | undefined;
   readonly transfers: readonly LeaderTransfer[];
 }
 
-const NOTHING: ControllerDecision = Object.freeze({
+const NOTHING: PlacementDecision = Object.freeze({
   table: undefined,
   nodes: undefined,
   transfers: Object.freeze([]),
 });
 
 /** Decides the next step of the whole cluster's placement. */
-export function decidePlacement(input: ControllerInput): ControllerDecision {
+export function decidePlacement(input: PlacementRoundInput): PlacementDecision {
   const { table } = input;
   if (table === undefined) return { ...NOTHING, table: planFirstTable(input) };
   const leaders = leaderReportsByPartition(input.reports);
   const groups = new Map(
     [...leaders].map(([partitionId, report]) => [
       partitionId,
-      observedGroup(report, input.reports),
+      observedGroupOf(report, input.reports),
     ]),
   );
   const next = planPlacement({
@@ -100,7 +100,7 @@ export function decidePlacement(input: ControllerInput): ControllerDecision {
 /** Combines a node's record with its current liveness into the form that the planners use. */
 export function toPlacementNode(
   record: NodeRecord,
-  { health, settings }: Pick<ControllerInput, "health" | "settings">,
+  { health, settings }: Pick<PlacementRoundInput, "health" | "settings">,
 ): PlacementNode {
   const { isAlive, sinceMs } = health(record.nodeId);
   return {
@@ -117,7 +117,7 @@ export function toPlacementNode(
  * Plans the first partition table, once the expected nodes have joined or the wait for them has
  * timed out.
  */
-function planFirstTable(input: ControllerInput): PlacementTable | undefined {
+function planFirstTable(input: PlacementRoundInput): PlacementTable | undefined {
   const { nodes: document, settings, ledForMs } = input;
   const { partitionCount, nodeCopies, zoneCopies, expectedNodes } = document.settings;
   const nodes = document.nodes.map((node) => toPlacementNode(node, input));
@@ -136,7 +136,7 @@ function planFirstTable(input: ControllerInput): PlacementTable | undefined {
  * a metadata vote. Returns `undefined` if there are no such nodes.
  */
 function withoutEmptyGoneNodes(
-  { nodes: document, reports }: ControllerInput,
+  { nodes: document, reports }: PlacementRoundInput,
   table: PlacementTable,
 ): NodesDocument | undefined {
   const hosts = new Set(
@@ -155,7 +155,7 @@ function withoutEmptyGoneNodes(
  * the partition, on a live node that can lead.
  */
 function planTransfers(
-  input: ControllerInput,
+  input: PlacementRoundInput,
   table: PlacementTable,
   leaders: ReadonlyMap<number, LeaderReport>,
 ): readonly LeaderTransfer[] {

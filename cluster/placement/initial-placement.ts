@@ -1,6 +1,6 @@
 import { assert } from "#base/assert";
 import { uniformPartitionKeyRange } from "#partitioning";
-import { chooseNodes, machineCount, NodeLoads, type PlacementNode } from "./node-choice.ts";
+import { chooseNodes, machineCount, NodeReplicaCounts, type PlacementNode } from "./node-choice.ts";
 import type { PartitionPlacement, PlacementTable } from "./placement-table.ts";
 import { type Replication, voterCountFor } from "./replication.ts";
 
@@ -17,7 +17,7 @@ export function planInitialTable(input: InitialPlacementInput): PlacementTable {
   const candidates = input.nodes.filter((node) => node.isEligible && !node.isGone);
   assert(candidates.length > 0, "a partition has at least one replica");
   const count = voterCountFor(replication, machineCount(candidates));
-  const loads = new NodeLoads();
+  const loads = new NodeReplicaCounts();
   const partitions: PartitionPlacement[] = [];
   for (let partitionId = 0; partitionId < partitionCount; partitionId++) {
     const rotation = partitionId;

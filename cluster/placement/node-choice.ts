@@ -17,7 +17,7 @@ export interface PlacementNode {
 }
 
 /** Counts replicas per node, machine or zone, so that placement can balance them. */
-export class LoadCounts<Key extends number | string> {
+export class ReplicaCounts<Key extends number | string> {
   readonly #counts = new Map<Key, number>();
 
   of(key: Key): number {
@@ -30,9 +30,9 @@ export class LoadCounts<Key extends number | string> {
 }
 
 /** The number of replicas on each node and on each machine. */
-export class NodeLoads {
-  readonly #nodes = new LoadCounts<number>();
-  readonly #machines = new LoadCounts<string>();
+export class NodeReplicaCounts {
+  readonly #nodes = new ReplicaCounts<number>();
+  readonly #machines = new ReplicaCounts<string>();
 
   add({ nodeId, machine }: PlacementNode, count: number): void {
     this.#nodes.add(nodeId, count);
@@ -75,7 +75,7 @@ export interface NodeSelectionInput {
   readonly candidates: readonly PlacementNode[];
   /** Nodes that already hold a replica of the partition and keep it. */
   readonly taken: readonly PlacementNode[];
-  readonly loads: NodeLoads;
+  readonly loads: NodeReplicaCounts;
   /**
    * Ties are broken by candidate order, starting at this index, so that partitions prefer different
    * nodes.
@@ -94,7 +94,7 @@ export function chooseNodes(choice: NodeSelectionInput): PlacementNode[] {
     node,
     rank: (((index - rotation) % size) + size) % size,
   }));
-  const zones = new LoadCounts<string>();
+  const zones = new ReplicaCounts<string>();
   const machines = new Set<string>();
   const chosen: PlacementNode[] = [];
   const take = ({ zone, machine }: PlacementNode): void => {

@@ -10,7 +10,7 @@ interface Observation {
 const ALWAYS = Number.NEGATIVE_INFINITY;
 
 /** Tracks how long each node has been dead or alive, as seen from this node. */
-export class NodeHealthLog {
+export class NodeHealthTracker {
   readonly #clock: Clock;
   readonly #observations = new Map<number, Observation>();
 

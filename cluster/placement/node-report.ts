@@ -88,7 +88,7 @@ export function replicaCanLead(node: NodeReport, partitionId: number): boolean {
   return replica?.isRestoring === false && replica.voters.includes(replica.replicaId);
 }
 
-export function reportReplica(
+export function buildReplicaReport(
   partitionId: number,
   status: ReplicaStatus,
   nodeOf: (replicaId: number) => number | undefined,
@@ -143,7 +143,10 @@ export function leaderReportsByPartition(
 }
 
 /** The membership of a group, from its leader's report and those of its voters. */
-export function observedGroup(report: LeaderReport, reports: readonly NodeReport[]): ObservedGroup {
+export function observedGroupOf(
+  report: LeaderReport,
+  reports: readonly NodeReport[],
+): ObservedGroup {
   const { voters, votersOutgoing, learners } = report;
   const allVoters = [...new Set([...voters, ...votersOutgoing])];
   return {
@@ -162,7 +165,7 @@ export function observedGroup(report: LeaderReport, reports: readonly NodeReport
 export function holdsMetadataVote(nodeId: number, reports: readonly NodeReport[]): boolean {
   const leader = leaderReportsByPartition(reports).get(METADATA_PARTITION);
   if (leader === undefined) return true;
-  const { voters, isKnown } = observedGroup(leader, reports);
+  const { voters, isKnown } = observedGroupOf(leader, reports);
   return !isKnown || voters.includes(nodeId);
 }
 

@@ -9,7 +9,7 @@ export interface PartitionLeadership {
 }
 
 /** A live node, as the leader balancer sees it. */
-export interface LeaderNode {
+export interface LeaderBalancingNode {
   readonly nodeId: number;
   /**
    * The node's machine. Between equally busy nodes, balancing prefers the machine with fewer
@@ -41,7 +41,7 @@ const ROUNDS = 4;
 
 export interface LeaderPlanInput {
   readonly partitions: readonly PartitionLeadership[];
-  readonly nodes: readonly LeaderNode[];
+  readonly nodes: readonly LeaderBalancingNode[];
   /** If false, only pinned leaders and the leaders on draining nodes move. */
   readonly isBalancing: boolean;
 }

@@ -1,10 +1,10 @@
 import { isSameSet } from "#base/same-set";
 import {
   chooseNodes,
-  LoadCounts,
   machineCount,
-  NodeLoads,
+  NodeReplicaCounts,
   type PlacementNode,
+  ReplicaCounts,
 } from "./node-choice.ts";
 import {
   allReplicas,
@@ -78,9 +78,9 @@ class Planner {
   readonly #nodes: ReadonlyMap<number, PlacementNode>;
   readonly #eligible: readonly PlacementNode[];
   readonly #voterCount: number;
-  readonly #loads = new NodeLoads();
+  readonly #loads = new NodeReplicaCounts();
   /** The number of partitions that are moving to or from each node. */
-  readonly #changing = new LoadCounts<number>();
+  readonly #changing = new ReplicaCounts<number>();
   readonly #changed = new Map<number, PartitionPlacement>();
 
   constructor(input: PlacementInput) {

@@ -1,6 +1,6 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
-import { msToNextSecond } from "#base/next-second";
+import { delayAlignedToSecondMs } from "#base/next-second";
 import type { Replica } from "../multiraft/replica.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
 import { type LeaderGroupView, nextMembershipStep, removesVoter } from "./group-change.ts";
@@ -97,7 +97,7 @@ export class RaftGroupController {
         if (this.#reconcile(replica)) isBusy = true;
       }
       const isSoon = isBusy || this.#eagerChecks-- > 0;
-      this.#schedule(isSoon ? BUSY_MS : msToNextSecond(this.#options.clock.monotonicMs()));
+      this.#schedule(isSoon ? BUSY_MS : delayAlignedToSecondMs(this.#options.clock.monotonicMs()));
     });
   }
 

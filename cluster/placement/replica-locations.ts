@@ -1,4 +1,4 @@
-import type { ReplicaDirectory } from "../multiraft/multi-raft.ts";
+import type { ReplicaNodeLookup } from "../multiraft/multi-raft.ts";
 import { allReplicas, type PlacementTable } from "./placement-table.ts";
 import { raftGroupOfPartition } from "./replica-manager.ts";
 
@@ -18,7 +18,7 @@ interface GroupLocations {
 }
 
 /** Maps replicas to nodes and back, according to the newest partition table. */
-export class ReplicaLocations implements ReplicaDirectory {
+export class ReplicaLocations implements ReplicaNodeLookup {
   readonly #groups = new Map<number, GroupLocations>();
 
   /**

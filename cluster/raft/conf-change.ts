@@ -62,7 +62,9 @@ export function isLeaveJoint(change: ConfChange): boolean {
  * Returns whether the change needs a joint state and, if so, whether that state is left
  * automatically.
  */
-export function jointMode(change: ConfChange): "simple" | "auto-leave" | "explicit-leave" {
+export function jointConsensusModeOf(
+  change: ConfChange,
+): "simple" | "auto-leave" | "explicit-leave" {
   if (change.version === 1) return "simple";
   if (change.transition === "auto") {
     return change.operations.length > 1 ? "auto-leave" : "simple";

@@ -3,7 +3,7 @@ import {
   type ConfChange,
   type ConfChangeOperation,
   isLeaveJoint,
-  jointMode,
+  jointConsensusModeOf,
 } from "./conf-change.ts";
 import { type Configuration, EMPTY_CONFIGURATION, isJoint, sortedIds } from "./configuration.ts";
 import type { ConfState } from "./snapshot.ts";
@@ -26,13 +26,13 @@ export function changeConfiguration(
   change: ConfChange,
 ): ConfigurationResult {
   if (isLeaveJoint(change)) return leaveJoint(configuration);
-  const mode = jointMode(change);
-  if (mode === "simple") return changeSimple(configuration, change.operations);
+  const mode = jointConsensusModeOf(change);
+  if (mode === "simple") return changeWithoutJoint(configuration, change.operations);
   return enterJoint(configuration, change.operations, mode === "auto-leave");
 }
 
 /** Applies operations without joint consensus. At most one voter may change. */
-export function changeSimple(
+export function changeWithoutJoint(
   configuration: Configuration,
   operations: readonly ConfChangeOperation[],
 ): ConfigurationResult {
@@ -96,7 +96,7 @@ export function restoreConfiguration(confState: ConfState): ConfigurationResult 
     fresh: new Set(),
   };
   for (const operation of first) {
-    result = changeSimple(result.configuration, [operation]);
+    result = changeWithoutJoint(result.configuration, [operation]);
     if (!result.ok) return result;
   }
   if (votersOutgoing.length === 0) return result;

@@ -120,7 +120,7 @@ export function describeConfChange(change: ConfChange): string {
  * Formats the operations of a membership change entry, such as `v1 r2 l3 u4`: add voter, remove,
  * add learner, update.
  */
-export function describeOperations(entry: Parameters<typeof decodeConfChange>[0]): string {
+export function describeConfChangeEntry(entry: Parameters<typeof decodeConfChange>[0]): string {
   const letters = { "add-voter": "v", remove: "r", update: "u", "add-learner": "l" } as const;
   const operations = decodeConfChange(entry)?.operations ?? [];
   return operations.map(({ kind, nodeId }) => `${letters[kind]}${nodeId}`).join(" ");

@@ -31,7 +31,7 @@ export const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
  * This is the size of the record in protobuf form (type, term, index, data), regardless of the real
  * encoding, so that budgets mean the same on every node and in every transport.
  */
-export function encodedSize(entry: Entry): number {
+export function encodedEntrySize(entry: Entry): number {
   const bytes = entry.data.length;
   const header = 4 + varintSize(entry.term) + varintSize(entry.index);
   return bytes === 0 ? header : header + 1 + varintSize(bytes) + bytes;
@@ -39,7 +39,7 @@ export function encodedSize(entry: Entry): number {
 
 export function totalEncodedSize(entries: readonly Entry[]): number {
   let total = 0;
-  for (const entry of entries) total += encodedSize(entry);
+  for (const entry of entries) total += encodedEntrySize(entry);
   return total;
 }
 
@@ -77,7 +77,7 @@ export function takeEntriesWithinBytes(
   let size = 0;
   let end = from;
   while (end < to) {
-    size += encodedSize(entries[end] as Entry);
+    size += encodedEntrySize(entries[end] as Entry);
     if (size > bytesMax && end > from) break;
     end += 1;
   }

@@ -29,7 +29,7 @@ export {
   type Entry,
   type EntryRange,
   type EntryType,
-  encodedSize,
+  encodedEntrySize,
   isConfChange,
   NO_ENTRIES,
   takeEntriesWithinBytes,
@@ -47,7 +47,7 @@ export {
   type MessageType,
   NO_NODE,
 } from "./messages.ts";
-export type { RaftLogSink, RaftOptions, ReadOnlyOption } from "./options.ts";
+export type { RaftLogger, RaftOptions, ReadOnlyOption } from "./options.ts";
 export type { ProgressState, ProgressStatus } from "./progress.ts";
 export type { RaftRole } from "./raft.ts";
 export { RawNode, type StepOutcome } from "./raw-node.ts";
@@ -62,4 +62,4 @@ export {
   type Snapshot,
 } from "./snapshot.ts";
 export type { BasicRaftStatus, RaftStatus } from "./status.ts";
-export type { InitialState, LogGap, RaftStorage } from "./storage.ts";
+export type { InitialRaftState, MissingIndexReason, RaftStorage } from "./storage.ts";

@@ -1,6 +1,6 @@
 import { assert } from "#base/assert";
 import type { Entry } from "./entry.ts";
-import type { RaftLogSink } from "./options.ts";
+import type { RaftLogger } from "./options.ts";
 import type { Snapshot } from "./snapshot.ts";
 
 /**
@@ -21,9 +21,9 @@ export class UnstableLog {
   /** Index of the first entry not yet handed to storage. */
   offsetInProgress: number;
   entries: Entry[] = [];
-  readonly #logSink: RaftLogSink | undefined;
+  readonly #logSink: RaftLogger | undefined;
 
-  constructor(offset: number, logSink: RaftLogSink | undefined) {
+  constructor(offset: number, logSink: RaftLogger | undefined) {
     this.offset = offset;
     this.offsetInProgress = offset;
     this.#logSink = logSink;

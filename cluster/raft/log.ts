@@ -1,15 +1,15 @@
 import { assert } from "#base/assert";
 import { type Entry, NO_ENTRIES, takeEntriesWithinBytes, totalEncodedSize } from "./entry.ts";
 import { UnstableLog } from "./log-unstable.ts";
-import type { RaftLogSink } from "./options.ts";
+import type { RaftLogger } from "./options.ts";
 import type { Snapshot } from "./snapshot.ts";
-import type { LogGap, RaftStorage } from "./storage.ts";
+import type { MissingIndexReason, RaftStorage } from "./storage.ts";
 
 export interface RaftLogOptions {
   readonly storage: RaftStorage;
   /** Encoded bytes that may be handed out for application and not yet be acknowledged. */
   readonly applyingBytesMax: number;
-  readonly logSink: RaftLogSink | undefined;
+  readonly logSink: RaftLogger | undefined;
 }
 
 /** The entries of one append message, with the position that they follow. */
@@ -44,7 +44,7 @@ export class RaftLog {
   readonly applyingBytesMax: number;
   #applyingBytes = 0;
   #applyingPaused = false;
-  readonly #logSink: RaftLogSink | undefined;
+  readonly #logSink: RaftLogger | undefined;
 
   constructor(options: RaftLogOptions) {
     const { storage, logSink } = options;
@@ -69,7 +69,7 @@ export class RaftLog {
   }
 
   /** Returns the term at `index`. Terms are available from `firstIndex() - 1` to `lastIndex()`. */
-  term(index: number): number | LogGap {
+  term(index: number): number | MissingIndexReason {
     const unstable = this.unstable.term(index);
     if (unstable !== -1) return unstable;
     if (index + 1 < this.firstIndex()) return "compacted";
@@ -168,7 +168,7 @@ export class RaftLog {
   }
 
   /** Entries from `from` on, within a budget of encoded bytes; empty above the last index. */
-  entriesFrom(from: number, bytesMax: number): readonly Entry[] | LogGap {
+  entriesFrom(from: number, bytesMax: number): readonly Entry[] | MissingIndexReason {
     const last = this.lastIndex();
     return from > last ? NO_ENTRIES : this.slice(from, last + 1, bytesMax);
   }
@@ -177,7 +177,7 @@ export class RaftLog {
    * Returns the entries `[lo, hi)`, as many as fit into `bytesMax` but at least one. `hi` must not
    * exceed `lastIndex() + 1`.
    */
-  slice(lo: number, hi: number, bytesMax: number): readonly Entry[] | LogGap {
+  slice(lo: number, hi: number, bytesMax: number): readonly Entry[] | MissingIndexReason {
     if (lo >= hi) return NO_ENTRIES;
     const { unstable } = this;
     const range = { from: lo - unstable.offset, to: hi - unstable.offset };

@@ -9,7 +9,7 @@ import { describeConfiguration } from "./describe.ts";
 import { releaseConfirmedReads } from "./leader-reads.ts";
 import { NO_NODE } from "./messages.ts";
 import { hexId, type Raft } from "./raft.ts";
-import { broadcastAppend, broadcastPending, maybeCommit } from "./replication.ts";
+import { broadcastAppend, broadcastMissingEntries, maybeCommit } from "./replication.ts";
 import { type ConfState, isSameConfState } from "./snapshot.ts";
 
 /** Puts a committed membership change into effect; returns the membership that results. */
@@ -48,7 +48,7 @@ function switchConfiguration(
   }
   // Under the new configuration, a smaller quorum may already be enough to commit more entries.
   if (maybeCommit(raft)) broadcastAppend(raft);
-  else broadcastPending(raft);
+  else broadcastMissingEntries(raft);
   releaseConfirmedReads(raft);
   if (raft.transferTarget !== NO_NODE && !tracker.isVoter(raft.transferTarget)) {
     raft.transferTarget = NO_NODE;

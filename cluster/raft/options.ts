@@ -4,7 +4,7 @@ import { isStorageThread } from "./messages.ts";
 import type { RaftStorage } from "./storage.ts";
 
 /** Receives the Raft core's log lines, one per event. A `Logger` satisfies this interface. */
-export interface RaftLogSink {
+export interface RaftLogger {
   debug(message: string): void;
   info(message: string): void;
   warn(message: string): void;
@@ -82,13 +82,13 @@ export interface RaftOptions {
   readonly probesOnce?: boolean;
   /** A leader steps down when it applies its own removal or demotion. Default false. */
   readonly stepDownOnRemoval?: boolean;
-  readonly logSink?: RaftLogSink | undefined;
+  readonly logSink?: RaftLogger | undefined;
 }
 
 export type RaftSettings = Required<RaftOptions>;
 
 /** Fills in defaults and asserts that the options are consistent with each other. */
-export function resolveOptions(options: RaftOptions): RaftSettings {
+export function resolveRaftOptions(options: RaftOptions): RaftSettings {
   const appendBytesMax = options.appendBytesMax ?? Number.POSITIVE_INFINITY;
   const applyingBytesMax = options.applyingBytesMax ?? 0;
   const uncommittedBytesMax = options.uncommittedBytesMax ?? 0;

@@ -9,14 +9,14 @@ export interface JointVoters {
 }
 
 /** Returns the highest index that a voter has acknowledged, or `undefined` if there is none. */
-export type AckedIndex = (id: number) => number | undefined;
+export type AckedIndexLookup = (id: number) => number | undefined;
 
 /**
  * Highest index that a majority of the voters has.
  *
  * `Infinity` without voters: an empty half of a joint configuration imposes no limit.
  */
-export function majorityCommittedIndex(voters: readonly number[], acked: AckedIndex): number {
+export function majorityCommittedIndex(voters: readonly number[], acked: AckedIndexLookup): number {
   switch (voters.length) {
     case 0:
       return Number.POSITIVE_INFINITY;
@@ -38,7 +38,7 @@ export function majorityCommittedIndex(voters: readonly number[], acked: AckedIn
 }
 
 /** Returns the highest index that a majority has in both halves of a joint configuration. */
-export function jointCommittedIndex(voters: JointVoters, acked: AckedIndex): number {
+export function jointCommittedIndex(voters: JointVoters, acked: AckedIndexLookup): number {
   const incoming = majorityCommittedIndex(voters.incoming, acked);
   if (voters.outgoing.length === 0) return incoming;
   return Math.min(incoming, majorityCommittedIndex(voters.outgoing, acked));

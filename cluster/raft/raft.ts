@@ -5,7 +5,7 @@ import { payloadSizeOf } from "./entry.ts";
 import { RaftLog } from "./log.ts";
 import { isHeldUntilDurable } from "./message-kinds.ts";
 import { type Message, type MessageDraft, NO_NODE } from "./messages.ts";
-import type { RaftLogSink, RaftSettings } from "./options.ts";
+import type { RaftLogger, RaftSettings } from "./options.ts";
 import { ReadOnlyQueue, type ReadState } from "./read-only.ts";
 import type { HardState } from "./snapshot.ts";
 import { ProgressTracker } from "./tracker.ts";
@@ -38,7 +38,7 @@ export class Raft {
   readonly settings: RaftSettings;
   readonly log: RaftLog;
   readonly tracker: ProgressTracker;
-  readonly logSink: RaftLogSink | undefined;
+  readonly logSink: RaftLogger | undefined;
 
   term = 0;
   /** Id voted for in `term`; 0 for none. */

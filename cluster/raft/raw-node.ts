@@ -13,7 +13,7 @@ import {
   type MessageDraft,
   NO_NODE,
 } from "./messages.ts";
-import { type RaftOptions, resolveOptions } from "./options.ts";
+import { type RaftOptions, resolveRaftOptions } from "./options.ts";
 import { isIdleLeader, restartTimers } from "./quiescence.ts";
 import { hexId, Raft, type RaftRole } from "./raft.ts";
 import type { ReadState } from "./read-only.ts";
@@ -67,7 +67,7 @@ export class RawNode {
 
   /** Starts a replica from the state in its storage. */
   constructor(options: RaftOptions) {
-    const settings = resolveOptions(options);
+    const settings = resolveRaftOptions(options);
     const raft = new Raft(settings);
     const { hardState, confState } = settings.storage.initialState();
     restoreMembership(raft, confState);

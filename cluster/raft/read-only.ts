@@ -1,4 +1,4 @@
-import type { AckedIndex } from "./quorum.ts";
+import type { AckedIndexLookup } from "./quorum.ts";
 
 /** A confirmed read: once `index` is applied, state may be read on behalf of `context`. */
 export interface ReadState {
@@ -31,7 +31,7 @@ export class ReadOnlyQueue {
   #confirmed = 0;
   readonly #acked = new Map<number, number>();
   /** Returns the number of reads that a replica has confirmed in its heartbeat responses. */
-  readonly ackedOf: AckedIndex = (id) => this.#acked.get(id);
+  readonly ackedOf: AckedIndexLookup = (id) => this.#acked.get(id);
 
   get pendingCount(): number {
     return this.#pending.length;

@@ -57,7 +57,7 @@ export function broadcastAppend(raft: Raft): void {
 }
 
 /** Sends missing entries to new and lagging members, and nothing to members that are up to date. */
-export function broadcastPending(raft: Raft): void {
+export function broadcastMissingEntries(raft: Raft): void {
   for (const peer of raft.tracker.peers) {
     if (peer.id !== raft.id) maybeSendAppend(raft, peer, false);
   }

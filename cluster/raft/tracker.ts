@@ -2,7 +2,7 @@ import { assert, assertPresent } from "#base/assert";
 import { type Configuration, EMPTY_CONFIGURATION, isJoint, memberIds } from "./configuration.ts";
 import { type InflightLimits, Progress } from "./progress.ts";
 import {
-  type AckedIndex,
+  type AckedIndexLookup,
   jointCommittedIndex,
   jointVoteResult,
   type VoteResult,
@@ -26,7 +26,7 @@ export class ProgressTracker {
   #byId = new Map<number, Progress>();
   readonly #votes = new Map<number, boolean>();
   readonly #limits: InflightLimits;
-  readonly #matchOf: AckedIndex = (id) => this.#byId.get(id)?.match;
+  readonly #matchOf: AckedIndexLookup = (id) => this.#byId.get(id)?.match;
 
   constructor(limits: InflightLimits) {
     this.#limits = limits;
@@ -88,7 +88,7 @@ export class ProgressTracker {
    * Returns the highest value of a per-voter counter, such as the count of confirmed reads, that a
    * quorum has reached.
    */
-  quorumOf(acked: AckedIndex): number {
+  quorumOf(acked: AckedIndexLookup): number {
     return jointCommittedIndex(this.#configuration.voters, acked);
   }
 

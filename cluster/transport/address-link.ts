@@ -1,9 +1,9 @@
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { CallClient } from "./call-client.ts";
-import { dial, type NodeStream, normalizeAddress } from "./grpc.ts";
+import { dialNodeStream, type NodeStream, normalizeDialAddress } from "./grpc.ts";
 import { createHello, findHelloMismatch, type Hello } from "./hello.ts";
-import type { LinkEnvironment } from "./link-environment.ts";
+import type { SharedLinkDependencies } from "./link-environment.ts";
 import type { NodeCallOptions } from "./node-calls.ts";
 import { unreachableError } from "./peer-dialer.ts";
 
@@ -14,10 +14,10 @@ const LINKS_MAX = 64;
 
 /** Connections to nodes of which only the address is known. */
 export class ConnectionsByAddress {
-  readonly #environment: LinkEnvironment;
+  readonly #environment: SharedLinkDependencies;
   readonly #links = new Map<string, AddressLink>();
 
-  constructor(environment: LinkEnvironment) {
+  constructor(environment: SharedLinkDependencies) {
     this.#environment = environment;
   }
 
@@ -26,7 +26,7 @@ export class ConnectionsByAddress {
     payload: Uint8Array,
     options: NodeCallOptions,
   ): Promise<Uint8Array> {
-    const target = normalizeAddress(address);
+    const target = normalizeDialAddress(address);
     let link = this.#links.get(target);
     if (link === undefined) {
       if (this.#links.size >= LINKS_MAX) {
@@ -46,7 +46,7 @@ export class ConnectionsByAddress {
 
 /** A connection to one address. It does not reconnect when it ends. */
 class AddressLink {
-  readonly #environment: LinkEnvironment;
+  readonly #environment: SharedLinkDependencies;
   readonly #address: string;
   readonly #onEnd: () => void;
   readonly #calls: CallClient;
@@ -54,7 +54,7 @@ class AddressLink {
   #timer: ScheduledCall | undefined;
   #isEnded = false;
 
-  constructor(environment: LinkEnvironment, address: string, onEnd: () => void) {
+  constructor(environment: SharedLinkDependencies, address: string, onEnd: () => void) {
     const { scheduler, defer, settings } = environment;
     this.#environment = environment;
     this.#address = address;
@@ -91,7 +91,7 @@ class AddressLink {
       (grpc) => {
         if (this.#isEnded) return;
         const hello = createHello(this.#environment.identity(), 0);
-        this.#stream = dial(
+        this.#stream = dialNodeStream(
           grpc,
           { address: this.#address, purpose: "calls", hello, security: this.#environment.security },
           {

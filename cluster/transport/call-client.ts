@@ -1,7 +1,7 @@
 import type { Scheduler } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
-import { CALL_BYTES_MAX } from "#base/size-limits";
-import { readCallBatch, writeCallAbandoned, writeRequest } from "./calls-codec.ts";
+import { NODE_RPC_BYTES_MAX } from "#base/size-limits";
+import { readCallBatch, writeCallAbandoned, writeCallRequest } from "./calls-codec.ts";
 import { FrameQueue, type FrameSink } from "./frame-queue.ts";
 import type { NodeCallOptions } from "./node-calls.ts";
 import { PendingCalls } from "./pending-calls.ts";
@@ -50,10 +50,10 @@ export class CallClient {
     const isFull =
       !this.#queue.hasCapacityFor(payload.length, limits.callQueueBytesMax) ||
       this.#pending.count >= limits.pendingCallsMax;
-    if (isFull || payload.length > CALL_BYTES_MAX) {
+    if (isFull || payload.length > NODE_RPC_BYTES_MAX) {
       const text = isFull
         ? `Too many calls wait for ${node}`
-        : `A call of "${service}" has ${payload.length} bytes, more than ${CALL_BYTES_MAX}`;
+        : `A call of "${service}" has ${payload.length} bytes, more than ${NODE_RPC_BYTES_MAX}`;
       return Promise.reject(
         new ClusterError("OVERLOADED", text, {
           details: { node, service, queuedBytes: this.queuedBytes, pending: this.pendingCount },
@@ -61,7 +61,7 @@ export class CallClient {
       );
     }
     return this.#pending.add({ service, node }, options, (id) => {
-      writeRequest(this.#queue.writer, { id, service, payload });
+      writeCallRequest(this.#queue.writer, { id, service, payload });
       this.#queue.added();
     });
   }

@@ -1,10 +1,15 @@
 import { Abandonable } from "#base/abandonable";
 import { ChurningMap } from "#base/churning-map";
 import { ClusterError } from "#base/cluster-error";
-import { CALL_BYTES_MAX } from "#base/size-limits";
+import { NODE_RPC_BYTES_MAX } from "#base/size-limits";
 import type { CallLimits } from "./call-client.ts";
 import type { Caller } from "./callers.ts";
-import { type CallBatchVisitor, readCallBatch, writeFailure, writeReply } from "./calls-codec.ts";
+import {
+  type CallBatchVisitor,
+  readCallBatch,
+  writeCallFailure,
+  writeCallReply,
+} from "./calls-codec.ts";
 import { FrameQueue, type FrameSink } from "./frame-queue.ts";
 import type { LocalServices } from "./local-services.ts";
 import type { IncomingCall } from "./node-calls.ts";
@@ -126,8 +131,8 @@ export class CallServer {
 
   #reply(id: number, payload: Uint8Array, call: ServedCall): void {
     const { length } = payload;
-    if (length > CALL_BYTES_MAX) {
-      this.#fail(id, new Error(`The answer has ${length} bytes, more than ${CALL_BYTES_MAX}`));
+    if (length > NODE_RPC_BYTES_MAX) {
+      this.#fail(id, new Error(`The answer has ${length} bytes, more than ${NODE_RPC_BYTES_MAX}`));
     } else if (this.#hasCapacityFor(length)) {
       this.#send(id, payload);
     } else {
@@ -161,12 +166,12 @@ export class CallServer {
   }
 
   #send(id: number, payload: Uint8Array): void {
-    writeReply(this.#queue.writer, id, payload);
+    writeCallReply(this.#queue.writer, id, payload);
     this.#queue.added();
   }
 
   #fail(id: number, error: unknown): void {
-    writeFailure(this.#queue.writer, id, error);
+    writeCallFailure(this.#queue.writer, id, error);
     this.#queue.added();
   }
 }

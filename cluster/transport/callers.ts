@@ -2,7 +2,7 @@ import type { Duplex } from "node:stream";
 
 import { ClusterError } from "#base/cluster-error";
 import type { AllowedCallers } from "#base/service-table";
-import { isMember, type NodeIdentity } from "./hello.ts";
+import { isClusterMember, type NodeIdentity } from "./hello.ts";
 
 /** The sender of an incoming call. */
 export interface Caller {
@@ -32,7 +32,7 @@ const NAMES: Readonly<Record<AllowedCallers, string>> = {
 /** Derives the caller from the identity that it claims in its greeting. */
 export function callerOf(identity: NodeIdentity): Caller {
   const { nodeId, clusterName } = identity;
-  if (isMember(identity)) return { nodeId, kind: "members" };
+  if (isClusterMember(identity)) return { nodeId, kind: "members" };
   return { nodeId, kind: clusterName === "" ? "tools" : "joining" };
 }
 

@@ -63,19 +63,19 @@ const callReply = message<CallReply>({
 });
 
 /** Appends a request to a batch. */
-export function writeRequest(writer: ByteWriter, request: CallRequest): void {
+export function writeCallRequest(writer: ByteWriter, request: CallRequest): void {
   writer.writeVarint(REQUEST_TAG);
   callRequest.write(writer, request);
 }
 
 /** Appends a reply to a batch. */
-export function writeReply(writer: ByteWriter, id: number, payload: Uint8Array): void {
+export function writeCallReply(writer: ByteWriter, id: number, payload: Uint8Array): void {
   writer.writeVarint(REPLY_TAG);
   callReply.write(writer, { id, payload, error: undefined });
 }
 
 /** Appends the error of a call to a batch. */
-export function writeFailure(writer: ByteWriter, id: number, error: unknown): void {
+export function writeCallFailure(writer: ByteWriter, id: number, error: unknown): void {
   writer.writeVarint(REPLY_TAG);
   callReply.write(writer, { id, payload: undefined, error: toWireError(error) });
 }

@@ -31,19 +31,19 @@ export function chooseMonitoredPeers(
 ): MonitoredPeers {
   const representatives = new Map<string | number, PeerMachineInfo>();
   for (const node of [own, ...peers].sort((left, right) => left.nodeId - right.nodeId)) {
-    const representative = representatives.get(machineOf(node));
+    const representative = representatives.get(machineKeyOf(node));
     if (representative === undefined || (representative.isDown && !node.isDown)) {
-      representatives.set(machineOf(node), node);
+      representatives.set(machineKeyOf(node), node);
     }
   }
   const representativeOf = (node: PeerMachineInfo): number =>
-    representatives.get(machineOf(node))?.nodeId ?? node.nodeId;
-  const ownMachine = machineOf(own);
+    representatives.get(machineKeyOf(node))?.nodeId ?? node.nodeId;
+  const ownMachine = machineKeyOf(own);
   const isRepresentative = representativeOf(own) === own.nodeId;
-  const neighbours = peers.filter((peer) => machineOf(peer) === ownMachine);
+  const neighbours = peers.filter((peer) => machineKeyOf(peer) === ownMachine);
   const regularPeers = isRepresentative
     ? peers.filter(
-        (peer) => machineOf(peer) === ownMachine || representativeOf(peer) === peer.nodeId,
+        (peer) => machineKeyOf(peer) === ownMachine || representativeOf(peer) === peer.nodeId,
       )
     : peers.filter((peer) => representativeOf(own) === peer.nodeId);
   const regulars = regularPeers.map(({ nodeId }) => nodeId);
@@ -58,6 +58,6 @@ export function chooseMonitoredPeers(
 }
 
 /** Returns the key that groups nodes by machine: the machine's name, or else the node id. */
-export function machineOf({ machine, nodeId }: Pick<PeerMachineInfo, "machine" | "nodeId">) {
+export function machineKeyOf({ machine, nodeId }: Pick<PeerMachineInfo, "machine" | "nodeId">) {
   return machine ?? nodeId;
 }

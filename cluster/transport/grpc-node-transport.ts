@@ -3,16 +3,16 @@ import { Semaphore } from "#async/semaphore";
 import { assert } from "#base/assert";
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
-import { msToNextSecond } from "#base/next-second";
-import type { ServiceName } from "#base/service-table";
+import { delayAlignedToSecondMs } from "#base/next-second";
+import type { NodeRpcServiceName } from "#base/service-table";
 import { ThrottledLog } from "#base/throttled-log";
 import type { Message } from "#raft";
 import { ConnectionsByAddress } from "./address-link.ts";
-import { chooseMonitoredPeers, machineOf } from "./contacts.ts";
-import { type Grpc, GrpcAcceptor, loadGrpc } from "./grpc.ts";
+import { chooseMonitoredPeers, machineKeyOf } from "./contacts.ts";
+import { GrpcAcceptor, type GrpcModule, loadGrpc } from "./grpc.ts";
 import type { NodeIdentity } from "./hello.ts";
 import { InboundStreams } from "./inbound-streams.ts";
-import { DEFAULT_TRANSPORT_SETTINGS, type LinkEnvironment } from "./link-environment.ts";
+import { DEFAULT_TRANSPORT_SETTINGS, type SharedLinkDependencies } from "./link-environment.ts";
 import { LocalServices } from "./local-services.ts";
 import type { NodeCallHandler, NodeCallOptions } from "./node-calls.ts";
 import type { PeerAddress, PeerChange, PeerStatus } from "./node-peers.ts";
@@ -22,7 +22,7 @@ import { unreachableError } from "./peer-dialer.ts";
 import type { PeerFailureReport } from "./peer-gossip.ts";
 import { PendingCalls } from "./pending-calls.ts";
 import type { RaftMessageHandler } from "./raft-transport.ts";
-import { SnapshotSender } from "./snapshot-sender.ts";
+import { SnapshotStreamSender } from "./snapshot-sender.ts";
 import type { SnapshotHandler, SnapshotTarget } from "./snapshot-transport.ts";
 import type { ToolCallAuditor } from "./tool-call-auditor.ts";
 
@@ -53,7 +53,7 @@ const BUSY_MS_MIN = 5_000;
  */
 export class GrpcNodeTransport implements NodeTransport {
   readonly #options: NodeTransportOptions;
-  readonly #environment: LinkEnvironment;
+  readonly #environment: SharedLinkDependencies;
   readonly #services: LocalServices;
   readonly #localCalls: PendingCalls;
   readonly #abandonLocal = new Map<number, () => void>();
@@ -67,7 +67,7 @@ export class GrpcNodeTransport implements NodeTransport {
   #identity: NodeIdentity;
   #raftHandler: RaftMessageHandler | undefined;
   #snapshotHandler: SnapshotHandler | undefined;
-  #grpc: Promise<Grpc> | undefined;
+  #grpc: Promise<GrpcModule> | undefined;
   #acceptor: Promise<GrpcAcceptor> | undefined;
   #timer: ScheduledCall | undefined;
   #tickDueMs = 0;
@@ -185,7 +185,7 @@ export class GrpcNodeTransport implements NodeTransport {
     this.#raftHandler = handler;
   }
 
-  register(service: ServiceName, handler: NodeCallHandler): void {
+  register(service: NodeRpcServiceName, handler: NodeCallHandler): void {
     this.#services.register(service, handler);
   }
 
@@ -220,7 +220,10 @@ export class GrpcNodeTransport implements NodeTransport {
       const { nodeId } = target;
       const peer = this.#peers.get(nodeId);
       if (!peer?.isAlive) throw unreachableError(`node ${nodeId}`, "it is down");
-      sending.sender = new SnapshotSender(this.#environment, { ...target, address: peer.address });
+      sending.sender = new SnapshotStreamSender(this.#environment, {
+        ...target,
+        address: peer.address,
+      });
       await sending.sender.run(chunks);
     } finally {
       release?.();
@@ -246,7 +249,7 @@ export class GrpcNodeTransport implements NodeTransport {
     acceptor?.close();
   }
 
-  #loadGrpc(): Promise<Grpc> {
+  #loadGrpc(): Promise<GrpcModule> {
     this.#grpc ??= loadGrpc();
     return this.#grpc;
   }
@@ -357,7 +360,10 @@ export class GrpcNodeTransport implements NodeTransport {
     const end = Math.min(...peers.map((peer) => peer.dueAtMs(nowMs)));
     const leftMs = Math.floor(end - nowMs) + 1;
     const isPinging = peers.some((peer) => peer.isPinged);
-    return Math.max(1, Math.min(leftMs, isPinging ? settings.pingMs : msToNextSecond(nowMs)));
+    return Math.max(
+      1,
+      Math.min(leftMs, isPinging ? settings.pingMs : delayAlignedToSecondMs(nowMs)),
+    );
   }
 
   /**
@@ -400,7 +406,7 @@ export class GrpcNodeTransport implements NodeTransport {
     if (!subject?.isGossipDue(kind)) return;
     for (const peer of this.#peers.values()) {
       // If one node of a machine is silent, the machine's other nodes may be down too.
-      if (kind === "silent" && machineOf(peer) === machineOf(subject)) peer.check();
+      if (kind === "silent" && machineKeyOf(peer) === machineKeyOf(subject)) peer.check();
       if (peer !== subject) peer.tell(report);
     }
     if (kind === "lost") subject.doubt();
@@ -420,7 +426,7 @@ export class GrpcNodeTransport implements NodeTransport {
 /** A snapshot that is being sent, or is queued for sending. */
 class SnapshotSending {
   readonly target: SnapshotTarget;
-  sender: SnapshotSender | undefined;
+  sender: SnapshotStreamSender | undefined;
 
   constructor(target: SnapshotTarget) {
     this.target = target;

@@ -18,7 +18,7 @@ import type { FrameSink } from "./frame-queue.ts";
 import { decodeHello, encodeHello, type Hello, type LinkPurpose } from "./hello.ts";
 import type { LinkSecurity } from "./link-security.ts";
 
-export type Grpc = (typeof GrpcLibrary)["default"];
+export type GrpcModule = (typeof GrpcLibrary)["default"];
 
 export interface DialedStreamEvents {
   /**
@@ -48,7 +48,7 @@ export interface IncomingStream {
    * Accepts the stream and sends this node's greeting. `events` then receives the messages and the
    * end.
    */
-  accept(own: Hello, events: IncomingStreamEvents): ServedStream;
+  accept(own: Hello, events: IncomingStreamEvents): AcceptedStream;
   /** Refuses the stream with an error for the caller. */
   refuse(error: ClusterError): void;
 }
@@ -60,7 +60,7 @@ export interface IncomingStreamEvents {
 }
 
 /** An accepted stream. While it is paused, incoming messages are held back. */
-export interface ServedStream extends NodeStream {
+export interface AcceptedStream extends NodeStream {
   pause(): void;
   resume(): void;
 }
@@ -94,7 +94,7 @@ const PROVISION_PATH = "/restate.node_ctl_svc.NodeCtlSvc/ProvisionCluster";
  * Maps error codes to gRPC statuses, for clients that read only the status. Such clients retry
  * after any error that is not listed.
  */
-const STATUSES: Readonly<Record<string, keyof Grpc["status"]>> = {
+const STATUSES: Readonly<Record<string, keyof GrpcModule["status"]>> = {
   ALREADY_PROVISIONED: "ALREADY_EXISTS",
   CALLER_REFUSED: "PERMISSION_DENIED",
   INVALID_REQUEST: "INVALID_ARGUMENT",
@@ -127,14 +127,18 @@ const DIAL_OPTIONS = {
   "grpc.service_config_disable_resolution": 1,
 };
 
-export async function loadGrpc(): Promise<Grpc> {
+export async function loadGrpc(): Promise<GrpcModule> {
   // grpc-js is CommonJS, so a bundle exposes only its default export.
   const { default: grpc } = await import("@grpc/grpc-js");
   return grpc;
 }
 
 /** Connects to a node and opens one gRPC stream: for Raft messages, RPCs or a snapshot. */
-export function dial(grpc: Grpc, options: DialOptions, events: DialedStreamEvents): NodeStream {
+export function dialNodeStream(
+  grpc: GrpcModule,
+  options: DialOptions,
+  events: DialedStreamEvents,
+): NodeStream {
   return new DialedStream(grpc, options, events);
 }
 
@@ -144,7 +148,7 @@ export function toHostPort(address: string): string {
 }
 
 /** Normalizes an address to `host:port`, keeping an `https://` prefix, which selects TLS. */
-export function normalizeAddress(address: string): string {
+export function normalizeDialAddress(address: string): string {
   return address.startsWith("https://") ? `https://${toHostPort(address)}` : toHostPort(address);
 }
 
@@ -160,7 +164,7 @@ class DialedStream implements NodeStream {
   #isEnded = false;
 
   constructor(
-    grpc: Grpc,
+    grpc: GrpcModule,
     { address, purpose, hello, security }: DialOptions,
     events: DialedStreamEvents,
   ) {
@@ -226,12 +230,12 @@ class DialedStream implements NodeStream {
 
 /** Accepts gRPC connections from other nodes. */
 export class GrpcAcceptor {
-  readonly #grpc: Grpc;
+  readonly #grpc: GrpcModule;
   readonly #server: GrpcLibrary.Server;
   readonly #injector: ReturnType<GrpcLibrary.Server["createConnectionInjector"]>;
   readonly #sockets = new Map<string, Duplex>();
 
-  constructor(grpc: Grpc, inbound: InboundHandler) {
+  constructor(grpc: GrpcModule, inbound: InboundHandler) {
     this.#grpc = grpc;
     this.#server = new grpc.Server(COMMON_OPTIONS);
     widenWindows(this.#server);
@@ -369,7 +373,7 @@ function serveStream(
   call: ServerCall,
   socket: Duplex | undefined,
   events: IncomingStreamEvents,
-): ServedStream {
+): AcceptedStream {
   let isEnded = false;
   const end = () => {
     if (isEnded) return;
@@ -412,7 +416,7 @@ function serveStream(
  * has stopped reading. Its version is pinned because this function uses its internals.
  */
 function socketCredentials(
-  grpc: Grpc,
+  grpc: GrpcModule,
   protect: ((socket: Socket) => Promise<Socket>) | undefined,
   onSocket: (socket: Socket) => void,
 ): GrpcLibrary.ChannelCredentials {

@@ -123,14 +123,14 @@ export function findHelloMismatch(
     const text = `Node ${hello.targetNodeId} was called, but this is node ${own.nodeId}`;
     return new ClusterError("NODE_MISMATCH", text, { details });
   }
-  if (purpose !== "calls" && !(isMember(own) && isMember(other))) {
+  if (purpose !== "calls" && !(isClusterMember(own) && isClusterMember(other))) {
     return new ClusterError("NODE_UNREACHABLE", "Node is not a member yet", { details });
   }
   return undefined;
 }
 
 /** True for a node that has an id in a cluster. */
-export function isMember(identity: NodeIdentity): boolean {
+export function isClusterMember(identity: NodeIdentity): boolean {
   return identity.clusterFingerprint !== 0n && identity.nodeId !== 0;
 }
 

@@ -5,15 +5,15 @@ import type { Operation } from "#base/operation";
 import { NODE_STREAM_OPERATIONS } from "#base/service-table";
 import { CallServer } from "./call-server.ts";
 import { callerOf } from "./callers.ts";
-import type { InboundHandler, IncomingStream, ServedStream } from "./grpc.ts";
+import type { AcceptedStream, InboundHandler, IncomingStream } from "./grpc.ts";
 import {
   createHello,
   findHelloMismatch,
-  isMember,
+  isClusterMember,
   type LinkPurpose,
   type NodeIdentity,
 } from "./hello.ts";
-import type { LinkEnvironment } from "./link-environment.ts";
+import type { SharedLinkDependencies } from "./link-environment.ts";
 import type { LocalServices } from "./local-services.ts";
 import { handleProvisionCluster } from "./node-control.ts";
 import type { InboundPeerStream, Peer } from "./peer.ts";
@@ -24,7 +24,7 @@ import type { SnapshotHandler } from "./snapshot-transport.ts";
 const INCOMING_SNAPSHOTS_MAX = 2;
 
 export interface InboundStreamsOptions {
-  readonly environment: LinkEnvironment;
+  readonly environment: SharedLinkDependencies;
   readonly services: LocalServices;
   /**
    * Returns the `Peer` for a cluster member that opens a stream, and registers it if it is new.
@@ -67,7 +67,7 @@ export class InboundStreams implements InboundHandler {
       this.#options.services.witness?.refused({ operation: OPERATIONS[purpose], connection });
     }
     const isExpected = hello.targetNodeId !== 0 && hello.identity.clusterName === own.clusterName;
-    if (distrust === undefined && isExpected && !isMember(own)) {
+    if (distrust === undefined && isExpected && !isClusterMember(own)) {
       this.#options.onExpected(hello.identity);
     }
     const mismatch =
@@ -137,7 +137,7 @@ export class InboundStreams implements InboundHandler {
    */
   #findPeer(identity: NodeIdentity): Peer | ClusterError | undefined {
     const own = this.#options.environment.identity();
-    if (!isMember(identity) || !isMember(own)) return undefined;
+    if (!isClusterMember(identity) || !isClusterMember(own)) return undefined;
     if (identity.nodeId !== own.nodeId) return this.#options.admit(identity);
     // Same node id and generation: this process has connected to its own address, which is
     // harmless.
@@ -216,7 +216,7 @@ export class InboundStreams implements InboundHandler {
   #accept(
     stream: IncomingStream,
     events: { receive(bytes: Uint8Array): void; end(): void },
-  ): ServedStream {
+  ): AcceptedStream {
     const { environment } = this.#options;
     const { nodeId } = stream.hello.identity;
     const served = stream.accept(createHello(environment.identity(), nodeId), {

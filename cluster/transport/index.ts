@@ -9,11 +9,11 @@ export { GrpcNodeTransport } from "./grpc-node-transport.ts";
 export type { NodeIdentity } from "./hello.ts";
 export type { ConnectionTrust, LinkSecurity } from "./link-security.ts";
 export {
-  type AddressCalls,
   type IncomingCall,
   type NodeCallHandler,
   type NodeCallOptions,
   type NodeCalls,
+  type NodeCallsByAddress,
   RemoteCallError,
 } from "./node-calls.ts";
 export type {

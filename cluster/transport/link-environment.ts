@@ -1,14 +1,14 @@
 import type { ClusterError } from "#base/cluster-error";
 import type { ThrottledLog } from "#base/throttled-log";
 import type { Message } from "#raft";
-import type { Grpc } from "./grpc.ts";
+import type { GrpcModule } from "./grpc.ts";
 import type { NodeIdentity } from "./hello.ts";
 import type { PeerChange } from "./node-peers.ts";
 import type { NodeTransportOptions, NodeTransportSettings } from "./node-transport.ts";
 import type { PeerFailureReport } from "./peer-gossip.ts";
 
 /** The dependencies and callbacks that all connections of a node share. */
-export interface LinkEnvironment
+export interface SharedLinkDependencies
   extends Pick<
     NodeTransportOptions,
     "clock" | "scheduler" | "defer" | "random" | "logger" | "security" | "machine"
@@ -18,7 +18,7 @@ export interface LinkEnvironment
   /** Returns the fraction of time in which this node is busy. */
   busyShare(): number;
   identity(): NodeIdentity;
-  grpc(): Promise<Grpc>;
+  grpc(): Promise<GrpcModule>;
   deliver(group: number, message: Message, fromNode: number): void;
   peerChanged(change: PeerChange): void;
   /** Moves the next tick forward to the regular ping interval, because a peer needs pings again. */

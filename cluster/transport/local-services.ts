@@ -1,6 +1,10 @@
 import { assert, assertPresent } from "#base/assert";
 import { ClusterError } from "#base/cluster-error";
-import { NODE_RPC_SERVICES, type NodeService, type ServiceName } from "#base/service-table";
+import {
+  NODE_RPC_SERVICES,
+  type NodeRpcService,
+  type NodeRpcServiceName,
+} from "#base/service-table";
 import { type Caller, callerAuthorizationError } from "./callers.ts";
 import type { LinkSecurity } from "./link-security.ts";
 import type { IncomingCall, NodeCallHandler } from "./node-calls.ts";
@@ -8,7 +12,7 @@ import type { ToolCallAuditor } from "./tool-call-auditor.ts";
 import { readToolRequest } from "./tool-request.ts";
 
 interface Registered {
-  readonly service: NodeService;
+  readonly service: NodeRpcService;
   readonly handler: NodeCallHandler;
 }
 
@@ -30,7 +34,7 @@ export class LocalServices {
     this.#security = security;
   }
 
-  register(name: ServiceName, handler: NodeCallHandler): void {
+  register(name: NodeRpcServiceName, handler: NodeCallHandler): void {
     assert(!this.#registered.has(name), "a service has one handler per node");
     const service = assertPresent(NODE_RPC_SERVICES.get(name), "a service has a row in the table");
     this.#registered.set(name, { service, handler });
@@ -71,7 +75,7 @@ export class LocalServices {
   }
 
   #checkRole(
-    operation: NodeService,
+    operation: NodeRpcService,
     caller: Caller,
     payload: Uint8Array,
   ): ClusterError | undefined {

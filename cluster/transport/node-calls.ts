@@ -1,4 +1,4 @@
-import type { ServiceName } from "#base/service-table";
+import type { NodeRpcServiceName } from "#base/service-table";
 
 /** A call as its handler sees it. */
 export interface IncomingCall {
@@ -48,7 +48,7 @@ export interface NodeCallOptions {
 /** Request and reply between nodes, by service name. */
 export interface NodeCalls {
   /** Registers the handler of a service. Registering a name twice is a bug. */
-  register(service: ServiceName, handler: NodeCallHandler): void;
+  register(service: NodeRpcServiceName, handler: NodeCallHandler): void;
   /**
    * Calls a service on a node, which may be this node.
    *
@@ -72,7 +72,7 @@ export interface NodeCalls {
  * Calls to nodes whose id is unknown, by address. Tools use them, and nodes that join through a
  * seed address.
  */
-export interface AddressCalls {
+export interface NodeCallsByAddress {
   /**
    * Calls a service on whichever node answers at an address (`host:port`, or with `http://`).
    *

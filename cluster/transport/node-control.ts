@@ -8,17 +8,17 @@ import {
   formatReplication,
   parseReplicationSetting,
   REPLICATION_SYNTAX_HINT,
-  type ReplicationCopies,
+  type ReplicationCopyCounts,
 } from "#base/replication-text";
-import { REQUEST_BYTES_MAX } from "#base/tool-requests";
+import { DEFAULT_REQUEST_BYTES_MAX } from "#base/tool-requests";
 import {
   bool,
   bytes,
   decode,
   encode,
   message,
+  omittedIfEmpty,
   optional,
-  plain,
   string,
   uint,
 } from "#base/wire-codec";
@@ -43,10 +43,10 @@ interface Request {
 
 const PROVIDER = "replicated";
 
-const replicationCodec = message<Replication>({ text: plain(1, string, "") });
+const replicationCodec = message<Replication>({ text: omittedIfEmpty(1, string, "") });
 
 const requestCodec = message<Request>({
-  isDryRun: plain(1, bool, false),
+  isDryRun: omittedIfEmpty(1, bool, false),
   partitionCount: optional(2, uint),
   ofPartitions: optional(3, replicationCodec),
   provider: optional(4, string),
@@ -56,18 +56,18 @@ const requestCodec = message<Request>({
 });
 
 const logCodec = message({
-  provider: plain(1, string, ""),
+  provider: omittedIfEmpty(1, string, ""),
   replication: optional(2, replicationCodec),
 });
 
 const settingsCodec = message({
-  partitionCount: plain(1, uint, 0),
+  partitionCount: omittedIfEmpty(1, uint, 0),
   replication: optional(2, replicationCodec),
   log: optional(3, logCodec),
 });
 
 const responseCodec = message({
-  isDryRun: plain(1, bool, false),
+  isDryRun: omittedIfEmpty(1, bool, false),
   settings: optional(2, settingsCodec),
 });
 
@@ -83,7 +83,7 @@ export async function handleProvisionCluster(
   provision: (payload: Uint8Array) => Promise<Uint8Array>,
 ): Promise<Uint8Array> {
   const ask = async (request: object) =>
-    decodeJson<{ settings: ReplicationCopies & { partitionCount: number } }>(
+    decodeJson<{ settings: ReplicationCopyCounts & { partitionCount: number } }>(
       await provision(encodeJson(request)),
     ).settings;
   const { isDryRun, partitionCount, ...request } = readRequest(body);
@@ -107,8 +107,8 @@ export async function handleProvisionCluster(
 }
 
 function readRequest(body: Uint8Array): Request {
-  if (body.length > REQUEST_BYTES_MAX) {
-    throw invalid(`The request may have at most ${REQUEST_BYTES_MAX} bytes`);
+  if (body.length > DEFAULT_REQUEST_BYTES_MAX) {
+    throw invalid(`The request may have at most ${DEFAULT_REQUEST_BYTES_MAX} bytes`);
   }
   let request: Request;
   try {
@@ -129,7 +129,7 @@ function readRequest(body: Uint8Array): Request {
   return request;
 }
 
-function copiesOf(replication: Replication | undefined): ReplicationCopies | undefined {
+function copiesOf(replication: Replication | undefined): ReplicationCopyCounts | undefined {
   if (replication === undefined) return undefined;
   const copies = parseReplicationSetting(replication.text);
   if (copies === undefined) throw invalid(`A replication must be ${REPLICATION_SYNTAX_HINT}`);

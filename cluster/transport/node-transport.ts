@@ -6,7 +6,7 @@ import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import type { NodeIdentity } from "./hello.ts";
 import type { LinkSecurity } from "./link-security.ts";
-import type { AddressCalls, NodeCalls } from "./node-calls.ts";
+import type { NodeCalls, NodeCallsByAddress } from "./node-calls.ts";
 import type { NodePeers } from "./node-peers.ts";
 import type { RaftTransport } from "./raft-transport.ts";
 import type { SnapshotTransport } from "./snapshot-transport.ts";
@@ -94,7 +94,7 @@ export interface NodeTransportOptions {
 export interface NodeTransport
   extends RaftTransport,
     NodeCalls,
-    AddressCalls,
+    NodeCallsByAddress,
     SnapshotTransport,
     NodePeers {
   readonly identity: NodeIdentity;

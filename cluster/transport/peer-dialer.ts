@@ -1,8 +1,8 @@
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
-import { dial, type Grpc, type NodeStream, normalizeAddress } from "./grpc.ts";
+import { dialNodeStream, type GrpcModule, type NodeStream, normalizeDialAddress } from "./grpc.ts";
 import { createHello, findHelloMismatch, type Hello, type LinkPurpose } from "./hello.ts";
-import type { LinkEnvironment } from "./link-environment.ts";
+import type { SharedLinkDependencies } from "./link-environment.ts";
 
 /**
  * The outbound streams to a peer. Each has a separate connection, so that bulk data on one stream
@@ -46,7 +46,7 @@ const PURPOSES: readonly LinkPurpose[] = ["raft", "calls"];
  * | any     | `close`               | closed                                 |
  */
 export class PeerDialer {
-  readonly #environment: LinkEnvironment;
+  readonly #environment: SharedLinkDependencies;
   readonly #events: PeerDialerEvents;
   readonly #nodeId: number;
   #address: string;
@@ -58,7 +58,7 @@ export class PeerDialer {
   #attempt = 0;
 
   constructor(
-    environment: LinkEnvironment,
+    environment: SharedLinkDependencies,
     target: { readonly nodeId: number; readonly address: string },
     events: PeerDialerEvents,
   ) {
@@ -98,7 +98,7 @@ export class PeerDialer {
 
   /** Changes the peer's address, and reconnects if the dialer is in use. */
   moveTo(address: string): void {
-    if (normalizeAddress(address) === normalizeAddress(this.#address)) return;
+    if (normalizeDialAddress(address) === normalizeDialAddress(this.#address)) return;
     this.#address = address;
     if (!this.isUnused) this.restart();
   }
@@ -149,13 +149,13 @@ export class PeerDialer {
   }
 
   /** Opens the next stream of an attempt. */
-  #open(grpc: Grpc, attempt: number): void {
+  #open(grpc: GrpcModule, attempt: number): void {
     const purpose = PURPOSES[this.#streams.size];
     if (attempt !== this.#attempt || purpose === undefined) return;
     const hello = createHello(this.#environment.identity(), this.#nodeId);
     const { security } = this.#environment;
     const options = { address: this.#address, purpose, hello, security };
-    const stream = dial(grpc, options, {
+    const stream = dialNodeStream(grpc, options, {
       onOpen: (answer) => {
         if (attempt === this.#attempt) this.#greet(grpc, purpose, answer);
       },
@@ -169,7 +169,7 @@ export class PeerDialer {
     this.#streams.set(purpose, stream);
   }
 
-  #greet(grpc: Grpc, purpose: LinkPurpose, hello: Hello): void {
+  #greet(grpc: GrpcModule, purpose: LinkPurpose, hello: Hello): void {
     const own = this.#environment.identity();
     const attempt = this.#attempt;
     const mismatch = findHelloMismatch(own, hello, purpose) ?? this.#events.check(hello);

@@ -6,7 +6,7 @@ import { FrameQueue } from "./frame-queue.ts";
 import { isRefusedConnection, type NodeStream } from "./grpc.ts";
 import type { Hello } from "./hello.ts";
 import { IdlePingNegotiation } from "./idle-ping-negotiation.ts";
-import type { LinkEnvironment } from "./link-environment.ts";
+import type { SharedLinkDependencies } from "./link-environment.ts";
 import type { NodeCallOptions } from "./node-calls.ts";
 import type { PeerAddress, PeerChangeCause, PeerState, PeerStatus } from "./node-peers.ts";
 import { PeerDialer, type PeerStreams, unreachableError } from "./peer-dialer.ts";
@@ -72,7 +72,7 @@ export interface InboundRaftStream extends InboundPeerStream {
  */
 export class Peer {
   readonly nodeId: number;
-  readonly #environment: LinkEnvironment;
+  readonly #environment: SharedLinkDependencies;
   readonly #dialer: PeerDialer;
   readonly #detector: FailureDetector;
   readonly #rest: IdlePingNegotiation;
@@ -114,7 +114,7 @@ export class Peer {
   #dropped = 0;
   #callsSent = 0;
 
-  constructor(environment: LinkEnvironment, nodeId: number, peer: PeerAddress) {
+  constructor(environment: SharedLinkDependencies, nodeId: number, peer: PeerAddress) {
     const { address, generation, machine } = peer;
     const { defer, scheduler, settings } = environment;
     this.#environment = environment;

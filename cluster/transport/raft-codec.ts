@@ -11,10 +11,10 @@ import {
   bytes,
   field,
   message as messageOf,
-  plain,
+  omittedIfEmpty,
   repeated,
+  stringEnum,
   uint,
-  word,
 } from "#base/wire-codec";
 import {
   type ConfState,
@@ -110,15 +110,19 @@ const TYPES: readonly (MessageType | undefined)[] = invert(TYPE_NUMBERS);
 const EMPTY = new Uint8Array(0);
 
 const entryCodec = messageOf<Entry>({
-  term: plain(1, uint, 0),
-  index: plain(2, uint, 0),
-  type: plain(3, word("normal", "conf-change", "conf-change-v2", "part", "last-part"), "normal"),
-  data: plain(4, bytes, EMPTY),
+  term: omittedIfEmpty(1, uint, 0),
+  index: omittedIfEmpty(2, uint, 0),
+  type: omittedIfEmpty(
+    3,
+    stringEnum("normal", "conf-change", "conf-change-v2", "part", "last-part"),
+    "normal",
+  ),
+  data: omittedIfEmpty(4, bytes, EMPTY),
 });
 
 const snapshotCodec = messageOf<Snapshot>({
-  index: plain(1, uint, 0),
-  term: plain(2, uint, 0),
+  index: omittedIfEmpty(1, uint, 0),
+  term: omittedIfEmpty(2, uint, 0),
   confState: field(
     3,
     messageOf<ConfState>({
@@ -126,20 +130,20 @@ const snapshotCodec = messageOf<Snapshot>({
       learners: repeated(2, uint),
       votersOutgoing: repeated(3, uint),
       learnersNext: repeated(4, uint),
-      autoLeave: plain(5, bool, false),
+      autoLeave: omittedIfEmpty(5, bool, false),
     }),
   ),
-  data: plain(4, bytes, EMPTY),
+  data: omittedIfEmpty(4, bytes, EMPTY),
 });
 
 const pingCodec = messageOf<Ping>({
-  sentAtUs: plain(1, uint, 0),
-  echoedUs: plain(2, uint, 0),
-  heldUs: plain(3, uint, 0),
-  busyPermille: plain(4, uint, 0),
-  need: plain(5, uint, 0),
-  silentNode: plain(6, uint, 0),
-  lostNode: plain(7, uint, 0),
+  sentAtUs: omittedIfEmpty(1, uint, 0),
+  echoedUs: omittedIfEmpty(2, uint, 0),
+  heldUs: omittedIfEmpty(3, uint, 0),
+  busyPermille: omittedIfEmpty(4, uint, 0),
+  need: omittedIfEmpty(5, uint, 0),
+  silentNode: omittedIfEmpty(6, uint, 0),
+  lostNode: omittedIfEmpty(7, uint, 0),
 });
 
 /** The protobuf tag of a Raft message in a batch: field 1, length-delimited. */

@@ -2,9 +2,9 @@
 import { bytes, type Codec, field, message, string, uint } from "#base/wire-codec";
 
 /** The service on the relay node, which forwards a call to its target. */
-export const RELAY_SERVICE = "node.relay";
+export const RELAY_FORWARD_SERVICE = "node.relay";
 /** The service on the target node, which handles a call that a relay has forwarded. */
-export const RELAYED_SERVICE = "node.relayed";
+export const RELAY_DELIVER_SERVICE = "node.relayed";
 
 /** A call on its way through a third node. */
 export interface RelayedCall {
@@ -23,13 +23,15 @@ export const relayedCallCodec: Codec<RelayedCall> = message<RelayedCall>({
 });
 
 /** One frame of a snapshot stream, sent as a relayed call. */
-export interface RelayedFrame {
+export interface RelayedSnapshotFrame {
   /** The id of the snapshot, unique per sender. */
   readonly snapshot: number;
   readonly frame: Uint8Array;
 }
 
-export const relayedFrameCodec: Codec<RelayedFrame> = message<RelayedFrame>({
-  snapshot: field(1, uint),
-  frame: field(2, bytes),
-});
+export const relayedSnapshotFrameCodec: Codec<RelayedSnapshotFrame> = message<RelayedSnapshotFrame>(
+  {
+    snapshot: field(1, uint),
+    frame: field(2, bytes),
+  },
+);

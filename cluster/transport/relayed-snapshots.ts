@@ -3,7 +3,7 @@ import { Semaphore } from "#async/semaphore";
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
 import { decode, encode } from "#base/wire-codec";
-import { relayedFrameCodec } from "./relay-codec.ts";
+import { relayedSnapshotFrameCodec } from "./relay-codec.ts";
 import { decodeSnapshotFrame, encodeSnapshotFrame, type SnapshotFrame } from "./snapshot-codec.ts";
 import type { IncomingSnapshot, SnapshotHandler, SnapshotTarget } from "./snapshot-transport.ts";
 
@@ -27,7 +27,10 @@ export async function sendRelayedSnapshot(
   }: { readonly chunks: AsyncIterable<Uint8Array>; readonly call: SendSnapshotFrame },
 ): Promise<void> {
   const send = (frame: SnapshotFrame, timeoutMs?: number) =>
-    call(encode(relayedFrameCodec, { snapshot, frame: encodeSnapshotFrame(frame) }), timeoutMs);
+    call(
+      encode(relayedSnapshotFrameCodec, { snapshot, frame: encodeSnapshotFrame(frame) }),
+      timeoutMs,
+    );
   await send({ kind: "header", group, message }, IDLE_MS);
   let length = 0;
   let checksum = 0;
@@ -50,7 +53,7 @@ export async function sendRelayedSnapshot(
 }
 
 /** Receives relayed snapshots, which arrive as one call per frame. */
-export class RelayedSnapshots {
+export class RelayedSnapshotReceiver {
   readonly #scheduler: Scheduler;
   /**
    * Incoming snapshots by sender. A node sends one at a time, so a new snapshot means that its
@@ -66,7 +69,7 @@ export class RelayedSnapshots {
 
   /** Handles one frame. The response to the last frame waits until the handler has finished. */
   async take(payload: Uint8Array, fromNode: number): Promise<Uint8Array> {
-    const { snapshot, frame } = decode(relayedFrameCodec, payload);
+    const { snapshot, frame } = decode(relayedSnapshotFrameCodec, payload);
     const read = decodeSnapshotFrame(frame);
     const known = this.#inflows.get(fromNode);
     if (read.kind === "header") {

@@ -2,7 +2,7 @@ import type { Duplex } from "node:stream";
 
 import { ClusterError } from "#base/cluster-error";
 import type { Conditions } from "#base/conditions";
-import type { ServiceName } from "#base/service-table";
+import type { NodeRpcServiceName } from "#base/service-table";
 import { decode, encode } from "#base/wire-codec";
 import type { Message } from "#raft";
 import { FrameQueue } from "./frame-queue.ts";
@@ -19,9 +19,9 @@ import type { PeerAddress, PeerChange, PeerStatus } from "./node-peers.ts";
 import type { NodeTransport, NodeTransportOptions } from "./node-transport.ts";
 import { readRaftBatch, writeRaftMessage } from "./raft-codec.ts";
 import type { RaftMessageHandler } from "./raft-transport.ts";
-import { RELAY_SERVICE, RELAYED_SERVICE, relayedCallCodec } from "./relay-codec.ts";
+import { RELAY_DELIVER_SERVICE, RELAY_FORWARD_SERVICE, relayedCallCodec } from "./relay-codec.ts";
 import { type RelayRoute, RelayRoutes } from "./relay-routes.ts";
-import { RelayedSnapshots, sendRelayedSnapshot } from "./relayed-snapshots.ts";
+import { RelayedSnapshotReceiver, sendRelayedSnapshot } from "./relayed-snapshots.ts";
 import type { SnapshotHandler, SnapshotTarget } from "./snapshot-transport.ts";
 import type { ToolCallAuditor } from "./tool-call-auditor.ts";
 
@@ -64,7 +64,7 @@ export class RelayedTransport implements NodeTransport {
   readonly #services = new LocalServices();
   readonly #routes: RelayRoutes;
   readonly #raftQueues = new Map<number, FrameQueue>();
-  readonly #snapshots: RelayedSnapshots;
+  readonly #snapshots: RelayedSnapshotReceiver;
   readonly #removed = new Set<number>();
   readonly #listeners = new Set<(change: PeerChange) => void>();
   #raftHandler: RaftMessageHandler | undefined;
@@ -73,7 +73,7 @@ export class RelayedTransport implements NodeTransport {
   constructor(inner: NodeTransport, options: RelayedTransportOptions) {
     this.#inner = inner;
     this.#options = options;
-    this.#snapshots = new RelayedSnapshots(options.scheduler);
+    this.#snapshots = new RelayedSnapshotReceiver(options.scheduler);
     this.#routes = new RelayRoutes({
       peers: inner,
       scheduler: options.scheduler,
@@ -85,8 +85,10 @@ export class RelayedTransport implements NodeTransport {
       if (change.isAlive) this.#raftQueues.delete(change.nodeId);
       this.#notify(change);
     });
-    inner.register(RELAY_SERVICE, (payload, from, call) => this.#passOn(payload, from, call));
-    inner.register(RELAYED_SERVICE, (payload, _from, call) => this.#answer(payload, call));
+    inner.register(RELAY_FORWARD_SERVICE, (payload, from, call) =>
+      this.#passOn(payload, from, call),
+    );
+    inner.register(RELAY_DELIVER_SERVICE, (payload, _from, call) => this.#answer(payload, call));
     this.#services.register(PING_SERVICE, async () => encodeHello(createHello(inner.identity, 0)));
     this.#services.register(RAFT_SERVICE, async (payload, from) => {
       readRaftBatch(payload, {
@@ -122,7 +124,7 @@ export class RelayedTransport implements NodeTransport {
     await this.#inner.close();
   }
 
-  register(service: ServiceName, handler: NodeCallHandler): void {
+  register(service: NodeRpcServiceName, handler: NodeCallHandler): void {
     this.#services.register(service, handler);
     this.#inner.register(service, handler);
   }
@@ -226,7 +228,7 @@ export class RelayedTransport implements NodeTransport {
     const hello = encodeHello(createHello(this.identity, target.nodeId));
     const { payload, options } = call;
     const relayed = { hello, targetNode: target.nodeId, service: target.service, payload };
-    const relay = { nodeId: relayNode, service: RELAY_SERVICE };
+    const relay = { nodeId: relayNode, service: RELAY_FORWARD_SERVICE };
     try {
       return await this.#inner.call(relay, encode(relayedCallCodec, relayed), options);
     } catch (error) {
@@ -248,7 +250,7 @@ export class RelayedTransport implements NodeTransport {
       throw new ClusterError("CALLER_REFUSED", "A node passes on calls of its caller only");
     }
     if (!this.#inner.isAlive(targetNode)) throw unreachable(targetNode, this.identity.nodeId);
-    const target = { nodeId: targetNode, service: RELAYED_SERVICE };
+    const target = { nodeId: targetNode, service: RELAY_DELIVER_SERVICE };
     return this.#inner.call(target, payload, { caller: call });
   }
 
@@ -313,7 +315,7 @@ export class RelayedTransport implements NodeTransport {
 function isRelayUnsupported(error: unknown): boolean {
   if (!(error instanceof ClusterError) || error.code !== "SERVICE_UNKNOWN") return false;
   const { service } = error.details;
-  return service === RELAY_SERVICE || service === RELAYED_SERVICE;
+  return service === RELAY_FORWARD_SERVICE || service === RELAY_DELIVER_SERVICE;
 }
 
 function unreachable(nodeId: number, relayNode: number): ClusterError {

@@ -2,8 +2,8 @@ import { crc32 } from "node:zlib";
 
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
-import type { ServedStream } from "./grpc.ts";
-import type { LinkEnvironment } from "./link-environment.ts";
+import type { AcceptedStream } from "./grpc.ts";
+import type { SharedLinkDependencies } from "./link-environment.ts";
 import { decodeSnapshotFrame, encodeSnapshotFrame, type SnapshotFrame } from "./snapshot-codec.ts";
 import type { SnapshotHandler } from "./snapshot-transport.ts";
 
@@ -16,7 +16,7 @@ const WAITING_CHUNKS_MAX = 4;
 const WORKING_PER_IDLE_TIME = 4;
 
 export interface SnapshotReceiverOptions {
-  readonly environment: LinkEnvironment;
+  readonly environment: SharedLinkDependencies;
   readonly fromNode: number;
   readonly handler: SnapshotHandler;
   /** Waits for a free transfer slot, and resolves with the function that frees it. */
@@ -27,7 +27,7 @@ export interface SnapshotReceiverOptions {
 export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
   readonly #frames: SnapshotFrame[] = [];
-  #stream: ServedStream | undefined;
+  #stream: AcceptedStream | undefined;
   #error: Error | undefined;
   #wake: (() => void) | undefined;
   #isHeldBack = false;
@@ -39,7 +39,7 @@ export class SnapshotReceiver {
   /**
    * Receives the snapshot from the stream, and reports the outcome to the sender. Never rejects.
    */
-  async run(stream: ServedStream): Promise<void> {
+  async run(stream: AcceptedStream): Promise<void> {
     this.#stream = stream;
     let release: (() => void) | undefined;
     try {

@@ -2,9 +2,9 @@ import { crc32 } from "node:zlib";
 
 import type { ScheduledCall } from "#base/clock";
 import { ClusterError } from "#base/cluster-error";
-import { dial, type Grpc, type NodeStream } from "./grpc.ts";
+import { dialNodeStream, type GrpcModule, type NodeStream } from "./grpc.ts";
 import { createHello, findHelloMismatch, type Hello } from "./hello.ts";
-import type { LinkEnvironment } from "./link-environment.ts";
+import type { SharedLinkDependencies } from "./link-environment.ts";
 import { unreachableError } from "./peer-dialer.ts";
 import { decodeSnapshotFrame, encodeSnapshotFrame, type SnapshotFrame } from "./snapshot-codec.ts";
 import type { SnapshotTarget } from "./snapshot-transport.ts";
@@ -19,8 +19,8 @@ export const SNAPSHOT_CHUNK_BYTES_MAX: number = 256 * 1024;
  * `done`. It writes one chunk at a time, and the connection's flow control windows buffer about
  * four more.
  */
-export class SnapshotSender {
-  readonly #environment: LinkEnvironment;
+export class SnapshotStreamSender {
+  readonly #environment: SharedLinkDependencies;
   readonly #target: SnapshotTarget & { readonly address: string };
   #stream: NodeStream | undefined;
   #connecting: ScheduledCall | undefined;
@@ -31,7 +31,10 @@ export class SnapshotSender {
   #isAccepted = false;
   #isDone = false;
 
-  constructor(environment: LinkEnvironment, target: SnapshotTarget & { readonly address: string }) {
+  constructor(
+    environment: SharedLinkDependencies,
+    target: SnapshotTarget & { readonly address: string },
+  ) {
     this.#environment = environment;
     this.#target = target;
   }
@@ -98,11 +101,11 @@ export class SnapshotSender {
     this.#connecting.cancel();
   }
 
-  #dial(grpc: Grpc): Promise<void> {
+  #dial(grpc: GrpcModule): Promise<void> {
     const { address, nodeId } = this.#target;
     const hello = createHello(this.#environment.identity(), nodeId);
     return new Promise((resolve) => {
-      this.#stream = dial(
+      this.#stream = dialNodeStream(
         grpc,
         { address, purpose: "snapshot", hello, security: this.#environment.security },
         {

@@ -1,8 +1,8 @@
 import { ClusterError } from "#base/cluster-error";
 import { explainIgnoredDryRunFlag, findIgnoredDryRunFlag } from "#base/dry-run";
 import { decodeJson } from "#base/json-bytes";
-import type { NodeService } from "#base/service-table";
-import { REQUEST_BYTES_MAX, TOOL_REQUEST_SPECS } from "#base/tool-requests";
+import type { NodeRpcService } from "#base/service-table";
+import { DEFAULT_REQUEST_BYTES_MAX, TOOL_REQUEST_SPECS } from "#base/tool-requests";
 
 /** The JSON fields of a tool's request, not yet validated. */
 export type ToolRequestFields = Readonly<Record<string, unknown>>;
@@ -13,10 +13,10 @@ export type ToolRequestFields = Readonly<Record<string, unknown>>;
  *
  * @throws ClusterError `INVALID_REQUEST`
  */
-export function readToolRequest({ name }: NodeService, payload: Uint8Array): ToolRequestFields {
+export function readToolRequest({ name }: NodeRpcService, payload: Uint8Array): ToolRequestFields {
   const { hasDryRun, isLarge } = TOOL_REQUEST_SPECS.get(name) ?? {};
-  if (payload.length > REQUEST_BYTES_MAX && !isLarge) {
-    const text = `${name} takes at most ${REQUEST_BYTES_MAX} bytes, and got ${payload.length}`;
+  if (payload.length > DEFAULT_REQUEST_BYTES_MAX && !isLarge) {
+    const text = `${name} takes at most ${DEFAULT_REQUEST_BYTES_MAX} bytes, and got ${payload.length}`;
     throw new ClusterError("INVALID_REQUEST", text);
   }
   const members = membersOf(payload);

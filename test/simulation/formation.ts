@@ -4,7 +4,7 @@
 import { ClusterError } from "#base/cluster-error";
 import { NOOP_CONDITIONS } from "#base/conditions";
 import type { Logger } from "#base/logger";
-import type { AddressCalls } from "#transport";
+import type { NodeCallsByAddress } from "#transport";
 import { ClusterSearch } from "../../cluster/membership/cluster-search.ts";
 import { INTRODUCE_SERVICE, JOIN_SERVICE } from "../../cluster/membership/first-contact.ts";
 import {
@@ -137,7 +137,7 @@ class FormationNetwork {
     );
   }
 
-  #callsOf(from: number, caller: SimProcess): AddressCalls {
+  #callsOf(from: number, caller: SimProcess): NodeCallsByAddress {
     const { random } = this.#world;
     return {
       callAddress: ({ address, service }, payload, { timeoutMs }) =>

@@ -16,8 +16,8 @@ import type { ListedScopes } from "#runtime/objects/object-lists";
 import { TABLES } from "#runtime/partition-store/keys";
 import { DataDirectory } from "../../cluster/membership/data-directory.ts";
 import {
-  decodeNodes,
-  encodeNodes,
+  decodeNodesDocument,
+  encodeNodesDocument,
   NODES_DOCUMENT,
 } from "../../cluster/membership/nodes-document.ts";
 import { editDocument } from "../../cluster/metadata/edit-document.ts";
@@ -238,7 +238,8 @@ test("metadata from an earlier build has no effect until the upgrade is finished
   const unfinishing = editDocument(
     metadata,
     NODES_DOCUMENT,
-    (stored) => stored && encodeNodes({ ...decodeNodes(stored.contents), format: 4 }),
+    (stored) =>
+      stored && encodeNodesDocument({ ...decodeNodesDocument(stored.contents), format: 4 }),
   );
   await bank.world.settle(unfinishing);
   const listed = async () => (await bank.operate<UpgradePlan>("cluster.upgradePlan")).services;

@@ -3,7 +3,7 @@ import type {
   LogDisk,
   LogFile,
   LogFileInfo,
-  Preallocation,
+  PreallocationRequest,
 } from "../../cluster/log-store/log-disk.ts";
 import type { SimRandom } from "./sim-random.ts";
 import type { SimProcess, SimWorld } from "./sim-world.ts";
@@ -148,7 +148,7 @@ export class SimDisk {
     };
   }
 
-  #preallocate(process: SimProcess, request: Preallocation, callback: DiskCallback): void {
+  #preallocate(process: SimProcess, request: PreallocationRequest, callback: DiskCallback): void {
     const contents = new SimFileContents();
     this.#files.set(request.name, contents);
     const done: DiskCallback = (error) => {

@@ -10,7 +10,7 @@ import { ALL_ROUTES } from "#api/admin/routes/all-routes";
 import { RESTATE_ROUTES } from "#api/ingress/http/restate-routes";
 import { CLUSTER_ERROR_CODES } from "#base/cluster-error";
 import type { Operation } from "#base/operation";
-import type { NodeService } from "#base/service-table";
+import type { NodeRpcService } from "#base/service-table";
 import { createOperatorCommands } from "#cli/operator/operator-commands";
 import { SERVER_FLAGS } from "#cli/server-flags";
 import { ERRORS } from "#core/errors/index";
@@ -94,7 +94,7 @@ function linesOf(command: Command, parent: string): string[] {
 }
 
 /** What it reads or changes, and for services of the node port, who may call it. */
-function lineOf(operation: Operation | NodeService): string {
+function lineOf(operation: Operation | NodeRpcService): string {
   const { port, name, access, subject } = operation;
   const callers = "callers" in operation ? `, for ${operation.callers}` : "";
   return `${port} ${name}: ${access} ${subject}${callers}`;

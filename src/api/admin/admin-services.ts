@@ -1,7 +1,7 @@
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
-import type { ServiceName } from "#base/service-table";
+import type { NodeRpcServiceName } from "#base/service-table";
 import type { NodeCallOptions } from "#cluster";
 import type { SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import type { IndexQuery } from "#core/filter-words/index";
@@ -119,7 +119,7 @@ export type SendCall = (
  * Calls a service on the node port of this node or another node, and resolves with the response.
  */
 export type CallNodeService = (
-  service: ServiceName,
+  service: NodeRpcServiceName,
   payload: Uint8Array,
   options: NodeCallOptions & { readonly node?: number | undefined },
 ) => Promise<Uint8Array>;

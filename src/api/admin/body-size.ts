@@ -1,6 +1,6 @@
 /** Limits the size of a request body, and the total size of the bodies that a node holds. */
 import { ByteBudget } from "#async/byte-budget";
-import { REQUEST_BYTES_MAX } from "#base/tool-requests";
+import { DEFAULT_REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { AdminError } from "./admin-error.ts";
 
 const LARGE_BODY_BYTES_MAX = 32 * 1024 * 1024;
@@ -13,7 +13,7 @@ const LIST_VALUES_MAX = 250_000;
 
 /** The request body limits (bytes and number of JSON values) from which a route chooses. */
 export const BODY_SIZE_LIMITS = {
-  small: { bytesMax: REQUEST_BYTES_MAX, valuesMax: VALUES_MAX },
+  small: { bytesMax: DEFAULT_REQUEST_BYTES_MAX, valuesMax: VALUES_MAX },
   /** For a simple body with long strings, such as SQL, or for bytes that the node only forwards. */
   text: { bytesMax: LARGE_BODY_BYTES_MAX, valuesMax: VALUES_MAX },
   /** For a body with many ids, rules, headers or options. */
@@ -82,7 +82,7 @@ export class BodyBudget {
     return {
       growTo: (byteCount) => {
         // Small bodies are not counted, since a request's headers may be just as large.
-        if (byteCount <= REQUEST_BYTES_MAX) return;
+        if (byteCount <= DEFAULT_REQUEST_BYTES_MAX) return;
         if (!this.#budget.take(byteCount - held)) throw nodeBusyError();
         held = byteCount;
       },

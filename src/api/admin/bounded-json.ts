@@ -1,5 +1,5 @@
 /** Parses JSON from clients, with a bound on the parsing cost. */
-import { REQUEST_BYTES_MAX } from "#base/tool-requests";
+import { DEFAULT_REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { awaitTimeSlice } from "#platform/listener/body-throttle";
 import { bodyTooLargeError } from "./body-size.ts";
 
@@ -59,8 +59,8 @@ export async function parseJsonWithLongStrings(
       const part = text.slice(0, end);
       if (open === undefined) outline += part;
       else open.push(JSON.parse(`"${part}"`));
-      if (outline.length > REQUEST_BYTES_MAX) {
-        throw bodyTooLargeError(`${REQUEST_BYTES_MAX} bytes outside of its strings`);
+      if (outline.length > DEFAULT_REQUEST_BYTES_MAX) {
+        throw bodyTooLargeError(`${DEFAULT_REQUEST_BYTES_MAX} bytes outside of its strings`);
       }
       text = text.slice(end);
       if (!text.startsWith('"')) break;

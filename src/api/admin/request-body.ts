@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { decodeText, decodeTextInChunks, TextEncodingError } from "#base/decode-text";
 import { keepJsonTextAtPath } from "#base/json-text";
-import { REQUEST_BYTES_MAX } from "#base/tool-requests";
+import { DEFAULT_REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { AdminError, textError } from "./admin-error.ts";
 import { BODY_SIZE_LIMITS } from "./body-size.ts";
 import { parseBoundedJson, parseJsonWithLongStrings } from "./bounded-json.ts";
@@ -111,9 +111,9 @@ async function parseJson({ contentType, bytes }: RawBody, route: Route): Promise
   const { valuesMax } = BODY_SIZE_LIMITS[route.bodySize];
   const charset = charsetOf(contentType);
   try {
-    if (route.bodySize === "text" && bytes.length > REQUEST_BYTES_MAX) {
+    if (route.bodySize === "text" && bytes.length > DEFAULT_REQUEST_BYTES_MAX) {
       return await parseJsonWithLongStrings(
-        decodeTextInChunks(bytes, charset, REQUEST_BYTES_MAX),
+        decodeTextInChunks(bytes, charset, DEFAULT_REQUEST_BYTES_MAX),
         valuesMax,
       );
     }

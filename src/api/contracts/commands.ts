@@ -1,6 +1,6 @@
 /** Handles the requests of `stet contracts` on the node port. */
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import type { ServiceName } from "#base/service-table";
+import type { NodeRpcServiceName } from "#base/service-table";
 import type { NodeCalls } from "#cluster";
 import { ServerError } from "#core/errors/index";
 import type { ContractService } from "./contract-service.ts";
@@ -15,7 +15,7 @@ type Command = Partial<
   }
 >;
 
-type ContractCommand = Extract<ServiceName, `contracts.${string}`>;
+type ContractCommand = Extract<NodeRpcServiceName, `contracts.${string}`>;
 
 export function registerContractCommands(calls: NodeCalls, service: ContractService): void {
   const register = (

@@ -1,7 +1,7 @@
 import { assertPresent } from "#base/assert";
 import { encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
-import type { ClusterSeed } from "#cluster";
+import type { ClusterSeedData } from "#cluster";
 import { RESTORED_BACKUP_DOCUMENT, type RestoredBackup } from "#core/api-types/backups";
 import { baseImageHeaderBlock } from "#runtime/partition/backup/restore-image";
 import { isoTime } from "./backup-format.ts";
@@ -16,7 +16,7 @@ export interface BackupSeedOptions {
    * list is large.
    */
   readonly spoolFolder: string;
-  readonly addedDocuments: ClusterSeed["documents"];
+  readonly addedDocuments: ClusterSeedData["documents"];
   readonly logger: Logger;
 }
 
@@ -25,15 +25,15 @@ export interface BackupSeedOptions {
  * its log records up to the restore point. Nothing is read until the first partition's chunks are
  * requested, so a node that joins a restored cluster reads nothing.
  */
-export function backupSeed(point: RestorePoint, options: BackupSeedOptions): ClusterSeed {
+export function backupSeed(point: RestorePoint, options: BackupSeedOptions): ClusterSeedData {
   const { store, manifest, target, timeMs } = point;
   const { indexes, terms } = target?.cut ?? manifest.cut;
   const { name, partitionCount } = manifest.summary;
   const restored: RestoredBackup = { location: store.location, name, time: isoTime(timeMs) };
   const report = { name: RESTORED_BACKUP_DOCUMENT, contents: encodeJson(restored) };
   const spool = new PartSpool(options.spoolFolder);
-  let walking: Promise<ClusterSeed["documents"]> | undefined;
-  let documents: ClusterSeed["documents"] | undefined;
+  let walking: Promise<ClusterSeedData["documents"]> | undefined;
+  let documents: ClusterSeedData["documents"] | undefined;
   return {
     origin: manifest.clusterFingerprint,
     formerOrigin: point.formerOrigin,

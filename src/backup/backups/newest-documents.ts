@@ -6,7 +6,7 @@
 import { Semaphore } from "#async/semaphore";
 import { documentVersionsKey } from "#backup/snapshots/index";
 import { decodeJson } from "#base/json-bytes";
-import type { ClusterSeed, Metadata } from "#cluster";
+import type { ClusterSeedData, Metadata } from "#cluster";
 import { keepLatestWebhookSecrets } from "#connectors/events/index";
 import { hasCode } from "#core/errors/index";
 import {
@@ -26,7 +26,7 @@ import {
   sha256Of,
 } from "./backup-format.ts";
 
-type Documents = ClusterSeed["documents"];
+type Documents = ClusterSeedData["documents"];
 type Merge = (restored: Uint8Array, newest: Uint8Array) => Uint8Array;
 
 export const ENCRYPTION_KEYS_DOCUMENT = "schema/keys";

@@ -1,6 +1,6 @@
 /** Reads the archived records and the documents of a restore point. */
 import { decodeJson } from "#base/json-bytes";
-import type { ClusterSeed } from "#cluster";
+import type { ClusterSeedData } from "#cluster";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
   type ArchiveSegment,
@@ -47,7 +47,7 @@ export type ArchivedPart = BackupPart & { readonly joint?: Joint };
 export async function walkArchive(
   { store, manifest, target }: RestorePoint,
   onRecords: (records: readonly (readonly ArchivedPart[])[]) => Promise<void>,
-): Promise<ClusterSeed["documents"]> {
+): Promise<ClusterSeedData["documents"]> {
   let { documents, hasKeys, cut: reached } = manifest;
   const first = manifest.log?.segment ?? 0;
   const positions = Array.from({ length: target ? target.segment - first + 1 : 0 }, (_, offset) => {

@@ -3,7 +3,7 @@
  * leader for each row that it has stored.
  */
 import { hash } from "node:crypto";
-import { encodeShared } from "#base/wire-codec";
+import { encodeToSharedChunk } from "#base/wire-codec";
 import type { ImportRowKey } from "#core/api-types/import";
 import type { InvocationId, InvocationStatus } from "#core/model/index";
 import { importedRowCodec } from "#core/records/import-codec";
@@ -21,7 +21,7 @@ export function importRowDigest(row: ComparableImportedRow): string {
     row.kind === "invocation"
       ? { ...row, runningAtMs: 0, stage: row.stage.kind === "suspended" ? QUEUED : row.stage }
       : row;
-  return hash("sha256", encodeShared(importedRowCodec, lasting), "hex").slice(0, 16);
+  return hash("sha256", encodeToSharedChunk(importedRowCodec, lasting), "hex").slice(0, 16);
 }
 
 export function importRowKeyOf(row: ComparableImportedRow): ImportRowKey {

@@ -2,7 +2,7 @@
 
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
-import type { ClusterSeed } from "#cluster";
+import type { ClusterSeedData } from "#cluster";
 import { FEED_DOCUMENT_FORMAT, sinkNames } from "#connectors/change-feed/settings";
 import type { RecordPosition } from "#core/state-machine/index";
 import type { KeyValueEngine } from "#engine";
@@ -41,7 +41,7 @@ export interface ResizeOptions {
  * since the node may find that the cluster already exists. Read the images one after the other. The
  * last image, or a failure, removes the temporary files.
  */
-export function resizeSeed(seed: ClusterSeed, options: ResizeOptions): ClusterSeed {
+export function resizeSeed(seed: ClusterSeedData, options: ResizeOptions): ClusterSeedData {
   const { partitionCount } = options;
   // Start the new logs above all old indexes and terms, since stored rows still contain old log
   // positions in tokens, runs and waiting requests.
@@ -81,7 +81,7 @@ export function resizeSeed(seed: ClusterSeed, options: ResizeOptions): ClusterSe
 
 /** Resolves with an engine that has the new partitions. */
 async function resize(
-  seed: ClusterSeed,
+  seed: ClusterSeedData,
   position: RecordPosition,
   options: ResizeOptions,
 ): Promise<ScratchEngine> {
@@ -143,7 +143,7 @@ async function transferAll(
   }
 }
 
-async function destinationsOf({ documents }: ClusterSeed): Promise<FeedDestinations> {
+async function destinationsOf({ documents }: ClusterSeedData): Promise<FeedDestinations> {
   const document = documents.find(({ name }) => name === FEED_DOCUMENT_FORMAT.name);
   const settings = document && (await FEED_DOCUMENT_FORMAT.decode(document.contents))?.settings;
   return settings === undefined ? { kafka: undefined, export: undefined } : sinkNames(settings);

@@ -5,15 +5,15 @@
 import { join } from "node:path";
 import { resizeSeed, type ScratchEngine } from "#backup/resize/resize-seed";
 import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
-import type { ClusterSeed } from "#cluster";
+import type { ClusterSeedData } from "#cluster";
 import { MemoryEngine } from "#engine";
 import { scratchFolderOf } from "./scratch-folder.ts";
 
 export function repartitionClusterSeed(
-  seed: ClusterSeed,
+  seed: ClusterSeedData,
   partitionCount: number,
   options: NodeSnapshotsOptions,
-): ClusterSeed {
+): ClusterSeedData {
   const { configuration, world, clock, logger, signal } = options;
   const { scratch } = world;
   const root = scratchFolderOf(configuration);

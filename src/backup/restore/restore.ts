@@ -9,7 +9,7 @@ import {
 import { applyOptionsForPartition } from "#backup/resize/transfer";
 import { findLatest, isSourceClusterAlive, readSeedFromSnapshots } from "#backup/snapshots/index";
 import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
-import type { ClusterSeed, PartitionSeed, RestoreDataSource } from "#cluster";
+import type { ClusterSeedData, PartitionSeedData, RestoreDataSource } from "#cluster";
 import { hasCode, ServerError } from "#core/errors/index";
 import type { KeyValueEngine } from "#engine";
 import { STORE_URLS } from "#platform/config/index";
@@ -42,7 +42,7 @@ export class NodeRestore implements RestoreDataSource {
    * Chooses the backup or the snapshots to restore. Their data is read later, from object stores
    * that stay open until `close`.
    */
-  async find(): Promise<ClusterSeed> {
+  async find(): Promise<ClusterSeedData> {
     const { restoreBackup: name, restoreAtMs: atMs } = this.#options.configuration.snapshots;
     const backups = this.#open("backup");
     if (name !== undefined || atMs !== undefined) {
@@ -59,7 +59,11 @@ export class NodeRestore implements RestoreDataSource {
     return point === undefined ? this.#fromSnapshots(snapshots) : this.#fromBackup(point);
   }
 
-  write(engine: KeyValueEngine, partition: PartitionSeed, partitionCount: number): Promise<void> {
+  write(
+    engine: KeyValueEngine,
+    partition: PartitionSeedData,
+    partitionCount: number,
+  ): Promise<void> {
     const target = applyOptionsForPartition({ engine, partitionCount }, partition.partitionId);
     return restoreImage(target, { index: partition.index, chunks: partition.chunks() });
   }
@@ -110,7 +114,7 @@ export class NodeRestore implements RestoreDataSource {
     return undefined;
   }
 
-  async #fromBackup(point: RestorePoint): Promise<ClusterSeed> {
+  async #fromBackup(point: RestorePoint): Promise<ClusterSeedData> {
     const { configuration, clock, logger } = this.#options;
     const { restore, restoreFrom } = configuration.snapshots;
     const { clusterName } = point.manifest;
@@ -135,7 +139,7 @@ export class NodeRestore implements RestoreDataSource {
     return repartitionClusterSeed(seed, restorePartitions, this.#options);
   }
 
-  async #fromSnapshots(store: ObjectStore): Promise<ClusterSeed> {
+  async #fromSnapshots(store: ObjectStore): Promise<ClusterSeedData> {
     const { configuration, clock, logger, metrics } = this.#options;
     const { restore, restoreFrom } = configuration.snapshots;
     const seed = await readSeedFromSnapshots({
@@ -155,7 +159,7 @@ export class NodeRestore implements RestoreDataSource {
   }
 
   /** Returns the document that starts the cluster paused, or none if it may run right away. */
-  async #pause(source: ObjectStore): Promise<ClusterSeed["documents"]> {
+  async #pause(source: ObjectStore): Promise<ClusterSeedData["documents"]> {
     const { configuration, clock, scheduler, logger } = this.#options;
     const isRequested = configuration.snapshots.restore.endsWith("paused");
     if (isRequested) return [createPauseDocument("restored", clock.nowMs())];
@@ -165,7 +169,7 @@ export class NodeRestore implements RestoreDataSource {
   }
 }
 
-function notOfOneMoment({ partitionCount }: ClusterSeed, wanted: number): ServerError {
+function notOfOneMoment({ partitionCount }: ClusterSeedData, wanted: number): ServerError {
   const field = "worker.snapshots.restore-partitions";
   return new ServerError(
     "INVALID_ARGUMENT",

@@ -1,4 +1,4 @@
-import type { ClusterSeed, PartitionSeed } from "#cluster";
+import type { ClusterSeedData, PartitionSeedData } from "#cluster";
 import { emptyImageAfterLoss, imageAfterLoss } from "#runtime/partition-store/index";
 
 /**
@@ -7,7 +7,7 @@ import { emptyImageAfterLoss, imageAfterLoss } from "#runtime/partition-store/in
  * message numbers.
  * @param timeMs the current time, or that of the newest snapshot if it is later
  */
-export function prepareSnapshotSeed(seed: ClusterSeed, timeMs: number): ClusterSeed {
+export function prepareSnapshotSeed(seed: ClusterSeedData, timeMs: number): ClusterSeedData {
   const partitions = Array.from({ length: seed.partitionCount }, (_, partitionId) => {
     const found = seed.partitions.find((partition) => partition.partitionId === partitionId);
     return found === undefined ? emptySeed(partitionId, timeMs) : seedOf(found, timeMs);
@@ -15,7 +15,7 @@ export function prepareSnapshotSeed(seed: ClusterSeed, timeMs: number): ClusterS
   return { ...seed, partitions };
 }
 
-function seedOf(partition: PartitionSeed, timeMs: number): PartitionSeed {
+function seedOf(partition: PartitionSeedData, timeMs: number): PartitionSeedData {
   return {
     ...partition,
     chunks: () => imageAfterLoss(partition.chunks(), timeMs),
@@ -26,6 +26,6 @@ function seedOf(partition: PartitionSeed, timeMs: number): PartitionSeed {
   };
 }
 
-function emptySeed(partitionId: number, timeMs: number): PartitionSeed {
+function emptySeed(partitionId: number, timeMs: number): PartitionSeedData {
   return { partitionId, index: 1, term: 1, chunks: () => emptyImageAfterLoss(1, timeMs) };
 }

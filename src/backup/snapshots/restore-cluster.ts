@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { WireFormatError } from "#base/byte-reader";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
-import type { ClusterSeed, PartitionSeed } from "#cluster";
+import type { ClusterSeedData, PartitionSeedData } from "#cluster";
 import { ServerError } from "#core/errors/index";
 import { PARTITION_COUNT_MAX, uniformPartitionKeyRange } from "#partitioning";
 import type { ObjectStore } from "#platform/object-store/object-store";
@@ -31,7 +31,7 @@ export interface RestoreOptions {
   /**
    * Returns additional documents for the new cluster, given the folder that it is restored from.
    */
-  addedDocuments(source: ObjectStore): Promise<ClusterSeed["documents"]>;
+  addedDocuments(source: ObjectStore): Promise<ClusterSeedData["documents"]>;
   /**
    * Accepts snapshots of several clusters, or of a cluster with another name, and lets partitions
    * without a snapshot start empty.
@@ -44,7 +44,7 @@ export interface RestoreOptions {
   readonly logger: Logger;
 }
 
-export interface RestoredSeed extends ClusterSeed {
+export interface RestoredSeed extends ClusterSeedData {
   /** When the newest of the snapshots was taken. */
   readonly newestMs: number;
 }
@@ -81,7 +81,7 @@ export async function readSeedFromSnapshots(given: RestoreOptions): Promise<Rest
   if (partitionCount < 1 || partitionCount > PARTITION_COUNT_MAX) {
     throw snapshotDamagedError(CLUSTER_FILE_KEY, `a cluster has no ${partitionCount} partitions`);
   }
-  const documents: ClusterSeed["documents"][number][] = cluster.documents.map(readDocument);
+  const documents: ClusterSeedData["documents"][number][] = cluster.documents.map(readDocument);
   const partitions: FoundPartition[] = [];
   for (let partitionId = 0; partitionId < partitionCount; partitionId++) {
     const found = await findPartition(options, partitionId, cluster);
@@ -109,7 +109,7 @@ export async function readSeedFromSnapshots(given: RestoreOptions): Promise<Rest
   };
 }
 
-function seedOf(found: FoundPartition, options: RestoreOptions): PartitionSeed {
+function seedOf(found: FoundPartition, options: RestoreOptions): PartitionSeedData {
   const { partitionId, choice, chosen } = found;
   return {
     partitionId,

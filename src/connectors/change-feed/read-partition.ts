@@ -2,7 +2,16 @@
 
 import { withTimeout } from "#async/sleep";
 import type { Scheduler } from "#base/clock";
-import { bytes, decode, field, message, optional, repeated, uint, word } from "#base/wire-codec";
+import {
+  bytes,
+  decode,
+  field,
+  message,
+  optional,
+  repeated,
+  stringEnum,
+  uint,
+} from "#base/wire-codec";
 import { changeHeadCodec, changeRowCodec } from "#core/records/change-codec";
 import { type ChangeLogHead, type ChangePosition, endOfChanges } from "#core/state-machine/index";
 import type { ChangeFeedRows } from "#runtime/partition-store/index";
@@ -33,7 +42,7 @@ export interface FeedReadResponse {
 
 export const feedReadResponseCodec = message<FeedReadResponse>({
   head: optional(1, changeHeadCodec),
-  problem: optional(2, word("other-feed", "expired", "foreign")),
+  problem: optional(2, stringEnum("other-feed", "expired", "foreign")),
   readableUpTo: field(3, uint),
   rows: repeated(4, bytes),
 });

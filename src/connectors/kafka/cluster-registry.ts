@@ -2,7 +2,7 @@ import type { Clock } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import {
-  mapWrappedSecrets,
+  mapWrappedSecretOptions,
   type OptionsWithSecrets,
   revealSecretOptions,
   wrapSecretOptions,
@@ -64,7 +64,7 @@ export class KafkaClusters {
     const codec = secrets.codecFor<Content>(DOCUMENT_NAME, (content, change) => ({
       ...content,
       clusters: content.clusters.map((each) => {
-        return { ...each, properties: mapWrappedSecrets(each.properties, change) };
+        return { ...each, properties: mapWrappedSecretOptions(each.properties, change) };
       }),
     }));
     secrets.onRenew(() => this.#document.renew());

@@ -2,7 +2,7 @@
  * The Kafka client properties that Stet supports, under librdkafka's names, and their valid values.
  */
 import { SECRET_MASK } from "#base/secret";
-import { mapSecrets } from "#base/secret-options";
+import { mapSecretOptions } from "#base/secret-options";
 import { ServerError } from "#core/errors/index";
 
 export type KafkaProperties = Readonly<Record<string, string>>;
@@ -190,7 +190,7 @@ export function findIneffectiveProperties(properties: KafkaProperties): string[]
  * @throws ServerError `KAFKA_PROPERTIES_INVALID` if a masked property has no stored value
  */
 export function unmaskSecrets(edited: KafkaProperties, stored: KafkaProperties): KafkaProperties {
-  return mapSecrets(edited, (value, name) => {
+  return mapSecretOptions(edited, (value, name) => {
     if (value !== SECRET_MASK) return value;
     const secret = stored[name];
     if (secret !== undefined) return secret;

@@ -1,6 +1,6 @@
 /** Subscriptions as the admin API shows them. */
 
-import { maskSecrets } from "#base/secret-options";
+import { maskSecretOptions } from "#base/secret-options";
 import type {
   SubscriptionBody,
   SubscriptionState,
@@ -18,7 +18,13 @@ export function subscriptionBody(
 ): SubscriptionBody {
   const { id, source, sink, options, notes = [] } = subscription;
   const info = notes.map((message) => ({ message }));
-  return { id, source, sink, options: maskSecrets(options), ...(info.length > 0 && { info }) };
+  return {
+    id,
+    source,
+    sink,
+    options: maskSecretOptions(options),
+    ...(info.length > 0 && { info }),
+  };
 }
 
 /**

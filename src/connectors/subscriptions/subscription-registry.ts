@@ -1,6 +1,6 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
-import { mapWrappedSecrets } from "#base/secret-options";
+import { mapWrappedSecretOptions } from "#base/secret-options";
 import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import { adaptRestoredSubscription } from "./after-restore.ts";
@@ -52,7 +52,7 @@ export class SubscriptionRegistry {
     const codec = secrets.codecFor<WrittenDocument>(DOCUMENT_NAME, (content, change) => ({
       ...content,
       subscriptions: content.subscriptions.map((each) => {
-        return { ...each, options: mapWrappedSecrets(each.options, change) };
+        return { ...each, options: mapWrappedSecretOptions(each.options, change) };
       }),
     }));
     secrets.onRenew(() => this.#document.renew());

@@ -5,19 +5,22 @@ import {
   decode,
   encode,
   message,
+  omittedIfEmpty,
   optional,
-  plain,
   repeated,
   string,
   uint,
 } from "#base/wire-codec";
 
 const anyCodec = message({
-  typeUrl: plain(1, string, ""),
-  value: plain(2, bytes, new Uint8Array()),
+  typeUrl: omittedIfEmpty(1, string, ""),
+  value: omittedIfEmpty(2, bytes, new Uint8Array()),
 });
 const statusCodec = message({ details: repeated(3, anyCodec) });
-const durationCodec = message({ seconds: plain(1, uint, 0), nanos: plain(2, uint, 0) });
+const durationCodec = message({
+  seconds: omittedIfEmpty(1, uint, 0),
+  nanos: omittedIfEmpty(2, uint, 0),
+});
 const retryInfoCodec = message({ delay: optional(1, durationCodec) });
 
 /**

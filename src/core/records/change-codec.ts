@@ -7,10 +7,10 @@ import {
   optional,
   repeated,
   string,
+  stringEnum,
   uint,
   union,
   variant,
-  word,
 } from "#base/wire-codec";
 import type {
   ChangeLogHead,
@@ -29,7 +29,7 @@ const positionCodec = message<ChangePosition>(position);
 
 const ofState = {
   instance: field(1, string),
-  cause: field(2, word("handler", "operator", "purge", "expiry")),
+  cause: field(2, stringEnum("handler", "operator", "purge", "expiry")),
   invocationId: optional(3, invocationIdCodec),
 };
 

@@ -6,16 +6,16 @@ import {
   bytes,
   type Codec,
   decode,
-  encodeShared,
+  encodeToSharedChunk,
   field,
   message,
   optional,
   repeated,
   string,
+  stringEnum,
   uint,
   union,
   variant,
-  word,
 } from "#base/wire-codec";
 import type { AttemptEvent } from "#core/model/index";
 import type {
@@ -149,7 +149,7 @@ export const deliverCodec: Codec<CommandOf<"deliver">> = deliver.codecOf("delive
 const expiryCodec: Codec<RetentionExpiry> = message<RetentionExpiry>({
   timeMs: field(1, uint),
   invocationId: field(2, invocationIdCodec),
-  kind: field(3, word("completion", "journal")),
+  kind: field(3, stringEnum("completion", "journal")),
 });
 
 const pinChangeCodec: Codec<PinChange> = union<PinChange>({
@@ -178,7 +178,7 @@ const commandCodec: Codec<Command> = union<Command>({
   invoke: variant(1, {
     request: field(1, invocationRequestCodec),
     requestId: optional(2, requestIdCodec),
-    mode: field(3, word("call", "send")),
+    mode: field(3, stringEnum("call", "send")),
     isFresh: optional(4, bool),
     submission: optional(5, string),
   }),
@@ -310,7 +310,7 @@ export function encodeRecord(
 ): Uint8Array {
   const isLean = formatAllows(format, "values-once") && payloadBytes >= COMPACT_VALUE_BYTES_MIN;
   const stored = isLean ? { ...record, command: compactCommandValues(record.command) } : record;
-  if (payloadBytes < LARGE_BYTES) return encodeShared(recordCodec, stored);
+  if (payloadBytes < LARGE_BYTES) return encodeToSharedChunk(recordCodec, stored);
   const writer = new ByteWriter(payloadBytesOf(stored.command) + SPARE_BYTES);
   recordCodec.write(writer, stored);
   return writer.detach(0);

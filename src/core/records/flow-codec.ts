@@ -4,13 +4,13 @@ import {
   type Codec,
   field,
   message,
+  narrowedString,
   optional,
   pair,
   repeated,
   string,
-  text,
+  stringEnum,
   uint,
-  word,
 } from "#base/wire-codec";
 import type {
   Budget,
@@ -45,7 +45,7 @@ const rateCodec = message<Rate>({
 
 const offsetCodec = message<ZoneOffset>({ fromMs: field(1, uint), minutes: field(2, signed) });
 
-export const calendarPeriodCodec = word("hour", "day", "month");
+export const calendarPeriodCodec = stringEnum("hour", "day", "month");
 
 const budgetCodec = message<Budget>({
   unit: field(1, string),
@@ -75,15 +75,15 @@ export const sourceRecordPositionCodec = message<SourceRecordPosition>({
 });
 
 export const callGroupCodec = message<CallGroup>({
-  id: field(1, text<InvocationId>()),
-  mode: field(2, word("debounce", "batch", "join", "refuse", "replace", "next")),
+  id: field(1, narrowedString<InvocationId>()),
+  mode: field(2, stringEnum("debounce", "batch", "join", "refuse", "replace", "next")),
   quietMs: optional(3, uint),
   maxWaitMs: optional(4, uint),
   itemsMax: optional(5, uint),
   items: optional(6, uint),
   parts: repeated(7, uint),
   isOfKey: optional(8, bool),
-  runId: optional(9, text<InvocationId>()),
+  runId: optional(9, narrowedString<InvocationId>()),
   isRefused: optional(10, bool),
   isAwaited: optional(11, bool),
   isSequel: optional(12, bool),
@@ -96,5 +96,5 @@ export const callFlowCodec = message<CallFlow>({
   priority: optional(3, uint),
   group: optional(4, callGroupCodec),
   isScopeFirst: optional(9, bool),
-  refusable: optional(10, word("on-arrival", "never")),
+  refusable: optional(10, stringEnum("on-arrival", "never")),
 });

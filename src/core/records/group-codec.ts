@@ -6,9 +6,9 @@ import {
   optional,
   repeated,
   string,
+  stringEnum,
   uint,
   variant,
-  word,
 } from "#base/wire-codec";
 import type { GroupMembership } from "#core/model/index";
 import type {
@@ -110,7 +110,7 @@ export const GROUP_MESSAGE_CODECS = {
     targetId,
     ticket: field(2, uint),
     homeId: field(3, invocationIdCodec),
-    order: field(4, word("run", "cancel", "replace")),
+    order: field(4, stringEnum("run", "cancel", "replace")),
     priority: optional(5, uint),
   }),
 };

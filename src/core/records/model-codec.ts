@@ -8,16 +8,16 @@ import {
   field,
   lazyCodec,
   message,
+  narrowedString,
   optional,
   pair,
   repeated,
   string,
-  text,
+  stringEnum,
   uint,
   union,
   type Variant,
   variant,
-  word,
 } from "#base/wire-codec";
 import type {
   AttemptFailure,
@@ -42,9 +42,9 @@ import type { RequestId } from "#core/state-machine/index";
 import { callFlowCodec } from "./flow-codec.ts";
 
 /** Invocation ids, in their textual form. */
-export const invocationIdCodec: Codec<InvocationId> = text<InvocationId>();
+export const invocationIdCodec: Codec<InvocationId> = narrowedString<InvocationId>();
 /** Deployment ids, in their textual form. */
-export const deploymentIdCodec: Codec<DeploymentId> = text<DeploymentId>();
+export const deploymentIdCodec: Codec<DeploymentId> = narrowedString<DeploymentId>();
 
 const stringPair = pair(string, string);
 
@@ -74,8 +74,8 @@ export const notificationResultCodec: Codec<NotificationResult> = union<Notifica
 });
 
 export const targetCodec: Codec<InvocationTarget> = message<InvocationTarget>({
-  serviceType: field(1, word("service", "virtual-object", "workflow")),
-  handlerType: field(2, word("shared", "exclusive", "workflow")),
+  serviceType: field(1, stringEnum("service", "virtual-object", "workflow")),
+  handlerType: field(2, stringEnum("shared", "exclusive", "workflow")),
   service: field(3, string),
   handler: field(4, string),
   key: optional(5, string),
@@ -95,7 +95,7 @@ export const releaseSideCodec: Codec<ReleaseSide> = message<ReleaseSide>({
     4,
     message<BlockingCaller>({
       handler: field(1, string),
-      blocks: field(2, word("singleton", "key")),
+      blocks: field(2, stringEnum("singleton", "key")),
     }),
   ),
 });
@@ -170,7 +170,7 @@ export const pinCodec: Codec<DeploymentPin> = message<DeploymentPin>({
 export const futureCodec: Codec<Future> = message<Future>({
   combinator: field(
     1,
-    word(
+    stringEnum(
       "unknown",
       "first-completed",
       "all-completed",

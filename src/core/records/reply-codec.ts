@@ -10,10 +10,10 @@ import {
   optional,
   repeated,
   string,
+  stringEnum,
   uint,
   union,
   variant,
-  word,
 } from "#base/wire-codec";
 import type {
   EndedRequest,
@@ -49,7 +49,7 @@ const refusalCodec: Codec<OperationRefusal> = union<OperationRefusal>({
   "scope-required": variant(11, {}),
 });
 
-const scheduleRefusalCodec: Codec<ScheduleRefusal> = word(
+const scheduleRefusalCodec: Codec<ScheduleRefusal> = stringEnum(
   "differs",
   "gone",
   "busy",
@@ -71,7 +71,7 @@ export const partitionReplyCodec: Codec<PartitionReply> = union<PartitionReply>(
   submitted: variant(2, {
     invocationId: field(1, invocationIdCodec),
     executionTimeMs: optional(2, uint),
-    status: field(3, word("accepted", "previously-accepted")),
+    status: field(3, stringEnum("accepted", "previously-accepted")),
   }),
   "not-found": variant(3, {}),
   "not-completed": variant(4, {}),

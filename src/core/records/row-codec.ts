@@ -10,10 +10,10 @@ import {
   optional,
   repeated,
   string,
+  stringEnum,
   uint,
   union,
   variant,
-  word,
 } from "#base/wire-codec";
 import type {
   InboxedPosition,
@@ -105,7 +105,7 @@ const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({
 });
 
 const queueCodec: Codec<InboxedPosition> = message<InboxedPosition>({
-  kind: field(1, word("inbox", "limit", "group")),
+  kind: field(1, stringEnum("inbox", "limit", "group")),
   sequence: field(2, uint),
 });
 
@@ -201,7 +201,7 @@ export const storedEventCodec: Codec<StoredEvent> = message<StoredEvent>({
 });
 
 export const stateMutationCodec: Codec<StateMutation> = message<StateMutation>({
-  serviceType: field(1, word("virtual-object", "workflow")),
+  serviceType: field(1, stringEnum("virtual-object", "workflow")),
   service: field(2, string),
   key: field(3, string),
   scope: optional(4, string),

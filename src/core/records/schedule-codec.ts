@@ -11,10 +11,10 @@ import {
   preservingVariant,
   repeated,
   string,
+  stringEnum,
   uint,
   union,
   variant,
-  word,
 } from "#base/wire-codec";
 import type {
   MissedTimes,
@@ -60,8 +60,8 @@ export const scheduleDefinitionCodec: Codec<ScheduleDefinition> =
     endMs: optional(5, uint),
     callsMax: optional(6, uint),
     jitterMs: field(7, uint),
-    overlap: field(8, word("skip", "queue-one", "queue-all", "cancel", "allow")),
-    catchUp: field(9, word("none", "last", "all")),
+    overlap: field(8, stringEnum("skip", "queue-one", "queue-all", "cancel", "allow")),
+    catchUp: field(9, stringEnum("none", "last", "all")),
     catchUpWindowMs: field(10, uint),
     failuresMax: field(11, uint),
     set: optional(12, string),
@@ -69,7 +69,7 @@ export const scheduleDefinitionCodec: Codec<ScheduleDefinition> =
 
 const firing = {
   dueMs: field(1, uint),
-  cause: field(2, word("time", "backfill", "trigger")),
+  cause: field(2, stringEnum("time", "backfill", "trigger")),
 };
 const firingCodec: Codec<ScheduleFiring> = preservingMessage<ScheduleFiring>(firing);
 
@@ -83,7 +83,7 @@ const runCodec: Codec<ScheduleRun> = preservingMessage<ScheduleRun>({
 
 const resultCodec: Codec<ScheduleResult> = preservingMessage<ScheduleResult>({
   ...firing,
-  outcome: field(3, word("succeeded", "failed", "skipped", "missed")),
+  outcome: field(3, stringEnum("succeeded", "failed", "skipped", "missed")),
   atMs: field(4, uint),
   invocationId: optional(5, invocationIdCodec),
   reason: optional(6, string),
@@ -112,7 +112,7 @@ const backfillCodec: Codec<ScheduleBackfill> = preservingMessage<ScheduleBackfil
 
 const pauseCodec: Codec<SchedulePause> = preservingMessage<SchedulePause>({
   atMs: field(1, uint),
-  reason: field(2, word("operator", "failures")),
+  reason: field(2, stringEnum("operator", "failures")),
   isJoint: optional(3, bool),
 });
 

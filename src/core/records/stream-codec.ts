@@ -4,10 +4,10 @@ import {
   bytes,
   field,
   message,
+  narrowedString,
   optional,
   repeated,
   string,
-  text,
   uint,
   union,
   variant,
@@ -73,7 +73,7 @@ const producerCodec = message<StreamProducer>({
 
 // --- requests and responses ---------------------------------------------------------------------
 
-const problem = { code: field(1, text<ErrorCode>()), message: field(2, string) };
+const problem = { code: field(1, narrowedString<ErrorCode>()), message: field(2, string) };
 const content = { contentType: field(1, string), messages: optional(2, messagesCodec) };
 
 const writeCodec = union<StreamWrite>({

@@ -12,10 +12,10 @@ import {
   pair,
   repeated,
   string,
+  stringEnum,
   uint,
   union,
   variant,
-  word,
 } from "#base/wire-codec";
 import type { AttemptFailureReport, BackOffError } from "#core/model/index";
 import type { BackOff } from "#core/state-machine/flow-control/coordinator/back-off";
@@ -79,7 +79,7 @@ const ticketCodec = message<Ticket>({
   priority: field(4, uint),
   slotLevels: field(5, uint),
   charge: repeated(6, unitCodec),
-  kind: field(7, word("new", "patient", "again")),
+  kind: field(7, stringEnum("new", "patient", "again")),
   nextLimit: optional(8, string),
   isPlaceholder: optional(9, bool),
   isYielded: optional(10, bool),
@@ -133,7 +133,7 @@ export const ticketMessageVariants = {
   }),
   "refuse-ticket": variant<TicketMessageOf<"refuse-ticket">>(14, {
     ...addressed,
-    cause: field(3, word("max-waiting", "dropped", "max-wait", "budget", "cost")),
+    cause: field(3, stringEnum("max-waiting", "dropped", "max-wait", "budget", "cost")),
     message: field(4, string),
     retryAfterMs: field(5, uint),
   }),
@@ -141,13 +141,13 @@ export const ticketMessageVariants = {
 
 const wanted = {
   ticket: field(1, ticketCodec),
-  purpose: field(2, word("run", "kept", "permit", "charge", "placeholder")),
+  purpose: field(2, stringEnum("run", "kept", "permit", "charge", "placeholder")),
   permit: optional(3, string),
 };
 
 const heldCodec = message<HeldTicket>({
   ...wanted,
-  state: field(4, word("asked", "granted", "started")),
+  state: field(4, stringEnum("asked", "granted", "started")),
   grantedIndex: field(5, uint),
   askedMs: optional(6, uint),
   queuesWithStarts: optional(7, bool),
@@ -178,7 +178,7 @@ export const permitCodec = message<Permit>({
 const senderCodec = message<WaitingSend>({
   epoch: field(1, uint),
   sequence: field(2, uint),
-  status: field(3, word("accepted", "previously-accepted")),
+  status: field(3, stringEnum("accepted", "previously-accepted")),
 });
 
 export const claimsCodec = message<Claims>({
@@ -241,7 +241,7 @@ export const fairQueueNodeCodec = message<FairQueueNode>({
 
 export const levelBlockCodec = message<LevelBlock>({
   path: field(1, string),
-  cause: field(2, word("concurrency", "rate", "budget", "back-off", "work")),
+  cause: field(2, stringEnum("concurrency", "rate", "budget", "back-off", "work")),
   unit: optional(3, string),
   untilMs: optional(4, uint),
   tag: optional(5, string),

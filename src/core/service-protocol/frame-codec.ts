@@ -3,7 +3,7 @@
  */
 
 import { copyBytes } from "#base/copy-bytes";
-import { pooledBytes } from "#base/pooled-bytes";
+import { allocatePooledBytes } from "#base/pooled-bytes";
 import type { JournalEntry } from "#core/model/index";
 
 export const FRAME_HEADER_BYTES = 8;
@@ -191,7 +191,7 @@ function packFrames(
   messages: readonly Pick<JournalEntry, "type" | "body">[],
   range: { readonly first: number; readonly end: number; readonly packedBytes: number },
 ): Uint8Array {
-  const packed = pooledBytes(range.packedBytes);
+  const packed = allocatePooledBytes(range.packedBytes);
   let position = 0;
   for (let i = range.first; i < range.end; i++) {
     const { type, body } = messages[i] as Pick<JournalEntry, "type" | "body">;

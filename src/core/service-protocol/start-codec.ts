@@ -1,7 +1,7 @@
 /** Wire form of the Start message. It is hand-written for speed, since every attempt sends one. */
 
 import { ByteWriter, lengthDelimitedSize, varint64Size, varintSize } from "#base/byte-writer";
-import { pooledBytes } from "#base/pooled-bytes";
+import { allocatePooledBytes } from "#base/pooled-bytes";
 import { utf8Length } from "#base/utf8";
 import type { Uint64Halves } from "#core/model/index";
 import { CONTROL_TYPES } from "./control-type.ts";
@@ -30,7 +30,7 @@ export interface StartMessage {
 export function encodeStartFrame(start: StartMessage): Uint8Array {
   const stateSizes = start.state.map(([key, value]) => stateEntrySize(key, value));
   const bodyBytes = startSize(start, stateSizes);
-  const frame = pooledBytes(FRAME_HEADER_BYTES + bodyBytes);
+  const frame = allocatePooledBytes(FRAME_HEADER_BYTES + bodyBytes);
   const writer = new ByteWriter(frame);
   writeFrameHeader(writer.reserveView(FRAME_HEADER_BYTES), 0, {
     type: CONTROL_TYPES.start,

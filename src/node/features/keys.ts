@@ -1,7 +1,7 @@
 /** The keys with which a node encrypts contents, if it has a master key. */
 
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import type { ServiceName } from "#base/service-table";
+import type { NodeRpcServiceName } from "#base/service-table";
 import type { EarlyClusterComponents, Metadata } from "#cluster";
 import type { KeyReport } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
@@ -121,7 +121,7 @@ export async function openKeys(parts: NodeParts): Promise<Feature> {
 function registerCommands({ cluster, host, keys, copies, caches, world }: NodeParts): void {
   const dropper = keys && new CacheDropper(caches, keys, cluster);
   const register = (
-    service: Extract<ServiceName, `keys.${string}`>,
+    service: Extract<NodeRpcServiceName, `keys.${string}`>,
     answer: (keys: ClusterKeys, command: KeyCommand) => unknown,
   ) => {
     cluster.calls.register(service, async (payload) => {

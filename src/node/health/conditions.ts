@@ -1,5 +1,5 @@
 /** Checks a node regularly, and reports its problems as conditions. */
-import { msToNextSecond } from "#base/next-second";
+import { delayAlignedToSecondMs } from "#base/next-second";
 import type { Cluster } from "#cluster";
 import type { ConditionCode, Conditions } from "#core/conditions/condition-table";
 import type { ScheduleProblem } from "#core/model/index";
@@ -106,7 +106,7 @@ export function watchNode(conditions: Conditions, node: WatchedNode): () => void
   const { clock, scheduler } = world;
   const readProcess = world.watchProcess(node.dataDirectory, node.queryBytes);
   let tickCount = 0;
-  const scheduleTick = () => scheduler.after(msToNextSecond(clock.monotonicMs()), tick);
+  const scheduleTick = () => scheduler.after(delayAlignedToSecondMs(clock.monotonicMs()), tick);
   let next = scheduleTick();
   function tick(): void {
     next = scheduleTick();

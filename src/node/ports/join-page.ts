@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { REQUEST_BYTES_MAX } from "#base/tool-requests";
+import { DEFAULT_REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { ServerError } from "#core/errors/index";
 import { enqueueBody, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-throttle";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
@@ -48,16 +48,16 @@ export async function handleJoin(
   }
 }
 
-/** Reads the request body. Returns undefined if it exceeds `REQUEST_BYTES_MAX`. */
+/** Reads the request body. Returns undefined if it exceeds `DEFAULT_REQUEST_BYTES_MAX`. */
 async function readBody(request: HttpRequest): Promise<Buffer | undefined> {
-  if (Number(request.headers["content-length"]) > REQUEST_BYTES_MAX) return undefined;
+  if (Number(request.headers["content-length"]) > DEFAULT_REQUEST_BYTES_MAX) return undefined;
   const chunks: Buffer[] = [];
   let bytes = 0;
   // Leaving the loop early must not close the connection before the refusal is sent.
   const body = request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>;
   for await (const chunk of body) {
     bytes += chunk.length;
-    if (bytes > REQUEST_BYTES_MAX) return undefined;
+    if (bytes > DEFAULT_REQUEST_BYTES_MAX) return undefined;
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);

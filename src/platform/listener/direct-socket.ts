@@ -6,7 +6,7 @@
 import { writeSync } from "node:fs";
 import type { Socket } from "node:net";
 import { Readable } from "node:stream";
-import { pooledBytes } from "#base/pooled-bytes";
+import { allocatePooledBytes } from "#base/pooled-bytes";
 
 interface Handle {
   readonly fd: number;
@@ -40,7 +40,7 @@ export function readDirectly(socket: Socket, receive: (bytes: Buffer) => void): 
   const callback = symbols.find(({ description }) => description === "kBufferCb");
   if (handle?.useUserBuffer === undefined || buffer === undefined || callback === undefined) return;
   const onRead = (count: number): boolean => {
-    const memory = pooledBytes(count);
+    const memory = allocatePooledBytes(count);
     const bytes = Buffer.from(memory.buffer, memory.byteOffset, count);
     reads.copy(bytes, 0, 0, count);
     // Preserve the order: if the stream has buffered data or is paused, pass the bytes through it.

@@ -1,6 +1,6 @@
 import { createHistogram, performance, type RecordableHistogram } from "node:perf_hooks";
 import { backgroundScheduler } from "#async/timers";
-import { msToNextSecond } from "#base/next-second";
+import { delayAlignedToSecondMs } from "#base/next-second";
 
 /** The sampling interval of a busy event loop. It is short enough to catch a missed heartbeat. */
 const BUSY_PAUSE_MS = 100;
@@ -27,7 +27,7 @@ export function measureLoopLag(): RecordableHistogram {
       const { utilization } = performance.eventLoopUtilization(now, before);
       before = now;
       const isBusy = utilization > IDLE_SHARE_MAX;
-      sample(isBusy ? BUSY_PAUSE_MS : msToNextSecond(performance.now()));
+      sample(isBusy ? BUSY_PAUSE_MS : delayAlignedToSecondMs(performance.now()));
     });
   };
   sample(BUSY_PAUSE_MS);

@@ -1,4 +1,13 @@
-import { bool, type Codec, field, message, optional, string, uint, word } from "#base/wire-codec";
+import {
+  bool,
+  type Codec,
+  field,
+  message,
+  optional,
+  string,
+  stringEnum,
+  uint,
+} from "#base/wire-codec";
 import { attemptFailureCodec, deploymentIdCodec, futureCodec } from "#core/records/model-codec";
 import type { InvokerStatus } from "#runtime/invoker/index";
 
@@ -6,7 +15,7 @@ import type { InvokerStatus } from "#runtime/invoker/index";
 export const attemptStatusCodec: Codec<InvokerStatus> = message<
   Omit<InvokerStatus, "earlierRaces">
 >({
-  phase: field(1, word("running", "backing-off", "ready")),
+  phase: field(1, stringEnum("running", "backing-off", "ready")),
   retryCount: field(2, uint),
   lastStartAtMs: optional(3, uint),
   nextRetryAtMs: optional(4, uint),

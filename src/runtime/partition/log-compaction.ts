@@ -1,6 +1,6 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
-import { msToNextSecond } from "#base/next-second";
+import { delayAlignedToSecondMs } from "#base/next-second";
 import type { PartitionLog } from "#cluster";
 import type { KeyValueEngine } from "#engine";
 import type { FlushSchedule } from "./flush-schedule.ts";
@@ -61,7 +61,7 @@ export class LogCompaction {
 
   start(): void {
     const { clock, scheduler } = this.#options;
-    const pauseMs = msToNextSecond(clock.monotonicMs(), COMPACTION_INTERVAL_MS);
+    const pauseMs = delayAlignedToSecondMs(clock.monotonicMs(), COMPACTION_INTERVAL_MS);
     this.#timer = scheduler.after(pauseMs, () => {
       if (this.#isClosed) return;
       this.#running = this.#compactIfDue().then(

@@ -2,7 +2,7 @@
 
 import { ByteReader } from "#base/byte-reader";
 import { ByteWriter } from "#base/byte-writer";
-import { POOLED_BYTES_MAX, pooledBytes } from "#base/pooled-bytes";
+import { allocatePooledBytes, POOLED_BYTES_MAX } from "#base/pooled-bytes";
 import {
   contentTagsOf,
   type Failure,
@@ -91,7 +91,7 @@ export function transformContents(
  */
 function finish(): Uint8Array {
   if (writer.length > POOLED_BYTES_MAX) return writer.finish();
-  const bytes = pooledBytes(writer.length);
+  const bytes = allocatePooledBytes(writer.length);
   bytes.set(writer.written);
   return bytes;
 }

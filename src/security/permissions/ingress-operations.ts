@@ -1,26 +1,35 @@
-import { change, type Operation, type OperationSpec, read, readPayloads } from "#base/operation";
+import {
+  changeOperation,
+  type Operation,
+  type OperationSpec,
+  readOperation,
+  readPayloadsOperation,
+} from "#base/operation";
 
 const TABLE = {
-  call: change(
+  call: changeOperation(
     "calls",
     "Call a handler, and wait for the result or only until the call is durable",
   ),
-  ingest: change("calls", "Call handlers with a stream of records"),
-  attach: readPayloads("invocations", "Wait for the result of an invocation"),
-  output: readPayloads("invocations", "Get the result of an invocation that has ended"),
-  status: read("invocations", "Tell how far an invocation is"),
-  follow: readPayloads("invocations", "Follow the steps of an invocation"),
-  follow_changes: readPayloads("changes", "Follow the change feed"),
-  lookup: read("invocations", "Tell the id that an invocation has, or would have"),
-  cancel: change("invocations", "Cancel an invocation"),
-  complete_awakeable: change("invocations", "Complete an awakeable with a value or a failure"),
-  send_signal: change("invocations", "Send a signal to an invocation"),
-  complete_promise: change("state", "Complete a promise of a workflow"),
-  peek_promise: readPayloads("state", "Get the value of a promise of a workflow"),
-  find_objects: readPayloads("state", "List objects by the values of their index"),
-  serve: change("deployments", "Dial in as a deployment, and run its handlers"),
-  health: read("server", "Tell whether this node serves, and which services"),
-  reflect: read("services", "Describe services and their messages to clients of gRPC"),
+  ingest: changeOperation("calls", "Call handlers with a stream of records"),
+  attach: readPayloadsOperation("invocations", "Wait for the result of an invocation"),
+  output: readPayloadsOperation("invocations", "Get the result of an invocation that has ended"),
+  status: readOperation("invocations", "Tell how far an invocation is"),
+  follow: readPayloadsOperation("invocations", "Follow the steps of an invocation"),
+  follow_changes: readPayloadsOperation("changes", "Follow the change feed"),
+  lookup: readOperation("invocations", "Tell the id that an invocation has, or would have"),
+  cancel: changeOperation("invocations", "Cancel an invocation"),
+  complete_awakeable: changeOperation(
+    "invocations",
+    "Complete an awakeable with a value or a failure",
+  ),
+  send_signal: changeOperation("invocations", "Send a signal to an invocation"),
+  complete_promise: changeOperation("state", "Complete a promise of a workflow"),
+  peek_promise: readPayloadsOperation("state", "Get the value of a promise of a workflow"),
+  find_objects: readPayloadsOperation("state", "List objects by the values of their index"),
+  serve: changeOperation("deployments", "Dial in as a deployment, and run its handlers"),
+  health: readOperation("server", "Tell whether this node serves, and which services"),
+  reflect: readOperation("services", "Describe services and their messages to clients of gRPC"),
 };
 
 type IngressOperationName = keyof typeof TABLE;
@@ -41,7 +50,10 @@ function ofStreams(name: string, info: OperationSpec): Operation {
 
 /** The operations on a stream. A signed token allows some of them without a role. */
 export const STREAM_OPERATIONS = {
-  read: ofStreams("read_stream", readPayloads("state", "Read or follow a stream")),
-  write: ofStreams("write_stream", change("state", "Create a stream, append to it or close it")),
-  delete: ofStreams("delete_stream", change("state", "Delete a stream")),
+  read: ofStreams("read_stream", readPayloadsOperation("state", "Read or follow a stream")),
+  write: ofStreams(
+    "write_stream",
+    changeOperation("state", "Create a stream, append to it or close it"),
+  ),
+  delete: ofStreams("delete_stream", changeOperation("state", "Delete a stream")),
 } as const;

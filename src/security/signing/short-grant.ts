@@ -9,8 +9,8 @@ import {
   message,
   optional,
   string,
+  stringEnum,
   uint,
-  word,
 } from "#base/wire-codec";
 import { type InvocationId, invocationIdFromBytes, invocationIdToBytes } from "#core/model/index";
 import { DEFAULT_LINK_VALUES, type LinkGrant, type ShortLinkTarget } from "./grant.ts";
@@ -30,12 +30,12 @@ const fieldsCodec = message<Fields>({
   signal: optional(2, uint),
   promise: optional(3, string),
   isWorkflow: optional(4, bool),
-  action: field(5, word("resolve", "reject", "result")),
+  action: field(5, stringEnum("resolve", "reject", "result")),
   madeAtMs: field(6, uint),
   expiresAtMs: field(7, uint),
   within: optional(8, string),
   fixed: optional(9, string),
-  body: optional(10, word("json", "bytes")),
+  body: optional(10, stringEnum("json", "bytes")),
   bytesMax: optional(11, uint),
   title: optional(12, string),
   button: optional(13, string),

@@ -6,7 +6,11 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { systemScheduler } from "#async/timers";
 import { NOOP_CONDITIONS } from "#base/conditions";
 import type { Logger } from "#base/logger";
-import { type AllowedCallers, NODE_RPC_SERVICES, type ServiceName } from "#base/service-table";
+import {
+  type AllowedCallers,
+  NODE_RPC_SERVICES,
+  type NodeRpcServiceName,
+} from "#base/service-table";
 import { systemClock, systemRandom } from "#cluster";
 import { type RunningNode, startNode } from "#node/node";
 import { systemWorld } from "#node/system-world";
@@ -35,7 +39,7 @@ const registered = new Set<string>();
 
 /** Notes what the node registers. */
 class NotingTransport extends GrpcNodeTransport {
-  override register(service: ServiceName, handler: NodeCallHandler): void {
+  override register(service: NodeRpcServiceName, handler: NodeCallHandler): void {
     registered.add(service);
     super.register(service, handler);
   }

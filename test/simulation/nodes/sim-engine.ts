@@ -9,7 +9,11 @@ import {
   type ScanOptions,
   WriteBatch,
 } from "#engine";
-import { DELETE, DELETE_RANGE, PUT } from "../../../cluster/engine/write-batch.ts";
+import {
+  BATCH_DELETE,
+  BATCH_DELETE_RANGE,
+  BATCH_PUT,
+} from "../../../cluster/engine/write-batch.ts";
 import type { SimRandom } from "../sim-random.ts";
 import type { SimProcess } from "../sim-world.ts";
 
@@ -179,9 +183,9 @@ function copyOf(batch: WriteBatch): WriteBatch {
     const first = (batch.first[i] as Uint8Array).slice();
     const second = batch.second[i] as Uint8Array;
     const kind = batch.kinds[i];
-    if (kind === PUT) copy.put(first, second.slice());
-    else if (kind === DELETE) copy.delete(first);
-    else if (kind === DELETE_RANGE) copy.deleteRange(first, second.slice());
+    if (kind === BATCH_PUT) copy.put(first, second.slice());
+    else if (kind === BATCH_DELETE) copy.delete(first);
+    else if (kind === BATCH_DELETE_RANGE) copy.deleteRange(first, second.slice());
   }
   return copy;
 }

@@ -1,5 +1,5 @@
 import { ClusterError } from "#base/cluster-error";
-import { NODE_RPC_SERVICES, type ServiceName } from "#base/service-table";
+import { NODE_RPC_SERVICES, type NodeRpcServiceName } from "#base/service-table";
 import type { Message } from "#raft";
 import {
   type NodeCallHandler,
@@ -124,7 +124,7 @@ export class SimNodeTransport implements NodeTransport {
     });
   }
 
-  register(service: ServiceName, handler: NodeCallHandler): void {
+  register(service: NodeRpcServiceName, handler: NodeCallHandler): void {
     const row = NODE_RPC_SERVICES.get(service);
     this.#inner.register(service, async (payload, from, incoming) => {
       if (this.#isClosed) throw new ClusterError("CLUSTER_CLOSED", "The node stops");

@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { maskSecrets } from "#base/secret-options";
+import { maskSecretOptions } from "#base/secret-options";
 import { isSafePathSegment } from "#base/url-path";
 import type { KafkaClusters } from "#connectors/kafka/index";
 import { findIneffectiveProperties, type StoredKafkaCluster } from "#connectors/kafka/index";
@@ -30,7 +30,7 @@ const name = z
   .refine(isSafePathSegment, "no URL could name it to change or remove it");
 
 function clusterBody({ name, properties, createdAtMs, isConfigured }: StoredKafkaCluster) {
-  const shown = maskSecrets(properties);
+  const shown = maskSecretOptions(properties);
   const notes = [...(isConfigured ? [CONFIGURED] : []), ...findIneffectiveProperties(shown)];
   return {
     name,

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { Option } from "commander";
-import type { DocumentReply, StatusReply } from "#cluster";
+import type { MetadataDocumentReply, StatusReply } from "#cluster";
 import { METADATA_PARTITION } from "#core/cluster-status/index";
 import {
   type CommandRun,
@@ -24,7 +24,7 @@ export function metadataCommands(): Command {
 }
 
 /** Returns a document's contents as the node decoded them, else parsed as JSON, else as base64. */
-function readableContents({ value, base64 }: DocumentReply): unknown {
+function readableContents({ value, base64 }: MetadataDocumentReply): unknown {
   if (value !== undefined) return value;
   const bytes = Buffer.from(base64 ?? "", "base64");
   try {

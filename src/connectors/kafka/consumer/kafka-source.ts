@@ -1,5 +1,5 @@
 import { withTimeout } from "#async/sleep";
-import { maskSecrets, revealSecretOptions } from "#base/secret-options";
+import { maskSecretOptions, revealSecretOptions } from "#base/secret-options";
 import { invalidSubscription } from "#connectors/subscriptions/sink";
 import type {
   NewSubscription,
@@ -80,7 +80,7 @@ export class KafkaSource implements SourceKind {
     // set.
     for (const note of findIneffectiveProperties({
       "security.protocol": "sasl_ssl",
-      ...maskSecrets(subscription.options),
+      ...maskSecretOptions(subscription.options),
     })) {
       intake.logger.warn("An option of the subscription has no effect", { note });
     }

@@ -2,7 +2,7 @@
 
 import { ByteReader, WireFormatError } from "#base/byte-reader";
 import { ByteWriter, lengthDelimitedSize } from "#base/byte-writer";
-import { pooledBytes } from "#base/pooled-bytes";
+import { allocatePooledBytes } from "#base/pooled-bytes";
 import type { InvocationResult } from "../failure.ts";
 import {
   readFailure,
@@ -40,7 +40,7 @@ export function encodeInput(headers: readonly Header[], payload: Uint8Array): Ui
   inputHeaders.cutTo(0);
   for (const header of headers) writeStringPair(inputHeaders, HEADERS, header);
   const size = inputHeaders.length + lengthDelimitedSize(valueSize(payload));
-  const writer = new ByteWriter(pooledBytes(size));
+  const writer = new ByteWriter(allocatePooledBytes(size));
   writer.writeRaw(inputHeaders.written);
   writer.varintField(VALUE, valueSize(payload));
   writeValue(writer, payload);

@@ -6,7 +6,7 @@ import { requireReadableFormat, type StoredFormat } from "#base/format-version";
 import {
   decode,
   encode,
-  encodeShared,
+  encodeToSharedChunk,
   field,
   message,
   optional,
@@ -136,15 +136,16 @@ export class MetadataRows {
    */
   write(batch: WriteBatch, metadata: PartitionMetadata, mayOwn: boolean): void {
     if (!mayOwn && this.#written === undefined) {
-      batch.put(this.#keys.facts, encodeShared(partitionMetadataCodec, metadata));
+      batch.put(this.#keys.facts, encodeToSharedChunk(partitionMetadataCodec, metadata));
       return;
     }
     const { rules } = metadata;
-    if (rules !== this.#written) batch.put(this.#keys.rules, encodeShared(rulesCodec, { rules }));
+    if (rules !== this.#written)
+      batch.put(this.#keys.rules, encodeToSharedChunk(rulesCodec, { rules }));
     this.#written = rules;
     batch.put(
       this.#keys.facts,
-      encodeShared(partitionMetadataCodec, { ...metadata, rules: [], ...OWN_RULES }),
+      encodeToSharedChunk(partitionMetadataCodec, { ...metadata, rules: [], ...OWN_RULES }),
     );
   }
 }

@@ -1,6 +1,6 @@
 /** Reads journals in their encoded form, for bulk readers that decode them in another thread. */
 import { ByteReader } from "#base/byte-reader";
-import { decode, encodeShared } from "#base/wire-codec";
+import { decode, encodeToSharedChunk } from "#base/wire-codec";
 import { INVOCATION_ID_BYTES, type InvocationId, type JournalEntry } from "#core/model/index";
 import { journalChunkCodec, statusCodec } from "#core/records/row-codec";
 import type { KeyValueReader, KeyValueRow } from "#engine";
@@ -62,7 +62,12 @@ export function encodeJournalRun(
   first: number,
   entries: readonly JournalEntry[],
 ): StoredJournalRun {
-  return { id, first, count: entries.length, chunk: encodeShared(journalChunkCodec, { entries }) };
+  return {
+    id,
+    first,
+    count: entries.length,
+    chunk: encodeToSharedChunk(journalChunkCodec, { entries }),
+  };
 }
 
 /** Reads the selected journals in pages. The runs of a journal are consecutive and in order. */

@@ -1,4 +1,4 @@
-import { decode, encodeShared } from "#base/wire-codec";
+import { decode, encodeToSharedChunk } from "#base/wire-codec";
 import { changeHeadCodec, changeRowCodec } from "#core/records/change-codec";
 import {
   type ChangeLogHead,
@@ -54,7 +54,7 @@ export class ChangeFeedRows implements ChangeTable, StoredTable {
 
   add(row: ChangeRow): void {
     const key = () => sequenceKey(this.#prefix, row.number);
-    this.#rows.add(`${row.number}`, key, () => encodeShared(changeRowCodec, row));
+    this.#rows.add(`${row.number}`, key, () => encodeToSharedChunk(changeRowCodec, row));
   }
 
   removeUpTo(number: number): void {
@@ -91,7 +91,7 @@ export class ChangeFeedRows implements ChangeTable, StoredTable {
     const { head } = this;
     if (head === undefined || head === this.#collected) return;
     this.#rows.collect(batch);
-    batch.put(this.#headKey, encodeShared(changeHeadCodec, head));
+    batch.put(this.#headKey, encodeToSharedChunk(changeHeadCodec, head));
     this.#collected = head;
   }
 

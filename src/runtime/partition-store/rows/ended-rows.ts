@@ -3,7 +3,7 @@
  * row, which makes writing both a quarter cheaper. Other journals are in the journal table.
  */
 import { ByteReader } from "#base/byte-reader";
-import { type Codec, decode, encodeShared } from "#base/wire-codec";
+import { type Codec, decode, encodeToSharedChunk } from "#base/wire-codec";
 import type { InvocationStatus, JournalEntry } from "#core/model/index";
 import { type JournalChunk, journalChunkCodec, statusCodec } from "#core/records/row-codec";
 import type { KeyValueReader } from "#engine";
@@ -33,7 +33,7 @@ export function encodeEndedRow(
   status: InvocationStatus,
   entries: readonly JournalEntry[],
 ): Uint8Array {
-  return encodeShared(endedRowCodec as Codec<EndedRow>, { status, entries });
+  return encodeToSharedChunk(endedRowCodec as Codec<EndedRow>, { status, entries });
 }
 
 /** Returns the encoded status from an invocation's row. */

@@ -1,6 +1,6 @@
 /** Defines how invocation statuses and the rows of keyed instances are cached and stored. */
 
-import { bool, decode, encodeShared, field, message, optional } from "#base/wire-codec";
+import { bool, decode, encodeToSharedChunk, field, message, optional } from "#base/wire-codec";
 import type { InvocationId, InvocationStatus, JournalEntry } from "#core/model/index";
 import { objectTimesCodec } from "#core/records/catalogue-codec";
 import { groupedCallsCodec } from "#core/records/group-codec";
@@ -69,7 +69,7 @@ export function invocationFormat(
     encode: (value, name) => {
       const entries = value.kind === "completed" ? takeJournal(name as InvocationId) : undefined;
       return entries === undefined
-        ? encodeShared(statusCodec, value)
+        ? encodeToSharedChunk(statusCodec, value)
         : encodeEndedRow(value, entries);
     },
     decode: (bytes) => decode(statusCodec, bytes),
@@ -92,7 +92,7 @@ export function instanceFormat(
     assert: rowAssertion(partitionId, "instance"),
     budget,
     key: (name) => instancePrefix(prefix, name),
-    encode: (value) => encodeShared(storedInstanceCodec, value),
+    encode: (value) => encodeToSharedChunk(storedInstanceCodec, value),
     decode: (bytes) => ({ ...decodeInstance(bytes), hasInbox: undefined }),
     // A lock that was acquired and released between two flushes leaves the row unchanged.
     isEqual: (left, right) =>
@@ -116,7 +116,7 @@ export function inboxFormat(
     assert: rowAssertion(partitionId, "inbox"),
     budget,
     prefix: (instance) => instancePrefix(table, instance),
-    encode: (value) => encodeShared(inboxItemCodec, value),
+    encode: (value) => encodeToSharedChunk(inboxItemCodec, value),
     decode: (bytes) => decode(inboxItemCodec, bytes),
   };
 }
@@ -149,7 +149,7 @@ export function promiseFormat(
     weigh: ({ result, listeners }) =>
       listeners.length * LISTENER_WEIGHT + (result?.kind === "success" ? result.value.length : 0),
     prefix: (instance) => instancePrefix(table, instance),
-    encode: (value) => encodeShared(promiseCodec, value),
+    encode: (value) => encodeToSharedChunk(promiseCodec, value),
     decode: (bytes) => decode(promiseCodec, bytes),
   };
 }

@@ -1,4 +1,4 @@
-import { decode, encodeShared } from "#base/wire-codec";
+import { decode, encodeToSharedChunk } from "#base/wire-codec";
 import type { InvocationId } from "#core/model/index";
 import { streamChunkCodec } from "#core/records/stream-codec";
 import type { ChunkRange, StreamChunk } from "#core/state-machine/streams/stream-rows";
@@ -150,7 +150,10 @@ export class StreamChunks implements StoredTable {
     for (const [id, { from, chunks }] of this.#pending) {
       const prefix = invocationKey(this.#prefix, id);
       for (const [i, chunk] of chunks.entries()) {
-        batch.put(concat(prefix, uint64Key(from + i)), encodeShared(streamChunkCodec, chunk));
+        batch.put(
+          concat(prefix, uint64Key(from + i)),
+          encodeToSharedChunk(streamChunkCodec, chunk),
+        );
       }
     }
     this.#writing = this.#pending;

@@ -1,4 +1,4 @@
-import { encodeShared } from "#base/wire-codec";
+import { encodeToSharedChunk } from "#base/wire-codec";
 import type { InvocationId } from "#core/model/index";
 import { storedEventCodec } from "#core/records/row-codec";
 import type { StoredEvent } from "#core/state-machine/index";
@@ -24,7 +24,7 @@ export class EventTable extends WriteOnlyTable {
 
   append(id: InvocationId, index: number, event: StoredEvent): void {
     const key = () => numberedInvocationKey(this.#prefix, id, index);
-    this.add(`${id}/${index}`, key, () => encodeShared(storedEventCodec, event));
+    this.add(`${id}/${index}`, key, () => encodeToSharedChunk(storedEventCodec, event));
   }
 
   /** Removes all `count` events of an invocation. */

@@ -1,6 +1,6 @@
 import { copyBytes } from "#base/copy-bytes";
 import { POOLED_BYTES_MAX } from "#base/pooled-bytes";
-import { decode, encodeShared } from "#base/wire-codec";
+import { decode, encodeToSharedChunk } from "#base/wire-codec";
 import { type InvocationId, isNotificationType, type JournalEntry } from "#core/model/index";
 import { journalChunkCodec } from "#core/records/row-codec";
 import {
@@ -354,7 +354,7 @@ export class JournalTable {
       }
       const chunk = { entries: recent.slice(first, end) };
       const key = numberedInvocationKey(this.#prefix, journal.name, journal.writtenLength);
-      batch.put(key, encodeShared(journalChunkCodec, chunk));
+      batch.put(key, encodeToSharedChunk(journalChunkCodec, chunk));
       noteRow(journal.rows, journal.writtenLength);
       journal.writtenLength = end + recentFrom;
     }

@@ -1,5 +1,5 @@
 /** Declares the keys and values of a table once, for loading, flushing and scanning. */
-import { type Codec, decode, encodeShared } from "#base/wire-codec";
+import { type Codec, decode, encodeToSharedChunk } from "#base/wire-codec";
 import type { InvocationId } from "#core/model/index";
 import type { KeyValueReader, KeyValueRow } from "#engine";
 import {
@@ -53,7 +53,10 @@ export const NUMBER_VALUES: ValueForm<number> = {
 
 /** Adapts a codec of `core/records` to encode and decode a table's values. */
 export function valueFormOfCodec<V>(codec: Codec<V>): ValueForm<V> {
-  return { encode: (value) => encodeShared(codec, value), decode: (bytes) => decode(codec, bytes) };
+  return {
+    encode: (value) => encodeToSharedChunk(codec, value),
+    decode: (bytes) => decode(codec, bytes),
+  };
 }
 
 /** The bytes that all keys of a table in a partition start with. */

@@ -1,6 +1,6 @@
 /** Queries that nodes send to the leader of a partition. They only read, and may be repeated. */
 import type { Clock, Scheduler } from "#base/clock";
-import type { ServiceName } from "#base/service-table";
+import type { NodeRpcServiceName } from "#base/service-table";
 import type { Codec } from "#base/wire-codec";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
@@ -22,7 +22,7 @@ export interface PartitionQueryRequest {
  * query each other, so the service name must not change and field numbers are never reused.
  */
 export interface LeaderQuery<Request extends PartitionQueryRequest, Answer> {
-  readonly service: ServiceName;
+  readonly service: NodeRpcServiceName;
   readonly request: Codec<Request>;
   readonly answer: Codec<Answer>;
   /**

@@ -1,6 +1,6 @@
 /** Queries the leader for the state of the invocation that a signed link refers to. */
 import { createHash } from "node:crypto";
-import { bool, field, message, optional, string, uint, word } from "#base/wire-codec";
+import { bool, field, message, optional, string, stringEnum, uint } from "#base/wire-codec";
 import type { InvocationId, InvocationResult } from "#core/model/index";
 import { invocationIdCodec } from "#core/records/model-codec";
 import { type AwaitedState, resultOfAwaited, stateOfAwaited } from "#core/state-machine/index";
@@ -56,13 +56,13 @@ export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkRequest,
     digest: optional(6, string),
   }),
   answer: message({
-    state: field(1, word("open", "answered", "ended", "unknown")),
+    state: field(1, stringEnum("open", "answered", "ended", "unknown")),
     createdAtMs: optional(2, uint),
     scope: optional(3, string),
     service: optional(4, string),
     key: optional(5, string),
     isRepeat: optional(6, bool),
-    endedWait: optional(7, word("left", "busy")),
+    endedWait: optional(7, stringEnum("left", "busy")),
   }),
   async find(request, context) {
     const { invocationId, madeAtMs, digest } = request;

@@ -8,10 +8,10 @@ import {
   optional,
   repeated,
   string,
+  stringEnum,
   uint,
   union,
   variant,
-  word,
 } from "#base/wire-codec";
 import type {
   InvocationId,
@@ -102,8 +102,8 @@ export const STREAM_QUERY: LeaderQuery<
     id: field(2, invocationIdCodec),
     address: field(3, streamAddressCodec),
     offset: optional(4, streamOffsetCodec),
-    edge: field(5, word("start", "now")),
-    view: field(6, word("all", "committed")),
+    edge: field(5, stringEnum("start", "now")),
+    view: field(6, stringEnum("all", "committed")),
     bytesMax: field(7, uint),
     waitMs: field(8, uint),
     born: optional(9, uint),

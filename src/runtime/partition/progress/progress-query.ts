@@ -7,8 +7,8 @@ import {
   optional,
   repeated,
   string,
+  stringEnum,
   uint,
-  word,
 } from "#base/wire-codec";
 import {
   failureCodec,
@@ -45,7 +45,15 @@ const progressCodec: Codec<InvocationProgress> = message<InvocationProgress>({
   createdAtMs: field(3, uint),
   state: field(
     4,
-    word("scheduled", "pending", "running", "backing-off", "suspended", "paused", "completed"),
+    stringEnum(
+      "scheduled",
+      "pending",
+      "running",
+      "backing-off",
+      "suspended",
+      "paused",
+      "completed",
+    ),
   ),
   hasStarted: field(5, bool),
   attemptCount: field(6, uint),

@@ -15,10 +15,10 @@ import {
   pair,
   repeated,
   string,
+  stringEnum,
   uint,
   union,
   variant,
-  word,
 } from "#base/wire-codec";
 import { hasCode, ServerError } from "#core/errors/index";
 import { auditBatchFields } from "#core/records/audit-codec";
@@ -121,7 +121,7 @@ const promiseRequest = {
 const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
   "append-invocation": variant(1, {
     request: field(1, invocationRequestCodec),
-    mode: field(2, word("call", "send")),
+    mode: field(2, stringEnum("call", "send")),
     fresh: field(3, bool),
   }),
   "attach-invocation": variant(2, target),

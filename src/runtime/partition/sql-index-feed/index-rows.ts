@@ -3,7 +3,7 @@
  * invocation: the status, followed by the start of the journal. Versions that do not search inputs
  * read only the status.
  */
-import { encodeShared } from "#base/wire-codec";
+import { encodeToSharedChunk } from "#base/wire-codec";
 import {
   decodeInputPayload,
   encodeInput,
@@ -31,13 +31,16 @@ export function encodeIndexRow(status: InvocationStatus, input: JournalEntry | u
   const short = withShortResult(status);
   // Encode only the status. Any bytes after it would be read as the input, even those of an empty
   // journal.
-  if (input === undefined) return encodeShared(statusCodec, short);
+  if (input === undefined) return encodeToSharedChunk(statusCodec, short);
   return encodeEndedRow(short, [shortInput(input)]);
 }
 
 /** Appends the input to a stored status, without decoding the status. */
 export function appendInputToStatus(status: Uint8Array, input: JournalEntry): Uint8Array {
-  return Buffer.concat([status, encodeShared(journalChunkCodec, { entries: [shortInput(input)] })]);
+  return Buffer.concat([
+    status,
+    encodeToSharedChunk(journalChunkCodec, { entries: [shortInput(input)] }),
+  ]);
 }
 
 function withShortResult(status: InvocationStatus): InvocationStatus {

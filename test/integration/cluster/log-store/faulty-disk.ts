@@ -2,7 +2,7 @@ import {
   DirectoryLogDisk,
   type DiskCallback,
   type LogFile,
-  type Preallocation,
+  type PreallocationRequest,
 } from "../../../../cluster/log-store/log-disk.ts";
 
 /** Fails the writes of log files as told, and counts what is read from them. */
@@ -28,7 +28,7 @@ export class FaultyDisk extends DirectoryLogDisk {
     return file;
   }
 
-  override preallocate(request: Preallocation, callback: DiskCallback): void {
+  override preallocate(request: PreallocationRequest, callback: DiskCallback): void {
     this.preallocated.push(request.bytes);
     if (request.bytes <= this.largestFileBytes) super.preallocate(request, callback);
     else setImmediate(callback, injected("ENOSPC"));

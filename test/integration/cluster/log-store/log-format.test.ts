@@ -7,14 +7,14 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import {
   checksum,
   decodeSegmentHeader,
-  FORMAT_VERSION,
+  SEGMENT_FORMAT_VERSION,
   SEGMENT_HEADER_BYTES,
   SEGMENT_MAGIC,
 } from "../../../../cluster/log-store/record-format.ts";
 import { LogHarness } from "./log-harness.ts";
 
 const SEGMENT_BYTES = 16 * 1024;
-const NEWER = FORMAT_VERSION + 1;
+const NEWER = SEGMENT_FORMAT_VERSION + 1;
 
 let directory: string;
 
@@ -66,7 +66,7 @@ test("a log that only a newer build can read is refused, and stays as it is", as
 });
 
 test("a log of a newer format that only added fields is read", async () => {
-  await writeLogOf(NEWER, FORMAT_VERSION);
+  await writeLogOf(NEWER, SEGMENT_FORMAT_VERSION);
 
   const log = await open();
 
@@ -81,7 +81,7 @@ test("a log of the first format is read, and what is new goes into a segment of 
   await log.append(1, ["b"]);
   await log.store.close();
 
-  expect(formats()).toEqual([1, FORMAT_VERSION]);
+  expect(formats()).toEqual([1, SEGMENT_FORMAT_VERSION]);
   const again = await open();
   expect(again.texts(1)).toEqual(["a", "b"]);
   await again.store.close();

@@ -3,7 +3,7 @@ import type {
   CommittedEntry,
   LeadershipChange,
   PartitionLog,
-  PartitionSeed,
+  PartitionSeedData,
   SnapshotSource,
   StateMachine,
 } from "#cluster";
@@ -45,7 +45,7 @@ export class CountingMachine implements StateMachine {
     await engine.write(batch);
   }
 
-  static async plant(engine: KeyValueEngine, seed: PartitionSeed): Promise<void> {
+  static async plant(engine: KeyValueEngine, seed: PartitionSeedData): Promise<void> {
     const batch = new WriteBatch();
     batch.put(keyOf(seed.partitionId), await buffer(seed.chunks()));
     await engine.write(batch);

@@ -2,7 +2,10 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { decodeNodes, encodeNodes } from "../../../../cluster/membership/nodes-document.ts";
+import {
+  decodeNodesDocument,
+  encodeNodesDocument,
+} from "../../../../cluster/membership/nodes-document.ts";
 import { NodeHarness, type TestNode, until } from "./node-harness.ts";
 
 const FIRST_FORMAT = 2;
@@ -28,10 +31,10 @@ async function forgetFormat(nodes: readonly TestNode[]): Promise<void> {
   const { metadata } = (nodes[0] as TestNode).running;
   await until(() => haveFormat(nodes, NEWEST_FORMAT));
   const document = await metadata.getLatest("nodes");
-  const contents = decodeNodes(document?.contents as Uint8Array);
+  const contents = decodeNodesDocument(document?.contents as Uint8Array);
   await metadata.put(
     "nodes",
-    encodeNodes({ ...contents, format: undefined }),
+    encodeNodesDocument({ ...contents, format: undefined }),
     document?.version ?? 0,
   );
   // Whoever starts with an older document would find the format there.

@@ -4,7 +4,10 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import type { ClusterConditionCode } from "#base/condition-table";
 import type { ConditionFinding, Conditions } from "#base/conditions";
 import type { ClusterOptions } from "#cluster";
-import { decodeNodes, NODES_DOCUMENT } from "../../../../cluster/membership/nodes-document.ts";
+import {
+  decodeNodesDocument,
+  NODES_DOCUMENT,
+} from "../../../../cluster/membership/nodes-document.ts";
 import { NodeHarness, type TestNode, until } from "./node-harness.ts";
 
 let harness: NodeHarness;
@@ -73,7 +76,9 @@ test("a node that names only itself, under another name, creates a cluster of on
   await node.start({ ...unsaid, seedAddresses: [node.address.replace("127.0.0.1", "localhost")] });
 
   const document = await node.running.metadata.get(NODES_DOCUMENT);
-  expect(document && decodeNodes(document.contents).settings).toMatchObject({ expectedNodes: 1 });
+  expect(document && decodeNodesDocument(document.contents).settings).toMatchObject({
+    expectedNodes: 1,
+  });
 });
 
 test("clusters of one name that meet say so", async () => {

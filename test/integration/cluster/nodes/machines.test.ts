@@ -1,10 +1,19 @@
 // Several nodes that run on one machine, and say so.
 import { afterEach, beforeEach, expect, test } from "vitest";
 
-import { decode, encode, field, message, repeated, string, uint, word } from "#base/wire-codec";
 import {
-  decodeNodes,
-  encodeNodes,
+  decode,
+  encode,
+  field,
+  message,
+  repeated,
+  string,
+  stringEnum,
+  uint,
+} from "#base/wire-codec";
+import {
+  decodeNodesDocument,
+  encodeNodesDocument,
   type NodeRecord,
 } from "../../../../cluster/membership/nodes-document.ts";
 import { NodeHarness, retried, type TestNode, until } from "./node-harness.ts";
@@ -40,15 +49,15 @@ const earlierRecord = message<Omit<NodeRecord, "machine">>({
   address: field(4, string),
   roles: repeated(5, string),
   location: field(6, string),
-  workerState: field(7, word("active", "draining", "disabled")),
-  storageState: field(8, word("read-write", "read-only", "gone")),
+  workerState: field(7, stringEnum("active", "draining", "disabled")),
+  storageState: field(8, stringEnum("read-write", "read-only", "gone")),
 });
 
 /** The document after a node of the first release has changed it. */
 function changedByEarlierBuild(contents: Uint8Array): Uint8Array {
-  const document = decodeNodes(contents);
+  const document = decodeNodesDocument(contents);
   const nodes = document.nodes.map((node) => decode(earlierRecord, encode(earlierRecord, node)));
-  return encodeNodes({ ...document, nodes });
+  return encodeNodesDocument({ ...document, nodes });
 }
 
 test("a node says on which machine it is, again after an earlier build has forgotten it, and not once it is alone", async () => {

@@ -4,7 +4,12 @@ import { existsSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { type Conditions, NOOP_CONDITIONS } from "#base/conditions";
-import type { ClusterOptions, ClusterSeed, PartitionSeed, RestoreDataSource } from "#cluster";
+import type {
+  ClusterOptions,
+  ClusterSeedData,
+  PartitionSeedData,
+  RestoreDataSource,
+} from "#cluster";
 import { openRocksDbEngine, WriteBatch } from "#engine";
 import { CountingMachine } from "./counting-machine.ts";
 import { NodeHarness, type TestNode, until } from "./node-harness.ts";
@@ -25,7 +30,7 @@ function imageOf(records: readonly string[], appliedIndex: number): Uint8Array {
   return text.encode(JSON.stringify({ records, appliedIndex }));
 }
 
-function partition(partitionId: number, index: number, term: number): PartitionSeed {
+function partition(partitionId: number, index: number, term: number): PartitionSeedData {
   return {
     partitionId,
     index,
@@ -37,8 +42,8 @@ function partition(partitionId: number, index: number, term: number): PartitionS
 }
 
 /** Two of three partitions have an image. */
-function seed(onChunk: (partitionId: number) => void = () => undefined): ClusterSeed {
-  const watched = (each: PartitionSeed) => ({
+function seed(onChunk: (partitionId: number) => void = () => undefined): ClusterSeedData {
+  const watched = (each: PartitionSeedData) => ({
     ...each,
     chunks: () => {
       onChunk(each.partitionId);
@@ -53,7 +58,7 @@ function seed(onChunk: (partitionId: number) => void = () => undefined): Cluster
   };
 }
 
-function from(find: () => ClusterSeed | Promise<ClusterSeed>): RestoreDataSource {
+function from(find: () => ClusterSeedData | Promise<ClusterSeedData>): RestoreDataSource {
   return { find: async () => find(), write: CountingMachine.plant };
 }
 

@@ -6,7 +6,7 @@ import { Abandonable } from "#base/abandonable";
 import { ByteWriter } from "#base/byte-writer";
 import { ClusterError } from "#base/cluster-error";
 import { type IncomingCall, type LinkSecurity, RemoteCallError } from "#transport";
-import { writeRequest } from "../../../../cluster/transport/calls-codec.ts";
+import { writeCallRequest } from "../../../../cluster/transport/calls-codec.ts";
 import { createHello, encodeHello } from "../../../../cluster/transport/hello.ts";
 import { appendOf, FINGERPRINT, Journal, TestNode } from "./transport-harness.ts";
 
@@ -329,7 +329,7 @@ test.each([
   const same = (bytes: Buffer) => bytes;
   const stream = client.makeBidiStreamRequest("/stet.node.v1.NodeLink/Calls", same, same, metadata);
   const batch = new ByteWriter();
-  writeRequest(batch, { id: 1, service: "contracts.list", payload: text("{}") });
+  writeCallRequest(batch, { id: 1, service: "contracts.list", payload: text("{}") });
 
   stream.write(Buffer.from(batch.finish()));
 

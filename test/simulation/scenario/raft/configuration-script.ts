@@ -1,6 +1,6 @@
 import type { Configuration } from "../../../../cluster/raft/configuration.ts";
 import {
-  changeSimple,
+  changeWithoutJoint,
   enterJoint,
   leaveJoint,
 } from "../../../../cluster/raft/configuration-change.ts";
@@ -29,11 +29,11 @@ export function createConfigurationRun(): (directive: Directive) => string {
 function change(
   configuration: Configuration,
   directive: Directive,
-): ReturnType<typeof changeSimple> {
+): ReturnType<typeof changeWithoutJoint> {
   const operations = parseOperations(directive.input);
   switch (directive.command) {
     case "simple":
-      return changeSimple(configuration, operations);
+      return changeWithoutJoint(configuration, operations);
     case "enter-joint":
       return enterJoint(configuration, operations, argumentOf(directive, "autoleave") === "true");
     case "leave-joint":

@@ -8,9 +8,9 @@ import {
   type Snapshot,
 } from "#raft";
 import {
+  describeConfChangeEntry,
   describeConfState,
   describeMessageType,
-  describeOperations,
   describeRole,
 } from "../../../../cluster/raft/describe.ts";
 
@@ -82,7 +82,7 @@ export function printMessage(message: Message, indent = ""): string {
 
 function printEntry(entry: Entry): string {
   const isNormal = entry.type === "normal";
-  const payload = isNormal ? quote(entry.data) : describeOperations(entry);
+  const payload = isNormal ? quote(entry.data) : describeConfChangeEntry(entry);
   const head = `${entry.term}/${entry.index} ${ENTRY_NAMES[entry.type]}`;
   return payload === "" ? head : `${head} ${payload}`;
 }

@@ -1,4 +1,4 @@
-import type { RaftLogSink } from "#raft";
+import type { RaftLogger } from "#raft";
 
 /** Log levels of the scripts, least severe first; at "none" nothing is printed at all. */
 export const LEVELS = ["debug", "info", "warn", "error", "fatal", "none"] as const;
@@ -7,7 +7,7 @@ export const LEVELS = ["debug", "info", "warn", "error", "fatal", "none"] as con
 export type Level = (typeof LEVELS)[number];
 
 /** Collects what a directive prints: its own text and the log lines of the cores under test. */
-export class ScriptOutput implements RaftLogSink {
+export class ScriptOutput implements RaftLogger {
   level: Level = "debug";
   #text = "";
 

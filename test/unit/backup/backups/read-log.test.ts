@@ -7,7 +7,7 @@ import type { LogTap } from "#runtime/partition/backup/log-tap";
 import { readLog } from "#runtime/partition/backup/read-log";
 import { readBlocks } from "#runtime/partition-store/index";
 import { GroupLog } from "../../../../cluster/log-store/group-log.ts";
-import { readCommitted } from "../../../../cluster/multiraft/read-committed.ts";
+import { readCommittedPage } from "../../../../cluster/multiraft/read-committed.ts";
 
 /** A leader whose records are a letter each, or several letters in as many parts. */
 class Leader {
@@ -17,7 +17,7 @@ class Leader {
   readonly log = {
     read: (after: number, upTo: number) => {
       this.reads++;
-      return readCommitted(this.#log, after, upTo);
+      return readCommittedPage(this.#log, after, upTo);
     },
   } as PartitionLog;
 

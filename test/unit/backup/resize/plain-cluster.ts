@@ -1,7 +1,7 @@
 /** All partitions of a cluster without logs or leaders: a test applies each record itself. */
 
 import { type ResizeOptions, resizeSeed } from "#backup/resize/resize-seed";
-import type { ClusterSeed } from "#cluster";
+import type { ClusterSeedData } from "#cluster";
 import { type InvocationId, partitionKeyOf } from "#core/model/index";
 import type { Command } from "#core/state-machine/index";
 import { MemoryEngine } from "#engine";
@@ -17,9 +17,9 @@ export async function all<T>(rows: AsyncIterable<T>): Promise<T[]> {
 
 export class PlainCluster {
   readonly partitions: readonly TestPartition[];
-  documents: ClusterSeed["documents"];
+  documents: ClusterSeedData["documents"];
 
-  constructor(partitions: readonly TestPartition[], documents: ClusterSeed["documents"] = []) {
+  constructor(partitions: readonly TestPartition[], documents: ClusterSeedData["documents"] = []) {
     this.partitions = partitions;
     this.documents = documents;
   }
@@ -28,7 +28,7 @@ export class PlainCluster {
     return PlainCluster.from({ origin: "1", partitionCount, documents: [], partitions: [] });
   }
 
-  static async from(seed: ClusterSeed): Promise<PlainCluster> {
+  static async from(seed: ClusterSeedData): Promise<PlainCluster> {
     const partitions: TestPartition[] = [];
     for (let partitionId = 0; partitionId < seed.partitionCount; partitionId++) {
       const engine = new MemoryEngine();
@@ -57,7 +57,7 @@ export class PlainCluster {
   }
 
   /** No record is under way between two calls, so any moment is a consistent cut. */
-  async seed(): Promise<ClusterSeed> {
+  async seed(): Promise<ClusterSeedData> {
     for (const partition of this.partitions) await partition.flush();
     const partitions = this.partitions.map(({ engine, store, epoch }, partitionId) => ({
       partitionId,

@@ -7,7 +7,7 @@ import { NodeRestore } from "#backup/restore/restore";
 import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
 import { ByteWriter } from "#base/byte-writer";
 import { encodeJson } from "#base/json-bytes";
-import type { ClusterSeed } from "#cluster";
+import type { ClusterSeedData } from "#cluster";
 import { encodeRecord } from "#core/records/command-codec";
 import { loadConfiguration } from "#platform/config/index";
 import { writeEntries } from "#runtime/partition/backup/log-blocks";
@@ -43,7 +43,7 @@ async function storeWithLongArchive(): Promise<MemoryStore> {
   return store;
 }
 
-async function archivedBytesOf(seed: ClusterSeed, partitionId: number): Promise<number> {
+async function archivedBytesOf(seed: ClusterSeedData, partitionId: number): Promise<number> {
   const sizes: number[] = [];
   for await (const { length } of seed.partitions[partitionId]?.chunks() ?? []) sizes.push(length);
   // The first chunk tells the index of the image.

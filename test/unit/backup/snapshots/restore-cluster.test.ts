@@ -5,7 +5,7 @@ import { PART_BYTES } from "#backup/snapshots/image-parts";
 import { readSeedFromSnapshots } from "#backup/snapshots/restore-cluster";
 import { SnapshotArchive } from "#backup/snapshots/snapshot-archive";
 import type { LogFields, Logger } from "#base/logger";
-import type { ClusterSeed, PartitionSeed } from "#cluster";
+import type { ClusterSeedData, PartitionSeedData } from "#cluster";
 import { MemoryEngine, WriteBatch } from "#engine";
 import { PartitionImage, verifyImage } from "#runtime/partition-store/index";
 import { MemoryStore, unavailable } from "./memory-store.ts";
@@ -101,7 +101,7 @@ async function imageOf(engine: MemoryEngine): Promise<Uint8Array[]> {
   return chunks;
 }
 
-function restore(): Promise<ClusterSeed> {
+function restore(): Promise<ClusterSeedData> {
   return readSeedFromSnapshots({
     store,
     isNamed: false,
@@ -124,7 +124,7 @@ function restore(): Promise<ClusterSeed> {
 
 /** What staging does with a seed: reads images until one is whole. */
 async function restoredIndex(): Promise<number> {
-  let partition: PartitionSeed | undefined = (await restore()).partitions[0];
+  let partition: PartitionSeedData | undefined = (await restore()).partitions[0];
   for (;;) {
     if (partition === undefined) throw new Error("There is no partition");
     try {
@@ -133,7 +133,7 @@ async function restoredIndex(): Promise<number> {
       }
       return partition.index;
     } catch (error) {
-      const next: PartitionSeed | undefined = await partition.replacement?.(error);
+      const next: PartitionSeedData | undefined = await partition.replacement?.(error);
       if (next === undefined) throw error;
       partition = next;
     }

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { msToNextSecond } from "#base/next-second";
+import { delayAlignedToSecondMs } from "#base/next-second";
 
 test.each([
   [0, 1_000, 1_000],
@@ -10,5 +10,5 @@ test.each([
   [700, 5_000, 6_000],
   [700, 300, 1_000],
 ])("at %s ms, a pause of %s ms ends at %s ms", (nowMs, pauseMs, endMs) => {
-  expect(Math.floor(nowMs + msToNextSecond(nowMs, pauseMs))).toBe(endMs);
+  expect(Math.floor(nowMs + delayAlignedToSecondMs(nowMs, pauseMs))).toBe(endMs);
 });

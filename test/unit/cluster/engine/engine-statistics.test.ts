@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { parseStatistics } from "../../../../cluster/engine/engine-statistics.ts";
+import { parseRocksDbStatistics } from "../../../../cluster/engine/engine-statistics.ts";
 
 describe("the engine's text about itself", () => {
   test("is read line by line; what is cut off at its end is left out", () => {
-    const { counters, distributions } = parseStatistics(
+    const { counters, distributions } = parseRocksDbStatistics(
       [
         "rocksdb.block.cache.miss COUNT : 2",
         "rocksdb.wal.bytes COUNT : 42293000",
@@ -26,6 +26,6 @@ describe("the engine's text about itself", () => {
   });
 
   test("may be empty", () => {
-    expect(parseStatistics("")).toEqual({ counters: new Map(), distributions: new Map() });
+    expect(parseRocksDbStatistics("")).toEqual({ counters: new Map(), distributions: new Map() });
   });
 });

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 
 import {
-  decodeNodes,
-  encodeNodes,
+  decodeNodesDocument,
+  encodeNodesDocument,
   type NodesDocument,
   withoutNode,
 } from "../../../../cluster/membership/nodes-document.ts";
@@ -48,13 +48,13 @@ describe("a node that registers", () => {
     ({ document, nodeId } = register(document, registration("a", { address: "new:1" }), [1, 2]));
     expect(nodeId).toBe(1);
     expect(document.nodes.map(({ address }) => address)).toEqual(["new:1", "b:5122"]);
-    expect(decodeNodes(encodeNodes(document))).toEqual(document);
+    expect(decodeNodesDocument(encodeNodesDocument(document))).toEqual(document);
   });
 
   test("has to know the format that the others write", () => {
     const document = { ...EMPTY, format: 3 };
 
-    expect(decodeNodes(encodeNodes(document))).toEqual(document);
+    expect(decodeNodesDocument(encodeNodesDocument(document))).toEqual(document);
     expect(() => register(document, registration("a"))).toThrow("FORMAT_UNSUPPORTED");
     expect(register(document, registration("a", { format: 3 })).nodeId).toBe(1);
   });

@@ -1,11 +1,14 @@
 import { describe, expect, test } from "vitest";
 
 import {
-  type MetadataNode,
+  type MetadataVoterCandidate,
   planMetadataMembers,
 } from "../../../../cluster/metadata/plan-voters.ts";
 
-function nodes(count: number, changes: Record<number, Partial<MetadataNode>> = {}): MetadataNode[] {
+function nodes(
+  count: number,
+  changes: Record<number, Partial<MetadataVoterCandidate>> = {},
+): MetadataVoterCandidate[] {
   return Array.from({ length: count }, (_, i) => ({
     nodeId: i + 1,
     machine: `m${i + 1}`,
@@ -52,7 +55,7 @@ describe("the metadata group", () => {
     expect(planMetadataMembers(alone, [1, 2, 3])).toEqual({ voters: [1], learners: [2, 3] });
     expect(planMetadataMembers(alone, [2])).toEqual({ voters: [1], learners: [2, 3] });
 
-    const three = (change: Record<number, Partial<MetadataNode>>) =>
+    const three = (change: Record<number, Partial<MetadataVoterCandidate>>) =>
       nodes(5, { 2: two, 3: two, ...change });
     expect(planMetadataMembers(three({}), [1, 2, 4]).voters).toEqual([1, 4, 5]);
     // A voter that is down for a while stays one; a first node that is down does not become one.

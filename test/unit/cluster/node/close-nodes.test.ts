@@ -1,6 +1,9 @@
 import { expect, test } from "vitest";
 import { EMPTY_CONF_STATE } from "#raft";
-import { findGroupPeerNodes, type GroupMember } from "../../../../cluster/node/close-nodes.ts";
+import {
+  findGroupPeerNodes,
+  type ReplicaMembershipView,
+} from "../../../../cluster/node/close-nodes.ts";
 import { METADATA_GROUP } from "../../../../cluster/placement/replica-locations.ts";
 
 const APPLIED_INDEX = 7;
@@ -8,7 +11,11 @@ const APPLIED_INDEX = 7;
 type Members = Partial<typeof EMPTY_CONF_STATE>;
 
 /** Replica 1 of a group; each replica is on the node of the same number. */
-function memberOf(group: number, applied: Members, newest: Members = applied): GroupMember {
+function memberOf(
+  group: number,
+  applied: Members,
+  newest: Members = applied,
+): ReplicaMembershipView {
   const confStateAt = (index: number) => ({
     ...EMPTY_CONF_STATE,
     ...(index === APPLIED_INDEX ? applied : newest),

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 
-import { OperatorPartitions } from "../../../../cluster/operators/operator-partitions.ts";
+import { PartitionOperatorService } from "../../../../cluster/operators/operator-partitions.ts";
 import type { OperatorServiceOptions } from "../../../../cluster/operators/operator-services.ts";
 import { planInitialTable } from "../../../../cluster/placement/initial-placement.ts";
 import type { NodeReport } from "../../../../cluster/placement/node-report.ts";
@@ -34,7 +34,7 @@ function leaderless() {
     storageState: "read-write",
   }));
   const cluster = { metadata, membership: { nodes: () => members }, calls: {} };
-  const partitions = new OperatorPartitions({ cluster } as unknown as OperatorServiceOptions);
+  const partitions = new PartitionOperatorService({ cluster } as unknown as OperatorServiceOptions);
   return { partitions, table: () => decodePartitionTable(contents, version) };
 }
 

@@ -2,9 +2,9 @@ import { describe, expect, test } from "vitest";
 
 import type { NodeRecord, NodesDocument } from "../../../../cluster/membership/nodes-document.ts";
 import {
-  type ControllerInput,
   decidePlacement,
   type NodeHealth,
+  type PlacementRoundInput,
 } from "../../../../cluster/placement/decide.ts";
 import type { NodeReport, ReplicaReport } from "../../../../cluster/placement/node-report.ts";
 import type { PlacementTable } from "../../../../cluster/placement/placement-table.ts";
@@ -91,7 +91,7 @@ function withMetadata(reports: readonly NodeReport[], voters: readonly number[])
   });
 }
 
-function input(change: Partial<ControllerInput> = {}): ControllerInput {
+function input(change: Partial<PlacementRoundInput> = {}): PlacementRoundInput {
   return {
     nodes: documentOf(record(1), record(2), record(3)),
     table: undefined,

@@ -1,13 +1,13 @@
 import { describe, expect, test } from "vitest";
 
 import {
-  type LeaderNode,
+  type LeaderBalancingNode,
   type LeaderTransfer,
   type PartitionLeadership,
   planLeaderTransfers,
 } from "../../../../cluster/placement/plan-leaders.ts";
 
-function nodesOf(count: number, change: Partial<LeaderNode> & { nodeId?: number } = {}) {
+function nodesOf(count: number, change: Partial<LeaderBalancingNode> & { nodeId?: number } = {}) {
   return Array.from({ length: count }, (_, i) => ({
     nodeId: i + 1,
     machine: `m${i + 1}`,

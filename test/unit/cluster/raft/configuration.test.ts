@@ -10,7 +10,7 @@ import {
 } from "../../../../cluster/raft/configuration.ts";
 import {
   type ConfigurationResult,
-  changeSimple,
+  changeWithoutJoint,
   enterJoint,
   leaveJoint,
   restoreConfiguration,
@@ -53,11 +53,11 @@ describe("configuration", () => {
   test("a refused change says why and changes nothing", () => {
     const start = configurationOf([1, 2]);
 
-    expect(changeSimple(start, [voter(3), voter(4)])).toEqual({
+    expect(changeWithoutJoint(start, [voter(3), voter(4)])).toEqual({
       ok: false,
       reason: "more than one voter changed without entering joint config",
     });
-    expect(changeSimple(start, [remove(1), remove(2)])).toEqual({
+    expect(changeWithoutJoint(start, [remove(1), remove(2)])).toEqual({
       ok: false,
       reason: "removed all voters",
     });
@@ -66,12 +66,12 @@ describe("configuration", () => {
 
   test("a member that was removed and added in one change starts from nothing", () => {
     const tracker = new ProgressTracker(LIMITS);
-    const first = changeSimple(EMPTY_CONFIGURATION, [voter(1), learner(2)]);
+    const first = changeWithoutJoint(EMPTY_CONFIGURATION, [voter(1), learner(2)]);
     if (!first.ok) throw new Error(first.reason);
     tracker.adopt(first.configuration, first.fresh, 5);
     tracker.memberProgress(2).match = 7;
 
-    const second = changeSimple(tracker.configuration, [remove(2), learner(2)]);
+    const second = changeWithoutJoint(tracker.configuration, [remove(2), learner(2)]);
     if (!second.ok) throw new Error(second.reason);
     tracker.adopt(second.configuration, second.fresh, 9);
 
@@ -103,7 +103,7 @@ function applyStepwise(
 ): Configuration | undefined {
   let configuration = start;
   for (const operation of operations) {
-    const result = changeSimple(configuration, [operation]);
+    const result = changeWithoutJoint(configuration, [operation]);
     // A group may pass through a set without voters, single steps may not.
     if (!result.ok) return undefined;
     configuration = result.configuration;

@@ -4,7 +4,7 @@ import {
   decodeConfChange,
   EMPTY_BYTES,
   encodeConfChange,
-  encodedSize,
+  encodedEntrySize,
   LEAVE_JOINT,
   takeEntriesWithinBytes,
 } from "#raft";
@@ -22,14 +22,14 @@ describe("entry size", () => {
   ];
   for (const { term, index, data, size } of cases) {
     test(`of ${term}/${index} with ${data.length} bytes is ${size}`, () => {
-      expect(encodedSize(entry(term, index, data))).toBe(size);
+      expect(encodedEntrySize(entry(term, index, data))).toBe(size);
     });
   }
 
   test("a prefix within a budget holds at least one entry", () => {
     const entries = [entry(1, 1, "aaaa"), entry(1, 2, "bbbb"), entry(1, 3, "cccc")];
     const range = { from: 1, to: 3 };
-    const one = encodedSize(entry(1, 2, "bbbb"));
+    const one = encodedEntrySize(entry(1, 2, "bbbb"));
 
     expect(takeEntriesWithinBytes(entries, range, 0)).toEqual([entries[1]]);
     expect(takeEntriesWithinBytes(entries, range, one * 2 - 1)).toEqual([entries[1]]);

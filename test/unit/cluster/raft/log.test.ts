@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { MemoryStorage } from "#fixtures/memory-storage";
-import { type Entry, encodedSize } from "#raft";
+import { type Entry, encodedEntrySize } from "#raft";
 import { RaftLog } from "../../../../cluster/raft/log.ts";
 import { entry } from "./raft-group.ts";
 
@@ -135,7 +135,7 @@ describe("log", () => {
 
   describe("slice", () => {
     // Entries 1 to 3 are stable, 4 to 6 are not; all have the same size.
-    const size = encodedSize(entry(1, 1, "0123456789"));
+    const size = encodedEntrySize(entry(1, 1, "0123456789"));
     const cases = [
       { lo: 1, hi: 4, budget: Infinity, expected: [1, 2, 3] },
       { lo: 4, hi: 7, budget: Infinity, expected: [4, 5, 6] },
@@ -168,7 +168,7 @@ describe("log", () => {
   });
 
   describe("application", () => {
-    const size = encodedSize(entry(1, 1, "0123456789"));
+    const size = encodedEntrySize(entry(1, 1, "0123456789"));
 
     test("pauses at its budget and resumes when entries are applied", () => {
       const log = splitLog(size * 2);

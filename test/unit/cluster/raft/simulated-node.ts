@@ -7,7 +7,7 @@ import {
   EMPTY_HARD_STATE,
   type Entry,
   type HardState,
-  type InitialState,
+  type InitialRaftState,
   isHeldUntilDurable,
   type Message,
   type RaftOptions,
@@ -27,7 +27,7 @@ interface MachineState {
 class SimulatedStorage extends MemoryStorage {
   machine: MachineState | undefined = undefined;
 
-  override initialState(): InitialState {
+  override initialState(): InitialRaftState {
     const initial = super.initialState();
     return { ...initial, confState: this.machine?.confState ?? initial.confState };
   }

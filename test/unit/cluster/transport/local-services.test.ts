@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { encodeJson } from "#base/json-bytes";
-import type { AllowedCallers, ServiceName } from "#base/service-table";
+import type { AllowedCallers, NodeRpcServiceName } from "#base/service-table";
 import { callerOf } from "../../../../cluster/transport/callers.ts";
 import type { NodeIdentity } from "../../../../cluster/transport/hello.ts";
 import { LocalServices } from "../../../../cluster/transport/local-services.ts";
@@ -20,7 +20,7 @@ const SERVICE_FOR = {
   members: "cluster.report",
   joining: "cluster.join",
   tools: "cluster.status",
-} as const satisfies Record<AllowedCallers, ServiceName>;
+} as const satisfies Record<AllowedCallers, NodeRpcServiceName>;
 const KINDS = Object.keys(SERVICE_FOR) as AllowedCallers[];
 const UNHEARD = { onAbandoned: () => undefined };
 
@@ -62,7 +62,7 @@ test("a refusal says who may call", async () => {
 });
 
 /** What becomes of a request: its refusal, or who has seen it. */
-async function fateOf(service: ServiceName, request: object, from = TOOL): Promise<string> {
+async function fateOf(service: NodeRpcServiceName, request: object, from = TOOL): Promise<string> {
   const services = new LocalServices();
   const seen: string[] = [];
   services.register(service, async (payload) => {

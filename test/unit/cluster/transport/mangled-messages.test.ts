@@ -10,9 +10,9 @@ import {
   encodeError,
   readCallBatch,
   writeCallAbandoned,
-  writeFailure,
-  writeReply,
-  writeRequest,
+  writeCallFailure,
+  writeCallReply,
+  writeCallRequest,
 } from "../../../../cluster/transport/calls-codec.ts";
 import { createHello, decodeHello, encodeHello } from "../../../../cluster/transport/hello.ts";
 import {
@@ -62,9 +62,9 @@ const raftBatch = written((writer) => {
   writeRaftMessage(writer, 4, createMessage("heartbeat", 1));
 });
 const callBatch = written((writer) => {
-  writeRequest(writer, { id: 1, service: "partition.request", payload: data });
-  writeReply(writer, 2, data);
-  writeFailure(writer, 3, new Error("no"));
+  writeCallRequest(writer, { id: 1, service: "partition.request", payload: data });
+  writeCallReply(writer, 2, data);
+  writeCallFailure(writer, 3, new Error("no"));
   writeCallAbandoned(writer, 4);
 });
 const hello = encodeHello(

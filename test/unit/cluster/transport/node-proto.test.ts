@@ -13,9 +13,9 @@ import {
   encodeError,
   readCallBatch,
   writeCallAbandoned,
-  writeFailure,
-  writeReply,
-  writeRequest,
+  writeCallFailure,
+  writeCallReply,
+  writeCallRequest,
 } from "../../../../cluster/transport/calls-codec.ts";
 import { decodeHello, encodeHello } from "../../../../cluster/transport/hello.ts";
 import {
@@ -189,9 +189,9 @@ describe("the codec of calls", () => {
   test("writes what the contract says, and reads it back in order", () => {
     const writer = new ByteWriter();
     const error = new ClusterError("NOT_LEADER", "Led elsewhere", { details: { leader: 3 } });
-    writeRequest(writer, { id: 2 ** 40, service: "größe", payload: bytes(1, 2) });
-    writeReply(writer, 7, bytes());
-    writeFailure(writer, 8, error);
+    writeCallRequest(writer, { id: 2 ** 40, service: "größe", payload: bytes(1, 2) });
+    writeCallReply(writer, 7, bytes());
+    writeCallFailure(writer, 8, error);
     writeCallAbandoned(writer, 9);
     const batch = writer.finish();
     const seen: unknown[] = [];

@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { createMessage } from "#raft";
 import {
-  RelayedSnapshots,
+  RelayedSnapshotReceiver,
   sendRelayedSnapshot,
 } from "../../../../cluster/transport/relayed-snapshots.ts";
 
@@ -15,7 +15,7 @@ async function* image() {
 }
 
 test("a snapshot that broke off does not hold up the next one of its sender", async () => {
-  const receiver = new RelayedSnapshots({ after: () => ({ cancel: () => undefined }) });
+  const receiver = new RelayedSnapshotReceiver({ after: () => ({ cancel: () => undefined }) });
   const whole: Buffer[] = [];
   receiver.handler = async ({ chunks }) => {
     const read: Uint8Array[] = [];

@@ -4,10 +4,10 @@ import { crc32 } from "node:zlib";
 import { beforeEach, describe, expect, test } from "vitest";
 
 import { createMessage } from "#raft";
-import type { ServedStream } from "../../../../cluster/transport/grpc.ts";
+import type { AcceptedStream } from "../../../../cluster/transport/grpc.ts";
 import {
   DEFAULT_TRANSPORT_SETTINGS,
-  type LinkEnvironment,
+  type SharedLinkDependencies,
 } from "../../../../cluster/transport/link-environment.ts";
 import {
   decodeSnapshotFrame,
@@ -22,7 +22,7 @@ const environment = {
   settings: DEFAULT_TRANSPORT_SETTINGS,
   logger: { error: quiet, warn: quiet, info: quiet, debug: quiet },
   scheduler: { after: () => ({ cancel: quiet }) },
-} as unknown as LinkEnvironment;
+} as unknown as SharedLinkDependencies;
 
 const header: SnapshotFrame = { kind: "header", group: 3, message: createMessage("snapshot", 2) };
 const chunk: SnapshotFrame = { kind: "chunk", bytes: new Uint8Array([1, 2, 3]) };
@@ -30,7 +30,7 @@ const end: SnapshotFrame = { kind: "end", bytes: 3, crc32: crc32(Buffer.from([1,
 
 let answers: SnapshotFrame[];
 let pauses: string[];
-let stream: ServedStream;
+let stream: AcceptedStream;
 
 beforeEach(() => {
   answers = [];
