@@ -4,9 +4,9 @@ import { sleep, withTimeout } from "#async/sleep";
 import { openDocumentCopies } from "#backup/backups/follow-copies";
 import { countContents } from "#backup/restore/count-contents";
 import type { Cluster } from "#cluster";
-import type { RestoredContents } from "#core/api-types/backups";
+import type { RestoredDataCounts } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
-import { ContentCaches } from "#core/model/index";
+import { DecryptedContentCaches } from "#core/model/index";
 import { SECRET_DOCUMENTS } from "#platform/documents/document-table";
 import { urlOf } from "#platform/listener/port";
 import type { NodeInvoker } from "#runtime/invoker/index";
@@ -68,7 +68,7 @@ export interface RunningNode {
   /** Returns true until a cluster that was restored in the paused state is resumed. */
   isPaused(): boolean;
   /** Counts the contents of all partitions. It scans them, so it can take long. */
-  countContents(): Promise<RestoredContents>;
+  countContents(): Promise<RestoredDataCounts>;
   /** Stops gracefully; safe to call more than once. */
   close(): Promise<void>;
 }
@@ -98,7 +98,7 @@ const ADMIN_WAIT_MS = 500;
  */
 export async function startNode(options: NodeOptions): Promise<RunningNode> {
   const tracer = await openTracing(options);
-  const node = new StetNode({ ...options, tracer, caches: new ContentCaches() });
+  const node = new StetNode({ ...options, tracer, caches: new DecryptedContentCaches() });
   try {
     return await node.start();
   } catch (error) {

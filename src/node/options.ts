@@ -2,7 +2,7 @@ import type { Logger } from "#base/logger";
 import type { ClusterOptions } from "#cluster";
 import type { Tracer } from "#connectors/tracing/tracer";
 import type { Conditions } from "#core/conditions/condition-table";
-import type { ContentCaches } from "#core/model/index";
+import type { DecryptedContentCaches } from "#core/model/index";
 import type { StetConfiguration } from "#platform/config/index";
 import type { Metrics } from "#platform/telemetry/index";
 import type { InvokerLimits } from "#runtime/invoker/index";
@@ -49,7 +49,7 @@ export interface NodeOptions {
  * Node options plus the caches of decrypted user data, for the components that keep such a cache.
  */
 export interface NodeOptionsWithCaches extends NodeOptions {
-  readonly caches: ContentCaches;
+  readonly caches: DecryptedContentCaches;
 }
 
 /** Sizes and times that have no setting. Tests lower them so that much happens in a short time. */

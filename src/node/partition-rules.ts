@@ -8,7 +8,7 @@ import { readFlowSettings, UNLIMITED_CONCURRENCY } from "#core/model/index";
 import { KEY_ORDER_INDEX_SOURCE } from "#core/model/services/object-settings";
 import { formatAllows } from "#core/records/formats";
 import { type LimitRule, type PartitionRule, pauseRuleOfQueue } from "#core/state-machine/index";
-import type { ObjectRule } from "#core/state-machine/objects/catalogue";
+import type { ObjectCatalogueRule } from "#core/state-machine/objects/catalogue";
 import { findContractMismatches } from "#runtime/schema/contract-templates";
 import {
   cachedServiceReports,
@@ -71,8 +71,8 @@ export function objectRules(
   schema: SchemaSnapshot,
   storesIndex: boolean,
   format: number,
-): readonly ObjectRule[] {
-  return schema.latestRevisions().flatMap(({ service }): ObjectRule | never[] => {
+): readonly ObjectCatalogueRule[] {
+  return schema.latestRevisions().flatMap(({ service }): ObjectCatalogueRule | never[] => {
     const { expiresAfterMs, handler, fields } = objectSettingsOf(service);
     const isIndexed = storesIndex && fields.length > 0;
     if (expiresAfterMs === undefined && !isIndexed) return [];

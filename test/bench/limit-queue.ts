@@ -6,8 +6,8 @@ import { parseArgs } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import {
-  ALL_LEVELS,
-  coordinatorOf,
+  ALL_LEVEL_BITS,
+  coordinatorIdOf,
   type TicketMessage,
 } from "#core/state-machine/flow-control/tickets";
 import { apply, type Command, type Effect } from "#core/state-machine/index";
@@ -70,17 +70,17 @@ function deliver(messages: readonly TicketMessage[]): Promise<void> {
 
 function ask(number: number): TicketMessage {
   const path = `model/key-${number % Number(values.keys)}`;
-  const needs = { slotLevels: ALL_LEVELS, charge: [["calls", 1]], kind: "new" } as const;
+  const needs = { slotLevels: ALL_LEVEL_BITS, charge: [["calls", 1]], kind: "new" } as const;
   const ticket = { invocationId: remote(`${number}`), number, path, priority: 3, ...needs };
   const how = { isForced: false, wantsReceipt: false, isRepeated: false };
-  return { kind: "ask-ticket", targetId: coordinatorOf(path), ticket, ...how };
+  return { kind: "ask-ticket", targetId: coordinatorIdOf(path), ticket, ...how };
 }
 
 function release({ targetId: invocationId, number, path }: (typeof granted)[0]): TicketMessage {
   const end = { hasStarted: true, ends: true, outcome: undefined, settlements: [] };
   return {
     kind: "report-ticket",
-    targetId: coordinatorOf(path),
+    targetId: coordinatorIdOf(path),
     invocationId,
     number,
     path,

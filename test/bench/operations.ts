@@ -1,6 +1,6 @@
 /** One operation on many invocations, beside callers that have nothing to do with them. */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Operation, OperationBody } from "#core/api-types/bulk";
+import type { BulkOperationBody, BulkOperationStatus } from "#core/api-types/bulk";
 import { SERVICES } from "./deployment/services.ts";
 import type { Generator } from "./helpers.ts";
 import type { JobResult, Requests } from "./load/jobs.ts";
@@ -34,13 +34,13 @@ export async function measureOperations(
   for (const perSecond of PACES) {
     const isLast = perSecond === PACES.at(-1);
     const before = { cpuMs: parties.server.cpuMs, atMs: performance.now() };
-    const body: OperationBody = { verb: "cancel", show, per_second: perSecond };
-    let operation = await ask<Operation>(parties, "POST", "", body);
+    const body: BulkOperationBody = { verb: "cancel", show, per_second: perSecond };
+    let operation = await ask<BulkOperationStatus>(parties, "POST", "", body);
     const others = await callBeside(parties);
     const residentBytes = parties.server.residentBytes;
     operation = isLast
       ? await whenOver(parties, operation.id)
-      : await ask<Operation>(parties, "DELETE", `/${operation.id}`);
+      : await ask<BulkOperationStatus>(parties, "DELETE", `/${operation.id}`);
     const seconds = (performance.now() - before.atMs) / 1_000;
     const cpuMs = parties.server.cpuMs - before.cpuMs;
     const what = `cancelling ${operation.changed}, ${perSecond} per second asked for`;
@@ -85,9 +85,9 @@ async function buildIndex({ server }: Parties): Promise<number> {
   }
 }
 
-async function whenOver(parties: Parties, id: string): Promise<Operation> {
+async function whenOver(parties: Parties, id: string): Promise<BulkOperationStatus> {
   for (;;) {
-    const operation = await ask<Operation>(parties, "GET", `/${id}`);
+    const operation = await ask<BulkOperationStatus>(parties, "GET", `/${id}`);
     if (operation.ended_at !== null) return operation;
     await sleep(LOOK_MS);
   }

@@ -5,7 +5,7 @@ import { open, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
-import { instanceOf } from "#core/model/index";
+import { serviceInstanceKeyOf } from "#core/model/index";
 import { openRocksDbEngine, WriteBatch } from "#engine";
 import { uniformPartitionOfKey } from "#partitioning";
 import {
@@ -89,7 +89,11 @@ async function fill(database: string, objects: number): Promise<void> {
   for (let object = 0; object < objects; ) {
     const batch = new WriteBatch();
     for (let count = 0; count < OBJECTS_PER_BATCH && object < objects; count++, object++) {
-      const instance = instanceOf({ scope: undefined, service: "Large", key: String(object) });
+      const instance = serviceInstanceKeyOf({
+        scope: undefined,
+        service: "Large",
+        key: String(object),
+      });
       const partitionId = uniformPartitionOfKey(instancePartitionKey(instance), PARTITIONS);
       const prefix = instancePrefix(tablePrefix(partitionId, TABLES.state), instance);
       for (const index of VALUE_BYTES.keys()) {

@@ -11,7 +11,7 @@ import { assertPresent } from "#base/assert";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { EventsDocument } from "#connectors/events/events-document";
 import { BACKUP_FOLDERS_DOCUMENT } from "#core/api-types/backups";
-import type { KeyReport } from "#core/api-types/operators";
+import type { EncryptionKeysReport } from "#core/api-types/operators";
 import { unavailable } from "../unit/backup/snapshots/memory-store.ts";
 import { BackedUpBank, type BankOptions, movedBy } from "./nodes/backed-up-bank.ts";
 import type { SimServer } from "./nodes/sim-server.ts";
@@ -136,7 +136,7 @@ describe("while the store is away", () => {
     bank.storeFaults.failOneIn = 1;
 
     await expect(destroy(bank)).rejects.toMatchObject({ code: "BACKUP_PENDING" });
-    const report = await bank.operate<KeyReport>("keys.list");
+    const report = await bank.operate<EncryptionKeysReport>("keys.list");
     expect(report).toMatchObject({ destroyed: [], destroying: ["acme"], notReached: [] });
     expect(bank.conditions).toEqual(["BACKUP_KEYS_BEHIND"]);
 
@@ -223,11 +223,11 @@ describe("while the store is away", () => {
   test("a new master key shows only when the backups open with it", async () => {
     const encryption: Record<string, string | undefined> = { masterKeyFile: FIRST };
     const bank = await backedUp({ encryption });
-    const { masterKey: first } = await bank.operate<KeyReport>("keys.list");
+    const { masterKey: first } = await bank.operate<EncryptionKeysReport>("keys.list");
     bank.storeFaults.failOneIn = 1;
     await restartWithSecondKey(bank, encryption);
 
-    const waiting = await bank.operate<KeyReport>("keys.list");
+    const waiting = await bank.operate<EncryptionKeysReport>("keys.list");
     expect([waiting.masterKey, waiting.reason]).toEqual([
       first,
       expect.stringContaining("backups"),
@@ -236,7 +236,7 @@ describe("while the store is away", () => {
 
     bank.storeFaults.failOneIn = 0;
     await bank.world.runFor(10_000);
-    expect((await bank.operate<KeyReport>("keys.list")).masterKey).not.toBe(first);
+    expect((await bank.operate<EncryptionKeysReport>("keys.list")).masterKey).not.toBe(first);
     Object.assign(encryption, { previousMasterKeyFile: undefined });
     expect(movedBy(bank.orders, await (await bank.restored({})).finish())).toHaveLength(2);
   });

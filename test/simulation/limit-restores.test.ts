@@ -1,7 +1,7 @@
 // Method: whole nodes under virtual time. Calls of all partitions share one limit, and their
 // cluster is restored while some run and others wait. Handlers keep the ledger.
 import { expect, test } from "vitest";
-import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
+import { coordinatorIdOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionHost } from "#runtime/partition/index";
 import { LIMIT_CLAIMS_LAYOUT, LIMIT_TICKET_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import { BackedUpBank, type BankOptions } from "./nodes/backed-up-bank.ts";
@@ -135,7 +135,7 @@ test.each(["home", "calls"])(
       60_000,
       () => "it does not start",
     );
-    const home = hostOf(bank).partitionOf(coordinatorOf("m"));
+    const home = hostOf(bank).partitionOf(coordinatorIdOf("m"));
     const snapshot = (isHome: boolean) => {
       const partitionIds = bank.cluster.partitionIds.filter((id) => (id === home) === isHome);
       return bank.operate("snapshots.create", { partitionIds });

@@ -1,7 +1,7 @@
 // Method: three whole nodes under virtual time. Clients of a load balancer reach another node with
 // each request, and find their operation all the same.
 import { expect, test } from "vitest";
-import type { Operation } from "#core/api-types/bulk";
+import type { BulkOperationStatus } from "#core/api-types/bulk";
 import { SimCluster } from "./nodes/sim-cluster.ts";
 import { SimDeployment } from "./nodes/sim-deployment.ts";
 import { SimLedger } from "./nodes/sim-ledger.ts";
@@ -28,7 +28,7 @@ test("an operation can be looked at, stopped and followed up at every node", asy
       cluster.servers[server]?.ask(request) ?? Promise.resolve(undefined),
     );
     const { status = 0, body } = answer ?? {};
-    return { status, json: JSON.parse(new TextDecoder().decode(body)) as Operation };
+    return { status, json: JSON.parse(new TextDecoder().decode(body)) as BulkOperationStatus };
   };
 
   const { json: begun } = await ask(0, "POST", "", { verb: "kill", ids: UNKNOWN, per_second: 1 });
@@ -42,7 +42,9 @@ test("an operation can be looked at, stopped and followed up at every node", asy
 
   expect([seen.status, seen.json.state, stopped.status]).toEqual([200, "running", 200]);
   expect(next.json.matching).toBe(seen.json.tried);
-  const { operations } = listed.json as unknown as { readonly operations: readonly Operation[] };
+  const { operations } = listed.json as unknown as {
+    readonly operations: readonly BulkOperationStatus[];
+  };
   expect(operations.map(({ id, state }) => [id, state])).toEqual([
     [next.json.id, "done"],
     [begun.id, "stopped"],

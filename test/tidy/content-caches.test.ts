@@ -1,5 +1,5 @@
 // What the admin API keeps beyond a request may hold opened contents, which have to go when their
-// key is destroyed. Keep it in `ContentCaches`, or say here why it needs no place there.
+// key is destroyed. Keep it in `DecryptedContentCaches`, or say here why it needs no place there.
 import { expect, test } from "vitest";
 import { readSources } from "./source-files.ts";
 

@@ -5,7 +5,7 @@ import type { NodeRpcServiceName } from "#base/service-table";
 import type { NodeCallOptions } from "#cluster";
 import type { SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import type { IndexQuery } from "#core/filter-words/index";
-import type { ContentCaches, InvocationId } from "#core/model/index";
+import type { DecryptedContentCaches, InvocationId } from "#core/model/index";
 import type { DocumentCopyWaiter } from "#platform/documents/document-copies";
 import type { NamedCall, PayloadRules } from "#runtime/calls/named-call";
 import type {
@@ -166,7 +166,7 @@ export interface AdminServices {
   readonly inspection: PartitionInspection;
   readonly changes: Pick<ClusterChanges, "subscribe">;
   /** Caches for data that was read from invocations and objects. */
-  readonly caches: ContentCaches;
+  readonly caches: DecryptedContentCaches;
   readonly streams: EventStreamLimiter;
   readonly live: Pick<LongPollCache, "answer" | "next">;
   readonly trends: FailureCauseTrends;

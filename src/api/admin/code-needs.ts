@@ -8,7 +8,7 @@ import {
   CODE_DEPENDENT_KINDS,
   type CodeDependents,
   type CodeDependentsReport,
-  type DeploymentState,
+  type DeploymentDrainStatus,
   formatDependentCount,
 } from "#core/api-types/replay-check";
 import {
@@ -161,7 +161,11 @@ function resolveNeed(schema: SchemaSnapshot, demand: Demand): CodeDependents {
   return { kind, service, handler, ...target, count: Number(count), example };
 }
 
-function stateOf(id: string, isActive: boolean, needs: readonly CodeDependents[]): DeploymentState {
+function stateOf(
+  id: string,
+  isActive: boolean,
+  needs: readonly CodeDependents[],
+): DeploymentDrainStatus {
   const countOf = (...kinds: readonly string[]) =>
     sumOf(needs.filter(({ kind }) => kinds.includes(kind)));
   const present = CODE_DEPENDENT_KINDS.filter((kind) => countOf(kind) > 0);

@@ -1,7 +1,7 @@
 /** Audit log details that several routes share. */
 
 import { SECRET_MASK } from "#base/secret";
-import { type FilterTerm, parseFilter, printWord } from "#core/filter-words/index";
+import { type FilterTerm, parseFilter, printFilterWord } from "#core/filter-words/index";
 import { readDeploymentAddress, readFunctionArn } from "#runtime/schema/index";
 import { type AuditFields, urlOriginOf } from "#security/audit/audit-fields";
 import type { ConnectionFields } from "./deployment-request.ts";
@@ -69,7 +69,7 @@ function printTerm(term: FilterTerm): string {
     return `${term.field}:${term.comparison === "below" ? "<" : ">="}${term.limit}${unit}`;
   }
   if (term.field === "state") return term.values.join();
-  if (term.field === "waits") return printWord(term.field, term.values);
+  if (term.field === "waits") return printFilterWord(term.field, term.values);
   if (!NAMING.has(term.field)) return `${term.field}:?`;
   return `${term.field}:${term.values.map(({ parts }) => parts.join("*")).join()}`;
 }

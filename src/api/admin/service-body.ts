@@ -1,11 +1,11 @@
 import { formatDuration } from "#base/duration";
 import type { HandlerReply, ServiceReply } from "#core/api-types/registry";
 import {
+  buildServiceOptions,
   type ManifestInput,
   type ManifestOptions,
   type ManifestOutput,
   type ManifestRetryPolicy,
-  mapSettings,
   type PartialServiceOptions,
   SERVICE_SETTINGS,
   type SettingValue,
@@ -162,7 +162,7 @@ function wantedOptions(
   const run = handlers.findLast(
     (handler) => handler.options.workflowCompletionRetentionMs !== undefined,
   );
-  return mapSettings(({ key, hasMaximum, isForWorkflows }) => {
+  return buildServiceOptions(({ key, hasMaximum, isForWorkflows }) => {
     if (isForWorkflows && type !== "workflow") return undefined;
     const own = (isForWorkflows ? run?.options[key] : undefined) ?? options[key];
     return own ?? (hasMaximum ? defaults[key] : undefined);

@@ -15,7 +15,7 @@ import {
 import { FileDescriptorSetSchema } from "@bufbuild/protobuf/wkt";
 import { assert } from "#base/assert";
 import { printJson } from "#base/json-text";
-import type { HandlerMessageLookups } from "#core/model/json/contract-path";
+import type { HandlerContractLookups } from "#core/model/json/contract-path";
 import type { StoredContract } from "./contract-document.ts";
 import { buildProtobufRegistry } from "./contract-files.ts";
 import { FileDescriptorLookup } from "./described-files.ts";
@@ -98,7 +98,7 @@ export class ContractMethod {
   readonly outputType: string;
   /** Path of the field that holds the key, with the names of the `.proto` file. */
   readonly key: string | undefined;
-  readonly messages: HandlerMessageLookups;
+  readonly messages: HandlerContractLookups;
   readonly #input: DescMessage;
   readonly #output: DescMessage;
   /** Path of the key field, with JSON names. */

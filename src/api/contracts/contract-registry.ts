@@ -1,6 +1,6 @@
 import { assertPresent } from "#base/assert";
 import type { Logger } from "#base/logger";
-import type { HandlerMessageLookups } from "#core/model/json/contract-path";
+import type { HandlerContractLookups } from "#core/model/json/contract-path";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import type { ServiceContract } from "#runtime/schema/contract-templates";
 import {
@@ -49,7 +49,7 @@ export class Contract implements ServiceContract {
     return this.#methods;
   }
 
-  messagesOf(handler: string, handlers: readonly string[]): HandlerMessageLookups | undefined {
+  messagesOf(handler: string, handlers: readonly string[]): HandlerContractLookups | undefined {
     this.#byPlainName ??= Map.groupBy(this.methods().all(), ({ name }) => normaliseName(name));
     const calling = (this.#byPlainName.get(normaliseName(handler)) ?? []).filter(
       ({ name, isStreaming }) => !isStreaming && findHandlerName(handlers, name) === handler,

@@ -1,7 +1,7 @@
 import { INVOCATION_STATES } from "#core/filter-words/index";
 import {
   formatTarget,
-  futureJson,
+  futureToJson,
   partitionKeyOf,
   queueIdOf,
   queueNumberOf,
@@ -201,7 +201,7 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
   suspended_waiting_future_json: [
     "text",
     "All that it waits for, if suspended",
-    (row) => ifSuspended(row, (future) => JSON.stringify(futureJson(future))),
+    (row) => ifSuspended(row, (future) => JSON.stringify(futureToJson(future))),
   ],
   in_flight: [
     "boolean",
@@ -254,7 +254,8 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
   last_awaiting_on_future_json: [
     "text",
     "What the attempt waits for, if it says so",
-    ({ attempt }) => attempt?.lastAwaitingOn && JSON.stringify(futureJson(attempt.lastAwaitingOn)),
+    ({ attempt }) =>
+      attempt?.lastAwaitingOn && JSON.stringify(futureToJson(attempt.lastAwaitingOn)),
   ],
   status: [
     "text",

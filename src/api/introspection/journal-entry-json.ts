@@ -1,5 +1,5 @@
 import { WireFormatError } from "#base/byte-reader";
-import { type EntryPrinter, printCommand } from "#core/journal/index";
+import { commandToSqlJson, type EntryPrinter } from "#core/journal/index";
 import {
   COMMAND_TYPES,
   decodeNotification,
@@ -38,7 +38,7 @@ export function journalEntryJson(
   try {
     if (isNotificationType(type)) writeNotification(type, body, context);
     else {
-      const members = printCommand(type, body, printerOf(context));
+      const members = commandToSqlJson(type, body, printerOf(context));
       if (members === undefined) return undefined;
       writer.literal(headsOf(type).whole).value(members).ascii("}}");
     }

@@ -10,13 +10,13 @@ import {
   decodeNotification,
   type Future,
   type InvocationId,
-  instanceOf,
   type JournalEntry,
   keyedPartitionKey,
   NOTIFICATION_TYPES,
   parseInvocationId,
   partitionKeyOf,
-  splitInstance,
+  serviceInstanceKeyOf,
+  splitServiceInstanceKey,
   TIME_MS_MAX,
 } from "#core/model/index";
 import { importBatchCodec } from "#core/records/import-codec";
@@ -64,7 +64,7 @@ export function partitionKeyOfRow(
   row: { readonly instance: string } | { readonly id: InvocationId },
 ): bigint {
   if ("id" in row) return partitionKeyOf(row.id);
-  const { scope, key } = splitInstance(row.instance);
+  const { scope, key } = splitServiceInstanceKey(row.instance);
   return keyedPartitionKey(scope ?? key);
 }
 
@@ -92,10 +92,14 @@ function checkInvocation(row: ImportedInvocation): void {
   const { target, limitKey, retention, invokedBy, createdAtMs, executionTimeMs } = row.metadata;
   const { serviceType, handlerType, service, key, scope } = target;
   checkNames(scope, ...(limitKey?.split("/") ?? []));
-  need(isValidInstanceKey(instanceOf(target)) && !service.includes("/"), "a valid service");
+  need(
+    isValidInstanceKey(serviceInstanceKeyOf(target)) && !service.includes("/"),
+    "a valid service",
+  );
   need((serviceType === "service") === (key === undefined), "a key exactly for keyed services");
   need(["shared", OWN_HANDLERS[serviceType]].includes(handlerType), "a handler of its service");
-  const hasTargetKey = partitionKeyOfRow({ instance: instanceOf(target) }) === partitionKeyOf(id);
+  const hasTargetKey =
+    partitionKeyOfRow({ instance: serviceInstanceKeyOf(target) }) === partitionKeyOf(id);
   need(hasTargetKey || (scope ?? key) === undefined, "an id with the partition key of its target");
   if ("invocationId" in invokedBy) checkId(invokedBy.invocationId);
   checkTimes(createdAtMs, runningAtMs, executionTimeMs ?? 0, ...Object.values(retention));

@@ -3,7 +3,7 @@ import type { Clock } from "#base/clock";
 import { decodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
 import type {
-  DigestsReply,
+  ImportDigestsReply,
   ImportProgress,
   ImportRowKey,
   ImportStatus,
@@ -101,14 +101,17 @@ export class ImportService {
     return all.length;
   }
 
-  async digests(id: string, all: readonly ImportRowKey<InvocationId>[]): Promise<DigestsReply> {
+  async digests(
+    id: string,
+    all: readonly ImportRowKey<InvocationId>[],
+  ): Promise<ImportDigestsReply> {
     await this.requireCopying(id);
     const { host } = this.#parts;
     const found = new Map<ImportRowKey, string | null | undefined>();
     await this.#byPartition(all, async (names, key) => {
       const partitionId = host.partitionOfKey(key);
       const answer = await host.inspect({ partitionId, name: DIGESTS_INSPECTOR, request: names });
-      const digests = answer && decodeJson<DigestsReply["digests"]>(answer);
+      const digests = answer && decodeJson<ImportDigestsReply["digests"]>(answer);
       for (const [at, name] of names.entries()) found.set(name, digests?.[at]);
     });
     return { digests: all.map((name) => found.get(name) ?? null) };

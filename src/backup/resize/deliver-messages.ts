@@ -4,9 +4,9 @@
  * message of the same sender could overtake it.
  */
 
-import { messageBytesOf } from "#core/records/command-kinds";
+import { outboxPayloadBytesOf } from "#core/records/command-kinds";
 import { NEWEST_FORMAT } from "#core/records/formats";
-import { type RecordPosition, receiverOf } from "#core/state-machine/index";
+import { type LogRecordPosition, receiverIdOf } from "#core/state-machine/index";
 import { applyRecord } from "#runtime/partition/backup/restore-image";
 import {
   createCacheBudgets,
@@ -28,7 +28,7 @@ export interface DeliveryOptions {
    * The log position at which all messages are applied, as if they came from one log record. It is
    * above all positions of the old logs.
    */
-  readonly position: RecordPosition;
+  readonly position: LogRecordPosition;
   readonly timeMs: number;
   readonly signal: AbortSignal | undefined;
 }
@@ -63,14 +63,14 @@ export async function deliverMessages(
     let bytes = 0;
     for await (const item of new PartitionTables(engine, producer).outbox(from)) {
       signal?.throwIfAborted();
-      const receiver = stores[partitionOf(side, receiverOf(item.message))] as PartitionStore;
+      const receiver = stores[partitionOf(side, receiverIdOf(item.message))] as PartitionStore;
       const command = { kind: "deliver", producer, items: [item] } as const;
       await applyRecord(
         receiver,
         { timeMs, command },
         { position, index: receiver.appliedIndex + 1 },
       );
-      bytes += MESSAGE_BYTES + messageBytesOf(item.message);
+      bytes += MESSAGE_BYTES + outboxPayloadBytesOf(item.message);
       if (bytes < UNWRITTEN_BYTES_MAX) continue;
       await flusher.flush();
       bytes = 0;

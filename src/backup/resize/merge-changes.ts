@@ -12,12 +12,12 @@ import { ServerError } from "#core/errors/index";
 import { partitionKeyOf } from "#core/model/index";
 import { changeHeadCodec, changeRowCodec } from "#core/records/change-codec";
 import {
-  addRowToSegments,
   type ChangeLogHead,
   type ChangeLogSettings,
   type ChangePosition,
   type ChangeSegment,
-  endOfChanges,
+  changeLogEndPosition,
+  countChangeInSegments,
   type FeedChange,
   nextChangeRow,
 } from "#core/state-machine/index";
@@ -83,7 +83,7 @@ export async function readFeed(
       logger.warn(text, { destination: name, file });
     }
   }
-  const lastNumber = Math.max(...all.map(([, head]) => endOfChanges(head).number));
+  const lastNumber = Math.max(...all.map(([, head]) => changeLogEndPosition(head).number));
   return { latest, heads, lastNumber, destinations };
 }
 
@@ -152,7 +152,7 @@ export async function mergeChanges(transfer: RowTransfer, target: number, feed: 
     if (key.at(-1) === 1) stops.kafka ??= end;
     const { change, timeMs: nowMs, origin } = decode(changeRowCodec, value);
     const row = { ...nextChangeRow(end, change, { nowMs, logIndex: origin?.mark ?? 0 }), origin };
-    if (settings !== undefined) segments = addRowToSegments(segments, row, settings);
+    if (settings !== undefined) segments = countChangeInSegments(segments, row, settings);
     end = { number: row.number, mark: row.mark };
     const numbered = sequenceKey(tablePrefix(target, TABLES.change), row.number);
     await transfer.put(numbered, encode(changeRowCodec, row));

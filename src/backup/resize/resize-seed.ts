@@ -4,7 +4,7 @@ import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { ClusterSeedData } from "#cluster";
 import { FEED_DOCUMENT_FORMAT, sinkNames } from "#connectors/change-feed/settings";
-import type { RecordPosition } from "#core/state-machine/index";
+import type { LogRecordPosition } from "#core/state-machine/index";
 import type { KeyValueEngine } from "#engine";
 import { restoreImage } from "#runtime/partition/backup/restore-image";
 import { PartitionImage } from "#runtime/partition-store/index";
@@ -82,7 +82,7 @@ export function resizeSeed(seed: ClusterSeedData, options: ResizeOptions): Clust
 /** Resolves with an engine that has the new partitions. */
 async function resize(
   seed: ClusterSeedData,
-  position: RecordPosition,
+  position: LogRecordPosition,
   options: ResizeOptions,
 ): Promise<ScratchEngine> {
   const { openScratch, partitionCount, clock, logger, signal } = options;

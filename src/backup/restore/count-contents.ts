@@ -1,4 +1,4 @@
-import type { RestoredContents } from "#core/api-types/backups";
+import type { RestoredDataCounts } from "#core/api-types/backups";
 import { createScanner, type PartitionHost } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 
@@ -9,7 +9,7 @@ import type { SchemaSnapshot } from "#runtime/schema/index";
 export async function countContents(
   host: PartitionHost,
   schema: SchemaSnapshot,
-): Promise<RestoredContents> {
+): Promise<RestoredDataCounts> {
   await host.whenReady();
   const scanner = createScanner(host);
   const invocations: Record<string, number> = {};

@@ -3,7 +3,7 @@ import { decodeReport, REPORT_DOCUMENT } from "#backup/snapshots/restore-report"
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
 import { RESTORED_BACKUP_DOCUMENT, type RestoredBackup } from "#core/api-types/backups";
-import type { RestoreReply } from "#core/api-types/operators";
+import type { RestoreLossReport } from "#core/api-types/operators";
 import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 
 const REPORT_SERVICE = "cluster.restored";
@@ -32,7 +32,7 @@ export function registerRestoreReport(
     const { ids, part } = await lostWaits.find(sleep(SEARCH_WAIT_MS, undefined, { ref: false }));
     const invocations = [...ids.values().take(NAMED_MAX)];
     const notes = await readNotes();
-    const reply: RestoreReply = {
+    const reply: RestoreLossReport = {
       ...(notes.length === 0 ? {} : { notes }),
       ...(snapshots === undefined ? {} : { snapshots }),
       backup: await readRestoredBackup(metadata),

@@ -2,7 +2,7 @@
 
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { KnownCauseNote, ProblemCause, Summary } from "#core/api-types/lists";
+import type { InvocationSummary, KnownCauseNote, ProblemCause } from "#core/api-types/lists";
 import type { FailingSchedule, StartPageOutlook } from "#core/api-types/overview";
 import type { KnownFailureCauseList } from "#core/api-types/saved-views";
 import {
@@ -101,7 +101,7 @@ function unmarkCommand(): Command {
 
 async function readCauses(run: CommandRun) {
   const [summary, outlook] = await Promise.all([
-    queryIndex<Summary>(run, "/stet/summary"),
+    queryIndex<InvocationSummary>(run, "/stet/summary"),
     run.client.call<StartPageOutlook>("/stet/outlook"),
   ]);
   const causes = [...(outlook.stalls ?? []), ...summary.causes];

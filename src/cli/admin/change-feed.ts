@@ -1,9 +1,9 @@
 /** `stet change-feed`: enables, disables, shows, follows and exports the change feed. */
 import { type Command, Option } from "commander";
 import type {
-  DestinationStatus,
   ExportedFile,
-  ExportProgress,
+  FeedDestinationStatus,
+  FeedExportProgress,
   FeedPageTrailer,
   FeedStatus,
   SkippedChanges,
@@ -148,7 +148,7 @@ async function report(run: CommandRun, status: FeedStatus): Promise<void> {
   });
 }
 
-function progressOf({ waiting, lost }: DestinationStatus): string {
+function progressOf({ waiting, lost }: FeedDestinationStatus): string {
   const stopped = `, stopped since ${lost} were lost (see "stet change-feed skip-lost")`;
   return `${waiting} waiting${lost > 0 ? stopped : ""}`;
 }
@@ -207,7 +207,7 @@ function exportCommand(): Command {
     const files: ExportedFile[] = [];
     let until: string | undefined;
     do {
-      const progress = await run.client.call<ExportProgress>(`${PATH}/export`, {
+      const progress = await run.client.call<FeedExportProgress>(`${PATH}/export`, {
         method: "POST",
         query: { until },
       });

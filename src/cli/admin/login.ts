@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import type {
-  DeviceSession,
+  DeviceSignInPollReply,
   DeviceSignInStart,
-  Provider,
-  ProviderList,
+  SignInProvider,
+  SignInProviderList,
   SignInSession,
   SignInStart,
 } from "#core/api-types/access";
@@ -70,9 +70,12 @@ export function logoutCommand(): Command {
   });
 }
 
-async function chooseProvider({ client, options }: CommandRun<LoginOptions>): Promise<Provider> {
+async function chooseProvider({
+  client,
+  options,
+}: CommandRun<LoginOptions>): Promise<SignInProvider> {
   const path = "/stet/access/providers";
-  const { providers } = await client.call<ProviderList>(path);
+  const { providers } = await client.call<SignInProviderList>(path);
   const names = providers.map(({ name }) => name).join(", ");
   const wanted = options.provider;
   const [first, ...others] = providers.filter(({ name }) => (wanted ?? name) === name);
@@ -111,7 +114,7 @@ async function beginOnDevice(
  */
 async function finishOnDevice(
   { client, note, environment }: CommandRun,
-  { name: provider, title }: Provider,
+  { name: provider, title }: SignInProvider,
   begun: DeviceSignInStart,
 ): Promise<SignInSession | undefined> {
   const { user_code: code, address, whole_address: whole, interval_ms, lifetime_ms } = begun;
@@ -124,11 +127,13 @@ async function finishOnDevice(
   while (environment.monotonicMs() < endsAtMs) {
     await environment.pause(pauseMs);
     const path = "/stet/access/device/session";
-    const answer = await client.call<DeviceSession>(path, request).catch((error: OperatorError) => {
-      if (error.code !== "NOT_SUPPORTED") throw error;
-      note(error.message);
-      return undefined;
-    });
+    const answer = await client
+      .call<DeviceSignInPollReply>(path, request)
+      .catch((error: OperatorError) => {
+        if (error.code !== "NOT_SUPPORTED") throw error;
+        note(error.message);
+        return undefined;
+      });
     if (answer === undefined || "token" in answer) return answer;
     // The provider repeats `slow_down` until the polling is slow enough.
     if (answer.reason === "slow_down") pauseMs += SLOWER_MS;
@@ -138,7 +143,7 @@ async function finishOnDevice(
 
 async function signInWithBrowser(
   { client, note, options }: CommandRun<LoginOptions>,
-  { name, title }: Provider,
+  { name, title }: SignInProvider,
 ): Promise<SignInSession> {
   const callback = await startCallbackServer(portOf(options.port));
   try {

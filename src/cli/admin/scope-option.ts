@@ -2,7 +2,7 @@
  * The options `--scope` and `--no-scope`. The same key identifies a different object in each scope.
  */
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { printWord } from "#core/filter-words/index";
+import { printFilterWord } from "#core/filter-words/index";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import type { CommandRun } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
@@ -72,7 +72,7 @@ export function andScopeCondition(choice: ScopeChoice): string {
  */
 export function scopeFilterWords(choice: ScopeChoice): readonly string[] {
   if (choice === undefined) return [];
-  return [choice === false ? "-scope:*" : printWord("scope", [choice])];
+  return [choice === false ? "-scope:*" : printFilterWord("scope", [choice])];
 }
 
 /** Appends the scope to a name: `Basket/7 in the scope acme`. */

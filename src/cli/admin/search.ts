@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { ListedInvocation } from "#core/api-types/lists";
-import { printWord } from "#core/filter-words/index";
+import { printFilterWord } from "#core/filter-words/index";
 import { type CommandRun, watchedCommand, withAction } from "../command.ts";
 import { parseCount } from "../operator/operator-values.ts";
 import { fetchInvocationPage } from "./invocations/list-page.ts";
@@ -94,7 +94,7 @@ export function searchCommand(): Command {
  */
 async function searchPayloads(run: CommandRun, text: string, limit: number) {
   const found = new Map<string, ListedInvocation>();
-  const show = printWord("contains", [text]);
+  const show = printFilterWord("contains", [text]);
   for (let after: string | undefined; ; ) {
     const rest = Math.min(PAGE_MAX, limit - found.size);
     const page = await fetchInvocationPage(run, { show, about: true, after, limit: rest });

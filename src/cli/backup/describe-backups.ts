@@ -5,7 +5,7 @@ import type {
   BackupList,
   BackupStatus,
   RestoredBackup,
-  RestoredContents,
+  RestoredDataCounts,
 } from "#core/api-types/backups";
 import { formatAge } from "../operator/operator-values.ts";
 import { renderTable } from "../operator/table.ts";
@@ -82,7 +82,7 @@ export function describeOrigin(
   return `backup "${name}" at ${location}, as of ${formatPointInTime(time, zone)}`;
 }
 
-export function describeRestoredContents(contents: RestoredContents): string {
+export function describeRestoredContents(contents: RestoredDataCounts): string {
   const byStatus = Object.entries(contents.invocations).sort();
   return renderTable(
     ["RESTORED", "COUNT"],

@@ -2,7 +2,7 @@
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { formatSize } from "#base/format-size";
-import type { RestoredContents } from "#core/api-types/backups";
+import type { RestoredDataCounts } from "#core/api-types/backups";
 import type { CommandRun } from "../command.ts";
 import { formatAge } from "../operator/operator-values.ts";
 import type { BackupSourceOptions } from "./backup-options.ts";
@@ -14,7 +14,7 @@ export interface ReadyNode {
   /** The URLs of the node's ports. */
   readonly addresses: { readonly ingress: string; readonly admin: string; readonly node: string };
   isPaused(): boolean;
-  countContents(): Promise<RestoredContents>;
+  countContents(): Promise<RestoredDataCounts>;
 }
 
 /** Options for running a node in the command's process, in the same way as `stet server`. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import process from "node:process";
 import type { Command } from "commander";
 import { formatSize } from "#base/format-size";
-import type { RestoredBackup, RestoredContents } from "#core/api-types/backups";
+import type { RestoredBackup, RestoredDataCounts } from "#core/api-types/backups";
 import { type CommandRun, withAction } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { type RestorePointOptions, restorePointCommand } from "./backup-options.ts";
@@ -57,7 +57,7 @@ export function verifyCommand(): Command {
 async function startAndCount(
   run: CommandRun<RestorePointOptions>,
   origin: RestoredBackup,
-): Promise<RestoredContents> {
+): Promise<RestoredDataCounts> {
   const { promise: stopped, resolve: stop } = Promise.withResolvers<void>();
   // A failure after Ctrl-C does not mean that the backup is bad.
   let isInterrupted = false;
@@ -69,7 +69,7 @@ async function startAndCount(
   // Clean up on exit, which also covers a second Ctrl-C that ends the process immediately.
   process.once("exit", () => rmSync(folder, { recursive: true, force: true, maxRetries: 5 }));
   const overrides = { "base-dir": folder };
-  let counting: Promise<RestoredContents> | undefined;
+  let counting: Promise<RestoredDataCounts> | undefined;
   const exitCode = await runRestoredNode(run, folder, {
     ...restoredNodeSettings({ purpose: "count", origin, isPaused: true, overrides }),
     defaults: { "log-filter": "error", "log-format": "compact" },

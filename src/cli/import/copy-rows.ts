@@ -5,7 +5,7 @@
 import { Semaphore } from "#async/semaphore";
 import { importRowDigest, importRowKeyOf } from "#backup/import/row-digest";
 import { encode } from "#base/wire-codec";
-import { type DigestsReply, IMPORT_PATH, IMPORT_ROWS_MAX } from "#core/api-types/import";
+import { IMPORT_PATH, IMPORT_ROWS_MAX, type ImportDigestsReply } from "#core/api-types/import";
 import { importedBytesOf } from "#core/records/command-kinds";
 import { importBatchCodec } from "#core/records/import-codec";
 import type { ComparableImportedRow, ImportedRow } from "#core/state-machine/imported-rows";
@@ -73,7 +73,9 @@ async function readBack(
   move: ImportContext,
   rows: readonly ComparableImportedRow[],
 ): Promise<void> {
-  const { digests } = await post<DigestsReply>(move, "digests", { rows: rows.map(importRowKeyOf) });
+  const { digests } = await post<ImportDigestsReply>(move, "digests", {
+    rows: rows.map(importRowKeyOf),
+  });
   const at = rows.findIndex((row, index) => digests[index] !== importRowDigest(row));
   const row = rows[at];
   if (row === undefined) return;

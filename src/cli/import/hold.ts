@@ -4,7 +4,7 @@
  */
 
 import type { Future, Uint64Halves } from "#core/model/index";
-import { futureFromJson, futureJson } from "#core/model/journal/future-json";
+import { futureFromJson, futureToJson } from "#core/model/journal/future-json";
 
 const PREFIX = "stet-import:";
 
@@ -51,7 +51,7 @@ export function parseAwaitedFuture(json: string | undefined): Future | undefined
   try {
     const parsed = JSON.parse(json);
     const future = futureFromJson(parsed);
-    const count = leavesIn(JSON.stringify(futureJson(future)));
+    const count = leavesIn(JSON.stringify(futureToJson(future)));
     return count > 0 && count === leavesIn(JSON.stringify(parsed)) ? future : undefined;
   } catch {
     return undefined;

@@ -6,8 +6,8 @@ import {
   decodeOutput,
   type Failure,
   type InvocationResult,
-  instanceOf,
   type JournalEntry,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
 import type { ComparableImportedRow } from "#core/state-machine/imported-rows";
 import { sqlLiteral } from "../admin/sql-text.ts";
@@ -156,6 +156,6 @@ function namesOf(kind: string, row: ValueRow) {
   const subject = `the ${kind} ${row.key} of ${row.service_name}/${row.service_key}`;
   const columns = new ColumnReader(subject, row);
   const [service, key] = [columns.get("service_name"), columns.get("service_key")];
-  const instance = instanceOf({ scope: row.scope, service, key });
+  const instance = serviceInstanceKeyOf({ scope: row.scope, service, key });
   return { columns, instance, name: columns.get("key") };
 }

@@ -10,7 +10,7 @@ import {
   NOTIFICATION_TYPES,
 } from "#core/model/index";
 import { readNotificationHead } from "#core/state-machine/index";
-import { isResolved } from "#core/state-machine/resolve-future";
+import { isFutureResolved } from "#core/state-machine/resolve-future";
 import { sqlOneOf } from "../admin/sql-text.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
 import { ColumnReader } from "./columns.ts";
@@ -83,7 +83,7 @@ export function toRestateAttempt(
   const future = parseAwaitedFuture(row.future);
   const waits =
     protocol >= REPORTS_FUTURE
-      ? future !== undefined && !isResolved(future, results)
+      ? future !== undefined && !isFutureResolved(future, results)
       : endsWithOpenCommand(row, journal);
   const inStep = step && `is in ${step.name ? `the step ${JSON.stringify(step.name)}` : "a step"}`;
   return {

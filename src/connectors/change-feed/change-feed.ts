@@ -2,10 +2,10 @@
 
 import { Semaphore } from "#async/semaphore";
 import type { Random } from "#base/random";
-import type { ExportedFile, ExportProgress, FeedStatus } from "#core/api-types/change-feed";
+import type { ExportedFile, FeedExportProgress, FeedStatus } from "#core/api-types/change-feed";
 import { ServerError } from "#core/errors/index";
 import { formatAllows } from "#core/records/formats";
-import { type ChangePosition, endOfChanges } from "#core/state-machine/index";
+import { type ChangePosition, changeLogEndPosition } from "#core/state-machine/index";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { encodeFeedCursor, parseCursor } from "./cursor.ts";
@@ -171,12 +171,12 @@ export class ChangeFeed {
    * Exports the changes up to a cursor, or up to now. Stops after a few seconds, and then returns
    * the cursor to pass to the next call.
    */
-  async export(untilCursor: string | undefined): Promise<ExportProgress> {
+  async export(untilCursor: string | undefined): Promise<FeedExportProgress> {
     const { clock } = this.#options;
     const { feedId } = await this.settings();
     const until =
       untilCursor === undefined
-        ? { feedId, positions: (await this.partitions.heads(feedId)).map(endOfChanges) }
+        ? { feedId, positions: (await this.partitions.heads(feedId)).map(changeLogEndPosition) }
         : parseCursor(untilCursor);
     if (until.feedId !== feedId) throw foreignCursorError();
     const endMs = clock.monotonicMs() + EXPORT_SLICE_MS;

@@ -5,7 +5,7 @@ import {
   type ChangeLogHead,
   type ChangeRow,
   type ChangeSink,
-  endOfChanges,
+  changeLogEndPosition,
 } from "#core/state-machine/index";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
@@ -50,7 +50,7 @@ export async function exportFile(
   const { head } = await partitions.read(partitionId, { feedId });
   const sink = findChangeSink(head, sinkName);
   const { plannedUpTo } = sink;
-  const upTo = plannedUpTo ?? Math.min(task.until.number, endOfChanges(head).number);
+  const upTo = plannedUpTo ?? Math.min(task.until.number, changeLogEndPosition(head).number);
   const rows = await readFileRows(partitionId, task, { sink, upTo });
   const [first, last] = [rows[0], rows.at(-1)];
   if (first === undefined || last === undefined) return "done";

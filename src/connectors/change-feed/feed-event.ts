@@ -1,6 +1,6 @@
 /** A change as readers receive it: decrypted, with service, scope and key as separate fields. */
 import { isUtf8 } from "node:buffer";
-import { type Failure, splitInstance } from "#core/model/index";
+import { type Failure, splitServiceInstanceKey } from "#core/model/index";
 import type { ChangeRow, FeedChange } from "#core/state-machine/index";
 import type { Encryption } from "#security/encryption/index";
 
@@ -39,7 +39,8 @@ export function toFeedEvent(
   const { timeMs, change, origin } = row;
   const { number, mark } = origin ?? row;
   const partition = origin?.partition ?? partitionId;
-  const names = change.kind === "completed" ? change.target : splitInstance(change.instance);
+  const names =
+    change.kind === "completed" ? change.target : splitServiceInstanceKey(change.instance);
   const { service, scope, key } = names;
   if (encryption?.problemOf(scope) !== undefined) return undefined;
   const ended = change.kind === "completed" ? change : undefined;

@@ -4,7 +4,11 @@ import { sleep } from "#async/sleep";
 import type { Scheduler } from "#base/clock";
 import type { Counter } from "#base/metric";
 import { findErrorDefinition } from "#core/errors/index";
-import { type ChangePosition, type ChangeRow, endOfChanges } from "#core/state-machine/index";
+import {
+  type ChangePosition,
+  type ChangeRow,
+  changeLogEndPosition,
+} from "#core/state-machine/index";
 import {
   isWithinRestrictions,
   type TokenRestrictions,
@@ -67,7 +71,7 @@ export class FeedReader {
           isPeek: true,
           ...(after && { after }),
         });
-        const end = endOfChanges(head);
+        const end = changeLogEndPosition(head);
         return { position: after ?? (cursor === "now" ? end : head.start), end: end.number };
       }),
     );

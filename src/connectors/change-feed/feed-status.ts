@@ -4,8 +4,8 @@
  */
 import { formatDuration } from "#base/duration";
 import type { Counter, Gauge } from "#base/metric";
-import type { DestinationStatus, FeedStatus } from "#core/api-types/change-feed";
-import { type ChangeLogHead, endOfChanges } from "#core/state-machine/index";
+import type { FeedDestinationStatus, FeedStatus } from "#core/api-types/change-feed";
+import { type ChangeLogHead, changeLogEndPosition } from "#core/state-machine/index";
 import { encodeFeedCursor } from "./cursor.ts";
 import { findChangeSink } from "./feed-partitions.ts";
 import { type FeedSettings, sinkNames } from "./settings.ts";
@@ -30,10 +30,10 @@ export function computeFeedStatus(
     retention: formatDuration(settings.retentionMs),
     max_bytes: settings.bytesMax,
     open_ingress: settings.isIngressOpen,
-    changes: sum(heads, (head) => endOfChanges(head).number - head.start.number),
+    changes: sum(heads, (head) => changeLogEndPosition(head).number - head.start.number),
     bytes: storedBytes(heads),
     oldest_time: starts.length === 0 ? null : new Date(Math.min(...starts)).toISOString(),
-    cursor: encodeFeedCursor({ feedId, positions: heads.map(endOfChanges) }),
+    cursor: encodeFeedCursor({ feedId, positions: heads.map(changeLogEndPosition) }),
     kafka: kafka ? { ...kafka, ...destinationStatus(heads, names.kafka ?? "") } : null,
     export: files ? { ...files, ...destinationStatus(heads, files.destination) } : null,
   };
@@ -42,10 +42,13 @@ export function computeFeedStatus(
 export function destinationStatus(
   heads: readonly ChangeLogHead[],
   name: string,
-): DestinationStatus {
+): FeedDestinationStatus {
   const reached = (head: ChangeLogHead): number => findChangeSink(head, name).position.number;
   const lost = sum(heads, (head) => Math.max(0, head.start.number - reached(head)));
-  return { waiting: sum(heads, (head) => endOfChanges(head).number - reached(head)) - lost, lost };
+  return {
+    waiting: sum(heads, (head) => changeLogEndPosition(head).number - reached(head)) - lost,
+    lost,
+  };
 }
 
 export function storedBytes(heads: readonly ChangeLogHead[]): number {

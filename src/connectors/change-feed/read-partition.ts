@@ -13,7 +13,11 @@ import {
   uint,
 } from "#base/wire-codec";
 import { changeHeadCodec, changeRowCodec } from "#core/records/change-codec";
-import { type ChangeLogHead, type ChangePosition, endOfChanges } from "#core/state-machine/index";
+import {
+  type ChangeLogHead,
+  type ChangePosition,
+  changeLogEndPosition,
+} from "#core/state-machine/index";
 import type { ChangeFeedRows } from "#runtime/partition-store/index";
 
 export const FEED_READ_QUERY_NAME = "change-feed.read";
@@ -78,7 +82,7 @@ function findProblem(
   if (head?.settings?.feedId !== feedId) return "other-feed";
   if (after === undefined) return undefined;
   if (after.number < head.start.number) return "expired";
-  const end = endOfChanges(head);
+  const end = changeLogEndPosition(head);
   if (after.number < end.number) return undefined;
   return after.number === end.number && after.mark === end.mark ? undefined : "foreign";
 }

@@ -1,5 +1,5 @@
 import type { InvocationId } from "#core/model/index";
-import { ALL_STREAMS, type IngestBatch } from "#core/state-machine/index";
+import { type IngestBatch, LIST_SOURCE_STREAMS } from "#core/state-machine/index";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
 import {
   nameOfStream,
@@ -64,7 +64,7 @@ export class PartitionBatchSender implements ProgressQueries {
   }
 
   async streams(): Promise<readonly string[] | undefined> {
-    const lists = (await this.#askAll(ALL_STREAMS)).map((reply) => reply.streams);
+    const lists = (await this.#askAll(LIST_SOURCE_STREAMS)).map((reply) => reply.streams);
     if (lists.every((list) => list === undefined)) return undefined;
     return [...new Set(lists.flatMap((list) => list ?? []))];
   }

@@ -2,7 +2,7 @@
  * Creates the spans that only the invoker can see: the wait for a slot, the attempt, and its steps.
  */
 
-import { describeEntry } from "#core/journal/index";
+import { decodeEntryDetails } from "#core/journal/index";
 import {
   type AttemptEvent,
   type AttemptFailure,
@@ -137,7 +137,7 @@ class SampledAttempt implements AttemptTrace {
    */
   #replay(entry: JournalEntry): void {
     if (entry.type !== COMMAND_TYPES.run && entry.type !== NOTIFICATION_TYPES.run) return;
-    const { kind, name, completionIds } = describeEntry(this.#invocationId, entry);
+    const { kind, name, completionIds } = decodeEntryDetails(this.#invocationId, entry);
     const [completionId = 0] = completionIds;
     if (kind === "run") this.#steps.set(completionId, { name, startMs: this.#startMs });
     else this.#steps.delete(completionId);
@@ -145,7 +145,7 @@ class SampledAttempt implements AttemptTrace {
 
   #noteCommand(event: CommandEvent): CommandEvent {
     const { type, command } = event;
-    const { kind, name, completionIds } = describeEntry(this.#invocationId, event);
+    const { kind, name, completionIds } = decodeEntryDetails(this.#invocationId, event);
     const isNamed = name !== "" && ["run", "sleep", "call", "send"].includes(kind);
     this.#addEvent("new_command", {
       "restate.journal.command.type": `Command/${commandTypeName(type)}`,

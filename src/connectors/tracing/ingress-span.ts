@@ -1,4 +1,4 @@
-import { formatTraceContext, isSampledIn, parseTraceContext } from "#core/model/index";
+import { formatTraceContext, isTraceSampled, parseTraceContext } from "#core/model/index";
 import type { EnteringCall } from "#runtime/calls/call-tracer";
 import { randomSpanId, randomTraceId } from "./ids.ts";
 import type { SpanRecorder } from "./recorder.ts";
@@ -13,7 +13,7 @@ export function traceIncomingCall(call: EnteringCall, recorder: SpanRecorder): s
   const { id, target, traceParent, clientAddress } = call;
   const { sampler, random, clock } = recorder;
   if (!sampler.admits(id, traceParent)) {
-    if (traceParent === undefined || !isSampledIn(traceParent)) return traceParent;
+    if (traceParent === undefined || !isTraceSampled(traceParent)) return traceParent;
     return formatTraceContext({ ...parseTraceContext(traceParent), isSampled: false });
   }
   const caller = traceParent === undefined ? undefined : parseTraceContext(traceParent);

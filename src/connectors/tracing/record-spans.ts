@@ -3,7 +3,7 @@
  * waits. Ids and times come from stored rows, so any leader can finish a span that another leader
  * began.
  */
-import { describeEntry } from "#core/journal/index";
+import { decodeEntryDetails } from "#core/journal/index";
 import {
   COMMAND_TYPES,
   formatFailureCode,
@@ -179,15 +179,16 @@ function commandSpan(
   entries: readonly JournalEntry[],
 ): Span | undefined {
   const wait = WAITS.get(entry.type);
-  const [completionId = 0] = describeEntry(id, entry).completionIds;
+  const [completionId = 0] = decodeEntryDetails(id, entry).completionIds;
   const command = entries
     .slice(Math.max(0, index - SEARCHED_ENTRIES_MAX), index)
     .findLast(
       (each) =>
-        each.type === wait?.type && describeEntry(id, each).completionIds.includes(completionId),
+        each.type === wait?.type &&
+        decodeEntryDetails(id, each).completionIds.includes(completionId),
     );
   if (wait === undefined || command === undefined) return undefined;
-  const { name } = describeEntry(id, command);
+  const { name } = decodeEntryDetails(id, command);
   return spanOf(traced, {
     scope: "stet",
     name: wait.name,

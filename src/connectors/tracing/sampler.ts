@@ -1,7 +1,7 @@
 import {
   type InvocationId,
   type InvocationMetadata,
-  isSampledIn,
+  isTraceSampled,
   parseTraceContext,
   traceIdIn,
 } from "#core/model/index";
@@ -36,7 +36,7 @@ export class Sampler {
 
   /** Returns whether to sample a call that enters the cluster, given its caller's trace context. */
   admits(id: InvocationId, context: string | undefined): boolean {
-    if (context !== undefined && this.#followsCaller) return isSampledIn(context);
+    if (context !== undefined && this.#followsCaller) return isTraceSampled(context);
     return hashOf(context === undefined ? id : traceIdIn(context)) < this.#threshold;
   }
 
@@ -57,7 +57,7 @@ export class Sampler {
   }
 
   #isSampled(id: InvocationId, { traceParent, invokedBy }: TraceOrigin): boolean {
-    if (traceParent !== undefined) return isSampledIn(traceParent);
+    if (traceParent !== undefined) return isTraceSampled(traceParent);
     // A call from a handler that has no trace context is not sampled, since a traced handler would
     // have passed one. Calls without any parent, as from schedules, are sampled by id.
     return invokedBy?.kind !== "service" && this.admits(id, undefined);

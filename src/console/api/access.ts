@@ -3,13 +3,13 @@
  * read.
  */
 
-import type { Provider, ProviderList, SignInStart } from "#core/api-types/access";
+import type { SignInProvider, SignInProviderList, SignInStart } from "#core/api-types/access";
 import { API, currentView, linkTo } from "../frame/router.ts";
 import { request } from "./client.ts";
 
-export async function listProviders(): Promise<readonly Provider[]> {
+export async function listProviders(): Promise<readonly SignInProvider[]> {
   const path = ["stet", "access", "providers"];
-  return (await request<ProviderList>(path)).providers;
+  return (await request<SignInProviderList>(path)).providers;
 }
 
 export async function signInWithToken(token: string): Promise<void> {

@@ -3,9 +3,9 @@
 import type {
   DeadLetter,
   DeadLetterList,
-  DestinationList,
+  EventDestinationList,
   EventRuleList,
-  ResendReply,
+  ResendDeadLettersReply,
   SentTestEvent,
 } from "#core/api-types/events";
 import { resendAllDeadLetters } from "../model/resend-all.ts";
@@ -16,7 +16,7 @@ const LETTERS_SHOWN = "10";
 
 export async function getEventSettings(signal: AbortSignal) {
   const [{ destinations }, { rules }] = await Promise.all([
-    request<DestinationList>(DESTINATIONS, { signal }),
+    request<EventDestinationList>(DESTINATIONS, { signal }),
     request<EventRuleList>(["stet", "events", "rules"], { signal }),
   ]);
   return { destinations, rules };
@@ -35,7 +35,7 @@ export async function listDeadLetters(
 export function resendDeadLetters(name: string): Promise<void> {
   const path = [...DESTINATIONS, name, "dead-letters", "resend"];
   return resendAllDeadLetters((before) =>
-    request<ResendReply>(path, { method: "POST", json: { before } }),
+    request<ResendDeadLettersReply>(path, { method: "POST", json: { before } }),
   );
 }
 

@@ -3,7 +3,7 @@
 import type { LimitRuleUsage, LimitUsage } from "#core/api-types/limit-usage";
 import type { FlowChanges, FlowSettings } from "#core/api-types/rules";
 import type { PausedQueues } from "#core/api-types/server";
-import { unhashPath } from "#core/model/flow/rule-pattern";
+import { toReadableLimitPath } from "#core/model/flow/rule-pattern";
 import { AdminApiError, request, runSql } from "./client.ts";
 import { listInvocations } from "./invocations.ts";
 
@@ -140,7 +140,7 @@ function usagesOf({
   const limited = levels.filter(({ concurrency }) => concurrency !== null).slice(0, USAGES_SHOWN);
   const named = limited.map((level) => ({
     pattern,
-    name: unhashPath(level.path, written),
+    name: toReadableLimitPath(level.path, written),
     running: level.running,
     waiting: level.waiting,
   }));

@@ -1,6 +1,6 @@
 /** Requests for gradual releases. */
 import type { ExpiryForecast } from "#core/api-types/expiry";
-import type { DeploymentRights } from "#core/api-types/overview";
+import type { DeploymentPermissions } from "#core/api-types/overview";
 import type {
   MoveBackReply,
   MoveBackRequest,
@@ -12,7 +12,7 @@ import { forecastExpiry } from "./services.ts";
 
 const PATH = ["stet", "releases"] as const;
 
-export function getDeploymentRights(signal: AbortSignal): Promise<DeploymentRights> {
+export function getDeploymentRights(signal: AbortSignal): Promise<DeploymentPermissions> {
   return request(["stet", "deployments", "rights"], { signal });
 }
 

@@ -2,15 +2,18 @@
  * Requests for the overview: counts, rates and causes of failures, upcoming work, and traffic
  * between services.
  */
-import type { Summary } from "#core/api-types/lists";
-import type { StartPageOutlook, Traffic } from "#core/api-types/overview";
+import type { InvocationSummary } from "#core/api-types/lists";
+import type { ServiceTraffic, StartPageOutlook } from "#core/api-types/overview";
 import { longPollJson, request } from "./client.ts";
 
 /**
  * Fetches the overview's counts, rates and failure causes.
  * @param known the previous response, if the request should wait for a change
  */
-export function getSummary(signal: AbortSignal, known?: Summary): Promise<Summary> {
+export function getSummary(
+  signal: AbortSignal,
+  known?: InvocationSummary,
+): Promise<InvocationSummary> {
   return longPollJson(["stet", "summary"], { signal }, known);
 }
 
@@ -22,7 +25,7 @@ export function getStartPageOutlook(signal: AbortSignal): Promise<StartPageOutlo
  * Fetches the call traffic between services.
  * @param known the previous response, if the request should wait for a change
  */
-export function getTraffic(signal: AbortSignal, known?: Traffic): Promise<Traffic> {
+export function getTraffic(signal: AbortSignal, known?: ServiceTraffic): Promise<ServiceTraffic> {
   return longPollJson(["stet", "traffic"], { signal }, known);
 }
 

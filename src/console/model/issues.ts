@@ -3,7 +3,7 @@
  */
 
 import { plural } from "#base/plural";
-import type { ProblemCause, Summary } from "#core/api-types/lists";
+import type { InvocationSummary, ProblemCause } from "#core/api-types/lists";
 import type { FailingSchedule, RecentChange } from "#core/api-types/overview";
 import { counted, formatCount } from "./format.ts";
 
@@ -29,7 +29,7 @@ export function isIssueKnownOrOver(issue: HealthIssue): boolean {
 
 /** Returns the problems, the most urgent first. Failing schedules rank above failed runs. */
 export function listIssues(
-  { causes, as_of }: Pick<Summary, "causes" | "as_of">,
+  { causes, as_of }: Pick<InvocationSummary, "causes" | "as_of">,
   schedules: readonly FailingSchedule[],
 ): readonly HealthIssue[] {
   const lasting = causes.filter(
@@ -61,7 +61,7 @@ export function headlineOf(
     ended,
     indexing,
     sentence,
-  }: Pick<Summary, "counts" | "ended" | "indexing" | "sentence">,
+  }: Pick<InvocationSummary, "counts" | "ended" | "indexing" | "sentence">,
   issues: readonly HealthIssue[],
   isRestWell = true,
 ): Headline {

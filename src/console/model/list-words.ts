@@ -1,8 +1,8 @@
 /** Parses and edits the filter words of the list of runs. */
 import {
   type FilterTerm,
+  type InvocationDisplayState,
   parseFilter,
-  type State,
   type TextPattern,
 } from "#core/filter-words/index";
 
@@ -75,7 +75,10 @@ export function searchPatternsOf(words: readonly RunFilterWord[]): readonly Text
 }
 
 /** Whether the filter words allow runs in this state. */
-export function allowsState(words: readonly RunFilterWord[], state: State): boolean {
+export function allowsState(
+  words: readonly RunFilterWord[],
+  state: InvocationDisplayState,
+): boolean {
   return words.every(
     ({ term }) => term?.field !== "state" || term.values.includes(state) !== term.isNot,
   );
@@ -84,7 +87,10 @@ export function allowsState(words: readonly RunFilterWord[], state: State): bool
 /**
  * Returns the filter with its state words replaced by `state`, or removed if `state` is undefined.
  */
-export function withStateFilter(words: readonly RunFilterWord[], state: State | undefined): string {
+export function withStateFilter(
+  words: readonly RunFilterWord[],
+  state: InvocationDisplayState | undefined,
+): string {
   const others = words.filter(({ term }) => term?.field !== "state").map(({ text }) => text);
   return [state ?? "", ...others].join(" ").trim();
 }

@@ -1,10 +1,10 @@
-import type { ResendReply } from "#core/api-types/events";
+import type { ResendDeadLettersReply } from "#core/api-types/events";
 
 /** Resends all current dead letters, page by page. */
 export async function resendAllDeadLetters(
-  resendPage: (before: string | undefined) => Promise<ResendReply>,
+  resendPage: (before: string | undefined) => Promise<ResendDeadLettersReply>,
 ): Promise<void> {
-  let page: ResendReply | undefined;
+  let page: ResendDeadLettersReply | undefined;
   do {
     page = await resendPage(page?.before);
   } while (page.has_more && page.resent + (page.dropped ?? 0) > 0);

@@ -27,15 +27,15 @@ export interface CreatedToken extends TokenReply {
 }
 
 /** An identity provider at which people can sign in. */
-export interface Provider {
+export interface SignInProvider {
   readonly name: string;
   /** The name that is shown to people. */
   readonly title: string;
 }
 
 /** The response to `GET /stet/access/providers`: the identity providers for sign-in. */
-export interface ProviderList {
-  readonly providers: readonly Provider[];
+export interface SignInProviderList {
+  readonly providers: readonly SignInProvider[];
 }
 
 /** The response to `POST /stet/access/sign-in`, which starts a sign-in at an identity provider. */
@@ -65,7 +65,7 @@ export interface SignInSession extends AccessRights {
 }
 
 /** `POST /stet/access/device/session`: the session, or the reason why there is none yet. */
-export type DeviceSession = SignInSession | { readonly reason: string };
+export type DeviceSignInPollReply = SignInSession | { readonly reason: string };
 
 /**
  * The response to `PUT /stet/access/authority`, which replaces the cluster's certificate authority.

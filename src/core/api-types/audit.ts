@@ -50,7 +50,7 @@ export interface AuditPosition {
 }
 
 /** `GET /stet/audit/head`. Both members are null if the log is empty. */
-export interface AuditHead {
+export interface AuditLogBounds {
   /**
    * The position just before the oldest retained entry: the last entry that was removed, or number
    * 0 if none was.

@@ -169,7 +169,7 @@ export interface ClusterBackupInfo {
 }
 
 /** The counts that `stet backup verify --start` finds in a restored node. */
-export interface RestoredContents {
+export interface RestoredDataCounts {
   /** The number of invocations in each status. */
   readonly invocations: Readonly<Record<string, number>>;
   readonly stateKeys: number;

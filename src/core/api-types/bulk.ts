@@ -4,23 +4,23 @@
  *
  * | request | answer |
  * |---|---|
- * | `POST /stet/operations` with `dry_run: true` | 200 `OperationPreview` |
- * | `POST /stet/operations` | 202 `Operation`, with its address in `location` |
+ * | `POST /stet/operations` with `dry_run: true` | 200 `BulkOperationPreview` |
+ * | `POST /stet/operations` | 202 `BulkOperationStatus`, with its address in `location` |
  * | `GET /stet/operations` | 200 `{ operations: Operation[] }`, the latest first |
- * | `GET /stet/operations/{id}` | 200 `Operation` |
- * | `DELETE /stet/operations/{id}` | 200 `Operation`: stopped, or as it was if it is over |
+ * | `GET /stet/operations/{id}` | 200 `BulkOperationStatus` |
+ * | `DELETE /stet/operations/{id}` | 200 `BulkOperationStatus`: stopped, or as it was if it is over |
  */
 import type { ShortInvocation } from "./lists.ts";
 
 /** The action applied to each invocation, named as in `PATCH /invocations/{id}/…`. */
-export type OperationVerb = "cancel" | "kill" | "pause" | "resume" | "restart-as-new" | "purge";
+export type BulkOperationVerb = "cancel" | "kill" | "pause" | "resume" | "restart-as-new" | "purge";
 
 /**
  * The body of `POST /stet/operations`. One of `show`, `ids` and `failed_in` selects the
  * invocations.
  */
-export interface OperationBody {
-  readonly verb: OperationVerb;
+export interface BulkOperationBody {
+  readonly verb: BulkOperationVerb;
   /** Filter words, as in `GET /stet/invocations?show=`. */
   readonly show?: string | undefined;
   /** At most 10,000 invocation ids. */
@@ -41,17 +41,17 @@ export interface OperationBody {
 }
 
 /** The response to a dry run. */
-export interface OperationPreview {
-  readonly verb: OperationVerb;
+export interface BulkOperationPreview {
+  readonly verb: BulkOperationVerb;
   readonly matching: number;
   /** The matching invocations that would be refused, grouped by reason, the most frequent first. */
-  readonly refusals: readonly OperationRefusals[];
+  readonly refusals: readonly BulkOperationRefusals[];
   /** Up to ten invocations that would be changed, the oldest first. */
-  readonly examples: readonly OperationExample[];
+  readonly examples: readonly BulkOperationExample[];
 }
 
 /** Invocations that an operation leaves unchanged for the same reason. */
-export interface OperationRefusals {
+export interface BulkOperationRefusals {
   /** An error code from `docs/errors.md`, such as `INVOCATION_ALREADY_COMPLETED`. */
   readonly code: string;
   /** A message that applies to all invocations of the group. */
@@ -61,11 +61,11 @@ export interface OperationRefusals {
   readonly ids: readonly string[];
 }
 
-export type OperationExample = ShortInvocation;
+export type BulkOperationExample = ShortInvocation;
 
-export interface Operation {
+export interface BulkOperationStatus {
   readonly id: string;
-  readonly verb: OperationVerb;
+  readonly verb: BulkOperationVerb;
   /** The filter words of the request, or null if it selected by ids. */
   readonly show: string | null;
   /**
@@ -80,7 +80,7 @@ export interface Operation {
   /** The number of invocations tried so far: `changed` plus the counts in `refusals`. */
   readonly tried: number;
   readonly changed: number;
-  readonly refusals: readonly OperationRefusals[];
+  readonly refusals: readonly BulkOperationRefusals[];
   /**
    * Filter words that list the refused invocations, or null if there are none or more than 100. Up
    * to 10,000 can be selected by passing this operation's id as `failed_in`.
@@ -92,6 +92,6 @@ export interface Operation {
 }
 
 /** The response to `GET /stet/operations`: the bulk operations, the latest first. */
-export interface OperationList {
-  readonly operations: readonly Operation[];
+export interface BulkOperationList {
+  readonly operations: readonly BulkOperationStatus[];
 }

@@ -1,6 +1,6 @@
 /** The admin API's types for the change feed. The CLI uses them too. */
 
-export interface DestinationStatus {
+export interface FeedDestinationStatus {
   /** The number of changes not yet delivered to the destination. */
   readonly waiting: number;
   /**
@@ -26,10 +26,10 @@ export type FeedStatus =
       /** The position after the newest change. */
       readonly cursor: string;
       readonly kafka:
-        | (DestinationStatus & { readonly cluster: string; readonly topic: string })
+        | (FeedDestinationStatus & { readonly cluster: string; readonly topic: string })
         | null;
       readonly export:
-        | (DestinationStatus & { readonly destination: string; readonly at: string })
+        | (FeedDestinationStatus & { readonly destination: string; readonly at: string })
         | null;
     };
 
@@ -40,7 +40,7 @@ export interface ExportedFile {
   readonly bytes: number;
 }
 
-export interface ExportProgress {
+export interface FeedExportProgress {
   readonly files: readonly ExportedFile[];
   /**
    * The cursor to send as `until` in the next export request, or null when everything is exported.

@@ -1,6 +1,6 @@
 /** The replies of `/stet/events`: destinations, rules and dead letters. */
 
-export interface DestinationReply {
+export interface EventDestinationReply {
   readonly name: string;
   readonly type: "webhook" | "kafka";
   /** The virtual object whose invocations deliver the events. */
@@ -23,8 +23,8 @@ export interface DestinationReply {
 }
 
 /** The response to `GET /stet/events/destinations`. */
-export interface DestinationList {
-  readonly destinations: readonly DestinationReply[];
+export interface EventDestinationList {
+  readonly destinations: readonly EventDestinationReply[];
 }
 
 export interface EventRule {
@@ -61,7 +61,7 @@ export interface DeadLetterList {
  * The response to `POST /stet/events/destinations/{name}/dead-letters/resend`, for one page of dead
  * letters.
  */
-export interface ResendReply {
+export interface ResendDeadLettersReply {
   readonly resent: number;
   /**
    * The number of events dropped because their encryption key was destroyed. Nodes of earlier

@@ -82,7 +82,7 @@ export async function sumExpiryForecastPages(
 /**
  * Describes a forecast in words: how many objects a service has, and how many would expire when.
  */
-export function describeForecast(forecast: ExpiryForecast): string {
+export function describeExpiryForecast(forecast: ExpiryForecast): string {
   const { service, objects, at_once, later, expires_after, on_expiry } = forecast;
   const number = (count: number) => count.toLocaleString("en");
   const noun = objects === 1 ? "object" : "objects";

@@ -39,7 +39,7 @@ export type ImportRowKey<Id = string> =
       readonly count: number;
     };
 
-export interface DigestsReply {
+export interface ImportDigestsReply {
   /** One digest for each requested row, or null if the cluster lacks the row. */
   readonly digests: readonly (string | null)[];
 }

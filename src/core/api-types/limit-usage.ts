@@ -1,6 +1,6 @@
 /** Types for the usage of flow-control limits, and for the reasons why calls wait for them. */
 
-export type LimitCause = "concurrency" | "rate" | "budget" | "back-off";
+export type BlockingLimitKind = "concurrency" | "rate" | "budget" | "back-off";
 
 /** A waiting call's position in the queue of a limit, and the reason for its wait. */
 export interface LimitQueuePosition {
@@ -9,7 +9,7 @@ export interface LimitQueuePosition {
   /** The pattern of the rule that applies to the limit path that blocks the call. */
   readonly rule: string | null;
   /** The exhausted limit, or null if the call is only waiting for calls ahead of it. */
-  readonly cause: LimitCause | null;
+  readonly cause: BlockingLimitKind | null;
   /** The rule's limit: a number of slots, or a rate or budget such as `500/1m`. */
   readonly allows: string | null;
   /**
@@ -75,7 +75,7 @@ export interface LimitPathUsage {
   readonly waiting: number;
   readonly oldest_at: string | null;
   /** The kind of limit that blocks a waiting call at this limit path, if any. */
-  readonly cause: LimitCause | null;
+  readonly cause: BlockingLimitKind | null;
   /** When the spent budget resets. It is set only while calls wait for that budget. */
   readonly resets_at?: string | null;
   /** Some of the calls that hold this limit path's concurrency slots. Present only if requested. */
@@ -110,7 +110,7 @@ export interface LimitRuleUsage {
 }
 
 /** A rule's usage over the last minutes, oldest first. Intervals without data are 0. */
-export interface RuleHistory {
+export interface LimitRuleUsageHistory {
   readonly pattern: string;
   readonly waiting: readonly number[];
   /**
@@ -128,6 +128,6 @@ export interface LimitUsage {
   readonly as_of: string;
   /** Only the rules that are in use. */
   readonly rules: readonly LimitRuleUsage[];
-  readonly history: readonly RuleHistory[];
+  readonly history: readonly LimitRuleUsageHistory[];
   readonly history_step_ms: number;
 }

@@ -2,7 +2,7 @@
  * The responses of `GET /stet/summary` and `GET /stet/invocations`. This file has only types, so
  * that the console can import it.
  */
-import type { State } from "#core/filter-words/index";
+import type { InvocationDisplayState } from "#core/filter-words/index";
 
 /** The progress of building the invocation index, which counts and lists are computed from. */
 export interface IndexProgress {
@@ -13,12 +13,12 @@ export interface IndexProgress {
 }
 
 /** The number of invocations in each state. States without any are omitted. */
-export type StateCounts = Readonly<Partial<Record<State, number>>>;
+export type StateCounts = Readonly<Partial<Record<InvocationDisplayState, number>>>;
 
 /**
  * The response to `GET /stet/summary`: invocation counts, handler statistics and failure causes.
  */
-export interface Summary {
+export interface InvocationSummary {
   /** All times are ISO 8601 strings, such as `2026-12-22T08:30:00.000Z`. */
   readonly as_of: string;
   /** Null once the index is built. Until then, only unfinished invocations are counted. */
@@ -33,7 +33,7 @@ export interface Summary {
   /** True if `handlers` is truncated. */
   readonly has_more_handlers: boolean;
   /** The deployments to which unfinished invocations are pinned, at most 200. */
-  readonly deployments: readonly DeploymentUse[];
+  readonly deployments: readonly DeploymentRunCounts[];
   /**
    * Failing or stuck invocations, grouped by cause. At most 200 causes, the most important first.
    */
@@ -105,7 +105,7 @@ export interface TypicalRunStats {
 }
 
 /** A deployment with the counts of its unfinished invocations. */
-export interface DeploymentUse {
+export interface DeploymentRunCounts {
   readonly id: string;
   /** The unfinished invocations that are pinned to this deployment, by state. */
   readonly counts: StateCounts;
@@ -258,7 +258,7 @@ export interface ListedInvocation extends IndexedInvocation, Partial<PayloadSumm
 /** The fields of an invocation that the index stores. */
 export interface IndexedInvocation {
   readonly id: string;
-  readonly state: State;
+  readonly state: InvocationDisplayState;
   readonly service: string;
   readonly key: string | null;
   readonly handler: string;
@@ -307,11 +307,11 @@ export type ShortInvocation = Pick<
 export interface InvocationCountsByStatus {
   /** Null once the index is built and all invocations are counted. */
   readonly indexing: IndexProgress | null;
-  readonly groups: readonly InvocationGroup[];
+  readonly groups: readonly InvocationStatusCount[];
 }
 
 /** Invocations that have the same status, workflow flag and journal flag. */
-export interface InvocationGroup {
+export interface InvocationStatusCount {
   /** The status as in `sys_invocation`. */
   readonly status: string;
   readonly is_workflow: boolean;

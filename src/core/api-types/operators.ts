@@ -24,7 +24,7 @@ export interface ContractReport {
 }
 
 /** The proof that the key of a scope was destroyed. */
-export interface SignedReceipt {
+export interface SignedDestructionReceipt {
   readonly scope: string;
   /** JSON with the scope, the time and the cluster. The signature covers its bytes. */
   readonly receipt: string;
@@ -33,7 +33,7 @@ export interface SignedReceipt {
 }
 
 /** The response to `keys.list`: the state of encryption at rest, and of its keys. */
-export interface KeyReport {
+export interface EncryptionKeysReport {
   readonly state: "off" | "waiting" | "active";
   readonly sinceMs?: number;
   /**
@@ -42,7 +42,7 @@ export interface KeyReport {
    */
   readonly masterKey?: string;
   readonly rotations?: Readonly<Record<string, number>>;
-  readonly destroyed?: readonly SignedReceipt[];
+  readonly destroyed?: readonly SignedDestructionReceipt[];
   /** The nodes have destroyed the keys of these scopes, but there is no receipt yet. */
   readonly destroying?: readonly string[];
   readonly publicKey?: string;
@@ -61,7 +61,7 @@ export interface KeyReport {
  * The response to `keys.destroy`: the signed receipt for the destruction of a scope's encryption
  * key.
  */
-export interface KeyDestructionReport extends SignedReceipt {
+export interface KeyDestructionReport extends SignedDestructionReceipt {
   readonly publicKey: string;
   /** These nodes may still have the key in memory. */
   readonly pendingNodes: readonly number[];
@@ -118,7 +118,7 @@ export interface SnapshotRow {
 export type PartitionSnapshotTime = Pick<SnapshotRow, "partitionId" | "createdAt">;
 
 /** The response to `cluster.restored`, which reports the data that a restore lost. */
-export interface RestoreReply {
+export interface RestoreLossReport {
   /**
    * The oldest and the newest snapshot that were restored. Missing if the cluster was not restored
    * from snapshots, or if an earlier version restored it.

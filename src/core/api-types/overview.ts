@@ -52,7 +52,7 @@ export interface ReleaseUpdate {
  * `GET /stet/deployments/rights`: the client's permissions, so that the console offers only
  * permitted actions.
  */
-export interface DeploymentRights {
+export interface DeploymentPermissions {
   readonly may_read_releases: boolean;
   /** Whether the client may register and remove deployments, and change releases. */
   readonly may_change: boolean;
@@ -102,7 +102,7 @@ export interface RecentChange {
 }
 
 /** The response to `GET /stet/traffic`: the calls between services, and from other sources. */
-export interface Traffic {
+export interface ServiceTraffic {
   readonly as_of: string;
   readonly indexing: IndexProgress | null;
   /** Set while the index is behind: later changes may be missing. */

@@ -19,7 +19,7 @@ export interface HandlerReply {
   readonly [setting: string]: unknown;
 }
 
-export interface ServiceName {
+export interface ServiceNameAndRevision {
   readonly name: string;
   readonly revision: number;
 }
@@ -90,7 +90,7 @@ export function scopeMetadataOf(service: ServiceReply | undefined): string | und
 }
 
 /** `GET /services/{name}`. Its other members are the settings of the service. */
-export interface ServiceReply extends ServiceName, ServiceMetadataReport {
+export interface ServiceReply extends ServiceNameAndRevision, ServiceMetadataReport {
   readonly ty: "Service" | "VirtualObject" | "Workflow";
   readonly handlers: readonly HandlerReply[];
   readonly deployment_id: string;
@@ -121,7 +121,7 @@ export interface RegisteredDeployment<Service = ServiceReply, Release = ReleaseR
 }
 
 /** A deployment. Lists only name its services; `GET /deployments/{id}` describes them. */
-export interface DeploymentReply<Service = ServiceName>
+export interface DeploymentReply<Service = ServiceNameAndRevision>
   extends RegisteredDeployment<Service, ReleaseSummary> {
   readonly type: "http" | "lambda";
   /** The address of an HTTP deployment. A Lambda deployment has `arn` instead. */

@@ -43,7 +43,7 @@ export interface CodeDependents {
   readonly example: string;
 }
 
-export interface DeploymentState {
+export interface DeploymentDrainStatus {
   readonly id: string;
   /**
    * `Active` takes new calls. `Draining` takes none, but existing work still needs it. `Drained`
@@ -61,7 +61,7 @@ export interface DeploymentState {
 
 /** `GET /stet/deployments/needs`. */
 export interface CodeDependentsReport {
-  readonly deployments: readonly DeploymentState[];
+  readonly deployments: readonly DeploymentDrainStatus[];
   readonly needs: readonly CodeDependents[];
 }
 

@@ -78,7 +78,7 @@ export interface UpgradedService {
 export interface ClusterOverview extends ClusterBackupInfo {
   readonly answeredBy: number;
   readonly nodes: readonly ClusterNode[];
-  readonly partitions: readonly Partition[];
+  readonly partitions: readonly PartitionOverview[];
   readonly outages: readonly string[];
   readonly weaknesses: readonly string[];
   readonly problems: readonly { readonly message: string; readonly action?: string | undefined }[];
@@ -107,7 +107,7 @@ export interface ClusterNode {
   readonly report?: { readonly uptimeMs: number } | undefined;
 }
 
-export interface Partition {
+export interface PartitionOverview {
   readonly partitionId: number;
   readonly leaderNode?: number | undefined;
   readonly commit?: number | undefined;

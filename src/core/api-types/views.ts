@@ -12,8 +12,8 @@
  * | `GET /services/{service}/handlers/{handler}/steps` | `HandlerStepStats` |
  * | `GET /objects/{service}?prefix=&scope=&after=&limit=` | `ObjectList` |
  * | `GET /objects/{service}/{key}?scope=&preview=` | `ObjectView` |
- * | `GET /changes?invocation=` | events, see `ChangeEvents` |
- * | `GET /changes` | events, see `ChangeEvents` |
+ * | `GET /changes?invocation=` | events, see `LiveUpdateEvents` |
+ * | `GET /changes` | events, see `LiveUpdateEvents` |
  * | `POST /invocations` with `CallBody` | 202 `CallAcceptedReply` |
  * | `POST /invocations/{id}/complete` with `CompleteStepBody` | 200 `CompleteStepReply` |
  * | `POST /invocations/{id}/rerun` with `RerunBody` | 200 `RerunReply` |
@@ -23,7 +23,7 @@
  * refusal is `{ "message": …, "restate_code": … }`, with its code in the header `stet-error`.
  */
 
-import type { State } from "#core/filter-words/index";
+import type { InvocationDisplayState } from "#core/filter-words/index";
 import type { StepKind } from "#core/journal/step-kinds";
 import type { ObjectExpiry } from "./expiry.ts";
 import type { LimitQueuePosition, LimitSlotKind, SlotHolder } from "./limit-usage.ts";
@@ -57,14 +57,14 @@ export interface TargetView {
 export interface InvocationLink extends TargetView {
   readonly id: string;
   /** Null if the invocation is no longer retained, or is stored in another partition. */
-  readonly state: State | null;
+  readonly state: InvocationDisplayState | null;
 }
 
 /** `GET /stet/invocations/{id}` */
 export interface InvocationView extends TargetView {
   readonly as_of: string;
   readonly id: string;
-  readonly state: State;
+  readonly state: InvocationDisplayState;
   readonly service_type: "service" | "virtual-object" | "workflow";
   readonly sentence: readonly SentencePart[];
   /** The things that the invocation is blocked on. Empty if it is running or has ended. */
@@ -451,7 +451,7 @@ export interface PromiseView {
  * are sent per second. After a lost connection, a client can resume at any node with
  * `Last-Event-ID`, as browsers do automatically.
  */
-export interface ChangeEvents {
+export interface LiveUpdateEvents {
   /** With `?invocation=`: the invocation's status has changed. */
   readonly invocation: InvocationView;
   /** With `?invocation=`: new steps and steps with a new result. The first event has all steps. */

@@ -3,7 +3,7 @@ import { type Condition, describeConditionSubject } from "#base/conditions";
 import { plural } from "#base/plural";
 import type { NodeReport, PartitionReply, StatusNodeReply, StatusReply } from "#cluster";
 import { CONDITION_KINDS, type ConditionCode } from "#core/conditions/condition-table";
-import { formatIds, METADATA_PARTITION } from "./count-partitions.ts";
+import { formatPartitionIdRanges, METADATA_PARTITION } from "./count-partitions.ts";
 
 /** A problem of the cluster, with the recommended action if one is known. */
 export interface ClusterProblem {
@@ -134,5 +134,5 @@ function describeOldReport({ storageState, replicas }: NodeReport): string[] {
 }
 
 function nameOf(partitions: readonly PartitionReply[]): string {
-  return `${plural(partitions.length, "Partition")} ${formatIds(partitions)}`;
+  return `${plural(partitions.length, "Partition")} ${formatPartitionIdRanges(partitions)}`;
 }

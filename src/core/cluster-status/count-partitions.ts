@@ -24,7 +24,9 @@ export function countPartitions(partitions: readonly PartitionReply[]): Partitio
 }
 
 /** Formats partition ids as ranges, such as `0-3, 7`. */
-export function formatIds(partitions: readonly { readonly partitionId: number }[]): string {
+export function formatPartitionIdRanges(
+  partitions: readonly { readonly partitionId: number }[],
+): string {
   const runs: { first: number; last: number }[] = [];
   for (const { partitionId } of partitions) {
     const run = runs.at(-1);

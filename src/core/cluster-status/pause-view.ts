@@ -18,7 +18,7 @@ export function listNames(names: readonly string[], max = NAMED_MAX): string {
  * Returns three lines about a paused cluster: the services that were resumed, those that are still
  * paused, and the command that ends the pause.
  */
-export function describePause({ released, held }: ClusterPauseView): readonly string[] {
+export function describeClusterPause({ released, held }: ClusterPauseView): readonly string[] {
   return [
     `Resumed services: ${listNames(released)}`,
     `Held services: ${listNames(held)}`,

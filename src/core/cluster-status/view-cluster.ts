@@ -32,7 +32,7 @@ export interface ClusterView extends StatusReply, ClusterBackupInfo {
  * If the cluster is paused, queries which services are resumed and which still wait. If that query
  * fails, returns no details, and the pause shows only in the list of problems.
  */
-export async function findPause(
+export async function queryClusterPause(
   { nodes }: StatusReply,
   ask: (service: "cluster.held") => Promise<Pick<ClusterView, "pause">>,
 ): Promise<Pick<ClusterView, "pause">> {
@@ -44,7 +44,7 @@ export async function findPause(
 }
 
 /** Adds counts, problems and notices to a cluster's status. */
-export function viewCluster(status: StatusReply): ClusterView {
+export function toClusterView(status: StatusReply): ClusterView {
   const { outages, weaknesses } = findProblems(status);
   const notices = findNotices(status);
   return {

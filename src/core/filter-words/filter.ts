@@ -1,4 +1,4 @@
-import type { State } from "./states.ts";
+import type { InvocationDisplayState } from "./states.ts";
 
 /**
  * The filter fields that match text. `text`, the field of a bare word, searches id, key and error.
@@ -60,7 +60,7 @@ export type FilterTime = { readonly agoMs: number } | { readonly time: string };
 
 /** One condition of a filter. If it has several values, any of them may match. */
 export type FilterCondition =
-  | { readonly field: "state"; readonly values: readonly State[] }
+  | { readonly field: "state"; readonly values: readonly InvocationDisplayState[] }
   | { readonly field: "waits"; readonly values: readonly FilterWaitKind[] }
   | { readonly field: TextField; readonly values: readonly TextPattern[] }
   /**

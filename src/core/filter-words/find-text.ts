@@ -4,7 +4,7 @@ import type { TextPattern } from "./filter.ts";
  * Returns the ranges of `text` that match any literal part of the patterns, ignoring case. The
  * ranges are in order and do not overlap.
  */
-export function findText(
+export function findMatchRanges(
   text: string,
   patterns: readonly TextPattern[],
 ): readonly (readonly [start: number, end: number])[] {

@@ -6,7 +6,7 @@ export type IndexQuery =
   | TrafficQuery
   | InvocationListQuery
   | InvocationIdsQuery
-  | InvocationGroupsQuery
+  | CountsByStatusQuery
   | HandlerStatsQuery;
 
 /**
@@ -62,7 +62,7 @@ interface OperationQuery {
  * Requests the counts of matching invocations, grouped by the properties that decide whether a bulk
  * operation, such as cancel, can change them.
  */
-export interface InvocationGroupsQuery extends OperationQuery {
+export interface CountsByStatusQuery extends OperationQuery {
   readonly kind: "groups";
 }
 

@@ -13,20 +13,20 @@ export type {
   TextPattern,
 } from "./filter.ts";
 export { INVOCATION_SORT_ORDERS, isPayloadField, TEXT_FIELDS } from "./filter.ts";
-export { findText } from "./find-text.ts";
+export { findMatchRanges } from "./find-text.ts";
 export type {
+  CountsByStatusQuery,
   HandlerStatsQuery,
   IndexQuery,
-  InvocationGroupsQuery,
   InvocationIdsQuery,
   InvocationListQuery,
 } from "./index-query.ts";
 export { type ParsedFilter, parseFilter } from "./parse-filter.ts";
-export { printWord } from "./print-word.ts";
+export { printFilterWord } from "./print-word.ts";
 export {
   ENDED_STATES,
   INVOCATION_STATES,
+  type InvocationDisplayState,
   STATE_WORDS,
-  type State,
   UNFINISHED_STATES,
 } from "./states.ts";

@@ -10,7 +10,7 @@ import {
   type TextField,
   type TextPattern,
 } from "./filter.ts";
-import { type FilterWord, splitWords } from "./split-words.ts";
+import { type FilterWord, splitFilterWords } from "./split-words.ts";
 import { STATE_WORDS } from "./states.ts";
 
 /**
@@ -45,7 +45,7 @@ class WordError extends Error {}
  */
 export function parseFilter(text: string): ParsedFilter {
   if (text.length > TEXT_MAX) return fail(`A filter has at most ${TEXT_MAX} characters`);
-  const words = splitWords(text);
+  const words = splitFilterWords(text);
   if (words === undefined) return fail('A text in quotes has no end: add a "');
   if (words.length > WORDS_MAX) return fail(`A filter has at most ${WORDS_MAX} words`);
   if (words.flatMap(({ values }) => values).filter(hasInnerStar).length > PATTERNS_MAX) {

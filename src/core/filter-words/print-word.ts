@@ -5,7 +5,7 @@ const PLAIN = /^[^\s,"\\*…]+$/;
  *
  * @param name the field, or undefined for a bare search text
  */
-export function printWord(name: string | undefined, values: readonly string[]): string {
+export function printFilterWord(name: string | undefined, values: readonly string[]): string {
   const printed = values.map((value) => {
     if (name !== undefined && PLAIN.test(value)) return value;
     return `"${value.replaceAll(/["\\]/g, "\\$&")}"`;

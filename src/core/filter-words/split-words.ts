@@ -23,7 +23,7 @@ export interface FilterWord {
  * Splits a filter into words at spaces. Quotes preserve spaces, a backslash escapes the next
  * character, and an unquoted `*` or `…` is a wildcard. Returns undefined if a quote is not closed.
  */
-export function splitWords(text: string): readonly FilterWord[] | undefined {
+export function splitFilterWords(text: string): readonly FilterWord[] | undefined {
   const words: FilterWord[] = [];
   const reader = new WordReader(text);
   for (;;) {

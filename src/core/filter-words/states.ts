@@ -17,12 +17,17 @@ export const INVOCATION_STATES = [
   "killed",
 ] as const;
 
-export type State = (typeof INVOCATION_STATES)[number];
+export type InvocationDisplayState = (typeof INVOCATION_STATES)[number];
 
 /** The final states. */
-export const ENDED_STATES: readonly State[] = ["succeeded", "failed", "cancelled", "killed"];
+export const ENDED_STATES: readonly InvocationDisplayState[] = [
+  "succeeded",
+  "failed",
+  "cancelled",
+  "killed",
+];
 /** The states that are not final. */
-export const UNFINISHED_STATES: readonly State[] = INVOCATION_STATES.filter(
+export const UNFINISHED_STATES: readonly InvocationDisplayState[] = INVOCATION_STATES.filter(
   (state) => !ENDED_STATES.includes(state),
 );
 
@@ -30,15 +35,16 @@ export const UNFINISHED_STATES: readonly State[] = INVOCATION_STATES.filter(
  * Maps each state word of a filter to its states. It includes words for groups of states, and the
  * status names of SQL and other tools.
  */
-export const STATE_WORDS: ReadonlyMap<string, readonly State[]> = new Map<string, readonly State[]>(
-  [
-    ...INVOCATION_STATES.map((state) => [state, [state]] as const),
-    ["unfinished", UNFINISHED_STATES],
-    ["ended", ENDED_STATES],
-    ["completed", ENDED_STATES],
-    ["pending", ["queued"]],
-    ["ready", ["queued"]],
-    ["backing-off", ["failing"]],
-    ["suspended", ["waiting"]],
-  ],
-);
+export const STATE_WORDS: ReadonlyMap<string, readonly InvocationDisplayState[]> = new Map<
+  string,
+  readonly InvocationDisplayState[]
+>([
+  ...INVOCATION_STATES.map((state) => [state, [state]] as const),
+  ["unfinished", UNFINISHED_STATES],
+  ["ended", ENDED_STATES],
+  ["completed", ENDED_STATES],
+  ["pending", ["queued"]],
+  ["ready", ["queued"]],
+  ["backing-off", ["failing"]],
+  ["suspended", ["waiting"]],
+]);

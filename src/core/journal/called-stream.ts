@@ -16,7 +16,7 @@ interface Target {
  * Returns the stream that a step calls, as `name` or `@scope/name`, or undefined if the target is
  * not a stream.
  */
-export function calledStream(target: Target | null | undefined): string | undefined {
+export function streamNameOfTarget(target: Target | null | undefined): string | undefined {
   if (target?.service !== SERVICE || !target.key) return undefined;
   const { scope, key } = target;
   return !scope || key.startsWith("@") ? key : `@${scope}/${key}`;

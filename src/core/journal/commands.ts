@@ -11,7 +11,7 @@ import {
   type InvocationId,
   type NotificationResult,
   nameOfCommand,
-  resultCompletionOf,
+  resultCompletionIdOf,
 } from "#core/model/index";
 import { type AttachTarget, type CallRequest, COMMAND_READERS } from "#core/service-protocol/index";
 import type { EntryPrinter } from "./entry-printer.ts";
@@ -67,7 +67,7 @@ interface Description<Command> extends Traits {
 const RECORDED = {
   ...COMMAND_READERS,
   input: decodeInput,
-  run: (body: Uint8Array) => ({ completionId: resultCompletionOf(body) }),
+  run: (body: Uint8Array) => ({ completionId: resultCompletionIdOf(body) }),
   getEagerState: decodeEagerState,
   getEagerStateKeys: (body: Uint8Array) => ({ keys: decodeEagerStateKeys(body) }),
 };
@@ -230,7 +230,7 @@ export function traitsOfCommand(type: number): Traits | undefined {
  * Decodes a command's name, payloads and target.
  * @throws WireFormatError
  */
-export function describeCommand(type: number, body: Uint8Array): StepDetails {
+export function decodeCommandDetails(type: number, body: Uint8Array): StepDetails {
   const command = NAMES.get(type);
   return { name: nameOfCommand(body), ...(command && detailsOf(command, body)) };
 }
@@ -253,7 +253,7 @@ function detailsOf<Name extends CommandName>(name: Name, body: Uint8Array): Step
  * Returns the JSON that SQL shows for a command, or undefined if its type is unknown.
  * @throws WireFormatError
  */
-export function printCommand(
+export function commandToSqlJson(
   type: number,
   body: Uint8Array,
   print: EntryPrinter,

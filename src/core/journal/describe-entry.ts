@@ -10,7 +10,7 @@ import {
   type JournalEntry,
 } from "#core/model/index";
 import {
-  describeCommand,
+  decodeCommandDetails,
   payloadOfCommand,
   type StepDetails,
   type StepTarget,
@@ -52,7 +52,7 @@ const NOTHING: Omit<EntryDetails, "kind"> = {
  * Decodes a journal entry for display. If its body cannot be decoded, as when another version wrote
  * it, only `kind` is filled in.
  */
-export function describeEntry(
+export function decodeEntryDetails(
   id: InvocationId,
   { type, body }: Pick<JournalEntry, "type" | "body">,
 ): EntryDetails {
@@ -60,15 +60,15 @@ export function describeEntry(
   try {
     if (isNotificationType(type)) return { ...NOTHING, ...describeNotification(id, body) };
     const completionIds = completionIdsOfCommand(type, body);
-    return { ...NOTHING, kind, completionIds, ...describeCommand(type, body) };
+    return { ...NOTHING, kind, completionIds, ...decodeCommandDetails(type, body) };
   } catch (error) {
     if (error instanceof WireFormatError) return { ...NOTHING, kind };
     throw error;
   }
 }
 
-/** Returns the input, or else the result, that `describeEntry` would find, but much faster. */
-export function payloadOf({ type, body }: JournalEntry): Uint8Array | undefined {
+/** Returns the input, or else the result, that `decodeEntryDetails` would find, but much faster. */
+export function payloadOfEntry({ type, body }: JournalEntry): Uint8Array | undefined {
   try {
     if (!isNotificationType(type)) return payloadOfCommand(type, body);
     return toStepOutcome(decodeNotification(body).result).result;

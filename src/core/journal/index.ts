@@ -1,12 +1,12 @@
 /** Describes the steps and states of invocations once, for every API and page that shows them. */
 export type { StepTarget } from "./commands.ts";
-export { printCommand, traitsOfCommand } from "./commands.ts";
+export { commandToSqlJson, traitsOfCommand } from "./commands.ts";
 export type { EntryDetails } from "./describe-entry.ts";
-export { describeEntry, payloadOf } from "./describe-entry.ts";
+export { decodeEntryDetails, payloadOfEntry } from "./describe-entry.ts";
 export type { EntryPrinter } from "./entry-printer.ts";
 export { flattenFuture } from "./flatten-future.ts";
 export type { RestateStatus } from "./invocation-state.ts";
-export { restateStatusOf, stateOf } from "./invocation-state.ts";
+export { displayStateOf, restateStatusOf } from "./invocation-state.ts";
 export { nameOfSignal } from "./outcome.ts";
 export { findStaleState, type StaleStateValue } from "./stale-state.ts";
 export { type StepKind, traitsOfStepKind } from "./step-kinds.ts";

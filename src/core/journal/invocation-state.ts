@@ -1,5 +1,5 @@
 /** Sums up in one word what an invocation is doing or how it ended. */
-import type { State } from "#core/filter-words/index";
+import type { InvocationDisplayState } from "#core/filter-words/index";
 import type { CompletedStatus, InvocationStatus } from "#core/model/index";
 
 /** The invoker's status of the attempts of a running invocation. */
@@ -11,11 +11,11 @@ interface AttemptProgress {
 }
 
 /** Returns the state that users see in the console, in lists and on the command line. */
-export function stateOf(
+export function displayStateOf(
   status: InvocationStatus,
   attempt: AttemptProgress | undefined,
   { isIdle }: { readonly isIdle: boolean },
-): State {
+): InvocationDisplayState {
   switch (status.kind) {
     case "scheduled":
     case "paused":
@@ -55,7 +55,7 @@ export function restateStatusOf(
  */
 const ENDED_CODE = 409;
 
-function endOf({ result, wasCancelled }: CompletedStatus): State {
+function endOf({ result, wasCancelled }: CompletedStatus): InvocationDisplayState {
   if (result.kind === "success") return "succeeded";
   if (wasCancelled !== undefined) return wasCancelled ? "cancelled" : "failed";
   // The invocation was killed, or an older version that did not store `wasCancelled` ended it.

@@ -2,12 +2,12 @@
 import {
   type Failure,
   type InvocationId,
-  isInvocationless,
+  isInvocationlessService,
   isNotificationType,
   type JournalEntry,
 } from "#core/model/index";
 import type { StepTarget } from "./commands.ts";
-import { describeEntry, type EntryDetails } from "./describe-entry.ts";
+import { decodeEntryDetails, type EntryDetails } from "./describe-entry.ts";
 import type { StepKind } from "./step-kinds.ts";
 
 /** The invocation that a step called or attached to. The id is null until it is recorded. */
@@ -113,7 +113,7 @@ export class StepReader {
   add(entry: JournalEntry): Step | undefined {
     const index = this.#length++;
     if (!isNotificationType(entry.type)) this.#commands.push(index);
-    const details = describeEntry(this.#id, entry);
+    const details = decodeEntryDetails(this.#id, entry);
     const { kind, completionIds, name, input, result, failure, untilMs } = details;
     const [startMs, previousMs] = [entry.appendedAtMs, this.#last?.appendedAtMs ?? 0];
     this.#last = entry;
@@ -144,7 +144,7 @@ export class StepReader {
     this.#open.delete(id);
     if (invocationId !== undefined) {
       const target = step.called?.target ?? null;
-      if (!isInvocationless(target?.service)) step.called = { id: invocationId, target };
+      if (!isInvocationlessService(target?.service)) step.called = { id: invocationId, target };
       if (step.kind !== "call") step.endMs = atMs;
       return step;
     }

@@ -17,7 +17,7 @@ export interface ProtoMessage<T> {
 let codec: typeof import("./proto-codec.ts") | undefined;
 
 /** Loads protobufjs. It must have finished before any message is encoded or decoded. */
-export async function loadMessages(): Promise<void> {
+export async function loadProtobufCodecs(): Promise<void> {
   codec ??= await import("./proto-codec.ts");
 }
 

@@ -1,5 +1,5 @@
 import type { InvocationResult } from "./failure.ts";
-import type { CallFlow, Units } from "./flow/flow.ts";
+import type { CallFlow, CostAmounts } from "./flow/flow.ts";
 import type { InvocationId } from "./ids/id-types.ts";
 import type { HandlerType, InvocationTarget } from "./invocation-target.ts";
 import type { Header } from "./journal/journal-entry.ts";
@@ -128,7 +128,7 @@ export type JournalCommand =
        * The flow-control units, such as tokens, that the result reports as actually used. They
        * replace the cost that was reserved.
        */
-      readonly used?: Units | undefined;
+      readonly used?: CostAmounts | undefined;
     }
   | { readonly kind: "get-lazy-state"; readonly key: string; readonly completionId: number }
   | { readonly kind: "get-lazy-state-keys"; readonly completionId: number }
@@ -202,11 +202,11 @@ export type PermitRequest =
   | {
       readonly kind: "acquire";
       readonly limit: string;
-      readonly cost: Units;
+      readonly cost: CostAmounts;
       readonly priority: number | undefined;
       readonly maxWaitMs?: number | undefined;
     }
-  | { readonly kind: "release"; readonly permit: string; readonly used: Units }
+  | { readonly kind: "release"; readonly permit: string; readonly used: CostAmounts }
   /**
    * An invalid request, which fails with 400. `problem` is stored unencrypted, so it must not quote
    * any user value.

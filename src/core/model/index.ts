@@ -19,7 +19,7 @@ export type {
 } from "./command.ts";
 export { canWriteState, isSourceRecord } from "./command.ts";
 export { encodeBase62 } from "./encoding/base62.ts";
-export { formatTime } from "./encoding/format-time.ts";
+export { formatRfc3339 } from "./encoding/format-time.ts";
 export { toSearchableText } from "./encoding/payload-text.ts";
 export { sha256 } from "./encoding/sha256.ts";
 export { shortenText } from "./encoding/shorten-text.ts";
@@ -42,16 +42,16 @@ export {
   type Budget,
   CALLS_UNIT,
   type CallFlow,
+  type CostAmounts,
   type FlowLimits,
   LIMITS_SERVICE,
   type LimitGrant,
   PRIORITIES,
   PRIORITY_HEADER,
   type Rate,
-  RETRY_AFTER,
+  RETRY_AFTER_METADATA_KEY,
   UNLIMITED_CONCURRENCY,
   UNREADABLE_COST,
-  type Units,
   type ZoneOffset,
 } from "./flow/flow.ts";
 export type { FlowChanges, FlowField, FlowSettings } from "./flow/flow-settings.ts";
@@ -86,16 +86,16 @@ export {
   invocationIdFromBytes,
   invocationIdFromParts,
   invocationIdToBytes,
+  invocationIdWithUuid,
   parseInvocationId,
   partitionKeyHigh32,
   partitionKeyLow32,
   partitionKeyOf,
-  withUuid,
   writeInvocationId,
 } from "./ids/invocation-id.ts";
 export { deriveInvocationId, mintInvocationId } from "./ids/invocation-id-derivation.ts";
 export {
-  adjustKeyToBucket,
+  idempotencyKeyForBucket,
   keyedPartitionKey,
   SERVICE_BUCKET_COUNT,
   scopePartitionKey,
@@ -103,7 +103,7 @@ export {
   servicePartitionKey,
   writeKeyedPartitionKey,
 } from "./ids/partition-key.ts";
-export type { QueuedInvocation } from "./ids/queue-id.ts";
+export type { QueueIdInputs } from "./ids/queue-id.ts";
 export {
   lockNameOf,
   parseQueueNumber,
@@ -140,10 +140,10 @@ export { resultExpiresAtMs, TIME_MS_MAX } from "./invocation-status.ts";
 export type { HandlerType, InvocationTarget, ServiceType } from "./invocation-target.ts";
 export {
   formatTarget,
-  instanceOf,
   isExclusive,
   isWorkflowRun,
-  splitInstance,
+  serviceInstanceKeyOf,
+  splitServiceInstanceKey,
 } from "./invocation-target.ts";
 export type {
   AttemptEvent,
@@ -156,14 +156,14 @@ export {
   failureSize,
   readFailure,
   readStringPair,
-  readValue,
-  valueSize,
+  readValueMessage,
+  valueMessageSize,
   writeFailure,
   writeStringPair,
-  writeValue,
+  writeValueMessage,
 } from "./journal/failure-codec.ts";
 export { type Combinator, type Future, flattenFuture } from "./journal/future.ts";
-export { futureJson } from "./journal/future-json.ts";
+export { futureToJson } from "./journal/future-json.ts";
 export {
   completionIdsOfCommand,
   decodeEagerState,
@@ -173,7 +173,7 @@ export {
   decodeOutput,
   encodeInput,
   nameOfCommand,
-  resultCompletionOf,
+  resultCompletionIdOf,
 } from "./journal/journal-codec.ts";
 export type { Header, JournalEntry } from "./journal/journal-entry.ts";
 export { isNotificationType } from "./journal/journal-entry.ts";
@@ -195,7 +195,7 @@ export {
 } from "./journal/notification-codec.ts";
 export { ABOUT_METADATA, type LabelledInputPath, parseAboutFields } from "./json/about-fields.ts";
 export { isDeeperThan } from "./json/json-depth.ts";
-export { divideList, joinLists } from "./json/json-lists.ts";
+export { concatJsonLists, splitJsonList } from "./json/json-lists.ts";
 export type { InvocationEndNotice } from "./outgoing-event.ts";
 export {
   DEAD_LETTER_RESPONSE_KEY,
@@ -209,9 +209,9 @@ export {
 } from "./outgoing-event.ts";
 export type {
   FiringCause,
-  MissedTimes,
+  MissedDueTimeRange,
   NextDue,
-  ResolvedCallee,
+  ResolvedScheduleCallee,
   ScheduleBackfill,
   ScheduleCatchUp,
   ScheduleDefinition,
@@ -231,29 +231,29 @@ export {
   DUE_TIME_HEADER,
   isFirstCallForDueTime,
   isSameTiming,
-  LATE_MS_MAX,
   mayStartQueuedFiring,
   SCHEDULE_HEADER,
+  SCHEDULE_LATE_MS_MAX,
   SCHEDULE_RUNS_MAX,
   scheduledCallOf,
   scheduleIdOf,
   scheduleProblemOf,
+  scheduleWakeTimeOf,
   unusedTriggerTime,
-  wakeTimeOf,
 } from "./schedule.ts";
-export { ContentCaches, type IsScopeKeyDestroyed } from "./security/content-caches.ts";
+export { DecryptedContentCaches, type IsScopeKeyDestroyed } from "./security/content-caches.ts";
 export type { EncryptionContext } from "./security/encrypted-form.ts";
 export {
   ENCRYPTED_BYTES_MIN,
   ENCRYPTED_KINDS,
   ENCRYPTED_MARK_BYTES,
-  ENCRYPTED_TEXT,
+  ENCRYPTED_TEXT_PREFIX,
   encryptedKindOf,
   isEncryptedText,
   markEncrypted,
-  packParts,
+  packEncryptedParts,
   splitDueTime,
-  unpackParts,
+  unpackEncryptedParts,
 } from "./security/encrypted-form.ts";
 export type { IfHasUserContents } from "./security/has-contents.ts";
 export { hideSignedTokens, SIGNED_TOKEN_PREFIX } from "./security/signed-token.ts";
@@ -269,18 +269,18 @@ export type {
 } from "./services/manifest.ts";
 export type {
   ConfiguredOptions,
-  OptionMaxima,
   PartialServiceOptions,
+  ServiceOptionCaps,
   ServiceOptions,
   SettingValue,
 } from "./services/service-settings.ts";
-export { mapSettings, SERVICE_SETTINGS } from "./services/service-settings.ts";
+export { buildServiceOptions, SERVICE_SETTINGS } from "./services/service-settings.ts";
 export {
   FIRST_OFFSET,
-  findAddressProblem,
+  findStreamAddressProblem,
   formatOffset,
   formatStreamAddress,
-  isInvocationless,
+  isInvocationlessService,
   LINKS_SERVICE,
   OBJECTS_SERVICE,
   parseOffset,
@@ -309,18 +309,18 @@ export {
 } from "./streams/stream-action.ts";
 export {
   concatBytes,
+  encodeResetMessage,
   isJsonStream,
   isTextStream,
   JSON_STREAM_TYPE,
   mediaTypeOf,
   readJsonMessages,
-  resetMessage,
   type StreamMessages,
 } from "./streams/stream-messages.ts";
 export type { SpanReference } from "./trace-context.ts";
 export {
   formatTraceContext,
-  isSampledIn,
+  isTraceSampled,
   parseTraceContext,
   traceContextOf,
   traceHeadersOf,

@@ -39,7 +39,9 @@ export function formatTarget(target: InvocationTarget): string {
  * Identity of a keyed service instance, usable as a map key. The parts cannot contain the
  * separator: scopes and service names are restricted to `[a-zA-Z0-9_.-]`, and the key comes last.
  */
-export function instanceOf(target: Pick<InvocationTarget, "scope" | "service" | "key">): string {
+export function serviceInstanceKeyOf(
+  target: Pick<InvocationTarget, "scope" | "service" | "key">,
+): string {
   if (target !== lastTarget) {
     lastTarget = target;
     lastInstance = `${target.scope ?? ""}/${target.service}/${target.key ?? ""}`;
@@ -48,14 +50,14 @@ export function instanceOf(target: Pick<InvocationTarget, "scope" | "service" | 
 }
 
 /**
- * Caches the last result of `instanceOf`. Applying a record looks up one instance several times,
+ * Caches the last result of `serviceInstanceKeyOf`. Applying a record looks up one instance several times,
  * and V8 would hash each new string again.
  */
 let lastTarget: object | undefined;
 let lastInstance = "";
 
-/** Scope, service and key of an instance, as `instanceOf` joined them. */
-export function splitInstance(instance: string): {
+/** Scope, service and key of an instance, as `serviceInstanceKeyOf` joined them. */
+export function splitServiceInstanceKey(instance: string): {
   readonly scope: string | undefined;
   readonly service: string;
   readonly key: string;

@@ -1,5 +1,5 @@
 import type { Retention } from "./command.ts";
-import { formatTime } from "./encoding/format-time.ts";
+import { formatRfc3339 } from "./encoding/format-time.ts";
 import { sha256 } from "./encoding/sha256.ts";
 import type { CallFlow } from "./flow/flow.ts";
 import type { InvocationId } from "./ids/id-types.ts";
@@ -8,7 +8,7 @@ import { deriveInvocationId } from "./ids/invocation-id-derivation.ts";
 import { writeKeyedPartitionKey } from "./ids/partition-key.ts";
 import type { InvocationTarget } from "./invocation-target.ts";
 import type { Header } from "./journal/journal-entry.ts";
-import { type DueTime, encryptedKindOf, withDueTime } from "./security/encrypted-form.ts";
+import { type DueTimeJsonMember, encryptedKindOf, withDueTime } from "./security/encrypted-form.ts";
 
 /** The times at which a schedule is due. All times are milliseconds since the Unix epoch. */
 export type ScheduleTiming =
@@ -102,7 +102,7 @@ export interface ScheduleResult extends ScheduleFiring {
 }
 
 /** A range of missed due times, from the first to the last. */
-export interface MissedTimes {
+export interface MissedDueTimeRange {
   readonly dueMs: number;
   readonly untilMs: number;
 }
@@ -124,7 +124,7 @@ export interface ScheduleBackfill {
   /** The time to wait between two calls of the backfill. */
   readonly everyMs: number;
   /** Ranges that were missed during this backfill, in order. They are backfilled after it. */
-  readonly later: readonly MissedTimes[];
+  readonly later: readonly MissedDueTimeRange[];
   /** The timing that produced these due times, if the schedule's timing has changed since. */
   readonly timing?: ScheduleTiming | undefined;
 }
@@ -141,7 +141,7 @@ export interface SchedulePause {
  * The target, retention and flow control of a schedule's handler, as they were registered at the
  * time of the schedule's last call.
  */
-export interface ResolvedCallee {
+export interface ResolvedScheduleCallee {
   readonly target: InvocationTarget;
   readonly retention: Retention;
   readonly flow?: CallFlow | undefined;
@@ -181,7 +181,7 @@ export interface ScheduleStatus {
   /** The next due time, or undefined if the schedule will not be due again. */
   readonly next: NextDue | undefined;
   readonly backfill: ScheduleBackfill | undefined;
-  readonly callee: ResolvedCallee | undefined;
+  readonly callee: ResolvedScheduleCallee | undefined;
   /**
    * The number of calls that the schedule has made. `dueCallCount` is the same count without manual
    * triggers and backfills.
@@ -217,7 +217,7 @@ export function scheduleProblemOf(status: ScheduleStatus): ScheduleProblem | und
  * A due time that fires more than this many milliseconds late counts as missed, and the catch-up
  * policy applies.
  */
-export const LATE_MS_MAX = 60_000;
+export const SCHEDULE_LATE_MS_MAX = 60_000;
 
 /** Headers that tell a handler which schedule called it, and for which time. */
 export const SCHEDULE_HEADER = "stet-schedule";
@@ -262,7 +262,7 @@ export function unusedTriggerTime(status: ScheduleStatus, fromMs: number): numbe
 }
 
 /** Returns when the schedule next needs to wake up, or undefined if it has no timed work. */
-export function wakeTimeOf(status: ScheduleStatus): number | undefined {
+export function scheduleWakeTimeOf(status: ScheduleStatus): number | undefined {
   const { pause, next, backfill, running, definition } = status;
   if (pause !== undefined) return undefined;
   if (mayStartQueuedFiring(status)) return status.modifiedAtMs;
@@ -279,7 +279,7 @@ export function wakeTimeOf(status: ScheduleStatus): number | undefined {
  */
 export function isFirstCallForDueTime(
   { calledUpToMs }: ScheduleStatus,
-  { target: { key, scope } }: ResolvedCallee,
+  { target: { key, scope } }: ResolvedScheduleCallee,
   { dueMs, cause }: ScheduleFiring,
 ): boolean {
   const isSpread = key === undefined && scope === undefined;
@@ -298,7 +298,7 @@ export interface FiredCall {
 /** Builds the call for a due time. The same schedule and time always give the same id. */
 export function scheduledCallOf(
   { name, call }: Pick<ScheduleDefinition, "name" | "call">,
-  { target: { key, ...registered } }: Pick<ResolvedCallee, "target">,
+  { target: { key, ...registered } }: Pick<ResolvedScheduleCallee, "target">,
   { dueMs, cause }: ScheduleFiring,
 ): FiredCall {
   const due = textOfDue(dueMs);
@@ -315,11 +315,11 @@ export function scheduledCallOf(
 
 /** Caches the last formatted due time, since many schedules are due at the same time. */
 let recentDueMs = 0;
-let recentDueText = formatTime(0);
+let recentDueText = formatRfc3339(0);
 
 function textOfDue(dueMs: number): string {
   if (dueMs !== recentDueMs) {
-    recentDueText = formatTime(dueMs);
+    recentDueText = formatRfc3339(dueMs);
     recentDueMs = dueMs;
   }
   return recentDueText;
@@ -358,7 +358,10 @@ function payloadOf({ payload, dueMember }: ScheduledCallee, due: string): Uint8A
 }
 
 /** Inserts the due time as the first member of a JSON object. */
-export function addDueTimeToJson(payload: Uint8Array, { member: name, due }: DueTime): Uint8Array {
+export function addDueTimeToJson(
+  payload: Uint8Array,
+  { member: name, due }: DueTimeJsonMember,
+): Uint8Array {
   const rest = payload.subarray(payload.indexOf(OPENING) + 1);
   const first = rest.find((byte) => byte > SPACE);
   const comma = first === CLOSING ? "" : ",";

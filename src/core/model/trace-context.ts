@@ -64,7 +64,7 @@ export function traceHeadersOf(context: string): (readonly [name: string, value:
 }
 
 /** Reads the sampled flag without parsing the rest. */
-export function isSampledIn(context: string): boolean {
+export function isTraceSampled(context: string): boolean {
   return Number.parseInt(context.charAt(TRACE_PARENT_LENGTH - 1), 16) % 2 === 1;
 }
 
@@ -84,7 +84,7 @@ function referenceIn(parent: string): SpanReference {
   return {
     traceId: traceIdIn(parent),
     spanId: parent.slice(36, 52),
-    isSampled: isSampledIn(parent),
+    isSampled: isTraceSampled(parent),
   };
 }
 

@@ -4,10 +4,10 @@
 import { type Codec, field, message, optional, repeated, string, uint } from "#base/wire-codec";
 import type {
   AuditBatch,
+  AuditBatchId,
   AuditEntry,
-  AuditPosition,
   AuditSegment,
-  AuditSource,
+  AuditSenderState,
   BegunAuditedChange,
   UnfinishedAuditedChange,
 } from "#core/state-machine/index";
@@ -26,14 +26,14 @@ const entryCodec: Codec<AuditEntry> = message<AuditEntry>({
 
 /** The fields of an audit batch, used in log records and in requests between nodes. */
 export const auditBatchFields = {
-  source: field(1, message<AuditPosition>(position)),
+  source: field(1, message<AuditBatchId>(position)),
   begun: repeated(2, begunCodec),
   entries: repeated(3, entryCodec),
   keepFromMs: field(4, uint),
   bytesMax: field(5, uint),
 } satisfies Record<keyof AuditBatch, unknown>;
 
-export const auditSourceCodec: Codec<AuditSource> = message<AuditSource>({
+export const auditSenderStateCodec: Codec<AuditSenderState> = message<AuditSenderState>({
   ...position,
   runsBefore: repeated(4, string),
   begun: repeated(

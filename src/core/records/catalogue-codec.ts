@@ -20,15 +20,15 @@ import type {
   CatalogueStep,
   DueExpiryEntry,
   ExpiryCallee,
+  ObjectCatalogueRule,
   ObjectExpiryTimes,
-  ObjectRule,
 } from "#core/state-machine/objects/catalogue";
 import { callFlowCodec } from "./flow-codec.ts";
 import { invocationIdCodec, retentionCodec } from "./model-codec.ts";
 
 const expiry = { expiresAfterMs: optional(2, uint), handler: optional(3, string) };
 
-export const objectRuleCodec = message<Omit<ObjectRule, "kind">>({
+export const objectRuleCodec = message<Omit<ObjectCatalogueRule, "kind">>({
   service: field(1, string),
   ...expiry,
   sources: repeated(4, string),
@@ -57,7 +57,7 @@ export const cataloguedServiceCodec = message<CataloguedService>({
   marksUnreadable: optional(8, bool),
 });
 
-export const objectTimesCodec = message<ObjectExpiryTimes>({
+export const objectExpiryTimesCodec = message<ObjectExpiryTimes>({
   writtenAtMs: field(1, uint),
   queuedAtMs: field(2, uint),
 });

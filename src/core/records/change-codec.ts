@@ -15,8 +15,8 @@ import {
 import type {
   ChangeLogHead,
   ChangeLogSettings,
-  ChangeOrigin,
   ChangePosition,
+  ChangePositionBeforeRestore,
   ChangeRow,
   ChangeSegment,
   ChangeSink,
@@ -50,7 +50,10 @@ export const changeRowCodec: Codec<ChangeRow> = message<ChangeRow>({
   previousMark: field(3, uint),
   timeMs: field(4, uint),
   change: field(5, changeCodec),
-  origin: optional(6, message<ChangeOrigin>({ ...position, partition: field(3, uint) })),
+  origin: optional(
+    6,
+    message<ChangePositionBeforeRestore>({ ...position, partition: field(3, uint) }),
+  ),
 });
 
 const settingsCodec = message<ChangeLogSettings>({

@@ -43,10 +43,10 @@ import {
   expandCompactEvent,
 } from "./lean-command.ts";
 import {
-  addedField,
   attemptFailureCodec,
   deploymentIdCodec,
   failureCodec,
+  fieldWithDefault,
   futureCodec,
   invocationIdCodec,
   invocationRequestCodec,
@@ -66,7 +66,7 @@ import {
 } from "./row-codec.ts";
 import {
   nextDueCodec,
-  resolvedCalleeCodec,
+  resolvedScheduleCalleeCodec,
   scheduleChangeCodec,
   scheduleDefinitionCodec,
   scheduleWakeUpCodec,
@@ -123,7 +123,7 @@ const timerCodec: Codec<Timer> = union<Timer>({
     timeMs: field(1, uint),
     invocationId: field(2, invocationIdCodec),
     completionId: field(3, uint),
-    incarnation: addedField(4, uint, 0),
+    incarnation: fieldWithDefault(4, uint, 0),
   }),
   start: variant(2, { timeMs: field(1, uint), invocationId: field(2, invocationIdCodec) }),
   schedule: variant(3, { timeMs: field(1, uint), scheduleId: field(2, invocationIdCodec) }),
@@ -144,7 +144,7 @@ const deliver = variant<CommandOf<"deliver">>(4, {
 });
 
 /** Encodes a delivery of outbox messages, both between nodes and in the receiver's log. */
-export const deliverCodec: Codec<CommandOf<"deliver">> = deliver.codecOf("deliver");
+export const deliverCommandCodec: Codec<CommandOf<"deliver">> = deliver.codecOf("deliver");
 
 const expiryCodec: Codec<RetentionExpiry> = message<RetentionExpiry>({
   timeMs: field(1, uint),
@@ -163,7 +163,7 @@ const pinChangeCodec: Codec<PinChange> = union<PinChange>({
   }),
 });
 
-export const givenResultCodec: Codec<OperatorStepResult> = message<OperatorStepResult>({
+export const operatorStepResultCodec: Codec<OperatorStepResult> = message<OperatorStepResult>({
   index: field(1, uint),
   result: field(2, invocationResultCodec),
 });
@@ -209,7 +209,7 @@ const commandCodec: Codec<Command> = union<Command>({
   "resume-invocation": variant(11, {
     ...operation,
     pinChange: field(3, pinChangeCodec),
-    given: optional(4, givenResultCodec),
+    given: optional(4, operatorStepResultCodec),
   }),
   "restart-invocation": variant(12, {
     ...operation,
@@ -218,7 +218,7 @@ const commandCodec: Codec<Command> = union<Command>({
     pinChange: field(5, pinChangeCodec),
     retention: field(6, retentionCodec),
     input: optional(7, bytes),
-    given: optional(8, givenResultCodec),
+    given: optional(8, operatorStepResultCodec),
     inputType: optional(9, string),
     checksState: optional(10, bool),
     permits: optionalList(11, permitCodec),
@@ -255,7 +255,7 @@ const commandCodec: Codec<Command> = union<Command>({
     next: optional(4, nextDueCodec),
     expected: optional(5, uint),
     isStrict: optional(6, bool),
-    callee: optional(7, resolvedCalleeCodec),
+    callee: optional(7, resolvedScheduleCalleeCodec),
     deduplicationId: optional(15, string),
   }),
   "change-schedule": variant(21, {

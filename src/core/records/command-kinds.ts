@@ -16,10 +16,10 @@ import {
   type Command,
   type CommandOf,
   type OutboxMessage,
-  receiverOf,
+  receiverIdOf,
 } from "#core/state-machine/index";
 import { isStreamMessage } from "#core/state-machine/streams/handler-calls";
-import { commandValueOf } from "./journal-command.ts";
+import { journalCommandPayloadOf } from "./journal-command.ts";
 
 type Visit = (id: InvocationId) => void;
 
@@ -48,9 +48,9 @@ const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf
     },
   },
   deliver: {
-    bytes: ({ items }) => sum(items, ({ message }) => messageBytesOf(message)),
+    bytes: ({ items }) => sum(items, ({ message }) => outboxPayloadBytesOf(message)),
     rows: ({ items }, visit) => {
-      for (const { message } of items) if (!isStreamMessage(message)) visit(receiverOf(message));
+      for (const { message } of items) if (!isStreamMessage(message)) visit(receiverIdOf(message));
     },
   },
   "fire-timers": {
@@ -116,13 +116,13 @@ export function payloadBytesOf(command: Command): number {
 }
 
 /** Visits the invocations whose status a command certainly reads. */
-export function forEachInvocation(command: Command, visit: Visit): void {
+export function forEachInvocationToPrefetch(command: Command, visit: Visit): void {
   const { rows } = COMMAND_KINDS[command.kind];
   if (rows !== "none") rows(command as never, visit);
 }
 
 /** Bytes of the value that a message of an outbox carries. */
-export function messageBytesOf(message: OutboxMessage): number {
+export function outboxPayloadBytesOf(message: OutboxMessage): number {
   if (message.kind === "invoke") return message.request.payload.length;
   if (message.kind === "join-group") return message.member.call?.payload.length ?? 0;
   if (message.kind === "call-stream") return streamBytesOf(message.request.action);
@@ -143,7 +143,7 @@ function eventBytes(event: AttemptEvent): number {
   // A record may hold the value twice: in the command's body, and in the decoded command.
   if (event.kind === "command") {
     const copyBytes = event.command.kind === "built-in" ? event.body.length : 0;
-    return event.body.length + (commandValueOf(event.command)?.length ?? copyBytes);
+    return event.body.length + (journalCommandPayloadOf(event.command)?.length ?? copyBytes);
   }
   return event.kind === "run-completion" ? resultBytes(event.result) : 0;
 }

@@ -24,7 +24,7 @@ import type {
 } from "#core/model/index";
 
 /** Encodes one item of `Units`: the name of a cost unit, and its amount. */
-export const unitCodec = pair(string, uint);
+export const costAmountCodec = pair(string, uint);
 
 /** A small signed integer in zigzag encoding: the lowest bit is the sign. */
 const signed: Codec<number> = {
@@ -92,7 +92,7 @@ export const callGroupCodec = message<CallGroup>({
 
 export const callFlowCodec = message<CallFlow>({
   limit: optional(1, string),
-  cost: repeated(2, unitCodec),
+  cost: repeated(2, costAmountCodec),
   priority: optional(3, uint),
   group: optional(4, callGroupCodec),
   isScopeFirst: optional(9, bool),

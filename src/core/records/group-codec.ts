@@ -12,7 +12,7 @@ import {
 } from "#base/wire-codec";
 import type { GroupMembership } from "#core/model/index";
 import type {
-  GroupedCalls,
+  GroupedCallsOfKey,
   GroupJoinRequest,
   OpenGroup,
   SourceOrderState,
@@ -88,7 +88,7 @@ const openGroupCodec = message<OpenGroup>({
   handler: field(2, string),
 });
 
-export const groupedCallsCodec = message<GroupedCalls>({
+export const groupedCallsCodec = message<GroupedCallsOfKey>({
   count: field(1, uint),
   open: repeated(2, openGroupCodec),
 });

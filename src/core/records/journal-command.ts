@@ -13,7 +13,7 @@ import {
   variant,
 } from "#base/wire-codec";
 import type { JournalCommand, PermitRequest, ResolvedCall } from "#core/model/index";
-import { callFlowCodec, unitCodec } from "./flow-codec.ts";
+import { callFlowCodec, costAmountCodec } from "./flow-codec.ts";
 import {
   headerCodec,
   invocationIdCodec,
@@ -43,11 +43,11 @@ const resolvedCallCodec: Codec<ResolvedCall> = message<ResolvedCall>({
 const permitRequestCodec = union<PermitRequest>({
   acquire: variant(1, {
     limit: field(1, string),
-    cost: repeated(2, unitCodec),
+    cost: repeated(2, costAmountCodec),
     priority: optional(3, uint),
     maxWaitMs: optional(4, uint),
   }),
-  release: variant(2, { permit: field(1, string), used: repeated(2, unitCodec) }),
+  release: variant(2, { permit: field(1, string), used: repeated(2, costAmountCodec) }),
   invalid: variant(3, { problem: field(1, string) }),
 });
 
@@ -55,7 +55,10 @@ const completionId = field(15, uint);
 
 export const journalCommandCodec: Codec<JournalCommand> = union<JournalCommand>({
   "record-only": variant(1, {}),
-  output: variant(2, { result: field(1, invocationResultCodec), used: optionalList(2, unitCodec) }),
+  output: variant(2, {
+    result: field(1, invocationResultCodec),
+    used: optionalList(2, costAmountCodec),
+  }),
   "get-lazy-state": variant(3, { key: field(1, string), completionId }),
   "get-lazy-state-keys": variant(4, { completionId }),
   "set-state": variant(5, { key: field(1, string), value: field(2, bytes) }),
@@ -104,7 +107,7 @@ export const journalCommandCodec: Codec<JournalCommand> = union<JournalCommand>(
  * Returns the payload of a journal command: a call's input, a state value or a successful result.
  * Undefined if it has none.
  */
-export function commandValueOf(command: JournalCommand): Uint8Array | undefined {
+export function journalCommandPayloadOf(command: JournalCommand): Uint8Array | undefined {
   if ("call" in command) return command.call.payload;
   if ("value" in command) return command.value;
   return "result" in command && command.result.kind === "success"

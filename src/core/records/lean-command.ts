@@ -1,7 +1,7 @@
 import { WireFormatError } from "#base/byte-reader";
 import type { AttemptEvent } from "#core/model/index";
 import type { Command } from "#core/state-machine/index";
-import { commandValueOf, withJournalCommandPayload } from "./journal-command.ts";
+import { journalCommandPayloadOf, withJournalCommandPayload } from "./journal-command.ts";
 
 /**
  * A journal command's value of at least this many bytes is stored only once in its log record. For
@@ -55,7 +55,7 @@ export function expandCompactEvent(event: AttemptEvent | CompactCommandEvent): A
 
 function leanEvent(event: CommandEvent): CommandEvent | CompactCommandEvent {
   const { type, body, requiresAck, command } = event;
-  const value = commandValueOf(command);
+  const value = journalCommandPayloadOf(command);
   if (
     value === undefined ||
     value.length < COMPACT_VALUE_BYTES_MIN ||

@@ -49,7 +49,7 @@ export const deploymentIdCodec: Codec<DeploymentId> = narrowedString<DeploymentI
 const stringPair = pair(string, string);
 
 /** Declares a field that rows of earlier versions lack. In such rows it reads as `absent`. */
-export function addedField<T>(number: number, codec: Codec<T>, absent: T): Field<T> {
+export function fieldWithDefault<T>(number: number, codec: Codec<T>, absent: T): Field<T> {
   return { ...field(number, codec), initial: () => absent };
 }
 
@@ -147,7 +147,7 @@ export const invocationSinkVariant: Variant<InvocationSink> = variant<Invocation
   invocationId: field(1, invocationIdCodec),
   completionId: field(2, uint),
   notificationType: field(3, uint),
-  incarnation: addedField(4, uint, 0),
+  incarnation: fieldWithDefault(4, uint, 0),
   runId: optional(5, invocationIdCodec),
 });
 

@@ -25,7 +25,7 @@ import type {
   StartedInvocationFields,
   Uint64Halves,
 } from "#core/model/index";
-import type { WaitRule } from "#core/state-machine/flow-control/wait-rule";
+import type { WaitsFeatureRule } from "#core/state-machine/flow-control/wait-rule";
 import {
   type EventRule,
   type InboxItem,
@@ -42,13 +42,13 @@ import {
   type StoredEvent,
   type WorkflowInstance,
 } from "#core/state-machine/index";
-import type { ObjectRule } from "#core/state-machine/objects/catalogue";
+import type { ObjectCatalogueRule } from "#core/state-machine/objects/catalogue";
 import { objectRuleCodec } from "./catalogue-codec.ts";
 import { callFlowCodec, flowLimitsCodec } from "./flow-codec.ts";
 import { GROUP_MESSAGE_CODECS, membershipCodec } from "./group-codec.ts";
 import {
-  addedField,
   attemptFailureCodec,
+  fieldWithDefault,
   futureCodec,
   invocationIdCodec,
   invocationRequestCodec,
@@ -82,7 +82,7 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   traceParent: optional(6, string),
   restartedFrom: optional(7, invocationIdCodec),
   createdAtMs: field(8, uint),
-  incarnation: addedField(10, uint, 0),
+  incarnation: fieldWithDefault(10, uint, 0),
   randomSeed: optional(11, randomSeedCodec),
   executionTimeMs: optional(9, uint),
   submission: optional(12, string),
@@ -164,7 +164,7 @@ export const statusCodec: Codec<InvocationStatus> = union<InvocationStatus>({
 });
 
 /** Returns whether an encoded status is `suspended`, without decoding it. */
-export function isSuspended(status: Uint8Array): boolean {
+export function isEncodedStatusSuspended(status: Uint8Array): boolean {
   // Skip the leading length, a varint that ends with the first byte below 0x80.
   const lengthEnd = status.findIndex((byte) => byte < 0x80);
   return status[lengthEnd + 1] === SUSPENDED_TAG;
@@ -227,13 +227,13 @@ export const limitWaiterCodec: Codec<LimitWaiter> = message<LimitWaiter>({
   limitKey: optional(3, string),
   holdsLock: field(4, bool),
   readySinceMs: field(5, uint),
-  incarnation: addedField(6, uint, 0),
+  incarnation: fieldWithDefault(6, uint, 0),
 });
 
 const promiseListenerCodec: Codec<PromiseListener> = message<PromiseListener>({
   invocationId: field(1, invocationIdCodec),
   completionId: field(2, uint),
-  incarnation: addedField(3, uint, 0),
+  incarnation: fieldWithDefault(3, uint, 0),
 });
 
 export const promiseCodec: Codec<PromiseStatus> = message<PromiseStatus>({
@@ -274,7 +274,7 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
     completionId: field(2, uint),
     notificationType: field(3, uint),
     result: field(4, notificationResultCodec),
-    incarnation: addedField(5, uint, 0),
+    incarnation: fieldWithDefault(5, uint, 0),
     runId: optional(6, invocationIdCodec),
   }),
   signal: variant(3, {
@@ -311,8 +311,8 @@ export const outboxMessageCodec: Codec<OutboxMessage> = union<OutboxMessage>({
 type StoredRule = Omit<LimitRule, "kind"> & {
   readonly event?: Omit<EventRule, "kind"> | undefined;
   readonly keepsLineages?: boolean | undefined;
-  readonly objects?: Omit<ObjectRule, "kind"> | undefined;
-  readonly waits?: Omit<WaitRule, "kind"> | undefined;
+  readonly objects?: Omit<ObjectCatalogueRule, "kind"> | undefined;
+  readonly waits?: Omit<WaitsFeatureRule, "kind"> | undefined;
 };
 
 const eventRuleCodec = message<Omit<EventRule, "kind">>({

@@ -17,9 +17,9 @@ import {
   variant,
 } from "#base/wire-codec";
 import type {
-  MissedTimes,
+  MissedDueTimeRange,
   NextDue,
-  ResolvedCallee,
+  ResolvedScheduleCallee,
   ScheduleBackfill,
   ScheduleDefinition,
   ScheduledCallee,
@@ -95,7 +95,7 @@ export const nextDueCodec: Codec<NextDue> = preservingMessage<NextDue>({
   wakeMs: field(2, uint),
 });
 
-const missedCodec: Codec<MissedTimes> = message<MissedTimes>({
+const missedCodec: Codec<MissedDueTimeRange> = message<MissedDueTimeRange>({
   dueMs: field(1, uint),
   untilMs: field(2, uint),
 });
@@ -116,15 +116,16 @@ const pauseCodec: Codec<SchedulePause> = preservingMessage<SchedulePause>({
   isJoint: optional(3, bool),
 });
 
-export const resolvedCalleeCodec: Codec<ResolvedCallee> = preservingMessage<ResolvedCallee>({
-  target: field(1, targetCodec),
-  retention: field(2, retentionCodec),
-  flow: optional(3, callFlowCodec),
-  lacksScope: optional(4, bool),
-  isReadPerCall: optional(5, bool),
-  readForMs: optional(6, uint),
-  problem: optional(7, string),
-});
+export const resolvedScheduleCalleeCodec: Codec<ResolvedScheduleCallee> =
+  preservingMessage<ResolvedScheduleCallee>({
+    target: field(1, targetCodec),
+    retention: field(2, retentionCodec),
+    flow: optional(3, callFlowCodec),
+    lacksScope: optional(4, bool),
+    isReadPerCall: optional(5, bool),
+    readForMs: optional(6, uint),
+    problem: optional(7, string),
+  });
 
 export const scheduleCodec: Codec<ScheduleStatus> = preservingMessage<ScheduleStatus>({
   definition: field(1, scheduleDefinitionCodec),
@@ -135,7 +136,7 @@ export const scheduleCodec: Codec<ScheduleStatus> = preservingMessage<ScheduleSt
   pause: optional(6, pauseCodec),
   next: optional(7, nextDueCodec),
   backfill: optional(8, backfillCodec),
-  callee: optional(9, resolvedCalleeCodec),
+  callee: optional(9, resolvedScheduleCalleeCodec),
   callCount: field(10, uint),
   dueCallCount: field(11, uint),
   failuresInRow: field(12, uint),
@@ -149,7 +150,7 @@ export const scheduleWakeUpCodec: Codec<ScheduleWakeUp> = message<ScheduleWakeUp
   scheduleId: field(1, invocationIdCodec),
   incarnation: field(2, uint),
   wakeMs: field(3, uint),
-  callee: optional(4, resolvedCalleeCodec),
+  callee: optional(4, resolvedScheduleCalleeCodec),
   firings: repeated(5, firingCodec),
   missed: optional(6, missedCodec),
   next: optional(7, nextDueCodec),
@@ -165,8 +166,11 @@ export const scheduleChangeCodec: Codec<ScheduleChange> = union<ScheduleChange>(
   resume: variant(3, {
     next: optional(1, nextDueCodec),
     missed: optional(2, missedCodec),
-    callee: optional(3, resolvedCalleeCodec),
+    callee: optional(3, resolvedScheduleCalleeCodec),
   }),
-  trigger: variant(4, { callee: optional(1, resolvedCalleeCodec), revision: optional(2, uint) }),
+  trigger: variant(4, {
+    callee: optional(1, resolvedScheduleCalleeCodec),
+    revision: optional(2, uint),
+  }),
   backfill: variant(5, { backfill: field(1, backfillCodec) }),
 });

@@ -31,9 +31,9 @@ import type {
 import type { OutboxMessage } from "#core/state-machine/index";
 import type {
   DiscardedRange,
+  LastStreamWriteBatch,
   OpenDraft,
   PastDraft,
-  SenderLastBatch,
   StreamCaller,
   StreamChunk,
   StreamHead,
@@ -248,7 +248,7 @@ export const streamHeadCodec = message<StreamHead>({
   waiting: repeated(22, waitingCodec),
 });
 
-export const streamSenderCodec = message<SenderLastBatch>({
+export const senderLastBatchCodec = message<LastStreamWriteBatch>({
   number: field(1, uint),
   timeMs: field(2, uint),
   outcomes: repeated(3, streamOutcomeCodec),

@@ -32,16 +32,16 @@ import type {
   Claims,
   HeldTicket,
   Permit,
+  PlannedTicket,
   Reservation,
   Ticket,
   TicketMessageOf,
   TicketOutcome,
   UsageSettlement,
   WaitingSend,
-  WantedTicket,
 } from "#core/state-machine/flow-control/tickets";
-import type { HandlerLimit, WaitRule } from "#core/state-machine/flow-control/wait-rule";
-import { calendarPeriodCodec, unitCodec } from "./flow-codec.ts";
+import type { HandlerLimit, WaitsFeatureRule } from "#core/state-machine/flow-control/wait-rule";
+import { calendarPeriodCodec, costAmountCodec } from "./flow-codec.ts";
 import { invocationIdCodec, optionalList } from "./model-codec.ts";
 
 const scratch = new Uint8Array(8);
@@ -78,15 +78,15 @@ const ticketCodec = message<Ticket>({
   path: field(3, string),
   priority: field(4, uint),
   slotLevels: field(5, uint),
-  charge: repeated(6, unitCodec),
+  charge: repeated(6, costAmountCodec),
   kind: field(7, stringEnum("new", "patient", "again")),
   nextLimit: optional(8, string),
   isPlaceholder: optional(9, bool),
   isYielded: optional(10, bool),
   mayOverspend: optional(11, bool),
-  minCost: optional(12, unitCodec),
+  minCost: optional(12, costAmountCodec),
   refusesWhenSpent: optional(13, bool),
-  nextCost: optionalList(14, unitCodec),
+  nextCost: optionalList(14, costAmountCodec),
 });
 
 const outcomeCodec = union<TicketOutcome>({
@@ -97,8 +97,8 @@ const outcomeCodec = union<TicketOutcome>({
 
 const settlementCodec = message<UsageSettlement>({
   grantedMs: field(1, uint),
-  reserved: repeated(2, unitCodec),
-  used: repeated(3, unitCodec),
+  reserved: repeated(2, costAmountCodec),
+  used: repeated(3, costAmountCodec),
 });
 
 const addressed = { targetId: field(1, invocationIdCodec), number: field(2, uint) };
@@ -129,7 +129,7 @@ export const ticketMessageVariants = {
   "queue-ticket": variant<TicketMessageOf<"queue-ticket">>(13, {
     ...addressed,
     isBehind: optional(3, bool),
-    lacks: optional(4, unitCodec),
+    lacks: optional(4, costAmountCodec),
   }),
   "refuse-ticket": variant<TicketMessageOf<"refuse-ticket">>(14, {
     ...addressed,
@@ -160,13 +160,13 @@ const reservationCodec = message<Reservation>({
   path: field(2, string),
   permit: optional(3, string),
   grantedMs: field(4, uint),
-  reserved: repeated(5, unitCodec),
+  reserved: repeated(5, costAmountCodec),
 });
 
 export const permitCodec = message<Permit>({
   name: field(1, string),
   path: field(2, string),
-  cost: repeated(3, unitCodec),
+  cost: repeated(3, costAmountCodec),
   priority: field(4, uint),
   completionId: optional(5, uint),
   askedMs: optional(6, uint),
@@ -183,7 +183,7 @@ const senderCodec = message<WaitingSend>({
 
 export const claimsCodec = message<Claims>({
   tickets: repeated(1, heldCodec),
-  wanted: repeated(2, message<WantedTicket>(wanted)),
+  wanted: repeated(2, message<PlannedTicket>(wanted)),
   reservations: repeated(3, reservationCodec),
   permits: repeated(4, permitCodec),
   awaited: optional(5, uint),
@@ -192,7 +192,7 @@ export const claimsCodec = message<Claims>({
   goIndex: field(8, uint),
   askNumber: optional(9, uint),
   senders: optionalList(10, senderCodec),
-  used: repeated(11, unitCodec),
+  used: repeated(11, costAmountCodec),
   leaseUntilMs: optional(12, uint),
   lostLeases: optional(13, uint),
   isInterrupted: optional(14, bool),
@@ -204,7 +204,7 @@ const handlerLimitCodec = message<HandlerLimit>({
   path: field(3, string),
 });
 
-export const waitRuleCodec = message<Omit<WaitRule, "kind">>({
+export const waitRuleCodec = message<Omit<WaitsFeatureRule, "kind">>({
   handlerLimits: repeated(1, handlerLimitCodec),
   released: repeated(2, string),
 });
@@ -275,7 +275,7 @@ const backOffCodec = message<BackOff>({
 });
 
 export const meterCodec = message<Meter>({
-  pending: repeated(1, unitCodec),
+  pending: repeated(1, costAmountCodec),
   rates: repeated(2, rateUseCodec),
   budgets: repeated(3, budgetUseCodec),
   backOff: optional(4, backOffCodec),

@@ -1,10 +1,10 @@
 /** Describes schedules in words, which the console and the command line show unchanged. */
 import { formatDuration } from "#base/duration";
 import { plural } from "#base/plural";
-import { formatTime, type ScheduleDefinition, type ScheduleStatus } from "#core/model/index";
+import { formatRfc3339, type ScheduleDefinition, type ScheduleStatus } from "#core/model/index";
 
 /** Returns the state of a schedule as one word. */
-export function stateOf({
+export function scheduleStateOf({
   pause,
   next,
   backfill,
@@ -74,5 +74,5 @@ function count(number: number, what: string): string {
 }
 
 function seconds(timeMs: number): string {
-  return formatTime(timeMs).replace(/\.\d+Z$/, "Z");
+  return formatRfc3339(timeMs).replace(/\.\d+Z$/, "Z");
 }

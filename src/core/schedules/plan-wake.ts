@@ -1,13 +1,13 @@
 import {
-  LATE_MS_MAX,
-  type MissedTimes,
+  type MissedDueTimeRange,
   type NextDue,
+  SCHEDULE_LATE_MS_MAX,
   type ScheduleBackfill,
   type ScheduleDefinition,
   type ScheduleFiring,
   type ScheduleStatus,
+  scheduleWakeTimeOf,
   sha256,
-  wakeTimeOf,
 } from "#core/model/index";
 import { firstDueTimeAfter, lastDueTimeUpTo } from "./due-times.ts";
 
@@ -20,10 +20,10 @@ const CATCH_UP_MS = 0;
 const LATER_MAX = 100;
 
 /** The plan for one wake-up of a schedule: the calls to make, and its state afterwards. */
-export interface WakePlan {
+export interface ScheduleWakeUpPlan {
   readonly firings: readonly ScheduleFiring[];
   /** The range of due times that are skipped as missed. */
-  readonly missed: MissedTimes | undefined;
+  readonly missed: MissedDueTimeRange | undefined;
   readonly next: NextDue | undefined;
   readonly backfill: ScheduleBackfill | undefined;
 }
@@ -45,20 +45,24 @@ export function nextDueOf(definition: ScheduleDefinition, timeMs: number): NextD
  * prevents the plan from being applied twice.
  * @param isStrict all nodes understand the field `later` of a backfill
  */
-export function planWake(
+export function computeWakeUpPlan(
   status: ScheduleStatus,
   nowMs: number,
   isStrict: boolean | undefined,
-): WakePlan {
+): ScheduleWakeUpPlan {
   const plan = planNow(status, nowMs, isStrict);
-  const wakeMs = wakeTimeOf(status);
+  const wakeMs = scheduleWakeTimeOf(status);
   if (wakeMs === undefined || wakeMs > nowMs) return plan;
   const delay = <T extends NextDue>(due: T | undefined): T | undefined =>
     due?.wakeMs === wakeMs ? due && { ...due, wakeMs: due.wakeMs + 1 } : due;
   return { ...plan, next: delay(plan.next), backfill: delay(plan.backfill) };
 }
 
-function planNow(status: ScheduleStatus, nowMs: number, isStrict: boolean | undefined): WakePlan {
+function planNow(
+  status: ScheduleStatus,
+  nowMs: number,
+  isStrict: boolean | undefined,
+): ScheduleWakeUpPlan {
   const { next, backfill, definition } = status;
   const plan = { firings: [], missed: undefined, next, backfill };
   if (next !== undefined && next.wakeMs <= nowMs) {
@@ -98,7 +102,7 @@ export function planBackfill(
 /**
  * Builds a backfill that calls the missed times one after the other, whatever the overlap policy.
  */
-function catchUpWith([first, ...later]: readonly MissedTimes[], wakeMs: number) {
+function catchUpWith([first, ...later]: readonly MissedDueTimeRange[], wakeMs: number) {
   if (first === undefined) return undefined;
   return { dueMs: first.dueMs, wakeMs, endMs: first.untilMs, everyMs: CATCH_UP_MS, later };
 }
@@ -125,8 +129,8 @@ function planDue(
   { definition, backfill }: ScheduleStatus,
   { dueMs, wakeMs }: NextDue,
   { nowMs, isStrict }: { readonly nowMs: number; readonly isStrict: boolean | undefined },
-): Omit<WakePlan, "backfill"> & Partial<Pick<WakePlan, "backfill">> {
-  if (nowMs - wakeMs <= LATE_MS_MAX) return actOn(definition, dueMs);
+): Omit<ScheduleWakeUpPlan, "backfill"> & Partial<Pick<ScheduleWakeUpPlan, "backfill">> {
+  if (nowMs - wakeMs <= SCHEDULE_LATE_MS_MAX) return actOn(definition, dueMs);
   switch (definition.catchUp) {
     case "none":
       return leaveOut(definition, dueMs, nowMs);
@@ -154,7 +158,10 @@ function planDue(
   }
 }
 
-function actOn(definition: ScheduleDefinition, dueMs: number): Omit<WakePlan, "backfill"> {
+function actOn(
+  definition: ScheduleDefinition,
+  dueMs: number,
+): Omit<ScheduleWakeUpPlan, "backfill"> {
   const firings = [{ dueMs, cause: "time" }] as const;
   return { firings, missed: undefined, next: nextDueOf(definition, dueMs) };
 }
@@ -162,11 +169,11 @@ function actOn(definition: ScheduleDefinition, dueMs: number): Omit<WakePlan, "b
 /**
  * Returns the range of due times after `fromMs` and up to `toMs`, or undefined if there are none.
  */
-export function dueBetween(
+export function dueTimeRangeBetween(
   definition: ScheduleDefinition,
   fromMs: number,
   toMs: number,
-): MissedTimes | undefined {
+): MissedDueTimeRange | undefined {
   const first = nextDueOf(definition, fromMs);
   if (first === undefined || first.dueMs > toMs) return undefined;
   const { dueMs } = first;
@@ -178,7 +185,7 @@ function leaveOut(
   definition: ScheduleDefinition,
   dueMs: number,
   timeMs: number,
-): Omit<WakePlan, "backfill"> {
+): Omit<ScheduleWakeUpPlan, "backfill"> {
   const untilMs = Math.max(dueMs, lastDueOf(definition, timeMs) ?? dueMs);
   return { firings: [], missed: { dueMs, untilMs }, next: nextDueOf(definition, untilMs) };
 }

@@ -15,7 +15,7 @@ import {
   type NotificationResult,
   readFailure,
   readStringPair,
-  readValue,
+  readValueMessage,
   type SignalId,
 } from "#core/model/index";
 import { LIST_ITEMS_MAX } from "./list-items-max.ts";
@@ -138,7 +138,7 @@ function readSetState(body: Uint8Array) {
   while (reader.hasMore) {
     const tag = reader.readTag();
     if (tag === 0x0a) key = reader.readString();
-    else if (tag === 0x1a) value = readValue(reader);
+    else if (tag === 0x1a) value = readValueMessage(reader);
     else reader.skip(tag);
   }
   return { kind: "set-state", key, value } as const;
@@ -170,7 +170,7 @@ function readResultField(
   tag: number,
   tags: ResultTags,
 ): InvocationResult | undefined {
-  if (tag === tags.value) return { kind: "success", value: readValue(reader) };
+  if (tag === tags.value) return { kind: "success", value: readValueMessage(reader) };
   if (tag === tags.failure) return { kind: "failure", failure: readFailure(reader) };
   reader.skip(tag);
   return undefined;

@@ -11,10 +11,10 @@ import { CONTROL_TYPES } from "./control-type.ts";
 import { FRAME_HEADER_BYTES, writeFrameHeader } from "./frame-codec.ts";
 import {
   emptyFuture,
+  FUTURE_TOO_DEEP,
   isEmptyFuture,
   readFuture,
   readFutureLeaf,
-  TOO_DEEP,
 } from "./future-codec.ts";
 import { LIST_ITEMS_MAX } from "./list-items-max.ts";
 
@@ -116,13 +116,13 @@ export function decodeRunProposal(body: Uint8Array): RunCompletionProposal {
  */
 export function decodeAwaitingOn(body: Uint8Array, depthMax: number): Future | undefined {
   const reader = new ByteReader(body, LIST_ITEMS_MAX);
-  let future: Future | typeof TOO_DEEP | undefined;
-  while (reader.hasMore && future !== TOO_DEEP) {
+  let future: Future | typeof FUTURE_TOO_DEEP | undefined;
+  while (reader.hasMore && future !== FUTURE_TOO_DEEP) {
     const tag = reader.readTag();
     if (tag === 0x0a) future = readFuture(reader, depthMax);
     else reader.skip(tag);
   }
-  return future === TOO_DEEP ? undefined : future;
+  return future === FUTURE_TOO_DEEP ? undefined : future;
 }
 
 /**
@@ -155,7 +155,7 @@ function decodeTreeSuspension(body: Uint8Array, depthMax: number): DecodedSuspen
     const tag = reader.readTag();
     if (tag === 0x22) {
       const read = readFuture(reader, depthMax);
-      if (read === TOO_DEEP) return { kind: "too-deep" };
+      if (read === FUTURE_TOO_DEEP) return { kind: "too-deep" };
       future = read;
     } else reader.skip(tag);
   }

@@ -2,6 +2,7 @@
 import { WireFormatError } from "#base/byte-reader";
 import { decodeText, TextEncodingError } from "#base/decode-text";
 import {
+  buildServiceOptions,
   type HandlerType,
   type Manifest,
   type ManifestHandler,
@@ -10,21 +11,20 @@ import {
   type ManifestOutput,
   type ManifestRetryPolicy,
   type ManifestService,
-  mapSettings,
   type SERVICE_SETTINGS,
   type ServiceType,
   type SettingValue,
 } from "#core/model/index";
 import {
   JsonObjectReader,
-  oneOf,
-  readCount,
-  readFlag,
-  readList,
-  readNumber,
-  readPositive,
-  readText,
-  readTextMap,
+  jsonEnumReader,
+  readJsonBoolean,
+  readJsonList,
+  readJsonNumber,
+  readJsonString,
+  readJsonStringMap,
+  readNonNegativeInteger,
+  readPositiveInteger,
 } from "./json-object-reader.ts";
 import { PROTOCOL_VERSION_MAX, PROTOCOL_VERSION_MIN } from "./protocol-version.ts";
 
@@ -51,22 +51,22 @@ const INT32_MAX = 0x7fffffff;
 const SERVICE_NAME = /^([a-zA-Z]|_[a-zA-Z0-9])[a-zA-Z0-9._-]*$/;
 const HANDLER_NAME = /^([a-zA-Z]|_[a-zA-Z0-9])[a-zA-Z0-9_]*$/;
 
-const readProtocolMode = oneOf({
+const readProtocolMode = jsonEnumReader({
   BIDI_STREAM: "bidi-stream",
   REQUEST_RESPONSE: "request-response",
 } as const);
-const readLambdaCompression = oneOf({ zstd: "zstd" } as const);
-const readServiceType = oneOf<ServiceType>({
+const readLambdaCompression = jsonEnumReader({ zstd: "zstd" } as const);
+const readServiceType = jsonEnumReader<ServiceType>({
   SERVICE: "service",
   VIRTUAL_OBJECT: "virtual-object",
   WORKFLOW: "workflow",
 });
-const readHandlerType = oneOf<HandlerType>({
+const readHandlerType = jsonEnumReader<HandlerType>({
   WORKFLOW: "workflow",
   EXCLUSIVE: "exclusive",
   SHARED: "shared",
 });
-const readOnMaxAttempts = oneOf({ PAUSE: "pause", KILL: "kill" } as const);
+const readOnMaxAttempts = jsonEnumReader({ PAUSE: "pause", KILL: "kill" } as const);
 
 /**
  * Parses the response of a discovery request.
@@ -137,10 +137,12 @@ function readManifest(json: unknown): UncheckedManifest {
   const shape = new JsonObjectReader(json, "the manifest");
   const manifest = {
     protocolMode: shape.takeOptional("protocolMode", readProtocolMode),
-    minProtocolVersion: shape.takeRequired("minProtocolVersion", readPositive),
-    maxProtocolVersion: shape.takeRequired("maxProtocolVersion", readPositive),
+    minProtocolVersion: shape.takeRequired("minProtocolVersion", readPositiveInteger),
+    maxProtocolVersion: shape.takeRequired("maxProtocolVersion", readPositiveInteger),
     lambdaCompression: shape.takeOptional("lambdaCompression", readLambdaCompression),
-    services: shape.takeRequired("services", (value, path) => readList(value, path, readService)),
+    services: shape.takeRequired("services", (value, path) =>
+      readJsonList(value, path, readService),
+    ),
   };
   shape.finish();
   return manifest;
@@ -151,10 +153,10 @@ function readService(json: unknown, path: string): ManifestService {
   const service = {
     name: shape.takeRequired("name", nameReader(SERVICE_NAME)),
     type: shape.takeRequired("ty", readServiceType),
-    documentation: shape.takeOptional("documentation", readText),
-    metadata: shape.takeOptional("metadata", readTextMap),
+    documentation: shape.takeOptional("documentation", readJsonString),
+    metadata: shape.takeOptional("metadata", readJsonStringMap),
     options: readOptions(shape, "service"),
-    handlers: shape.takeRequired("handlers", (value, at) => readList(value, at, readHandler)),
+    handlers: shape.takeRequired("handlers", (value, at) => readJsonList(value, at, readHandler)),
   };
   shape.finish();
   return service;
@@ -165,8 +167,8 @@ function readHandler(json: unknown, path: string): ManifestHandler {
   const handler = {
     name: shape.takeRequired("name", nameReader(HANDLER_NAME)),
     type: shape.takeOptional("ty", readHandlerType),
-    documentation: shape.takeOptional("documentation", readText),
-    metadata: shape.takeOptional("metadata", readTextMap),
+    documentation: shape.takeOptional("documentation", readJsonString),
+    metadata: shape.takeOptional("metadata", readJsonStringMap),
     input: shape.takeOptional("input", readInput),
     output: shape.takeOptional("output", readOutput),
     options: readOptions(shape, "handler"),
@@ -176,20 +178,20 @@ function readHandler(json: unknown, path: string): ManifestHandler {
 }
 
 function readerOf({ type, words = [] }: (typeof SERVICE_SETTINGS)[number]) {
-  if (type === "word") return oneOf(Object.fromEntries(words.map((word) => [word, word])));
-  if (type === "fields") return readText;
-  return type === "boolean" ? readFlag : readCount;
+  if (type === "word") return jsonEnumReader(Object.fromEntries(words.map((word) => [word, word])));
+  if (type === "fields") return readJsonString;
+  return type === "boolean" ? readJsonBoolean : readNonNegativeInteger;
 }
 
 function readOptions(shape: JsonObjectReader, subject: "service" | "handler"): ManifestOptions {
-  const { public: isPrivate, ...options } = mapSettings((setting) =>
+  const { public: isPrivate, ...options } = buildServiceOptions((setting) =>
     setting.manifestName === undefined || (setting.isForWorkflows && subject === "service")
       ? undefined
       : shape.takeOptional<SettingValue>(setting.manifestName, readerOf(setting)),
   );
   return {
     ...options,
-    lazyState: shape.takeOptional("enableLazyState", readFlag),
+    lazyState: shape.takeOptional("enableLazyState", readJsonBoolean),
     preloadedStateKeys: shape.takeOptional("eagerStateKeysWhitelist", readTextList),
     public: isPrivate === undefined ? undefined : !isPrivate,
     retryPolicy: readRetryPolicy(shape),
@@ -197,15 +199,15 @@ function readOptions(shape: JsonObjectReader, subject: "service" | "handler"): M
 }
 
 function readTextList(value: unknown, path: string): readonly string[] {
-  return readList(value, path, readText);
+  return readJsonList(value, path, readJsonString);
 }
 
 function readRetryPolicy(shape: JsonObjectReader): ManifestRetryPolicy | undefined {
   const policy = {
-    initialIntervalMs: shape.takeOptional("retryPolicyInitialInterval", readCount),
-    factor: shape.takeOptional("retryPolicyExponentiationFactor", readNumber),
-    maxIntervalMs: shape.takeOptional("retryPolicyMaxInterval", readCount),
-    maxAttempts: shape.takeOptional("retryPolicyMaxAttempts", readCount),
+    initialIntervalMs: shape.takeOptional("retryPolicyInitialInterval", readNonNegativeInteger),
+    factor: shape.takeOptional("retryPolicyExponentiationFactor", readJsonNumber),
+    maxIntervalMs: shape.takeOptional("retryPolicyMaxInterval", readNonNegativeInteger),
+    maxAttempts: shape.takeOptional("retryPolicyMaxAttempts", readNonNegativeInteger),
     onMaxAttempts: shape.takeOptional("retryPolicyOnMaxAttempts", readOnMaxAttempts),
   };
   return Object.values(policy).every((value) => value === undefined) ? undefined : policy;
@@ -214,8 +216,8 @@ function readRetryPolicy(shape: JsonObjectReader): ManifestRetryPolicy | undefin
 function readInput(json: unknown, path: string): ManifestInput {
   const shape = new JsonObjectReader(json, path);
   const input = {
-    required: shape.takeOptional("required", readFlag),
-    contentType: shape.takeOptional("contentType", readText),
+    required: shape.takeOptional("required", readJsonBoolean),
+    contentType: shape.takeOptional("contentType", readJsonString),
     jsonSchema: shape.take("jsonSchema"),
   };
   shape.finish();
@@ -225,8 +227,8 @@ function readInput(json: unknown, path: string): ManifestInput {
 function readOutput(json: unknown, path: string): ManifestOutput {
   const shape = new JsonObjectReader(json, path);
   const output = {
-    contentType: shape.takeOptional("contentType", readText),
-    setContentTypeIfEmpty: shape.takeOptional("setContentTypeIfEmpty", readFlag),
+    contentType: shape.takeOptional("contentType", readJsonString),
+    setContentTypeIfEmpty: shape.takeOptional("setContentTypeIfEmpty", readJsonBoolean),
     jsonSchema: shape.take("jsonSchema"),
   };
   shape.finish();
@@ -235,7 +237,7 @@ function readOutput(json: unknown, path: string): ManifestOutput {
 
 function nameReader(pattern: RegExp): (value: unknown, path: string) => string {
   return (value, path) => {
-    const name = readText(value, path);
+    const name = readJsonString(value, path);
     if (!pattern.test(name)) {
       throw new WireFormatError(`${path} is '${name}', which does not match ${pattern.source}`);
     }

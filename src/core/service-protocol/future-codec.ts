@@ -2,7 +2,7 @@ import type { ByteReader } from "#base/byte-reader";
 import type { Combinator, Future } from "#core/model/index";
 
 /** Stands for a tree that is nested deeper than the limit, and was not read any further. */
-export const TOO_DEEP = "too-deep";
+export const FUTURE_TOO_DEEP = "too-deep";
 
 const COMBINATORS: readonly Combinator[] = [
   "unknown",
@@ -42,10 +42,10 @@ export function emptyFuture(): FutureParts {
  * Reads a nested Future message.
  *
  * @param depthMax levels that may follow, this one included; bounds the recursion
- * @returns `TOO_DEEP` as soon as the limit is passed
+ * @returns `FUTURE_TOO_DEEP` as soon as the limit is passed
  */
-export function readFuture(reader: ByteReader, depthMax: number): Future | typeof TOO_DEEP {
-  if (depthMax === 0) return TOO_DEEP;
+export function readFuture(reader: ByteReader, depthMax: number): Future | typeof FUTURE_TOO_DEEP {
+  if (depthMax === 0) return FUTURE_TOO_DEEP;
   reader.countObject();
   const outerEnd = reader.enter();
   const future = emptyFuture();
@@ -53,7 +53,7 @@ export function readFuture(reader: ByteReader, depthMax: number): Future | typeo
     const tag = reader.readTag();
     if (tag === 0x22) {
       const child = readFuture(reader, depthMax - 1);
-      if (child === TOO_DEEP) return TOO_DEEP;
+      if (child === FUTURE_TOO_DEEP) return FUTURE_TOO_DEEP;
       if (future.nested === NO_FUTURES) future.nested = [];
       future.nested.push(child);
     } else if (tag === 0x28) {

@@ -22,7 +22,7 @@ export type { Frame, OversizeFrame } from "./frame-codec.ts";
 export { encodeFrame, encodeFrames, FrameDecoder } from "./frame-codec.ts";
 export type { ProtocolVersion } from "./protocol-version.ts";
 export {
-  chooseVersion,
+  chooseProtocolVersion,
   invocationContentType,
   isSupportedVersion,
   PROTOCOL_VERSION_MAX,

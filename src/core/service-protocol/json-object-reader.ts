@@ -47,18 +47,18 @@ export class JsonObjectReader {
   }
 }
 
-export function readText(value: unknown, path: string): string {
+export function readJsonString(value: unknown, path: string): string {
   if (typeof value !== "string") throw new WireFormatError(`${path} is not a string`);
   return value;
 }
 
-export function readFlag(value: unknown, path: string): boolean {
+export function readJsonBoolean(value: unknown, path: string): boolean {
   if (typeof value !== "boolean") throw new WireFormatError(`${path} is not a boolean`);
   return value;
 }
 
 /** Reads an integer of at least 0, such as milliseconds. */
-export function readCount(value: unknown, path: string): number {
+export function readNonNegativeInteger(value: unknown, path: string): number {
   if (typeof value !== "number" || !Number.isInteger(value) || value < 0) {
     throw new WireFormatError(`${path} is not an integer of at least 0`);
   }
@@ -66,25 +66,28 @@ export function readCount(value: unknown, path: string): number {
 }
 
 /** Reads an integer of at least 1. */
-export function readPositive(value: unknown, path: string): number {
-  if (readCount(value, path) === 0) throw new WireFormatError(`${path} is 0, not at least 1`);
+export function readPositiveInteger(value: unknown, path: string): number {
+  if (readNonNegativeInteger(value, path) === 0)
+    throw new WireFormatError(`${path} is 0, not at least 1`);
   return value as number;
 }
 
-export function readNumber(value: unknown, path: string): number {
+export function readJsonNumber(value: unknown, path: string): number {
   if (typeof value !== "number") throw new WireFormatError(`${path} is not a number`);
   return value;
 }
 
-export function readTextMap(value: unknown, path: string): Readonly<Record<string, string>> {
+export function readJsonStringMap(value: unknown, path: string): Readonly<Record<string, string>> {
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     throw new WireFormatError(`${path} is not an object`);
   }
-  const entries = Object.entries(value).map(([key, item]) => [key, readText(item, path)] as const);
+  const entries = Object.entries(value).map(
+    ([key, item]) => [key, readJsonString(item, path)] as const,
+  );
   return Object.fromEntries(entries);
 }
 
-export function readList<T>(
+export function readJsonList<T>(
   value: unknown,
   path: string,
   readItem: (item: unknown, path: string) => T,
@@ -94,7 +97,9 @@ export function readList<T>(
 }
 
 /** Returns a reader that accepts one of the given words, and maps it to its value. */
-export function oneOf<T>(words: Readonly<Record<string, T>>): (value: unknown, path: string) => T {
+export function jsonEnumReader<T>(
+  words: Readonly<Record<string, T>>,
+): (value: unknown, path: string) => T {
   return (value, path) => {
     if (typeof value === "string" && Object.hasOwn(words, value)) return words[value] as T;
     const expected = Object.keys(words).join(", ");

@@ -23,7 +23,7 @@ export function isSupportedVersion(version: number): version is ProtocolVersion 
  * @param serverMax newest version that the server may use; at most `PROTOCOL_VERSION_MAX`
  * @returns undefined if the ranges do not intersect
  */
-export function chooseVersion(
+export function chooseProtocolVersion(
   deployment: VersionRange,
   serverMax: number,
 ): ProtocolVersion | undefined {

@@ -136,11 +136,11 @@ function joinExisting(
     sendResultToSink(turn, sink, { invocationId: request.id, target: request.target, result });
     return;
   }
-  attach(turn, { id: request.id, status: existing, sink });
+  attachToInvocation(turn, { id: request.id, status: existing, sink });
 }
 
 /** Replies with the stored result, or adds the caller to the invocation's sinks. */
-export function attach(
+export function attachToInvocation(
   turn: Turn,
   {
     id,

@@ -8,7 +8,7 @@ import { applyCancelInvocation } from "./commands/cancel-invocation.ts";
 import { applyChangeSchedule, applyPutSchedule } from "./commands/change-schedule.ts";
 import { applyCompletePromise } from "./commands/complete-promise.ts";
 import { applyChangeLogCommand } from "./commands/configure-changes.ts";
-import { applyDeliver, applyMessage } from "./commands/deliver.ts";
+import { applyDeliver, applyOutboxMessage } from "./commands/deliver.ts";
 import { applyFireSchedules } from "./commands/fire-schedules.ts";
 import { applyFireTimers } from "./commands/fire-timers.ts";
 import { applyImportRows } from "./commands/import-rows.ts";
@@ -37,7 +37,7 @@ import { applyWriteStreams } from "./streams/client-writes.ts";
 import type { Turn } from "./turn.ts";
 
 /** Position of a record in the log. */
-export interface RecordPosition {
+export interface LogRecordPosition {
   readonly logIndex: number;
   /** Raft term of the record: the leader epoch of its proposer. */
   readonly epoch: number;
@@ -54,7 +54,7 @@ export interface RecordPosition {
 export function apply(
   state: PartitionState,
   record: LogRecord,
-  { position, effects }: { readonly position: RecordPosition; readonly effects: Effect[] },
+  { position, effects }: { readonly position: LogRecordPosition; readonly effects: Effect[] },
 ): void {
   const loopback: OutboxMessage[] = [];
   const { logIndex, epoch } = position;
@@ -68,7 +68,7 @@ export function apply(
   if (loopback.length > 1 && keepsLineages(state)) state.invocations.expect(eventIdsIn(loopback));
   // Apply the messages that this partition has sent to itself, which may cause more. The loop ends,
   // since a called handler sends nothing until an attempt runs.
-  for (let i = 0; i < loopback.length; i++) applyMessage(turn, loopback[i] as OutboxMessage);
+  for (let i = 0; i < loopback.length; i++) applyOutboxMessage(turn, loopback[i] as OutboxMessage);
   if (state.limits.order.firstDue !== limitsDue) effects.push({ kind: "limits-due" });
 }
 

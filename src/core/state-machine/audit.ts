@@ -2,7 +2,7 @@ import type { RequestId } from "./command.ts";
 
 /** The entries that a node adds to the audit log in one record, in order. */
 export interface AuditBatch {
-  readonly source: AuditPosition;
+  readonly source: AuditBatchId;
   /**
    * Audited operations that are starting. Each gets an audit entry even if its node dies before the
    * operation ends.
@@ -16,7 +16,7 @@ export interface AuditBatch {
 }
 
 /** Identifies a node's batch of audit entries, so that a repeated batch has no effect. */
-export interface AuditPosition {
+export interface AuditBatchId {
   readonly nodeId: number;
   /** Random name of this run of the node's process. */
   readonly run: string;
@@ -42,7 +42,7 @@ export interface AuditEntry {
 }
 
 /** The state that the partition keeps for each node that has sent entries. */
-export interface AuditSource extends AuditPosition {
+export interface AuditSenderState extends AuditBatchId {
   /**
    * The names of the node's earlier processes, newest first. Late batches from them are ignored.
    */
@@ -86,10 +86,10 @@ export interface AuditTable {
   /** Removes a segment with its entries. */
   dropSegment(segment: AuditSegment): void;
   addEntry(number: number, line: string): void;
-  source(nodeId: number): AuditSource | undefined;
+  source(nodeId: number): AuditSenderState | undefined;
   /** Returns the sources of all nodes, ordered by node id. */
-  sources(): readonly AuditSource[];
-  putSource(source: AuditSource): void;
+  sources(): readonly AuditSenderState[];
+  putSource(source: AuditSenderState): void;
 }
 
 export type AppendAudit = AuditBatch & {

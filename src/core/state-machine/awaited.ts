@@ -6,10 +6,10 @@ import {
   decodeNotification,
   type InvocationId,
   type InvocationResult,
-  instanceOf,
   type JournalEntry,
   NOTIFICATION_TYPES,
   type SignalId,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
 import { readNotificationHead, signalKey } from "./notification-head.ts";
 import { startedFieldsOf, takesNotifications } from "./notifications.ts";
@@ -27,14 +27,17 @@ export interface AwakeableOrPromise {
  * The state of an awakeable or promise. `unknown` means that the invocation has not started, or has
  * ended and was not retained.
  */
-export type AwaitedState = "open" | "answered" | "ended" | "unknown";
+export type AwakeableOrPromiseState = "open" | "answered" | "ended" | "unknown";
 
-export function stateOfAwaited(state: PartitionState, awaited: AwakeableOrPromise): AwaitedState {
+export function stateOfAwakeableOrPromise(
+  state: PartitionState,
+  awaited: AwakeableOrPromise,
+): AwakeableOrPromiseState {
   const { invocationId: id, signal, promise } = awaited;
   const status = state.invocations.get(id);
   if (status === undefined) return "unknown";
   if (promise !== undefined) {
-    const found = state.objects.promise(instanceOf(status.metadata.target), promise);
+    const found = state.objects.promise(serviceInstanceKeyOf(status.metadata.target), promise);
     if (found?.result !== undefined) return "answered";
   }
   if (status.kind === "completed") return "ended";
@@ -48,14 +51,14 @@ export function stateOfAwaited(state: PartitionState, awaited: AwakeableOrPromis
 }
 
 /** Returns the result of an awakeable or promise, as long as the partition retains it. */
-export function resultOfAwaited(
+export function resultOfAwakeableOrPromise(
   state: PartitionState,
   { invocationId: id, signal, promise }: AwakeableOrPromise,
 ): InvocationResult | undefined {
   const status = state.invocations.get(id);
   if (status === undefined) return undefined;
   if (promise !== undefined) {
-    return state.objects.promise(instanceOf(status.metadata.target), promise)?.result;
+    return state.objects.promise(serviceInstanceKeyOf(status.metadata.target), promise)?.result;
   }
   const hasJournal =
     status.kind === "completed" ? status.journalLength > 0 : takesNotifications(status);
@@ -85,7 +88,7 @@ export function refusalUnlessCompletable(
   state: PartitionState,
   awaited: AwakeableOrPromise,
 ): PartitionReply | undefined {
-  const found = stateOfAwaited(state, awaited);
+  const found = stateOfAwakeableOrPromise(state, awaited);
   if (found === "open") return undefined;
   return { kind: found === "answered" ? "already-completed" : "not-found" };
 }

@@ -42,10 +42,10 @@ export interface ChangeRow extends ChangePosition {
    * The change's original partition and position, if a restore moved it to another partition.
    * Readers still identify the change by this position.
    */
-  readonly origin?: ChangeOrigin | undefined;
+  readonly origin?: ChangePositionBeforeRestore | undefined;
 }
 
-export interface ChangeOrigin extends ChangePosition {
+export interface ChangePositionBeforeRestore extends ChangePosition {
   readonly partition: number;
 }
 
@@ -104,7 +104,7 @@ export interface ChangeTable {
 }
 
 /** Returns the position just after the newest change. */
-export function endOfChanges({ start, segments }: ChangeLogHead): ChangePosition {
+export function changeLogEndPosition({ start, segments }: ChangeLogHead): ChangePosition {
   const { number, mark } = segments.at(-1) ?? start;
   return { number, mark };
 }

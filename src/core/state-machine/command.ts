@@ -7,10 +7,10 @@ import type {
   InvocationId,
   InvocationRequest,
   InvocationResult,
-  MissedTimes,
+  MissedDueTimeRange,
   NextDue,
   NotificationResult,
-  ResolvedCallee,
+  ResolvedScheduleCallee,
   Retention,
   RuleLimits,
   ScheduleBackfill,
@@ -23,10 +23,10 @@ import type { AppendAudit } from "./audit.ts";
 import type { ChangeLogCommand } from "./change-log.ts";
 import type { EventRule } from "./event-rules.ts";
 import type { Permit } from "./flow-control/tickets.ts";
-import type { WaitRule } from "./flow-control/wait-rule.ts";
+import type { WaitsFeatureRule } from "./flow-control/wait-rule.ts";
 import type { ImportBatch } from "./imported-rows.ts";
 import type { LineageRule } from "./lineage.ts";
-import type { CatalogueStep, ObjectRule } from "./objects/catalogue.ts";
+import type { CatalogueStep, ObjectCatalogueRule } from "./objects/catalogue.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { IngestBatch, ProducerList } from "./producers.ts";
 import type { ScheduleWakeUp } from "./schedules.ts";
@@ -88,7 +88,13 @@ export interface RetentionExpiry {
  * The kinds of rules that partitions follow. Each kind has a stored form that all nodes of the
  * cluster can read (`ruleCodec`).
  */
-export type PartitionRule = LimitRule | PauseRule | EventRule | ObjectRule | WaitRule | LineageRule;
+export type PartitionRule =
+  | LimitRule
+  | PausedQueueRule
+  | EventRule
+  | ObjectCatalogueRule
+  | WaitsFeatureRule
+  | LineageRule;
 
 /** Limits how many invocations of a scope or limit key may run at a time. */
 export interface LimitRule extends RuleLimits {
@@ -103,7 +109,7 @@ export interface LimitRule extends RuleLimits {
 }
 
 /** A paused queue: none of its invocations starts. */
-export interface PauseRule {
+export interface PausedQueueRule {
   readonly kind: "pause";
   /**
    * The pseudo limit path under which the queue's invocations wait: a prefix that no scope can
@@ -317,7 +323,7 @@ export type Command =
       /**
        * The current registration of the schedule's handler. Only commands with `isStrict` have it.
        */
-      readonly callee?: ResolvedCallee | undefined;
+      readonly callee?: ResolvedScheduleCallee | undefined;
     })
   | (ScheduleOperation<"change-schedule"> & { readonly change: ScheduleChange })
   | { readonly kind: "tend-objects"; readonly step: CatalogueStep }
@@ -359,15 +365,15 @@ export type ScheduleChange =
       readonly kind: "resume";
       readonly next: NextDue | undefined;
       /** Due times that have passed since the pause began. */
-      readonly missed?: MissedTimes | undefined;
+      readonly missed?: MissedDueTimeRange | undefined;
       /**
        * The current registration of the schedule's handler. Only commands with `isStrict` have it.
        */
-      readonly callee?: ResolvedCallee | undefined;
+      readonly callee?: ResolvedScheduleCallee | undefined;
     }
   | {
       readonly kind: "trigger";
-      readonly callee: ResolvedCallee | undefined;
+      readonly callee: ResolvedScheduleCallee | undefined;
       /** The revision of the definition that `callee` was read from. */
       readonly revision?: number | undefined;
     }

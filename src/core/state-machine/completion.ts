@@ -8,29 +8,29 @@ import {
   type InvocationResult,
   type InvocationTarget,
   type InvokedStatus,
-  instanceOf,
   isExclusive,
   isWorkflowRun,
   type JournalPosition,
   type PausedStatus,
   type ScheduledStatus,
   type SuspendedStatus,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
 import { compareCodePoints } from "./entries/state.ts";
 import { type EndedInvocation, sendEndEvents } from "./event-rules.ts";
 import {
-  hasRun,
-  INITIAL_JOURNAL,
+  hasRunBefore,
+  INITIAL_JOURNAL_POSITION,
   leaveLimitQueue,
   releaseLimits,
   releaseLock,
 } from "./flow-control/admission.ts";
-import { hasWaitRule } from "./flow-control/wait-rule.ts";
+import { hasWaitsFeature } from "./flow-control/wait-rule.ts";
 import { checkBatchResult } from "./groups/batch.ts";
 import { uncountGroupedCall } from "./groups/grouped-calls.ts";
-import { changeGroup, reportEndToGroup } from "./groups/member.ts";
+import { reportEndToGroup, withGroupFields } from "./groups/member.ts";
 import { appendCompletionToFeed, appendFeedChange } from "./note-change.ts";
-import { finishExpiry, succeededWithoutCancel } from "./objects/expiry.ts";
+import { expireAfterHandler, succeededWithoutCancel } from "./objects/expiry.ts";
 import { afterStateChange, beforeStateChange } from "./objects/state-changes.ts";
 import { REPLY_RETENTION_MS, rememberEndedRequest } from "./repeated-request.ts";
 import { dropSinkPageLater, respondToAllSinks } from "./sinks.ts";
@@ -57,18 +57,18 @@ export interface InvocationEnding {
  * Ends an invocation: sends the result to all waiting callers, keeps its data for the retention
  * period, and frees its key and its concurrency slots.
  */
-export function complete(turn: Turn, reported: InvocationEnding): void {
+export function completeInvocation(turn: Turn, reported: InvocationEnding): void {
   const ending = reported.status.metadata.seat ? checkBatchResult(turn, reported) : reported;
   const { id, status, result } = ending;
   const { metadata } = status;
   // Check this first, since ending the invocation may delete its journal.
   const isDone = metadata.isExpiry === true && succeededWithoutCancel(turn, id, result);
   conclude(turn, ending);
-  if (metadata.isExpiry === true) finishExpiry(turn, metadata, isDone);
+  if (metadata.isExpiry === true) expireAfterHandler(turn, metadata, isDone);
   if (status.kind === "invoked" || metadata.hasClaims === true) {
     releaseLimits(turn, id, metadata, result.kind);
   }
-  if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));
+  if (isExclusive(metadata.target)) releaseLock(turn, serviceInstanceKeyOf(metadata.target));
   if (metadata.seat !== undefined) reportEndToGroup(turn, id, metadata, { result, hasRun: true });
 }
 
@@ -101,8 +101,11 @@ function endingWithoutRun(
 ): InvocationEnding {
   const { sinks, modifiedAtMs } = waiting;
   const { inboxedAtMs, resumed } = waiting.kind === "inboxed" ? waiting : NOT_INBOXED;
-  const metadata = changeGroup(waiting.metadata, hasWaitRule(turn.state) ? { isRefused } : {});
-  const progress = { journal: resumed?.journal ?? INITIAL_JOURNAL, pin: resumed?.pin };
+  const metadata = withGroupFields(
+    waiting.metadata,
+    hasWaitsFeature(turn.state) ? { isRefused } : {},
+  );
+  const progress = { journal: resumed?.journal ?? INITIAL_JOURNAL_POSITION, pin: resumed?.pin };
   const status = { metadata, sinks, modifiedAtMs, inboxedAtMs, runningAtMs: 0, ...progress };
   return { id, status: { kind: "paused", ...status }, result, isRefused, ...progress };
 }
@@ -120,7 +123,7 @@ export function completeRefused(
   const { parts = [], isAwaited } = metadata.flow?.group ?? {};
   // Do not retain a refused batch invocation: each call in the batch stores the refusal, and is
   // retried separately.
-  const isBatch = parts.length > 0 && hasWaitRule(turn.state);
+  const isBatch = parts.length > 0 && hasWaitsFeature(turn.state);
   const completionMs = isBatch ? 0 : metadata.retention.completionMs;
   // A caller that receives the refusal retries. Drop the journal, so that a restart cannot run the
   // same input a second time.
@@ -138,12 +141,12 @@ function keepUnstarted(
   const { metadata } = status;
   const { result } = outcome;
   leaveQueue(turn, id, status);
-  if (metadata.isExpiry === true) finishExpiry(turn, metadata, false);
+  if (metadata.isExpiry === true) expireAfterHandler(turn, metadata, false);
   // A refused call's id can be reused immediately, so derive the ids of its outgoing events as for
   // a call that never ran.
   conclude(turn, endingWithoutRun(turn, id, status, outcome), { id, status, result });
   if (metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
-  if (holdsKey(status)) releaseLock(turn, instanceOf(metadata.target));
+  if (holdsKey(status)) releaseLock(turn, serviceInstanceKeyOf(metadata.target));
   reportEndToGroup(turn, id, metadata, { result, hasRun: false });
 }
 
@@ -222,12 +225,12 @@ export function completeUnstarted(
   isRefused = false,
 ): void {
   const { metadata, sinks } = status;
-  assert(status.kind === "scheduled" || !hasRun(status), "it never ran");
+  assert(status.kind === "scheduled" || !hasRunBefore(status), "it never ran");
   if (alwaysRetainsResult(turn, metadata)) {
     keepUnstarted(turn, id, status, { result, isRefused: false });
     return;
   }
-  if (metadata.isExpiry === true) finishExpiry(turn, metadata, false);
+  if (metadata.isExpiry === true) expireAfterHandler(turn, metadata, false);
   // Even a call that never ran may hold stream writers: an invocation that was restarted as
   // new inherits those of the original's journal.
   if (metadata.streams !== undefined) detachFromStreams(turn, { id, metadata });
@@ -239,7 +242,7 @@ export function completeUnstarted(
   if (metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
   if (holdsKey(status)) {
     turn.state.invocations.delete(id, result);
-    releaseLock(turn, instanceOf(metadata.target));
+    releaseLock(turn, serviceInstanceKeyOf(metadata.target));
   }
   const resumed = status.kind === "inboxed" ? status.resumed : undefined;
   turn.state.journals.delete(id, resumed?.journal.length ?? 1);
@@ -254,7 +257,7 @@ export function completeUnstarted(
  * the calls of a debounce, batch or singleton, once the cluster's format allows `waits`.
  */
 export function alwaysRetainsResult(turn: Turn, { flow }: InvocationMetadata): boolean {
-  return flow?.group !== undefined && hasWaitRule(turn.state);
+  return flow?.group !== undefined && hasWaitsFeature(turn.state);
 }
 
 /** Takes an invocation out of the queue or the timers in which it waits for its start. */
@@ -264,7 +267,10 @@ function leaveQueue(turn: Turn, id: InvocationId, status: ScheduledStatus | Inbo
     const timeMs = metadata.executionTimeMs as number;
     turn.state.timers.remove({ kind: "start", timeMs, invocationId: id });
   } else if (status.queue.kind === "inbox") {
-    turn.state.objects.removeInboxItem(instanceOf(metadata.target), status.queue.sequence);
+    turn.state.objects.removeInboxItem(
+      serviceInstanceKeyOf(metadata.target),
+      status.queue.sequence,
+    );
   } else if (status.queue.kind === "limit") {
     leaveLimitQueue(turn, id, status);
   } else {
@@ -281,7 +287,7 @@ function holdsKey(status: ScheduledStatus | InboxedStatus): boolean {
 }
 
 /** Removes a completed invocation and everything kept with it. */
-export function purge(turn: Turn, id: InvocationId, status: CompletedStatus): void {
+export function purgeInvocation(turn: Turn, id: InvocationId, status: CompletedStatus): void {
   purgeResult(turn, id, status);
   const { target } = status.metadata;
   if (isWorkflowRun(target)) clearInstance(turn, id, target);
@@ -333,7 +339,7 @@ function deleteJournal(
  * Clears the state and promises of a workflow. Callers that still wait for a promise get no result.
  */
 function clearInstance(turn: Turn, id: InvocationId, target: InvocationTarget): void {
-  const instance = instanceOf(target);
+  const instance = serviceInstanceKeyOf(target);
   const tended = beforeStateChange(turn, target.service, instance);
   turn.state.objects.clearState(instance);
   if (tended !== undefined) afterStateChange(turn, tended);

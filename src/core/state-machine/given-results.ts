@@ -10,7 +10,7 @@ import {
   type JournalEntry,
   NOTIFICATION_TYPES,
   peekNotification,
-  resultCompletionOf,
+  resultCompletionIdOf,
 } from "#core/model/index";
 import type { CommandOf, OperatorStepResult } from "./command.ts";
 import { readNotificationHead } from "./notification-head.ts";
@@ -24,7 +24,7 @@ const RESULT_TYPES: ReadonlyMap<number, number> = new Map([
 const PAYLOAD_HEADERS = /^content-(?:type|length|encoding)$/i;
 
 /** Returns the journal with its input payload replaced. */
-export function withInput(
+export function journalWithInput(
   entries: readonly JournalEntry[],
   { input, inputType }: Pick<CommandOf<"restart-invocation">, "input" | "inputType">,
 ): readonly JournalEntry[] {
@@ -47,7 +47,7 @@ export function headersForNewInput(
  * Returns the journal with a step's result set, or undefined if the step is not a run, call or
  * signal.
  */
-export function withResult(
+export function journalWithStepResult(
   entries: readonly JournalEntry[],
   { index, result }: OperatorStepResult,
 ): readonly JournalEntry[] | undefined {
@@ -60,7 +60,7 @@ export function withResult(
   }
   const type = RESULT_TYPES.get(step.type);
   if (type === undefined) return undefined;
-  const completionId = resultCompletionOf(step.body);
+  const completionId = resultCompletionIdOf(step.body);
   const entry = { ...step, type, body: encodeCompletion(type, completionId, result) };
   const completionIndex = entries.findIndex(
     (each) => isNotificationType(each.type) && readNotificationHead(each.body).key === completionId,

@@ -6,36 +6,36 @@
  */
 
 export { storedResultReply } from "./accept-request.ts";
-export type { RecordPosition } from "./apply.ts";
+export type { LogRecordPosition } from "./apply.ts";
 export { apply } from "./apply.ts";
 export type {
   AuditBatch,
+  AuditBatchId,
   AuditEntry,
-  AuditPosition,
   AuditSegment,
-  AuditSource,
+  AuditSenderState,
   AuditTable,
   BegunAuditedChange,
   UnfinishedAuditedChange,
 } from "./audit.ts";
 export {
-  type AwaitedState,
   type AwakeableOrPromise,
+  type AwakeableOrPromiseState,
   findSignalEntry,
-  resultOfAwaited,
-  stateOfAwaited,
+  resultOfAwakeableOrPromise,
+  stateOfAwakeableOrPromise,
 } from "./awaited.ts";
 export {
   type ChangeLogHead,
   type ChangeLogRequest,
   type ChangeLogSettings,
-  type ChangeOrigin,
   type ChangePosition,
+  type ChangePositionBeforeRestore,
   type ChangeRow,
   type ChangeSegment,
   type ChangeSink,
   type ChangeTable,
-  endOfChanges,
+  changeLogEndPosition,
   type FeedChange,
 } from "./change-log.ts";
 export type {
@@ -72,13 +72,13 @@ export {
 } from "./flow-control/wait-reason.ts";
 export { headersForNewInput } from "./given-results.ts";
 export type { Group, GroupMember, GroupTable, GroupWindow } from "./groups/group-row.ts";
-export { changeGroup } from "./groups/member.ts";
+export { withGroupFields } from "./groups/member.ts";
 export { describeBusySingleton } from "./groups/singleton.ts";
 export { ENABLE_LINEAGES_RULE, keepsLineages, lineageOf } from "./lineage.ts";
-export { addRowToSegments, nextChangeRow } from "./note-change.ts";
+export { countChangeInSegments, nextChangeRow } from "./note-change.ts";
 export { readNotificationHead, signalKey } from "./notification-head.ts";
 export type { InvocationSink, OutboxMessage } from "./outbox-message.ts";
-export { receiverOf } from "./outbox-message.ts";
+export { receiverIdOf } from "./outbox-message.ts";
 export type { OperationRefusal, PartitionReply, ScheduleRefusal } from "./partition-reply.ts";
 export type {
   DeliveredSequenceTable,
@@ -89,8 +89,8 @@ export type {
   InvocationTable,
   JournalIndex,
   JournalTables,
-  JournalView,
   LimitWaiter,
+  LoadedJournal,
   NotificationKey,
   NotificationOutcome,
   ObjectTables,
@@ -107,11 +107,11 @@ export type {
   TimerTable,
 } from "./partition-state.ts";
 export {
-  ALL_STREAMS,
   type CallWithOffset,
   type HighWatermark,
   type IngestBatch,
   type LaggingKeyRange,
+  LIST_SOURCE_STREAMS,
   type LowWatermark,
   PRODUCER_LIST_ROW,
   type Producer,
@@ -120,8 +120,8 @@ export {
   type ProducerTable,
   resumeOffsetOf,
   type SourceStreamOffset,
-  streamProgressOf,
+  sourceStreamProgressOf,
 } from "./producers.ts";
 export { REPLY_RETENTION_MS } from "./repeated-request.ts";
-export { isResolved } from "./resolve-future.ts";
+export { isFutureResolved } from "./resolve-future.ts";
 export type { ScheduleWakeUp } from "./schedules.ts";

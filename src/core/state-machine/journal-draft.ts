@@ -162,7 +162,7 @@ export class JournalDraft {
  * Returns the position of a journal after these entries. Without `before`, the journal starts
  * empty.
  */
-export function positionAfter(
+export function journalPositionAfter(
   entries: readonly JournalEntry[],
   before?: JournalPosition,
 ): JournalPosition {

@@ -103,7 +103,7 @@ export function lineageOfCallee(origin: string): string {
 }
 
 /** Returns the call of a source's record, with a lineage derived from the record's position. */
-export function withRecordLineage(
+export function withSourceRecordLineage(
   { subscriptionId, epoch, stream, generation }: IngestBatch,
   { offset, request }: CallWithOffset,
 ): InvocationRequest {

@@ -5,7 +5,7 @@ import type {
   ResponseSink,
 } from "#core/model/index";
 import type { RequestId } from "./command.ts";
-import { type OutboxMessage, receiverOf } from "./outbox-message.ts";
+import { type OutboxMessage, receiverIdOf } from "./outbox-message.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { Turn } from "./turn.ts";
 
@@ -14,8 +14,8 @@ import type { Turn } from "./turn.ts";
  * the receiver lives in the same partition.
  */
 export function send(turn: Turn, message: OutboxMessage): void {
-  if (turn.state.isLocal(receiverOf(message))) turn.loopback.push(message);
-  else sendLater(turn, message);
+  if (turn.state.isLocal(receiverIdOf(message))) turn.loopback.push(message);
+  else sendThroughOutbox(turn, message);
 }
 
 /**
@@ -23,7 +23,7 @@ export function send(turn: Turn, message: OutboxMessage): void {
  * size, such as a tree of callees: each record then does bounded work, and the outbox survives a
  * change of leader.
  */
-export function sendLater(turn: Turn, message: OutboxMessage): void {
+export function sendThroughOutbox(turn: Turn, message: OutboxMessage): void {
   const sequence = turn.state.outbox.add(message);
   turn.effects.push({ kind: "enqueue-outbox", sequence, message });
 }
@@ -41,7 +41,7 @@ export interface ResultForSinks {
 export function sendResultToSink(turn: Turn, sink: ResponseSink, from: ResultForSinks): void {
   if (sink.kind === "page") {
     const { invocationId: targetId, target, result } = from;
-    sendLater(turn, { kind: "answer-page", targetId, page: sink.page, target, result });
+    sendThroughOutbox(turn, { kind: "answer-page", targetId, page: sink.page, target, result });
     return;
   }
   if (sink.kind === "invocation") {

@@ -6,7 +6,7 @@ import {
   type ChangePosition,
   type ChangeRow,
   type ChangeSegment,
-  endOfChanges,
+  changeLogEndPosition,
   type FeedChange,
 } from "./change-log.ts";
 import type { Turn } from "./turn.ts";
@@ -26,9 +26,9 @@ export function appendFeedChange(turn: Turn, service: string, change: FeedChange
   if (head?.settings === undefined) return;
   const { only } = head.settings;
   if (only !== undefined && !only.services.includes(service)) return;
-  const row = nextChangeRow(endOfChanges(head), change, turn);
+  const row = nextChangeRow(changeLogEndPosition(head), change, turn);
   changes.add(row);
-  const segments = addRowToSegments(head.segments, row, head.settings);
+  const segments = countChangeInSegments(head.segments, row, head.settings);
   const hasNewSegment = segments.length > head.segments.length;
   changes.putHead(hasNewSegment ? trimChanges(turn, { ...head, segments }) : { ...head, segments });
 }
@@ -44,7 +44,7 @@ export function nextChangeRow(
 }
 
 /** Counts a row in the newest segment, or in a new one if that is full. */
-export function addRowToSegments(
+export function countChangeInSegments(
   before: readonly ChangeSegment[],
   { number, mark, timeMs, change }: ChangeRow,
   { bytesMax, retentionMs }: ChangeLogSettings,

@@ -7,12 +7,12 @@ import {
   type StartedInvocationFields,
 } from "#core/model/index";
 import type { StartedStatus } from "./completion.ts";
-import { hasRun, type ResumedStatus, startOrWait } from "./flow-control/admission.ts";
+import { hasRunBefore, type ResumedInboxedStatus, startOrWait } from "./flow-control/admission.ts";
 import { JournalDraft } from "./journal-draft.ts";
 import { signalKey } from "./notification-head.ts";
 import { completeWithOutput } from "./output.ts";
 import type { NotificationKey } from "./partition-state.ts";
-import { isResolved } from "./resolve-future.ts";
+import { isFutureResolved } from "./resolve-future.ts";
 import type { Turn } from "./turn.ts";
 
 /** A notification for an invocation that may have ended already. */
@@ -79,8 +79,8 @@ function isOfEarlierRun(notification: Notification, { metadata }: InvocationStat
 /** True if notifications are appended to the journal in this status. */
 export function takesNotifications(
   status: InvocationStatus,
-): status is StartedStatus | ResumedStatus {
-  if (status.kind === "inboxed") return hasRun(status);
+): status is StartedStatus | ResumedInboxedStatus {
+  if (status.kind === "inboxed") return hasRunBefore(status);
   return status.kind !== "scheduled" && status.kind !== "completed";
 }
 
@@ -88,14 +88,16 @@ export function takesNotifications(
  * Returns the journal position, pin and times of an invocation that has started, even if it waits
  * in a queue again.
  */
-export function startedFieldsOf(status: StartedStatus | ResumedStatus): StartedInvocationFields {
+export function startedFieldsOf(
+  status: StartedStatus | ResumedInboxedStatus,
+): StartedInvocationFields {
   return status.kind === "inboxed" ? status.resumed : status;
 }
 
 function settle(
   turn: Turn,
   id: InvocationId,
-  status: StartedStatus | ResumedStatus,
+  status: StartedStatus | ResumedInboxedStatus,
   { draft, key }: { readonly draft: JournalDraft; readonly key: NotificationKey },
 ): void {
   const journal = draft.position();
@@ -114,8 +116,8 @@ function settle(
   const wakes =
     (changed.kind === "paused" && isCancel) ||
     (changed.kind === "suspended" &&
-      isResolved(changed.awaiting, turn.state.journals.index(id).notifications, key));
-  if (wakes) resume(turn, id, changed);
+      isFutureResolved(changed.awaiting, turn.state.journals.index(id).notifications, key));
+  if (wakes) resumeStartedInvocation(turn, id, changed);
   else turn.state.invocations.put(id, changed);
 }
 
@@ -123,7 +125,7 @@ function settle(
  * Hands a suspended or paused invocation back to the invoker, with a fresh retry budget; ends it if
  * its handler has finished.
  */
-export function resume(turn: Turn, id: InvocationId, status: StartedStatus): void {
+export function resumeStartedInvocation(turn: Turn, id: InvocationId, status: StartedStatus): void {
   if (status.kind === "paused" && status.hasEnded === true) {
     completeWithOutput(turn, { id, status }, { notesCancel: true });
     return;

@@ -102,6 +102,6 @@ export type OutboxMessage =
  * Returns the id that determines the partition to which a message goes: that of an invocation,
  * schedule, group or stream.
  */
-export function receiverOf(message: OutboxMessage): InvocationId {
+export function receiverIdOf(message: OutboxMessage): InvocationId {
   return message.kind === "invoke" ? message.request.id : message.targetId;
 }

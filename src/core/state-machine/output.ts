@@ -9,7 +9,7 @@ import {
   type InvocationId,
   type InvocationResult,
 } from "#core/model/index";
-import { complete, type StartedStatus } from "./completion.ts";
+import { completeInvocation, type StartedStatus } from "./completion.ts";
 import { signalKey } from "./notification-head.ts";
 import type { Turn } from "./turn.ts";
 
@@ -26,7 +26,7 @@ export function completeWithOutput(
   assert(entry?.type === COMMAND_TYPES.output, "the output index points at an output");
   const result = decodeOutput(entry.body);
   const wasCancelled = endedByCancel(turn, id, { result, notesCancel: note.notesCancel });
-  complete(turn, { id, status, journal, pin, result, wasCancelled });
+  completeInvocation(turn, { id, status, journal, pin, result, wasCancelled });
 }
 
 /**

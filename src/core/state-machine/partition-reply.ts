@@ -48,7 +48,7 @@ export type PartitionReply =
       readonly landmark?: string | undefined;
       /**
        * The names of all source streams that the partition has seen, if the batch requested them
-       * with `ALL_STREAMS`. Nodes of data format 4 omit them.
+       * with `LIST_SOURCE_STREAMS`. Nodes of data format 4 omit them.
        */
       readonly streams?: readonly string[] | undefined;
     }

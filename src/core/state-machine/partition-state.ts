@@ -12,7 +12,7 @@ import type { ChangeTable } from "./change-log.ts";
 import type { AnyTimer, PartitionRule, StateMutation } from "./command.ts";
 import type { JournalEvent } from "./effect.ts";
 import type { LimitTables } from "./flow-control/limit-tables.ts";
-import type { GroupedCalls, GroupTable } from "./groups/group-row.ts";
+import type { GroupedCallsOfKey, GroupTable } from "./groups/group-row.ts";
 import type { CatalogueTables, ObjectExpiryTimes } from "./objects/catalogue.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionReply } from "./partition-reply.ts";
@@ -35,7 +35,7 @@ export interface JournalIndex {
 }
 
 /** A whole journal. */
-export interface JournalView extends Pick<JournalIndex, "notifications"> {
+export interface LoadedJournal extends Pick<JournalIndex, "notifications"> {
   readonly entries: readonly JournalEntry[];
 }
 
@@ -142,7 +142,7 @@ export interface JournalTables {
   append(id: InvocationId, index: number, entry: JournalEntry): void;
   index(id: InvocationId): JournalIndex;
   /** Returns all entries, which may have to be read from disk. Prefer `index`. */
-  view(id: InvocationId): JournalView;
+  view(id: InvocationId): LoadedJournal;
   /**
    * Removes a journal.
    *
@@ -175,8 +175,8 @@ export interface ObjectTables {
    * Returns the object's calls that wait in a call group (debounce, batch or singleton), or
    * undefined if there are none.
    */
-  groupedCalls(instance: string): GroupedCalls | undefined;
-  setGroupedCalls(instance: string, calls: GroupedCalls | undefined): void;
+  groupedCalls(instance: string): GroupedCallsOfKey | undefined;
+  setGroupedCalls(instance: string, calls: GroupedCallsOfKey | undefined): void;
 
   stateValue(instance: string, key: string): Uint8Array | undefined;
   /** Returns the whole state, which may have to be read from disk. */

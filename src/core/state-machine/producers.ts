@@ -49,7 +49,7 @@ export interface IngestBatch extends Producer {
 }
 
 /** A batch with this stream name queries the names of all streams that the partition has seen. */
-export const ALL_STREAMS = "";
+export const LIST_SOURCE_STREAMS = "";
 
 /** A list of all subscriptions that existed in the registry at one epoch. */
 export interface ProducerList {
@@ -134,7 +134,7 @@ interface StreamProgress {
  * Compares a batch with the partition's progress. Returns undefined if the batch is fenced: its
  * subscription was deleted or had a seek after the batch was made.
  */
-export function streamProgressOf(
+export function sourceStreamProgressOf(
   { rows }: ProducerTable,
   batch: IngestBatch,
 ): StreamProgress | undefined {

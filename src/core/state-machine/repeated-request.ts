@@ -4,10 +4,10 @@ import {
   type InvocationId,
   type InvocationResult,
   RESULT_LOST,
-  RETRY_AFTER,
+  RETRY_AFTER_METADATA_KEY,
 } from "#core/model/index";
 import type { Command, CommandOf } from "./command.ts";
-import { hasWaitRule } from "./flow-control/wait-rule.ts";
+import { hasWaitsFeature } from "./flow-control/wait-rule.ts";
 import { reply } from "./messages.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import type { Turn } from "./turn.ts";
@@ -95,7 +95,8 @@ function keptOf({ state }: Turn, failure: Failure): Failure | undefined {
   if (isShort && metadata === undefined && stacktrace === undefined) return failure;
   // A grouped call that a limit has refused never ran. Store a short version of the refusal, so
   // that a retry does not get the reply that the call has run.
-  const isRefusal = code === 429 && metadata?.[0]?.[0] === RETRY_AFTER && hasWaitRule(state);
+  const isRefusal =
+    code === 429 && metadata?.[0]?.[0] === RETRY_AFTER_METADATA_KEY && hasWaitsFeature(state);
   return isRefusal ? failureOf(code, "Too many calls wait for a limit: try again") : undefined;
 }
 

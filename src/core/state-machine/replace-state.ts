@@ -1,4 +1,4 @@
-import { instanceOf, stateVersion } from "#core/model/index";
+import { serviceInstanceKeyOf, stateVersion } from "#core/model/index";
 import type { StateMutation } from "./command.ts";
 import { reply } from "./messages.ts";
 import { appendFeedChange } from "./note-change.ts";
@@ -6,11 +6,11 @@ import { afterStateChange, beforeStateChange } from "./objects/state-changes.ts"
 import type { Turn } from "./turn.ts";
 
 /**
- * Returns the identity of the object or workflow whose state a mutation replaces, as `instanceOf`
+ * Returns the identity of the object or workflow whose state a mutation replaces, as `serviceInstanceKeyOf`
  * computes it.
  */
-export function mutatedInstance(mutation: StateMutation): string {
-  return instanceOf(mutation);
+export function instanceKeyOfMutation(mutation: StateMutation): string {
+  return serviceInstanceKeyOf(mutation);
 }
 
 /**
@@ -23,7 +23,7 @@ export function replaceState(turn: Turn, mutation: StateMutation): void {
 }
 
 function replaceExpected(turn: Turn, mutation: StateMutation): boolean {
-  const instance = mutatedInstance(mutation);
+  const instance = instanceKeyOfMutation(mutation);
   const { expectedVersion } = mutation;
   if (expectedVersion !== undefined) {
     // As in Restate, a mismatch skips the change without an error.

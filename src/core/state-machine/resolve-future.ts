@@ -22,7 +22,7 @@ const known = new WeakMap<Future, CachedTree>();
  * @param notifications outcome of each notification in the journal
  * @param latest the newest notification, if the future was evaluated before it arrived
  */
-export function isResolved(
+export function isFutureResolved(
   future: Future,
   notifications: Notifications,
   latest?: NotificationKey,
@@ -41,7 +41,11 @@ export function isResolved(
 }
 
 /** Returns whether one more successful notification would resume a suspended invocation. */
-export function wouldResolve(future: Future, notifications: Notifications, key: NotificationKey) {
+export function wouldResolveFuture(
+  future: Future,
+  notifications: Notifications,
+  key: NotificationKey,
+) {
   const tree = new FutureTree(future, notifications);
   tree.note(key, "success");
   return tree.isResolved;

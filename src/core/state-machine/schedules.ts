@@ -4,10 +4,10 @@ import {
   type InvocationId,
   type InvocationResult,
   isFirstCallForDueTime,
-  type MissedTimes,
+  type MissedDueTimeRange,
   mayStartQueuedFiring,
   type NotificationResult,
-  type ResolvedCallee,
+  type ResolvedScheduleCallee,
   SCHEDULE_RESULT_TYPE,
   SCHEDULE_RUNS_MAX,
   type ScheduleFiring,
@@ -16,8 +16,8 @@ import {
   type ScheduleStatus,
   scheduledCallOf,
   scheduleProblemOf,
+  scheduleWakeTimeOf,
   shortenText,
-  wakeTimeOf,
 } from "#core/model/index";
 import { lineageOfFiring } from "./lineage.ts";
 import { send } from "./messages.ts";
@@ -39,8 +39,8 @@ export function putSchedule(
   changed: ScheduleStatus | undefined,
 ): void {
   const after = changed && { ...changed, callee: lasting(changed), modifiedAtMs: turn.nowMs };
-  const oldMs = before && wakeTimeOf(before);
-  const newMs = after && wakeTimeOf(after);
+  const oldMs = before && scheduleWakeTimeOf(before);
+  const newMs = after && scheduleWakeTimeOf(after);
   if (oldMs !== newMs) {
     if (oldMs !== undefined) turn.state.timers.remove(scheduleTimerOf(id, oldMs));
     if (newMs !== undefined) {
@@ -62,7 +62,7 @@ export function putSchedule(
  * time. That data may be stale when a later log record starts the call, since the handler's
  * metadata may change.
  */
-function lasting({ callee }: ScheduleStatus): ResolvedCallee | undefined {
+function lasting({ callee }: ScheduleStatus): ResolvedScheduleCallee | undefined {
   if (callee?.readForMs === undefined) return callee;
   const { flow: _flow, readForMs: _readForMs, problem: _problem, ...rest } = callee;
   return rest;
@@ -208,14 +208,14 @@ export function finishScheduleRun(
         reason: "it was cancelled for a later due time",
       })
     : end(turn, rest, run, outcomeOf(result));
-  putSchedule(turn, id, status, startWaitingDueTimes(turn, id, after));
+  putSchedule(turn, id, status, startQueuedFirings(turn, id, after));
 }
 
 /**
  * Starts the calls for a schedule's queued due times. Stops at the first call that the leader has
  * yet to prepare; the schedule's timer then fires immediately.
  */
-export function startWaitingDueTimes(
+export function startQueuedFirings(
   turn: Turn,
   id: InvocationId,
   status: ScheduleStatus,
@@ -322,10 +322,10 @@ export interface ScheduleWakeUp {
    */
   readonly incarnation: number;
   readonly wakeMs: number;
-  readonly callee: ResolvedCallee | undefined;
+  readonly callee: ResolvedScheduleCallee | undefined;
   readonly firings: readonly ScheduleFiring[];
   /** Due times that are skipped because they are too old. */
-  readonly missed: MissedTimes | undefined;
+  readonly missed: MissedDueTimeRange | undefined;
   readonly next: ScheduleStatus["next"];
   readonly backfill: ScheduleStatus["backfill"];
   /** Calls that the schedule itself cancels do not count as failures; see `ScheduleOperation`. */

@@ -3,7 +3,7 @@
  * may wait for one invocation or promise, but one record must do bounded work.
  */
 import type { InvocationId, InvocationResult, ResponseSink } from "#core/model/index";
-import { type ResultForSinks, sendLater, sendResultToSink } from "./messages.ts";
+import { type ResultForSinks, sendResultToSink, sendThroughOutbox } from "./messages.ts";
 import type { Turn } from "./turn.ts";
 
 /** An entry in a list of waiting callers that refers to a stored page of further callers. */
@@ -79,7 +79,13 @@ export function dropSinkPage(turn: Turn, targetId: InvocationId, page: number): 
 
 /** Removes a page in a later record. */
 export function dropSinkPageLater(turn: Turn, targetId: InvocationId, page: number): void {
-  sendLater(turn, { kind: "answer-page", targetId, page, target: undefined, result: undefined });
+  sendThroughOutbox(turn, {
+    kind: "answer-page",
+    targetId,
+    page,
+    target: undefined,
+    result: undefined,
+  });
 }
 
 function answersOfOneRecord(result: InvocationResult): number {

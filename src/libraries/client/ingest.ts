@@ -13,7 +13,7 @@ import {
 import { backoffMs } from "#async/backoff";
 import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
-import { loadMessages } from "#core/messages/message";
+import { loadProtobufCodecs } from "#core/messages/message";
 import { encodeRecord, progressMessage, requestMessage } from "./ingest-messages.ts";
 
 /** A one-way call of a handler: the sender gets no result. */
@@ -92,7 +92,7 @@ type Stream = ClientDuplexStream<Buffer, Buffer>;
  *   refused
  */
 export async function ingest(options: IngestOptions): Promise<void> {
-  await loadMessages();
+  await loadProtobufCodecs();
   const sender = new Sender(options);
   const onAbort = (): void => sender.fail(options.signal?.reason);
   options.signal?.addEventListener("abort", onAbort, { once: true });

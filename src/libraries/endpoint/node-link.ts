@@ -4,7 +4,7 @@ import { type Client, Metadata } from "@grpc/grpc-js";
 import { backoffMs } from "#async/backoff";
 import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
-import { loadMessages } from "#core/messages/message";
+import { loadProtobufCodecs } from "#core/messages/message";
 import { type KnownNodes, knownNodesMessage } from "#runtime/invoker/index";
 import { describeFailure } from "./link-failure.ts";
 import type { LinkOptions } from "./link-options.ts";
@@ -123,7 +123,7 @@ export class NodeLink {
   }
 
   async #run(): Promise<void> {
-    await loadMessages();
+    await loadProtobufCodecs();
     let retries = 0;
     while (!this.#isClosed) {
       const { hasAnswered, problem } = await this.#follow();

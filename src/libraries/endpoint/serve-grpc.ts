@@ -11,7 +11,7 @@ import {
   type ServerDuplexStream,
   status,
 } from "@grpc/grpc-js";
-import { loadMessages, protoCodecOf } from "#core/messages/message";
+import { loadProtobufCodecs, protoCodecOf } from "#core/messages/message";
 
 /** The handler that `createEndpointHandler` of `@restatedev/restate-sdk/fetch` returns. */
 export type FetchHandler = (request: Request) => Promise<Response>;
@@ -57,7 +57,7 @@ export async function serveGrpc(
     "grpc.max_receive_message_length": MESSAGE_BYTES_MAX,
     "grpc.max_send_message_length": MESSAGE_BYTES_MAX,
   });
-  await loadMessages();
+  await loadProtobufCodecs();
   const serialize = (data: Uint8Array): Buffer => piece.encode({ data });
   const deserialize = (message: Buffer): Uint8Array => piece.decode(message).data ?? NO_BYTES;
   const method = {

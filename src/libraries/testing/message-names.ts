@@ -1,4 +1,4 @@
-import { describeEntry } from "#core/journal/index";
+import { decodeEntryDetails } from "#core/journal/index";
 import type { InvocationId } from "#core/model/index";
 import {
   CONTROL_TYPES,
@@ -40,7 +40,7 @@ export class MessageNames {
       const name = isEnd ? "end" : controlTypeName(type);
       return { text: `the ${name} of ${target}`, isStep: isEnd, failure: undefined };
     }
-    const { kind, name, target: callee, completionIds } = describeEntry(ANY, { type, body });
+    const { kind, name, target: callee, completionIds } = decodeEntryDetails(ANY, { type, body });
     const word = TEXTS[kind] ?? kind.replaceAll("-", " ");
     const object = callee === undefined ? quoted(name) : ` ${callee.service}/${callee.handler}`;
     const step = `the ${word}${object}`;

@@ -3,7 +3,7 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { NodeRpcServiceName } from "#base/service-table";
 import type { EarlyClusterComponents, Metadata } from "#cluster";
-import type { KeyReport } from "#core/api-types/operators";
+import type { EncryptionKeysReport } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
 import { type EncryptRequest, encryptState } from "#runtime/partition/encrypt-state";
 import { CacheDropper } from "#security/encryption/cache-dropper";
@@ -126,7 +126,7 @@ function registerCommands({ cluster, host, keys, copies, caches, world }: NodePa
   ) => {
     cluster.calls.register(service, async (payload) => {
       if (keys === undefined) {
-        const off: KeyReport = { state: "off" };
+        const off: EncryptionKeysReport = { state: "off" };
         if (service === "keys.list") return encodeJson(off);
         const text = "Nothing is encrypted: no node has encryption.master-key-file";
         throw new ServerError("KEYS_NOT_CHANGED", text);
@@ -136,7 +136,7 @@ function registerCommands({ cluster, host, keys, copies, caches, world }: NodePa
   };
   register("keys.list", async (each) => {
     const { pending, notReached } = await copies.follow(KEY_DOCUMENT_NAME);
-    return { ...each.report(), pending, notReached } satisfies KeyReport;
+    return { ...each.report(), pending, notReached } satisfies EncryptionKeysReport;
   });
   register("keys.rotate", (each, { scope }) => each.rotate(scope));
   register("keys.encrypt", (each, request) => {

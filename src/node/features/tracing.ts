@@ -3,7 +3,7 @@ import type { Tracer } from "#connectors/tracing/tracer";
 import {
   type InvocationId,
   type InvocationMetadata,
-  isSampledIn,
+  isTraceSampled,
   traceIdIn,
 } from "#core/model/index";
 import { outboundOptions } from "#platform/config/outbound-options";
@@ -62,7 +62,7 @@ export function traceFinder({ tracer, configuration }: NodeOptions) {
     const { traceParent } = metadata;
     const id = traceParent ? traceIdIn(traceParent) : tracer?.traceIdOf(invocationId, metadata);
     if (id === undefined) return undefined;
-    const template = traceParent && !isSampledIn(traceParent) ? undefined : linkTemplate;
+    const template = traceParent && !isTraceSampled(traceParent) ? undefined : linkTemplate;
     const url = template?.replaceAll("{trace_id}", id).replaceAll("{invocation_id}", invocationId);
     return { id, url: url ?? null };
   };

@@ -1,6 +1,6 @@
 /** Detects deployments that are unreachable, or whose invocations make no progress. */
 import type { ConditionCode, Conditions } from "#core/conditions/condition-table";
-import type { ContentCaches, DeploymentId, InvocationId } from "#core/model/index";
+import type { DecryptedContentCaches, DeploymentId, InvocationId } from "#core/model/index";
 import type { FinishedAttempt, InvokerObserver } from "#runtime/invoker/index";
 
 /** Maps the documented codes of failures that a handler did not cause to their conditions. */
@@ -28,7 +28,7 @@ export function watchAttempts(
   conditions: Conditions,
   observer: InvokerObserver,
   isRegistered: (deployment: DeploymentId) => boolean = () => true,
-  caches?: ContentCaches,
+  caches?: DecryptedContentCaches,
 ): InvokerObserver {
   /**
    * Deployments that are unreachable or refuse requests. While this set is empty, a successful

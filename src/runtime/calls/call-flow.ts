@@ -6,16 +6,21 @@ import {
   type CallTemplate,
   findHeaderValue,
   type ParseResult,
-  readField,
+  readTemplateField,
   type TemplateInput,
   type UnreadableField,
 } from "#core/model/flow/call-template";
 import {
+  type CostAmountsTemplate,
   type HandlerFlow,
   parsePriority,
-  type UnitsTemplate,
 } from "#core/model/flow/flow-metadata";
-import { type CallFlow, PRIORITY_HEADER, UNREADABLE_COST, type Units } from "#core/model/index";
+import {
+  type CallFlow,
+  type CostAmounts,
+  PRIORITY_HEADER,
+  UNREADABLE_COST,
+} from "#core/model/index";
 
 /**
  * Called when a template in a handler's metadata finds no value. `detail` contains no user data.
@@ -81,7 +86,7 @@ function readLimit(
   report: TemplateFailureReporter,
 ): string {
   const fill = (part: CallTemplate[number]): string => {
-    const value = typeof part === "string" ? part : readField(part, call);
+    const value = typeof part === "string" ? part : readTemplateField(part, call);
     if (typeof value === "string") return value;
     report("limit", `${value.problem}, so such calls count under "${MISSING}"`);
     return MISSING;
@@ -91,7 +96,7 @@ function readLimit(
 
 function readCost({ flow, reportUnreadable }: HandlerFlowContext, call: TemplateInput) {
   let problem: string | undefined;
-  const units: Units = (flow?.cost ?? []).map(([unit, amount]) => {
+  const units: CostAmounts = (flow?.cost ?? []).map(([unit, amount]) => {
     const count = readAmount(amount, call, Number.isSafeInteger);
     if (typeof count === "number") return [unit, count];
     const reason = `${count.problem}, and stet.cost takes the ${unit} from it`;
@@ -108,10 +113,10 @@ function readCost({ flow, reportUnreadable }: HandlerFlowContext, call: Template
  * @param results the result of a single call, or each call's part of the result of a batch
  */
 export function readUsedUnits(
-  template: UnitsTemplate,
+  template: CostAmountsTemplate,
   results: readonly Uint8Array[],
   report: TemplateFailureReporter,
-): Units {
+): CostAmounts {
   const all = results.map((payload) => ({
     key: undefined,
     scope: undefined,
@@ -140,12 +145,12 @@ export function readUsedUnits(
  * `1.2e3` and `"1200"` too, in which programs write amounts.
  */
 function readAmount(
-  amount: UnitsTemplate[number][1],
+  amount: CostAmountsTemplate[number][1],
   call: TemplateInput,
   isAllowed: (count: number) => boolean,
 ): number | UnreadableField {
   if (typeof amount === "number") return amount;
-  const text = readField(amount, call);
+  const text = readTemplateField(amount, call);
   if (typeof text !== "string") return text;
   if (AMOUNT.test(text) && isAllowed(Number(text))) return Number(text);
   return { problem: `{${amount.text}} is no whole number from 0 on` };

@@ -2,7 +2,11 @@
  * Determines the call group (debounce, batch or singleton) of a call. This must happen before the
  * call's contents are encrypted.
  */
-import { type CallTemplate, readField, type TemplateInput } from "#core/model/flow/call-template";
+import {
+  type CallTemplate,
+  readTemplateField,
+  type TemplateInput,
+} from "#core/model/flow/call-template";
 import {
   BATCH_BYTES_MAX,
   BATCH_NEEDS_LIST_MESSAGE,
@@ -82,7 +86,9 @@ function readName(
   call: TemplateInput,
   report: TemplateFailureReporter,
 ): readonly string[] | undefined {
-  const parts = name.map((part) => (typeof part === "string" ? part : readField(part, call)));
+  const parts = name.map((part) =>
+    typeof part === "string" ? part : readTemplateField(part, call),
+  );
   const problem = parts.find((part) => typeof part !== "string")?.problem;
   if (problem === undefined) return parts as string[];
   report("group", `${problem}, so such calls run alone`);

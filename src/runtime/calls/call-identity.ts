@@ -3,11 +3,11 @@ import { assertPresent } from "#base/assert";
 import type { Clock } from "#base/clock";
 import type { Random } from "#base/random";
 import {
-  adjustKeyToBucket,
   deriveInvocationId,
   formatUlid,
   type InvocationId,
   type InvocationTarget,
+  idempotencyKeyForBucket,
   mintInvocationId,
   SERVICE_BUCKET_COUNT,
   serviceBucketOf,
@@ -76,7 +76,8 @@ export function identifyCall(
     return { id, idempotencyKey: undefined, isFresh: true };
   }
   let generatedKey = formatUlid(ulid);
-  if (isSpread && bucket !== undefined) generatedKey = adjustKeyToBucket(generatedKey, bucket);
+  if (isSpread && bucket !== undefined)
+    generatedKey = idempotencyKeyForBucket(generatedKey, bucket);
   else if (localBuckets !== undefined) generatedKey = keyInLocalBucket(generatedKey, localBuckets);
   const id = assertPresent(
     deriveInvocationId({ target, idempotencyKey: generatedKey }),

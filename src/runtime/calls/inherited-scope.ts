@@ -3,7 +3,11 @@
  * handler wrote it, since SDKs compare it on replay.
  */
 
-import { findAddressProblem, parseStreamAddress, type StreamAddress } from "#core/model/index";
+import {
+  findStreamAddressProblem,
+  parseStreamAddress,
+  type StreamAddress,
+} from "#core/model/index";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { AttachTarget, CallRequest } from "#core/service-protocol/index";
 import type { SchemaView } from "#runtime/schema/index";
@@ -55,7 +59,7 @@ export function streamOfCall(
 }
 
 function checked(address: StreamAddress): StreamAddress | string {
-  return findAddressProblem(address) ?? address;
+  return findStreamAddressProblem(address) ?? address;
 }
 
 /**

@@ -3,7 +3,7 @@ import { hasCode } from "#core/errors/index";
 import { findHeaderValue } from "#core/model/flow/call-template";
 import {
   PRIORITY_HEADER,
-  type ResolvedCallee,
+  type ResolvedScheduleCallee,
   type ScheduleDefinition,
   type ScheduledCallee,
   scheduledCallOf,
@@ -32,7 +32,7 @@ export function resolveCallee(
   { schema, encryption, format }: CalleeDependencies,
   { name, call }: Pick<ScheduleDefinition, "name" | "call">,
   dueMs: number | undefined,
-): ResolvedCallee | undefined {
+): ResolvedScheduleCallee | undefined {
   const { key, scope, limitKey } = call;
   const entry = findHandler(schema, call);
   if (entry === undefined) return undefined;

@@ -1,7 +1,7 @@
 import type { ListedObject, ObjectList } from "#core/api-types/object-lists";
 import { ServerError } from "#core/errors/index";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
-import { scopePartitionKey, splitInstance } from "#core/model/index";
+import { scopePartitionKey, splitServiceInstanceKey } from "#core/model/index";
 import type { IndexField } from "#core/model/services/object-settings";
 import type { PartitionInspection } from "#runtime/partition/index";
 import { askLeader } from "#runtime/partition/inspection/inspectors";
@@ -75,7 +75,7 @@ export class ObjectLists {
     const page = certain.slice(0, Math.min(query.limit, countFittingInPage(certain)));
     const last = certain.length > page.length ? page.at(-1)?.position : frontier;
     const objects = page.map(({ instance, values }): ListedObject => {
-      const { scope = null, key } = splitInstance(instance);
+      const { scope = null, key } = splitServiceInstanceKey(instance);
       const named = fields.map(({ name, source }) => [name, values[query.sources.indexOf(source)]]);
       return { scope, key, values: Object.fromEntries(named) };
     });
@@ -138,7 +138,7 @@ function findUnreadable(
   const first = answers.find(({ unreadable }) => unreadable !== undefined)?.unreadable;
   const field = fields.find(({ source }) => source === first?.source);
   if (first === undefined || field === undefined) return undefined;
-  const { scope = null, key } = splitInstance(first.instance);
+  const { scope = null, key } = splitServiceInstanceKey(first.instance);
   return { scope, key, field: field.name };
 }
 

@@ -1,8 +1,8 @@
 /** Answers a query by reading the state itself: under encryption, and while an index is built. */
-import { splitInstance } from "#core/model/index";
+import { splitServiceInstanceKey } from "#core/model/index";
 import {
   indexFieldReader,
-  stateNameOf,
+  stateKeyOfIndexField,
   UNREADABLE_INDEX_VALUE,
 } from "#core/model/services/object-settings";
 import type { KeyValueReader } from "#engine";
@@ -52,7 +52,7 @@ export async function scanState(
   context: StateScanContext,
   query: PartitionListQuery,
 ): Promise<Omit<PartitionListResponse, "state"> | undefined> {
-  const names = new Set(query.sources.map(stateNameOf));
+  const names = new Set(query.sources.map(stateKeyOfIndexField));
   const all: FoundObject[] = [];
   let unreadable: PartitionListResponse["unreadable"];
   const finish = (read: StoredObject | undefined): void => {
@@ -99,7 +99,7 @@ function examine(
   query: PartitionListQuery,
   { instance, state }: StoredObject,
 ): FoundObject | undefined {
-  const { scope, service } = splitInstance(instance);
+  const { scope, service } = splitServiceInstanceKey(instance);
   const isInSpace = query.space === (scope ?? NO_SCOPE) || (query.space === ALL_SCOPES && !!scope);
   const decrypt = service === query.service && isInSpace ? context.decryptorOf(scope) : undefined;
   if (decrypt === undefined) return undefined;

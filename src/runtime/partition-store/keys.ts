@@ -13,7 +13,7 @@ import {
   invocationIdFromBytes,
   keyedPartitionKey,
   scopePartitionKey,
-  splitInstance,
+  splitServiceInstanceKey,
   writeInvocationId,
   writeKeyedPartitionKey,
 } from "#core/model/index";
@@ -215,7 +215,7 @@ export function sequenceKey(prefix: Uint8Array, sequence: number): Uint8Array {
 }
 
 export function instancePartitionKey(instance: string): bigint {
-  const { scope, key } = splitInstance(instance);
+  const { scope, key } = splitServiceInstanceKey(instance);
   return scope === undefined ? keyedPartitionKey(key) : scopePartitionKey(scope);
 }
 
@@ -237,7 +237,7 @@ export function instancePrefix(prefix: Uint8Array, instance: string): Uint8Array
   const length = utf8Length(instance);
   const key = allocateFromSharedChunk(TABLE_PREFIX_BYTES + 8 + 4 + length);
   key.set(prefix);
-  const parts = splitInstance(instance);
+  const parts = splitServiceInstanceKey(instance);
   writeKeyedPartitionKey(parts.scope ?? parts.key, partitionKeyBytes);
   key.set(partitionKeyBytes, TABLE_PREFIX_BYTES);
   writeUint32(key, TABLE_PREFIX_BYTES + 8, length);

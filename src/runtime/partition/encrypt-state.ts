@@ -1,7 +1,7 @@
 /** Encrypts object state that was stored before encryption was enabled. */
 
 import type { EncryptReply } from "#core/api-types/operators";
-import { splitInstance, stateVersion } from "#core/model/index";
+import { splitServiceInstanceKey, stateVersion } from "#core/model/index";
 import { instancePartitionKey } from "#runtime/partition-store/index";
 import type { PartitionHost } from "./index.ts";
 
@@ -52,7 +52,7 @@ export async function encryptState(
     } else {
       const { kind } = await host.requestByPartitionKey(instancePartitionKey(instance), {
         kind: "patch-state",
-        ...splitInstance(instance),
+        ...splitServiceInstanceKey(instance),
         expectedVersion: stateVersion(new Map(state)),
         state,
         waitMs: CALL_MS,

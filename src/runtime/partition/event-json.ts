@@ -1,4 +1,4 @@
-import { type AttemptFailure, futureJson } from "#core/model/index";
+import { type AttemptFailure, futureToJson } from "#core/model/index";
 import type { JournalEvent } from "#core/state-machine/index";
 
 /** Returns a journal event as JSON, in Restate's format. */
@@ -12,7 +12,7 @@ export function eventJson(event: JournalEvent): string {
       return JSON.stringify({ ty: "Paused", last_failure: lastFailure });
     }
     case "suspended":
-      return JSON.stringify({ ty: "Suspended", awaiting_on: futureJson(event.awaiting) });
+      return JSON.stringify({ ty: "Suspended", awaiting_on: futureToJson(event.awaiting) });
   }
 }
 

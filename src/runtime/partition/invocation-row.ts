@@ -1,4 +1,4 @@
-import { restateStatusOf, stateOf } from "#core/journal/index";
+import { displayStateOf, restateStatusOf } from "#core/journal/index";
 import type { InvocationId, InvocationMetadata, InvocationStatus } from "#core/model/index";
 import { queueKindOf } from "#core/state-machine/index";
 import type { InvokerStatus } from "#runtime/invoker/index";
@@ -33,7 +33,7 @@ export function invocationRow(
     partitionId,
     incarnation: metadata.incarnation,
     status: visible,
-    state: stateOf(status, attempt, { isIdle }),
+    state: displayStateOf(status, attempt, { isIdle }),
     target: metadata.target,
     limitKey: metadata.limitKey,
     idempotencyKey: metadata.idempotencyKey,

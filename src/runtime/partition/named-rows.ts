@@ -1,13 +1,13 @@
 import {
   type InvocationId,
   type InvocationTarget,
-  instanceOf,
   isEventService,
   isExclusive,
   isWorkflowRun,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
-import { forEachInvocation } from "#core/records/command-kinds";
-import { type Command, type LogRecord, streamProgressOf } from "#core/state-machine/index";
+import { forEachInvocationToPrefetch } from "#core/records/command-kinds";
+import { type Command, type LogRecord, sourceStreamProgressOf } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import { commandReadsSchedules, preloadScheduleRows } from "./scheduled-rows.ts";
 
@@ -40,7 +40,7 @@ function missingInvocations(records: Records, store: PartitionStore): Invocation
   };
   for (const { record } of records) {
     markMinted(record.command, store);
-    forEachInvocation(record.command, visit);
+    forEachInvocationToPrefetch(record.command, visit);
   }
   return missing;
 }
@@ -53,7 +53,7 @@ function missingInstances(records: Records, store: PartitionStore): string[] {
   const missing: string[] = [];
   const visit = (target: InvocationTarget): void => {
     if (!isExclusive(target)) return;
-    const instance = instanceOf(target);
+    const instance = serviceInstanceKeyOf(target);
     if (!store.objects.isLoaded(instance)) missing.push(instance);
   };
   for (const { record } of records) {
@@ -79,7 +79,7 @@ function markMinted(command: Command, store: PartitionStore): void {
       if ("call" in entry && isMinted(entry.call)) store.invocations.markFresh(entry.call.calleeId);
     }
   } else if (command.kind === "ingest") {
-    for (const { request } of streamProgressOf(store.producers, command)?.unseen ?? []) {
+    for (const { request } of sourceStreamProgressOf(store.producers, command)?.unseen ?? []) {
       if (isMinted(request)) store.invocations.markFresh(request.id);
     }
   } else if (command.kind === "deliver") {

@@ -3,8 +3,8 @@
  * apply.
  */
 
-import { type AttemptEvent, instanceOf, isExclusive } from "#core/model/index";
-import { stateNameOf } from "#core/model/services/object-settings";
+import { type AttemptEvent, isExclusive, serviceInstanceKeyOf } from "#core/model/index";
+import { stateKeyOfIndexField } from "#core/model/services/object-settings";
 import type { Command, CommandOf, PartitionState } from "#core/state-machine/index";
 import type { CatalogueStep } from "#core/state-machine/objects/catalogue";
 import type { PartitionStore } from "#runtime/partition-store/index";
@@ -46,7 +46,7 @@ export async function preloadObjectRows(
     if (step.kind === "expire" && step.callee === undefined) objects.expectClear(instance);
     if (step.kind !== "pass") return;
     for (const { source } of fields) {
-      const name = stateNameOf(source);
+      const name = stateKeyOfIndexField(source);
       if (name !== undefined) objects.stateValue(instance, name);
     }
     objects.hasState(instance);
@@ -69,7 +69,7 @@ function touch(state: PartitionState, { invocationId, events }: CommandOf<"attem
   state.journals.index(invocationId);
   const { target } = status.metadata;
   if (!isExclusive(target)) return;
-  const instance = instanceOf(target);
+  const instance = serviceInstanceKeyOf(target);
   const epoch = state.catalogue.services().get(target.service)?.epoch;
   if (epoch) state.catalogue.values(epoch, instance);
   if (!events.some(isEnd)) return;

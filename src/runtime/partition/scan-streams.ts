@@ -1,14 +1,14 @@
 /** Scans streams for SQL. Like all scans, these do not renew a stream's TTL. */
 import {
+  encodeResetMessage,
   isJsonStream,
   parseStreamAddress,
-  resetMessage,
   type StreamOffset,
   scopePartitionKey,
   streamIdOf,
 } from "#core/model/index";
-import { splitMessages } from "#core/model/streams/split-messages";
-import { isExpired, type StreamHead } from "#core/state-machine/streams/stream-rows";
+import { splitJsonStreamMessages } from "#core/model/streams/split-messages";
+import { isStreamExpired, type StreamHead } from "#core/state-machine/streams/stream-rows";
 import type { ScanFilter, StreamMessageRow } from "./client.ts";
 import type { PartitionHost } from "./partition-host.ts";
 
@@ -22,7 +22,7 @@ export async function* scanStreamHeads(
 ): AsyncIterable<StreamHead | undefined> {
   await host.flush();
   const ifAlive = (head: StreamHead | undefined) =>
-    head === undefined || isExpired(head, host.nowMs()) ? undefined : head;
+    head === undefined || isStreamExpired(head, host.nowMs()) ? undefined : head;
   if (stream !== undefined) {
     const address = parseStreamAddress(stream);
     if (typeof address === "string") return;
@@ -64,8 +64,8 @@ async function* messagesOf(host: PartitionHost, head: StreamHead): AsyncIterable
     let state: StreamMessageRow["state"] = position < pendingFrom ? "committed" : "pending";
     if (position >= (discarded[passed]?.from ?? end.position)) state = "discarded";
     if (drop !== undefined) state = "reset";
-    const whole = drop === undefined ? data : resetMessage(drop, data);
-    const messages = isJson && count > 1 ? splitMessages(whole) : [whole];
+    const whole = drop === undefined ? data : encodeResetMessage(drop, data);
+    const messages = isJson && count > 1 ? splitJsonStreamMessages(whole) : [whole];
     for (const [part, message] of messages.entries()) {
       // Copy the message: it is a view into a larger buffer, all of which would be sent to the
       // query process.

@@ -3,7 +3,7 @@ import {
   errorFingerprint,
   scheduleIdOf,
   scopePartitionKey,
-  splitInstance,
+  splitServiceInstanceKey,
 } from "#core/model/index";
 import type { JournalEvent } from "#core/state-machine/index";
 import {
@@ -253,7 +253,7 @@ async function readSchedule(
 }
 
 function namesOf(instance: string) {
-  const { scope, service, key } = splitInstance(instance);
+  const { scope, service, key } = splitServiceInstanceKey(instance);
   return { partitionKey: instancePartitionKey(instance), scope, service, serviceKey: key };
 }
 

@@ -1,13 +1,13 @@
 /** Loads the rows that schedule commands read, concurrently instead of one by one during apply. */
 import {
   type InvocationId,
-  instanceOf,
   isExclusive,
   isFirstCallForDueTime,
   SCHEDULE_RESULT_TYPE,
   scheduledCallOf,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
-import { type Command, type OutboxMessage, receiverOf } from "#core/state-machine/index";
+import { type Command, type OutboxMessage, receiverIdOf } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 
 /** Returns true if a command reads schedules. Most commands do not. */
@@ -32,7 +32,7 @@ function schedulesOf(commands: readonly Command[]): readonly InvocationId[] {
         return [command.scheduleId];
       case "deliver":
         return command.items.flatMap(({ message }) =>
-          isResult(message) ? receiverOf(message) : [],
+          isResult(message) ? receiverIdOf(message) : [],
         );
       default:
         return [];
@@ -62,7 +62,9 @@ export async function preloadScheduleRows(
     });
   });
   const local = calls.filter(({ id }) => store.isLocal(id));
-  const instances = local.flatMap(({ target }) => (isExclusive(target) ? instanceOf(target) : []));
+  const instances = local.flatMap(({ target }) =>
+    isExclusive(target) ? serviceInstanceKeyOf(target) : [],
+  );
   await Promise.all([
     store.invocations.preload(local.map(({ id }) => id)),
     store.objects.preload(instances),

@@ -1,5 +1,5 @@
 import type { Clock } from "#base/clock";
-import { type AttemptEvent, divideList, type InvocationResult } from "#core/model/index";
+import { type AttemptEvent, type InvocationResult, splitJsonList } from "#core/model/index";
 import type {
   AttemptResult,
   ReleaseTrial,
@@ -108,7 +108,7 @@ class OpenTrial implements ReleaseTrial {
 
   #isFailure(result: InvocationResult): boolean {
     const { parts = [] } = this.#info;
-    return result.kind === "failure" || (parts.length > 0 && !divideList(result.value, parts));
+    return result.kind === "failure" || (parts.length > 0 && !splitJsonList(result.value, parts));
   }
 
   end(result: AttemptResult | "abandoned", failure?: ReleaseTrialFailure): void {

@@ -1,7 +1,7 @@
 /** Describes in words how new code diverges from the recorded steps of a call. */
 
 import type { ReplayedStep, ReplayProblem } from "#core/api-types/replay-check";
-import { describeEntry, traitsOfCommand } from "#core/journal/index";
+import { decodeEntryDetails, traitsOfCommand } from "#core/journal/index";
 import type { InvocationId, JournalEntry } from "#core/model/index";
 import { type RecordedCall, replayStepsOf } from "./recorded-call.ts";
 import type { ReplayDifference } from "./verdict.ts";
@@ -47,7 +47,7 @@ export function describeProblem(
 }
 
 function stepOf(id: InvocationId, entry: JournalEntry): ReplayedStep {
-  const { kind, name, target } = describeEntry(id, entry);
+  const { kind, name, target } = decodeEntryDetails(id, entry);
   const called = target === undefined ? "" : `${target.service}/${target.handler ?? "run"}`;
   return { kind: kind === "completion" ? "other" : kind, name: name || called };
 }

@@ -2,7 +2,7 @@ import { urlPath } from "#base/url-path";
 import type { Manifest, ServiceType, Uint64Halves } from "#core/model/index";
 import {
   CONTROL_TYPES,
-  chooseVersion,
+  chooseProtocolVersion,
   DISCOVERY_ACCEPT,
   DISCOVERY_PATH,
   decodeErrorMessage,
@@ -104,8 +104,8 @@ export class ReplayTarget {
       return refuse(`The call uses protocol version ${pinned}; the new SDK has ${min} to ${max}`);
     }
     const version =
-      chooseVersion({ min, max }, pinned ?? PROTOCOL_VERSION_MAX - 1) ??
-      chooseVersion({ min, max }, max);
+      chooseProtocolVersion({ min, max }, pinned ?? PROTOCOL_VERSION_MAX - 1) ??
+      chooseProtocolVersion({ min, max }, max);
     if (version === undefined) throw new Error(`It speaks only versions ${min} to ${max}`);
     const withSeed = (randomSeed?: Uint64Halves): Promise<ReplayVerdict> =>
       judgeReplay(call, (count, entries = call.entries) =>

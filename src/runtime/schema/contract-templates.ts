@@ -3,12 +3,12 @@
  * and checks them against that contract.
  */
 import type { CallTemplate, TemplateField } from "#core/model/flow/call-template";
-import type { HandlerFlow, UnitsTemplate } from "#core/model/flow/flow-metadata";
+import type { CostAmountsTemplate, HandlerFlow } from "#core/model/flow/flow-metadata";
 import { ABOUT_METADATA, parseAboutFields } from "#core/model/index";
 import type {
   ContractField,
   FindContractPath,
-  HandlerMessageLookups,
+  HandlerContractLookups,
 } from "#core/model/json/contract-path";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import { handlerFlowOf } from "./service-flow.ts";
@@ -24,7 +24,7 @@ export interface ServiceContract {
    *
    * @param handlers all handlers of the service, since a method maps to at most one of them
    */
-  messagesOf(handler: string, handlers: readonly string[]): HandlerMessageLookups | undefined;
+  messagesOf(handler: string, handlers: readonly string[]): HandlerContractLookups | undefined;
 }
 
 type PathField = Extract<TemplateField, { readonly kind: "path" }>;
@@ -52,7 +52,7 @@ const TYPE_WORDS: Readonly<Record<ContractField["type"], string>> = {
  */
 export function bindFlowToContract(
   flow: HandlerFlow,
-  messages: () => HandlerMessageLookups | undefined,
+  messages: () => HandlerContractLookups | undefined,
   isAllowed: () => boolean,
 ): HandlerFlow {
   const found = Object.values(pathsOf(flow)).flat().length > 0 ? messages() : undefined;
@@ -72,7 +72,7 @@ export function bindFlowToContract(
     };
   };
   const bindAll = (template: CallTemplate) => template.map((part) => bind(part, found.input));
-  const bindUnits = (units: UnitsTemplate, find: FindContractPath): UnitsTemplate =>
+  const bindUnits = (units: CostAmountsTemplate, find: FindContractPath): CostAmountsTemplate =>
     units.map(([unit, amount]) => [unit, bind(amount, find)]);
   return {
     ...flow,
@@ -123,7 +123,7 @@ export function findContractMismatches(
 
 function checkFlow(
   flow: HandlerFlow,
-  messages: () => HandlerMessageLookups | undefined,
+  messages: () => HandlerContractLookups | undefined,
   where: string,
 ): readonly string[] {
   return Object.entries(pathsOf(flow)).flatMap(([metadata, fields]) =>
@@ -156,7 +156,7 @@ function checkName({ type, hasPresence, defaultValue }: ContractField): string |
  */
 function checkAbout(
   { options, metadata }: StoredService | StoredHandler,
-  messages: () => readonly (HandlerMessageLookups | undefined)[],
+  messages: () => readonly (HandlerContractLookups | undefined)[],
   where: string,
 ): readonly string[] {
   const { fields } = parseAboutFields(options.about ?? metadata?.[ABOUT_METADATA] ?? "");

@@ -1,6 +1,6 @@
 import type {
   ConfiguredOptions,
-  OptionMaxima,
+  ServiceOptionCaps,
   ServiceOptions,
   SettingValue,
 } from "#core/model/index";
@@ -16,7 +16,7 @@ export interface SchemaDefaults extends ConfiguredOptions {
 }
 
 /** Upper limits for the values that manifests and operators may set. Undefined means unlimited. */
-export interface SchemaMaxima extends OptionMaxima {
+export interface SchemaMaxima extends ServiceOptionCaps {
   readonly retryMaxAttempts: number | undefined;
 }
 
@@ -24,7 +24,7 @@ export interface SchemaMaxima extends OptionMaxima {
 export function capAtMaximum<Value extends SettingValue | undefined>(
   value: Value,
   key: keyof ServiceOptions,
-  maxima: OptionMaxima,
+  maxima: ServiceOptionCaps,
 ): Value {
   const max = (maxima as Readonly<Record<string, number | undefined>>)[key];
   return typeof value === "number" && max !== undefined && value > max ? (max as Value) : value;

@@ -2,9 +2,9 @@
 import { formatDuration } from "#base/duration";
 import type { MetadataEffect } from "#core/api-types/registry";
 import {
+  type CostAmountsTemplate,
   nameToLimitComponent,
   readConcurrencyAndRates,
-  type UnitsTemplate,
 } from "#core/model/flow/flow-metadata";
 import type { HandlerGroupSettings } from "#core/model/flow/group-metadata";
 import { CALLS_UNIT, readFlowSettings } from "#core/model/index";
@@ -155,7 +155,7 @@ function describeRules(levels: readonly LimitLevelRules[]): string {
     : `the rule${count === 1 ? "" : "s"} ${listFirstNames(names, count)}`;
 }
 
-function printUnits(units: UnitsTemplate): string {
+function printUnits(units: CostAmountsTemplate): string {
   return units
     .map(([unit, count]) => `${typeof count === "number" ? count : `{${count.text}}`} ${unit}`)
     .join(" and ");

@@ -2,7 +2,7 @@ import { ServerError } from "#core/errors/index";
 import {
   type HandlerType,
   isEventService,
-  isInvocationless,
+  isInvocationlessService,
   type ManifestHandler,
   type ManifestService,
   type ServiceType,
@@ -44,7 +44,7 @@ export function checkServices(
 
 function checkService(service: ManifestService, revision: number): StoredService {
   const lowerName = service.name.toLowerCase();
-  const isBuiltIn = isEventService(service.name) || isInvocationless(service.name);
+  const isBuiltIn = isEventService(service.name) || isInvocationlessService(service.name);
   if (lowerName.startsWith("restate") || lowerName === "openapi" || isBuiltIn) {
     throw new ServerError(
       "SERVICE_NAME_RESERVED",

@@ -5,7 +5,7 @@ import {
   OBJECT_METADATA,
   type ObjectSettingName,
   parseExpiresAfter,
-  parseIndex,
+  parseIndexFields,
 } from "#core/model/services/object-settings";
 import type { StoredService } from "./schema-document.ts";
 
@@ -57,7 +57,7 @@ function readSettings(service: StoredService): ObjectSettings {
     );
     return undefined;
   }
-  const fields = read("index", parseIndex) ?? [];
+  const fields = read("index", parseIndexFields) ?? [];
   const handler = read("on_expiry", (text) => readHandler(service, text));
   const afterMs = read("expires_after", parseExpiresAfter);
   // If `on_expiry` is invalid, state does not expire, since that handler was meant to see it first.

@@ -1,8 +1,8 @@
 import {
+  buildServiceOptions,
   type ManifestInput,
   type ManifestOptions,
   type ManifestOutput,
-  mapSettings,
   type PartialServiceOptions,
   type ServiceOptions,
 } from "#core/model/index";
@@ -82,7 +82,7 @@ function merge(layers: readonly ManifestOptions[], options: MergeOptions): Handl
     return layers.find((layer) => layer[name] !== undefined)?.[name];
   }
   return {
-    ...(mapSettings(({ key }) => {
+    ...(buildServiceOptions(({ key }) => {
       return capAtMaximum(first(key) ?? fallbacks[key], key, defaults.maxima);
     }) as ServiceOptions),
     // A private service hides all its handlers; a public one may hide some.

@@ -1,5 +1,5 @@
 import type { DeploymentId } from "#core/model/index";
-import type { HandlerMessageLookups } from "#core/model/json/contract-path";
+import type { HandlerContractLookups } from "#core/model/json/contract-path";
 import { AcceptedCalls } from "./accepted-calls.ts";
 import { bindFlowToContract, type ServiceContract } from "./contract-templates.ts";
 import type { SchemaDefaults } from "./defaults.ts";
@@ -204,7 +204,7 @@ export class SchemaSnapshot implements SchemaView {
    */
   messagesOf(
     target: Pick<ResolvedHandler, "service" | "handler">,
-  ): HandlerMessageLookups | undefined {
+  ): HandlerContractLookups | undefined {
     const { service, handler } = target;
     // A call that was accepted earlier may have a handler that the latest revision lacks.
     const handlers = () => [...new Set([...this.handlerNames(service), handler])];

@@ -7,9 +7,9 @@ import {
   type FlowDeclaration,
   type FlowMetadataName,
   flowMetadataTextsOf,
+  GROUP_POLICY_FIELDS,
   type HandlerFlow,
   nameToLimitComponent,
-  POLICY_FIELDS,
   readConcurrencyAndRates,
 } from "#core/model/flow/flow-metadata";
 import { readFlowSettings, UNLIMITED_CONCURRENCY } from "#core/model/index";
@@ -57,8 +57,8 @@ function serviceDeclarationOf({ name, metadata, options }: StoredService): FlowD
  */
 function declaredTexts(metadata: StoredHandler["metadata"], options: StoredService["options"]) {
   const texts = { ...flowMetadataTextsOf(metadata) };
-  if (POLICY_FIELDS.some((field) => options[field])) {
-    for (const field of POLICY_FIELDS) texts[field] = undefined;
+  if (GROUP_POLICY_FIELDS.some((field) => options[field])) {
+    for (const field of GROUP_POLICY_FIELDS) texts[field] = undefined;
   }
   return texts;
 }
@@ -77,7 +77,7 @@ function handlerDeclarationOf(
       : options[field] !== undefined;
   const texts = declaredTexts(metadata, options);
   for (const field of FLOW_METADATA) if (isReplaced(field)) texts[field] = undefined;
-  const isUncombined = POLICY_FIELDS.some((field) => options[field] === "");
+  const isUncombined = GROUP_POLICY_FIELDS.some((field) => options[field] === "");
   return { name, texts, isWorkflowRun: type === "workflow", isUncombined };
 }
 

@@ -3,9 +3,9 @@ import type { Random } from "#base/random";
 import { hasCode, ServerError } from "#core/errors/index";
 import {
   type AddressedStreamWrite,
+  encodeResetMessage,
   type InvocationId,
   isTextStream,
-  resetMessage,
   type StreamAddress,
   type StreamBounds,
   type StreamMessages,
@@ -266,7 +266,7 @@ function readable(page: StoredStreamPage, encryption: Encryption | undefined): S
   if (encryption === undefined && page.chunks.every(({ drop }) => drop === undefined)) return page;
   const chunks = page.chunks.map(({ data: stored, count, after, drop }) => {
     const data = encryption?.decryptor.requireValue(stored) ?? stored;
-    return { data: drop === undefined ? data : resetMessage(drop, data), count, after, drop };
+    return { data: drop === undefined ? data : encodeResetMessage(drop, data), count, after, drop };
   });
   return { ...page, chunks };
 }

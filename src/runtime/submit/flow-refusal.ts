@@ -1,6 +1,6 @@
 import { assertNever } from "#base/assert";
 import type { ErrorCode } from "#core/errors/index";
-import { type Failure, RETRY_AFTER } from "#core/model/index";
+import { type Failure, RETRY_AFTER_METADATA_KEY } from "#core/model/index";
 import { type BuiltCall, buildCall, type NewCall } from "#runtime/calls/build-call";
 import type { CallIdDependencies } from "#runtime/calls/call-identity";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
@@ -67,8 +67,8 @@ export function refusalOfLimit(failure: Failure, code: ErrorCode = "LIMIT_EXCEED
  */
 export function retryAfterHeader({ code, metadata }: Failure): readonly string[] {
   if (code !== TOO_MANY_CALLS) return [];
-  const seconds = metadata?.find(([name]) => name === RETRY_AFTER)?.[1] ?? "";
+  const seconds = metadata?.find(([name]) => name === RETRY_AFTER_METADATA_KEY)?.[1] ?? "";
   // Accept only digits: handlers can produce such a failure too, and their arbitrary text must not
   // become a header.
-  return /^\d{1,10}$/.test(seconds) ? [RETRY_AFTER, seconds] : [];
+  return /^\d{1,10}$/.test(seconds) ? [RETRY_AFTER_METADATA_KEY, seconds] : [];
 }

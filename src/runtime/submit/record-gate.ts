@@ -3,7 +3,7 @@
  * and subscriptions use this check.
  */
 import type { Clock } from "#base/clock";
-import { hashOfText } from "#core/model/flow/call-template";
+import { shortHexHashOf } from "#core/model/flow/call-template";
 import {
   type CallGroup,
   type InvocationId,
@@ -12,11 +12,11 @@ import {
   type SourceRecordPosition,
 } from "#core/model/index";
 import {
-  changeGroup,
   describeBusySingleton,
   findExcessiveCost,
   type PartitionRule,
   wasRefused,
+  withGroupFields,
 } from "#core/state-machine/index";
 import type { Inspector, PartitionInspection } from "#runtime/partition/index";
 import { askLeader } from "#runtime/partition/inspection/inspectors";
@@ -199,7 +199,8 @@ export class RecordGate {
    * store unencrypted.
    */
   #hashOf(name: string): string {
-    if (this.#source?.name !== name) this.#source = { name, hash: hashOfText(name).slice(0, 16) };
+    if (this.#source?.name !== name)
+      this.#source = { name, hash: shortHexHashOf(name).slice(0, 16) };
     return this.#source.hash;
   }
 }
@@ -208,7 +209,7 @@ export function withRecordPosition(
   request: InvocationRequest,
   position: SourceRecordPosition | undefined,
 ): InvocationRequest {
-  return position === undefined ? request : changeGroup(request, { position });
+  return position === undefined ? request : withGroupFields(request, { position });
 }
 
 /**

@@ -7,7 +7,7 @@
  */
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
-import type { ContentCaches } from "#core/model/index";
+import type { DecryptedContentCaches } from "#core/model/index";
 import type { ClusterKeys } from "./index.ts";
 
 const SERVICE = "encryption.drop-caches";
@@ -25,7 +25,7 @@ interface Followed {
 type Keys = Pick<ClusterKeys, "onChange" | "destroyedScopes" | "encryption">;
 
 export class CacheDropper {
-  readonly #caches: ContentCaches;
+  readonly #caches: DecryptedContentCaches;
   readonly #keys: Keys;
   readonly #cluster: Pick<Cluster, "calls" | "membership">;
   /**
@@ -34,7 +34,11 @@ export class CacheDropper {
    */
   readonly #counts = new Map<number, number>();
 
-  constructor(caches: ContentCaches, keys: Keys, cluster: Pick<Cluster, "calls" | "membership">) {
+  constructor(
+    caches: DecryptedContentCaches,
+    keys: Keys,
+    cluster: Pick<Cluster, "calls" | "membership">,
+  ) {
     this.#caches = caches;
     this.#keys = keys;
     this.#cluster = cluster;

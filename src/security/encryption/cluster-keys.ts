@@ -4,7 +4,7 @@ import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import type { Membership, NodeCalls } from "#cluster";
-import type { KeyDestructionReport, KeyReport } from "#core/api-types/operators";
+import type { EncryptionKeysReport, KeyDestructionReport } from "#core/api-types/operators";
 import type { Conditions } from "#core/conditions/condition-table";
 import { ServerError } from "#core/errors/index";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
@@ -236,7 +236,7 @@ export class ClusterKeys {
     this.#document.close();
   }
 
-  report(): KeyReport {
+  report(): EncryptionKeysReport {
     const keyDocument = this.#keyDocument;
     if (keyDocument === undefined) return { state: "waiting", reason: this.#reason };
     const { secrets: _, isActive, formerMasterKey, ...fields } = keyDocument;

@@ -7,7 +7,7 @@ import {
   decodeInput,
   decodeNotification,
   ENCRYPTED_KINDS,
-  ENCRYPTED_TEXT,
+  ENCRYPTED_TEXT_PREFIX,
   encodeCompletion,
   encodeInput,
   encodeSignal,
@@ -36,7 +36,7 @@ const CUT = "(encrypted, and too long)";
  * encrypted message, and the truncation marker.
  */
 const FAILED_CALL = new RegExp(
-  `^(\\[\\d+\\] )(${ENCRYPTED_TEXT}[\\w-]+)(… \\(\\d+ more characters\\))?$`,
+  `^(\\[\\d+\\] )(${ENCRYPTED_TEXT_PREFIX}[\\w-]+)(… \\(\\d+ more characters\\))?$`,
 );
 /**
  * Inputs up to this size are not cached. Most are read only once, so decrypting again costs less

@@ -4,7 +4,6 @@ import {
   type AttemptEvent,
   type AttemptFailure,
   type BuiltInRequest,
-  divideList,
   ENCRYPTED_KINDS,
   type EncryptionContext,
   encodeInput,
@@ -16,10 +15,11 @@ import {
   type JournalCommand,
   type JournalEntry,
   type NotificationResult,
-  packParts,
+  packEncryptedParts,
   type ScheduleDefinition,
   type StreamMessages,
   type StreamRequest,
+  splitJsonList,
 } from "#core/model/index";
 import { withJournalCommandPayload } from "#core/records/journal-command";
 import type { Encryptor } from "./encryptor.ts";
@@ -167,9 +167,9 @@ export class ContentEncryptor {
   #dividing(lengths: readonly number[]): ContentTransform {
     return {
       value: (whole) => {
-        const parts = whole.length === 0 ? undefined : divideList(whole, lengths);
+        const parts = whole.length === 0 ? undefined : splitJsonList(whole, lengths);
         if (parts === undefined) return this.value(whole);
-        return packParts(
+        return packEncryptedParts(
           ENCRYPTED_KINDS.divided,
           [whole, ...parts].map((each) => this.value(each)),
         );

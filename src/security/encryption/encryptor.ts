@@ -9,16 +9,16 @@ import { chacha20poly1305 } from "@noble/ciphers/chacha.js";
 import {
   addDueTimeToJson,
   concatBytes,
+  concatJsonLists,
   decodeInputPayload,
   ENCRYPTED_BYTES_MIN,
   ENCRYPTED_KINDS,
   ENCRYPTED_MARK_BYTES,
   encryptedKindOf,
   isEncryptedText,
-  joinLists,
   markEncrypted,
   splitDueTime,
-  unpackParts,
+  unpackEncryptedParts,
 } from "#core/model/index";
 import { KEY_NUMBER_BYTES, type KeyRing } from "./key-ring.ts";
 import { damagedDataError, keyDestroyedError, keysUnknownError } from "./problems.ts";
@@ -150,7 +150,7 @@ export class Encryptor {
     const { joined, divided, spliced, input } = ENCRYPTED_KINDS;
     const isPacked = (each: number | undefined) =>
       each === joined || each === divided || each === spliced;
-    const parts = isPacked(kind) ? unpackParts(kind, bytes) : undefined;
+    const parts = isPacked(kind) ? unpackEncryptedParts(kind, bytes) : undefined;
     if (parts === undefined || parts.map(encryptedKindOf).some(isPacked)) return undefined;
     if (kind === spliced) {
       const plain = parts.map((part) => this.decrypt(part));
@@ -161,7 +161,7 @@ export class Encryptor {
       encryptedKindOf(part) === input
         ? decodeInputPayload(this.decrypt(part, input))
         : this.decrypt(part);
-    return joinLists(parts.map(listOf));
+    return concatJsonLists(parts.map(listOf));
   }
 
   encryptText(scope: string | undefined, text: string, series?: string): string {

@@ -1,6 +1,6 @@
 import { createHash, createPrivateKey, generateKeyPairSync, randomBytes, sign } from "node:crypto";
 import { z } from "zod";
-import type { SignedReceipt } from "#core/api-types/operators";
+import type { SignedDestructionReceipt } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
 import type { KeySecrets } from "./key-ring.ts";
 import { KeyRing } from "./key-ring.ts";
@@ -8,7 +8,7 @@ import { KeyTree } from "./key-tree.ts";
 import { decrypt, encrypt, type MasterKey } from "./master-key.ts";
 
 /** A signed receipt that proves that a key was destroyed. */
-export interface KeyDestructionReceipt extends SignedReceipt {
+export interface KeyDestructionReceipt extends SignedDestructionReceipt {
   /**
    * Set while backups may still have the destroyed key, so that the receipt is not handed out yet.
    * The receipt is signed anyway, since nodes of earlier versions ignore this flag and hand out

@@ -10,11 +10,11 @@ import {
   type Header,
   readFailure,
   readStringPair,
-  readValue,
-  valueSize,
+  readValueMessage,
+  valueMessageSize,
   writeFailure,
   writeStringPair,
-  writeValue,
+  writeValueMessage,
 } from "#core/model/index";
 
 /** The functions that transform each kind of user content. */
@@ -52,12 +52,12 @@ export function transformContents(
     const tag = reader.readTag();
     if (tag === fields.value || tag === fields.bytes) {
       const isRaw = tag === fields.bytes;
-      const content = change.value(isRaw ? reader.readBytes() : readValue(reader));
+      const content = change.value(isRaw ? reader.readBytes() : readValueMessage(reader));
       writer.writeRaw(body.subarray(copiedTo, start));
       if (isRaw) writer.bytesField(tag, content);
       else {
-        writer.varintField(tag, valueSize(content));
-        writeValue(writer, content);
+        writer.varintField(tag, valueMessageSize(content));
+        writeValueMessage(writer, content);
       }
       value = { end: writer.length, length: content.length };
     } else if (tag === fields.failure) {

@@ -2,7 +2,7 @@
 import { cpSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Summary } from "#core/api-types/lists";
+import type { InvocationSummary } from "#core/api-types/lists";
 import { Deployment, Generator } from "../helpers.ts";
 import type { Options } from "../options.ts";
 import { directoryBytes, queryCpuMs, queryPeakBytes } from "../process-usage.ts";
@@ -98,7 +98,7 @@ function indexIn({ directory }: ServerOptions): string {
 async function untilIndexed(server: Server): Promise<void> {
   for (;;) {
     const { text } = await ask(adminOf(server), { path: "stet/summary?wait=1s" });
-    if ((JSON.parse(text) as Summary).indexing === null) return;
+    if ((JSON.parse(text) as InvocationSummary).indexing === null) return;
   }
 }
 

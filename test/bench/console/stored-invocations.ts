@@ -6,8 +6,8 @@ import {
   encodeInput,
   failureOf,
   type InvocationStatus,
-  instanceOf,
   type JournalEntry,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
 import { journalChunkCodec, statusCodec } from "#core/records/row-codec";
 import { openRocksDbEngine, WriteBatch } from "#engine";
@@ -96,7 +96,7 @@ function journalOf(index: number, status: InvocationStatus): readonly JournalEnt
 /** Each object that was called has a state. */
 function putState(batch: WriteBatch, { metadata }: InvocationStatus, partitionCount: number): void {
   if (metadata.target.key === undefined) return;
-  const instance = instanceOf(metadata.target);
+  const instance = serviceInstanceKeyOf(metadata.target);
   const partitionId = uniformPartitionOfKey(instancePartitionKey(instance), partitionCount);
   const keyIn = (table: number) => instancePrefix(tablePrefix(partitionId, table), instance);
   batch.put(keyIn(TABLES.instance), encode(instanceCodec, { hasRows: true }));

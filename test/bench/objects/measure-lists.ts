@@ -1,7 +1,7 @@
 /** The CPU time of a page of 50, by `ObjectLists` on the store of a node that does not run. */
 import process from "node:process";
 import { encodeJson } from "#base/json-bytes";
-import { parseIndex } from "#core/model/services/object-settings";
+import { parseIndexFields } from "#core/model/services/object-settings";
 import type { KeyValueEngine } from "#engine";
 import { uniformPartitionOfKey } from "#partitioning";
 import { type ListInspectorOptions, listInspector } from "#runtime/objects/list-inspector";
@@ -43,7 +43,7 @@ async function openLists(engine: KeyValueEngine): Promise<ObjectLists> {
     inspect: async ({ partitionId, request }) =>
       encodeJson(await inspector({ partitionId } as InspectedPartition, request)),
   };
-  const fields = parseIndex(COUNT_KEY);
+  const fields = parseIndexFields(COUNT_KEY);
   return new ObjectLists({
     partitions: partitions as PartitionInspection,
     fieldsOf: () => (fields.ok ? fields.value : []),

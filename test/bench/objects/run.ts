@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import {
-  describeForecast,
+  describeExpiryForecast,
   type ExpiryForecast,
   sumExpiryForecastPages,
 } from "#core/api-types/expiry";
@@ -102,7 +102,7 @@ async function expiredCount(): Promise<number> {
 /** All objects are due in every second round: a longer time stops their expiry in between. */
 async function measureExpiry(): Promise<void> {
   const startMs = performance.now();
-  console.log(describeForecast(await forecast("30d")));
+  console.log(describeExpiryForecast(await forecast("30d")));
   console.log(`counted in ${((performance.now() - startMs) / 1_000).toFixed(1)} s`);
   const load = { clients: 8, everyMs: 16, durationMs: ROUND_MS };
   await call({ clients: 32, durationMs: 2 * ROUND_MS });

@@ -1,6 +1,6 @@
 /** Fills the store of a node that does not run with objects, as its partitions would have. */
 import { encodeJson } from "#base/json-bytes";
-import { instanceOf } from "#core/model/index";
+import { serviceInstanceKeyOf } from "#core/model/index";
 import { indexFieldReader } from "#core/model/services/object-settings";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import type { CataloguedService } from "#core/state-machine/objects/catalogue";
@@ -64,7 +64,7 @@ export async function storeObjects(engine: KeyValueEngine, count: number, writte
   let written = Promise.resolve();
   for (let index = 0; index < count; index++) {
     const scope = `t${Math.floor(index / TENANT_OBJECTS)}`;
-    const instance = instanceOf({ scope, service, key: `chat-${index}` });
+    const instance = serviceInstanceKeyOf({ scope, service, key: `chat-${index}` });
     const partitionId = uniformPartitionOfKey(instancePartitionKey(instance), PARTITION_IDS.length);
     writers[partitionId]?.(batch, { instance, scope, index });
     if (batch.count < BATCH_ROWS && index < count - 1) continue;

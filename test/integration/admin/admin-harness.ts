@@ -16,7 +16,7 @@ import { SubscriptionRegistry } from "#connectors/subscriptions/subscription-reg
 import { SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
-import { ContentCaches } from "#core/model/index";
+import { DecryptedContentCaches } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import type { DocumentStore, StoredDocument } from "#platform/documents/versioned-document";
@@ -271,7 +271,7 @@ export async function startAdmin(
       isHeld: () => false,
       reports: async () => [],
     }),
-    caches: new ContentCaches(),
+    caches: new DecryptedContentCaches(),
     changeFeed: () => Promise.reject(new ServerError("CHANGE_FEED_OFF", "The feed is off")),
     ...(options.audit && { audit: options.audit }),
     auditStore: { segments: async () => [], lines: async function* () {} },

@@ -1,4 +1,4 @@
-import type { ChangeEvents } from "#core/api-types/views";
+import type { LiveUpdateEvents } from "#core/api-types/views";
 
 /** Listens to changes, as browsers do. */
 export async function listenToChanges(admin: string, query: string, lastEventId?: string) {
@@ -13,7 +13,9 @@ export async function listenToChanges(admin: string, query: string, lastEventId?
     status: response.status,
     close: () => left.abort(),
     /** Reads up to the next event of that name. */
-    async next(name: keyof ChangeEvents): Promise<{ readonly id: string; readonly data: unknown }> {
+    async next(
+      name: keyof LiveUpdateEvents,
+    ): Promise<{ readonly id: string; readonly data: unknown }> {
       for (;;) {
         const end = received.indexOf("\n\n");
         if (end < 0) {

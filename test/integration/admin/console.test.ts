@@ -4,11 +4,11 @@ import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { InvocationList, Summary } from "#core/api-types/lists";
+import type { InvocationList, InvocationSummary } from "#core/api-types/lists";
 import type {
-  ChangeEvents,
   InvocationView,
   JournalView,
+  LiveUpdateEvents,
   ObjectList,
   ObjectView,
 } from "#core/api-types/views";
@@ -348,7 +348,7 @@ describe("changes", () => {
     const kinds: string[] = [];
     while (!kinds.includes("output")) {
       const { data } = await rest.next("steps");
-      kinds.push(...(data as ChangeEvents["steps"]).steps.kind);
+      kinds.push(...(data as LiveUpdateEvents["steps"]).steps.kind);
     }
     expect(kinds).toEqual(["signal", "output"]);
     const last = await rest.next("end");
@@ -360,7 +360,7 @@ describe("changes", () => {
     const id = await send("Shop/double/send", 1);
     for (;;) {
       const { data } = await events.next("changed");
-      if ((data as ChangeEvents["changed"]).ids.includes(id)) break;
+      if ((data as LiveUpdateEvents["changed"]).ids.includes(id)) break;
     }
     events.close();
   });
@@ -563,7 +563,7 @@ describe("lists", () => {
     // The last summary may be a second old.
     await eventually(async () => {
       const { json } = await api("GET", "/stet/summary");
-      const { causes, counts } = json as Summary;
+      const { causes, counts } = json as InvocationSummary;
 
       const messages = causes.map(({ state, message }) => `${state}: ${message}`);
       expect(messages).toContain("failing: connection refused");
@@ -586,7 +586,7 @@ describe("lists", () => {
 
     await eventually(async () => {
       // The last summary may be a second old.
-      const { causes } = (await api("GET", "/stet/summary")).json as Summary;
+      const { causes } = (await api("GET", "/stet/summary")).json as InvocationSummary;
       const found = causes.filter(({ count }) => count === 2).map(({ message }) => message);
       expect(found).toEqual(expect.arrayContaining(["port 443 refuses", "order … is lost"]));
     });

@@ -3,8 +3,8 @@ import { createServer, type Http2Server } from "node:http2";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { Operation, OperationPreview } from "#core/api-types/bulk";
-import type { InvocationList, Summary } from "#core/api-types/lists";
+import type { BulkOperationPreview, BulkOperationStatus } from "#core/api-types/bulk";
+import type { InvocationList, InvocationSummary } from "#core/api-types/lists";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { outputOf } from "#fixtures/run-built";
@@ -108,9 +108,9 @@ async function until<Value>(find: () => Promise<Value | undefined>): Promise<Val
 }
 
 /** Waits for the end of an operation. */
-function ended(id: string): Promise<Operation> {
+function ended(id: string): Promise<BulkOperationStatus> {
   return until(async () => {
-    const { json } = await ask<Operation>("GET", `/stet/operations/${id}`);
+    const { json } = await ask<BulkOperationStatus>("GET", `/stet/operations/${id}`);
     return json.ended_at === null ? undefined : json;
   });
 }
@@ -160,8 +160,8 @@ describe("an operation on invocations in every state", () => {
     const ids = idsOf.get(verb);
 
     const dryRun = { verb, ids, dry_run: true };
-    const foreseen = await ask<OperationPreview>("POST", "/stet/operations", dryRun);
-    const begun = await ask<Operation>("POST", "/stet/operations", { verb, ids });
+    const foreseen = await ask<BulkOperationPreview>("POST", "/stet/operations", dryRun);
+    const begun = await ask<BulkOperationStatus>("POST", "/stet/operations", { verb, ids });
 
     expect([foreseen.status, begun.status]).toEqual([200, 202]);
     const done = await ended(begun.json.id);
@@ -172,7 +172,7 @@ describe("an operation on invocations in every state", () => {
   });
 });
 
-function sorted({ refusals }: Operation | OperationPreview) {
+function sorted({ refusals }: BulkOperationStatus | BulkOperationPreview) {
   return refusals
     .map((refusal) => ({ ...refusal, ids: [...refusal.ids].sort() }))
     .sort((left, right) => left.reason.localeCompare(right.reason));
@@ -189,7 +189,7 @@ describe.each([
     });
   const operate = async (selection: object) => {
     const body = { verb: "restart-as-new", ...selection };
-    const { json } = await ask<Operation>("POST", "/stet/operations", body);
+    const { json } = await ask<BulkOperationStatus>("POST", "/stet/operations", body);
     expect(await ended(json.id)).toMatchObject({ matching: 1, changed: 1 });
   };
   const command = (...words: readonly string[]) =>
@@ -233,7 +233,7 @@ describe.each([
 
   test("the summary counts runs, and not the calls that they have answered", async () => {
     const counts = async () => {
-      const { json } = await ask<Summary>("GET", "/stet/summary");
+      const { json } = await ask<InvocationSummary>("GET", "/stet/summary");
       const cause = json.causes.find((each) => each.handler === handler);
       return [json.handlers.find((each) => each.handler === handler)?.counts.failed, cause?.count];
     };
@@ -250,7 +250,7 @@ describe("an operation on a filter", () => {
     ["scheduled 100%", false],
   ])("finds what the words say: %s", async (show, isThere) => {
     const body = { verb: "kill", show, dry_run: true };
-    const { status, json } = await ask<OperationPreview>("POST", "/stet/operations", body);
+    const { status, json } = await ask<BulkOperationPreview>("POST", "/stet/operations", body);
 
     expect([status, json.matching > 0]).toEqual([200, isThere]);
   });
@@ -264,7 +264,10 @@ describe("an operation on a filter", () => {
     const filter = { verb: "restart-as-new", show: `failed id:${before.join()}` };
 
     const tooFew = await ask("POST", "/stet/operations", { ...filter, at_most: 4 });
-    const begun = await ask<Operation>("POST", "/stet/operations", { ...filter, at_most: 5 });
+    const begun = await ask<BulkOperationStatus>("POST", "/stet/operations", {
+      ...filter,
+      at_most: 5,
+    });
 
     expect([tooFew.status, begun.status]).toEqual([409, 202]);
     expect(await ended(begun.json.id)).toMatchObject({ changed: 5, tried: 5, failed_show: null });
@@ -275,22 +278,22 @@ describe("an operation on a filter", () => {
     const sold = await send("Shop/sell");
     await until(async () => ((await statesOf([sold]))[0] === "completed" ? true : undefined));
     const ids = [sold, ...waiting];
-    const { json } = await ask<Operation>("POST", "/stet/operations", {
+    const { json } = await ask<BulkOperationStatus>("POST", "/stet/operations", {
       ...{ verb: "cancel", ids, per_second: 1 },
     });
     await until(async () => {
-      const { json: now } = await ask<Operation>("GET", `/stet/operations/${json.id}`);
+      const { json: now } = await ask<BulkOperationStatus>("GET", `/stet/operations/${json.id}`);
       return now.tried > 0 ? now : undefined;
     });
 
-    const stopped = await ask<Operation>("DELETE", `/stet/operations/${json.id}`);
+    const stopped = await ask<BulkOperationStatus>("DELETE", `/stet/operations/${json.id}`);
 
     expect(stopped.status).toBe(200);
     const left = await ended(json.id);
     expect(left).toMatchObject({ state: "stopped", failed_show: `id:${sold}` });
     expect(left.tried).toBeLessThan(9);
     const again = { verb: "purge", failed_in: json.id, dry_run: true };
-    const { json: next } = await ask<OperationPreview>("POST", "/stet/operations", again);
+    const { json: next } = await ask<BulkOperationPreview>("POST", "/stet/operations", again);
     expect(next.examples.map(({ id, state }) => [id, state])).toEqual([[sold, "succeeded"]]);
   });
 

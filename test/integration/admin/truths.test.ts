@@ -3,8 +3,8 @@ import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import type { InvocationList, Summary } from "#core/api-types/lists";
-import type { StartPageOutlook, Traffic } from "#core/api-types/overview";
+import type { InvocationList, InvocationSummary } from "#core/api-types/lists";
+import type { ServiceTraffic, StartPageOutlook } from "#core/api-types/overview";
 import type { InvocationView } from "#core/api-types/views";
 import { eventually } from "#fixtures/eventually";
 import { NodeProcess } from "#fixtures/node-process";
@@ -70,7 +70,7 @@ async function send(handler: string): Promise<string> {
 async function look(id: string) {
   const view = await ask<InvocationView>("GET", `/stet/invocations/${id}`);
   const { invocations } = await ask<InvocationList>("GET", `/stet/invocations?show=id:${id}`);
-  const summary = await ask<Summary>("GET", "/stet/summary");
+  const summary = await ask<InvocationSummary>("GET", "/stet/summary");
   const sentence = view.sentence.map(({ text }) => text).join("");
   return { view, sentence, row: invocations[0], summary };
 }
@@ -139,7 +139,7 @@ test("the summary, the outlook and the traffic tell of past, present and future"
   await ask("POST", "/stet/schedules", { name: "naps", call: "Shop/nap", cron: "0 0 29 2 *" });
 
   const cause = await eventually(async () => {
-    const { ended, due, causes } = await ask<Summary>("GET", "/stet/summary");
+    const { ended, due, causes } = await ask<InvocationSummary>("GET", "/stet/summary");
     // One was killed above.
     for (const { counts, failed } of [ended.last_hour, ended.last_day]) {
       expect([total(counts), total(failed)]).toEqual([2, 1]);
@@ -152,11 +152,11 @@ test("the summary, the outlook and the traffic tell of past, present and future"
   await ask("PUT", `/stet/known-causes/${cause?.fingerprint}`, { note: "holiday" });
 
   await eventually(async () => {
-    const { causes } = await ask<Summary>("GET", "/stet/summary");
+    const { causes } = await ask<InvocationSummary>("GET", "/stet/summary");
     expect(causes).toMatchObject([{ known: { note: "holiday" }, since: cause?.since }]);
     // It has been retried meanwhile.
     expect(causes[0]?.last_at).not.toBe(cause?.last_at);
-    const { routes } = await ask<Traffic>("GET", "/stet/traffic");
+    const { routes } = await ask<ServiceTraffic>("GET", "/stet/traffic");
     expect(routes).toMatchObject([
       { by: "service", from: "Shop", to: "Shop", blocked: 1, counts: { failing: 1 } },
       { by: "ingress", from: null, to: "Shop", blocked: 0 },

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import type { Introspection } from "#api/introspection/index";
 import { decodeJson } from "#base/json-bytes";
-import type { InvocationList, Summary } from "#core/api-types/lists";
+import type { InvocationList, InvocationSummary } from "#core/api-types/lists";
 import type { InvocationId } from "#core/model/index";
 import { idIn } from "#fixtures/partition-cluster";
 import { objectTarget, request } from "#fixtures/partition-commands";
@@ -22,9 +22,9 @@ afterAll(() => life.close());
 const change = (id: InvocationId, kind: `${"kill" | "purge" | "attach"}-invocation`) =>
   life.cluster.node(1).host.request(id, { kind, invocationId: id });
 
-async function causesOf(service: string): Promise<Summary["causes"]> {
+async function causesOf(service: string): Promise<InvocationSummary["causes"]> {
   const answer = await index.ask({ kind: "summary", isRenewal: true });
-  return decodeJson<Summary>(answer).causes.filter((cause) => cause.service === service);
+  return decodeJson<InvocationSummary>(answer).causes.filter((cause) => cause.service === service);
 }
 
 async function fail(id: InvocationId): Promise<void> {

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import type { Introspection } from "#api/introspection/index";
-import type { InvocationList, ListedInvocation, Summary } from "#core/api-types/lists";
+import type { InvocationList, InvocationSummary, ListedInvocation } from "#core/api-types/lists";
 import { type InvocationSortOrder, parseFilter } from "#core/filter-words/index";
 import { idIn } from "#fixtures/partition-cluster";
 import { IndexedCluster } from "./indexed-cluster.ts";
@@ -45,9 +45,9 @@ async function list(
   return JSON.parse(Buffer.from(await introspection.ask(question)).toString()) as InvocationList;
 }
 
-async function summarize(removed: readonly string[] = []): Promise<Summary> {
+async function summarize(removed: readonly string[] = []): Promise<InvocationSummary> {
   const answer = await introspection.ask({ kind: "summary", removed, isRenewal: true });
-  return JSON.parse(Buffer.from(answer).toString()) as Summary;
+  return JSON.parse(Buffer.from(answer).toString()) as InvocationSummary;
 }
 
 function idsOf(found: readonly ListedInvocation[]): readonly string[] {

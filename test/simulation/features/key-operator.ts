@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { BackupList } from "#core/api-types/backups";
-import type { KeyReport } from "#core/api-types/operators";
+import type { EncryptionKeysReport } from "#core/api-types/operators";
 import { MemoryStore } from "../../unit/backup/snapshots/memory-store.ts";
 import type { BackedUpBank } from "../nodes/backed-up-bank.ts";
 import { DESTINATION, DOOMED, MARK } from "./notes.ts";
@@ -58,8 +58,13 @@ export class KeyOperator {
   }
 
   /** Resolves when the cluster encrypts. */
-  async whenActive(bank: BackedUpBank): Promise<KeyReport> {
-    return this.#insist<KeyReport>(bank, "keys.list", {}, ({ state }) => state === "active");
+  async whenActive(bank: BackedUpBank): Promise<EncryptionKeysReport> {
+    return this.#insist<EncryptionKeysReport>(
+      bank,
+      "keys.list",
+      {},
+      ({ state }) => state === "active",
+    );
   }
 
   /** Gives a restored cluster a folder that its original had not inherited yet when it was lost. */
@@ -124,7 +129,7 @@ export class KeyOperator {
       if (server.run === undefined && !server.isRetired) server.start();
       await caller.pause(1_000);
     }
-    await this.#insist<KeyReport>(
+    await this.#insist<EncryptionKeysReport>(
       bank,
       "keys.list",
       {},

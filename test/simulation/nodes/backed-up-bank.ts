@@ -1,7 +1,7 @@
 /** A simulated cluster that moves money and makes backups, and copies that are restored of it. */
 import { decodeJson } from "#base/json-bytes";
 import type { BackupList, BackupStatus } from "#core/api-types/backups";
-import { type InvocationId, splitInstance } from "#core/model/index";
+import { type InvocationId, splitServiceInstanceKey } from "#core/model/index";
 import type { StetConfiguration } from "#platform/config/index";
 import { MemoryStore } from "../../unit/backup/snapshots/memory-store.ts";
 import { SimWorld } from "../sim-world.ts";
@@ -251,7 +251,8 @@ export class BackedUpBank {
       await host.flush();
       const tables = host.tables(partitionId);
       for await (const { instance, key, value } of tables.state()) {
-        if (key === MOVES) accounts.set(splitInstance(instance).key, decodeValue(value) as Moves);
+        if (key === MOVES)
+          accounts.set(splitServiceInstanceKey(instance).key, decodeValue(value) as Moves);
       }
       for await (const [id, { kind }] of tables.invocations()) {
         if (kind !== "completed") open.push(`${id} (${kind})`);

@@ -1,4 +1,4 @@
-import { splitInstance } from "#core/model/index";
+import { splitServiceInstanceKey } from "#core/model/index";
 import { MemoryStore } from "../../unit/backup/snapshots/memory-store.ts";
 import type { SimRandom } from "../sim-random.ts";
 import { SimWorld } from "../sim-world.ts";
@@ -257,7 +257,8 @@ export class DisasterSimulation {
         if (host === undefined) throw new Error(`Partition ${partitionId} has no leader`);
         await host.flush();
         for await (const { instance, key, value } of host.tables(partitionId).state()) {
-          if (key === MOVES) accounts.set(splitInstance(instance).key, decodeValue(value) as Moves);
+          if (key === MOVES)
+            accounts.set(splitServiceInstanceKey(instance).key, decodeValue(value) as Moves);
         }
       }
     };

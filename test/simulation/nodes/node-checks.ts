@@ -1,4 +1,8 @@
-import { type InvocationId, type InvocationStatus, splitInstance } from "#core/model/index";
+import {
+  type InvocationId,
+  type InvocationStatus,
+  splitServiceInstanceKey,
+} from "#core/model/index";
 import { partitionDigest } from "#runtime/partition-store/index";
 import { decodeValue } from "./sim-attempt.ts";
 import { textOf } from "./sim-caller.ts";
@@ -129,7 +133,7 @@ export async function checkEnd(
   });
   for (const tables of everything) {
     for await (const { instance, key, value } of tables.state()) {
-      const name = splitInstance(instance);
+      const name = splitServiceInstanceKey(instance);
       if (key === "list") lists.set(name.key, decodeValue(value) as string[]);
     }
     for await (const [id, status] of tables.invocations()) {

@@ -6,7 +6,7 @@ import {
   type InvocationId,
   NO_GROUP_OPTIONS,
 } from "#core/model/index";
-import { changeGroup } from "#core/state-machine/groups/member";
+import { withGroupFields } from "#core/state-machine/groups/member";
 import { groupedCall } from "#fixtures/grouped-calls";
 import { effectsOf, type TestPartition } from "#fixtures/partition";
 import {
@@ -94,7 +94,7 @@ export async function groupsOfKeys(partition: TestPartition): Promise<void> {
   const flow = { cost: [], group: made?.group && { ...made.group, id: local("of-crawl") } };
   await partition.apply(invoke(local("page"), { target: to, flow }));
   const invokedBy = { kind: "service", invocationId: local("page"), target: to } as const;
-  const sent = changeGroup({ target: to, flow, invokedBy }, { isSequel: true });
+  const sent = withGroupFields({ target: to, flow, invokedBy }, { isSequel: true });
   await partition.apply(invoke(local("sequel"), { ...sent, mode: "send" }));
 }
 
@@ -105,7 +105,7 @@ export async function recordsInOrder(partition: TestPartition): Promise<void> {
     const previous = offset - 1 || undefined;
     const position = { source: "s", offset, sentMs: 2, chainMs: 1, previous };
     const call = { flow: { cost: [], ...flow, refusable: "on-arrival" } } as const;
-    const placed = changeGroup(call, { id: local("of-records"), position });
+    const placed = withGroupFields(call, { id: local("of-records"), position });
     await partition.apply(invoke(local(`record-${offset}`), { ...placed, mode: "send" }));
   }
 }

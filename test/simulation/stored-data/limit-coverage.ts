@@ -17,7 +17,7 @@ import type {
   Ticket,
   TicketMessageOf,
 } from "#core/state-machine/flow-control/tickets";
-import type { WaitRule } from "#core/state-machine/flow-control/wait-rule";
+import type { WaitsFeatureRule } from "#core/state-machine/flow-control/wait-rule";
 import type { GroupJoinRequest, SourceOrderState } from "#core/state-machine/groups/group-row";
 import type { Command, CommandOf, GroupMember } from "#core/state-machine/index";
 import type { TestPartition } from "#fixtures/partition";
@@ -88,7 +88,7 @@ const NAMES = {
   acquire: { cost: true, priority: true, maxWaitMs: true } satisfies Every<
     Sparse<Extract<PermitRequest, { kind: "acquire" }>>
   >,
-  rule: { handlerLimits: true, released: true } satisfies Every<Sparse<WaitRule>>,
+  rule: { handlerLimits: true, released: true } satisfies Every<Sparse<WaitsFeatureRule>>,
   group: {
     isOfKey: true,
     isAwaited: true,

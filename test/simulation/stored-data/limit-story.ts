@@ -1,8 +1,8 @@
 /** The chapters of the story about limits: in order of arrival, and with tickets. */
 import { failureOf } from "#core/model/index";
 import {
-  ALL_LEVELS,
-  coordinatorOf,
+  ALL_LEVEL_BITS,
+  coordinatorIdOf,
   type TicketMessage,
 } from "#core/state-machine/flow-control/tickets";
 import { limitRule, permitCall } from "#fixtures/limit-partitions";
@@ -60,12 +60,12 @@ export async function tickets(partition: TestPartition): Promise<void> {
     });
   await asCaller(partition, deliver);
   const about = {
-    targetId: coordinatorOf("model"),
+    targetId: coordinatorIdOf("model"),
     path: "model/a",
     invocationId: remote("limited"),
   };
   for (const number of [1, 2, 3, 4]) {
-    const needs = { priority: 3, slotLevels: ALL_LEVELS, charge: COST, kind: "new" } as const;
+    const needs = { priority: 3, slotLevels: ALL_LEVEL_BITS, charge: COST, kind: "new" } as const;
     const { targetId, ...owner } = about;
     const how = { isForced: false, wantsReceipt: true, isRepeated: false };
     await deliver({ kind: "ask-ticket", targetId, ticket: { ...owner, number, ...needs }, ...how });

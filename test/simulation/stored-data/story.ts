@@ -7,7 +7,7 @@
 import fc from "fast-check";
 import type { AttemptEvent, Failure, InvocationId, NotificationResult } from "#core/model/index";
 import { COMMAND_TYPES, NOTIFICATION_TYPES, SCHEDULE_RESULT_TYPE } from "#core/model/index";
-import { ENABLE_LINEAGES_RULE, type OutboxMessage, receiverOf } from "#core/state-machine/index";
+import { ENABLE_LINEAGES_RULE, type OutboxMessage, receiverIdOf } from "#core/state-machine/index";
 import { EVERY_ROW, importRows } from "#fixtures/imported-rows";
 import { effectsOf, PARTITION_ID, type TestPartition } from "#fixtures/partition";
 import {
@@ -535,7 +535,7 @@ async function pages(partition: TestPartition): Promise<void> {
 async function deliverOwn(partition: TestPartition, from: number): Promise<void> {
   for (let i = from; i < partition.records.length; i++) {
     const effects = effectsOf(partition.records[i]?.effects ?? [], "enqueue-outbox");
-    const items = effects.filter(({ message }) => isLocalId(receiverOf(message)));
+    const items = effects.filter(({ message }) => isLocalId(receiverIdOf(message)));
     if (items.length === 0) continue;
     await partition.apply({ kind: "deliver", producer: PARTITION_ID, items });
   }

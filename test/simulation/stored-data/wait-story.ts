@@ -3,9 +3,9 @@
  * in each way that it adds. The partition is also the home of their limits.
  */
 import { assertPresent } from "#base/assert";
-import type { InvocationId, InvocationRequest, Units } from "#core/model/index";
+import type { CostAmounts, InvocationId, InvocationRequest } from "#core/model/index";
 import { claimsNeedReview } from "#core/state-machine/flow-control/claim-review";
-import type { WaitRule } from "#core/state-machine/flow-control/wait-rule";
+import type { WaitsFeatureRule } from "#core/state-machine/flow-control/wait-rule";
 import { ASK, acquire, DAY_MS, daily, failed, STARTED, tokens } from "#fixtures/limit-events";
 import { limitRule, permitCall } from "#fixtures/limit-partitions";
 import type { TestPartition } from "#fixtures/partition";
@@ -56,7 +56,7 @@ export async function waits(partition: TestPartition): Promise<void> {
 }
 
 /** Sets the rule beside all others, and reviews the claims as a leader would. */
-async function setRule(calls: LoopedPartition, change: Partial<WaitRule>): Promise<void> {
+async function setRule(calls: LoopedPartition, change: Partial<WaitsFeatureRule>): Promise<void> {
   const { partition } = calls;
   const before = await partition.read((state) => state.rules());
   const others = before.filter(({ kind }) => kind !== "waits");
@@ -79,7 +79,7 @@ async function passLease(calls: LoopedPartition): Promise<void> {
   await calls.apply({ kind: "fire-timers", timers });
 }
 
-function under(limit: string, scope?: string, cost: Units = []): Partial<InvocationRequest> {
+function under(limit: string, scope?: string, cost: CostAmounts = []): Partial<InvocationRequest> {
   const flow = { limit, cost, priority: undefined, group: undefined, isScopeFirst: undefined };
   return { flow, target: target({ scope }) };
 }

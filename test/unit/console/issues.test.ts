@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { headlineOf, lastChangeBeforeIssue, listIssues } from "#console/model/issues";
-import type { ProblemCause, StateCounts, Summary } from "#core/api-types/lists";
+import type { InvocationSummary, ProblemCause, StateCounts } from "#core/api-types/lists";
 import type { FailingSchedule, RecentChange } from "#core/api-types/overview";
 
 const NOW = "2026-01-01T12:00:00.000Z";
@@ -28,7 +28,9 @@ function said(
   causes: ProblemCause[],
   schedules: FailingSchedule[] = [],
 ): string {
-  const ended = { last_hour: { counts: [7, 5], failed: [0, 0] } } as unknown as Summary["ended"];
+  const ended = {
+    last_hour: { counts: [7, 5], failed: [0, 0] },
+  } as unknown as InvocationSummary["ended"];
   const issues = listIssues({ causes, as_of: NOW }, schedules);
   const { strong, rest, lead } = headlineOf(
     { counts, ended, indexing: null, sentence: "" },
@@ -96,7 +98,7 @@ test("the change before a cause is one of its service, else a general one, and n
 });
 
 test("all is not called well while the cluster has a problem", () => {
-  const ended = { last_hour: { counts: [], failed: [] } } as unknown as Summary["ended"];
+  const ended = { last_hour: { counts: [], failed: [] } } as unknown as InvocationSummary["ended"];
 
   const headline = headlineOf({ counts: {}, ended, indexing: null, sentence: "" }, [], false);
 

@@ -2,12 +2,12 @@ import { decodeJson } from "#base/json-bytes";
 import type {
   IndexProgress,
   InvocationCountsByStatus,
-  InvocationGroup,
   InvocationList,
+  InvocationStatusCount,
   SelectedInvocationIdPage,
 } from "#core/api-types/lists";
 import type { FilterTerm } from "#core/filter-words/index";
-import { formatTime, type InvocationId } from "#core/model/index";
+import { formatRfc3339, type InvocationId } from "#core/model/index";
 import { AdminError } from "../admin-error.ts";
 import type { QueryRunner } from "../admin-services.ts";
 
@@ -44,7 +44,7 @@ export class InvocationFinder {
    * Counts the matching invocations, grouped by the properties that determine an operation's
    * outcome.
    */
-  async groups(terms: readonly FilterTerm[]): Promise<readonly InvocationGroup[]> {
+  async groups(terms: readonly FilterTerm[]): Promise<readonly InvocationStatusCount[]> {
     const query = { kind: "groups", terms, onlyRuns: this.#onlyRuns } as const;
     const answer = await this.#index.ask(query, { signal: this.#client });
     const { indexing, groups } = decodeJson<InvocationCountsByStatus>(answer);
@@ -57,7 +57,7 @@ export class InvocationFinder {
     terms: readonly FilterTerm[],
     { beforeMs, after, limit }: PageRequest,
   ): Promise<InvocationIdPage> {
-    const moment = { time: formatTime(beforeMs) };
+    const moment = { time: formatRfc3339(beforeMs) };
     const old: FilterTerm = { field: "until", moment, isNot: false };
     const query = { kind: "ids", terms: [...terms, old], after, limit } as const;
     const answer = await this.#index.ask({ ...query, onlyRuns: this.#onlyRuns });

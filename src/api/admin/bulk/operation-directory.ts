@@ -1,5 +1,5 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import type { Operation } from "#core/api-types/bulk";
+import type { BulkOperationStatus } from "#core/api-types/bulk";
 import type { InvocationId } from "#core/model/index";
 import { AdminError } from "../admin-error.ts";
 import type { OperationRun } from "./operation-run.ts";
@@ -21,9 +21,9 @@ type PeerRequest =
   | { readonly about: "view" | "stop" | "failed"; readonly id: string };
 
 interface PeerResponses {
-  readonly all: readonly Operation[];
-  readonly view: Operation | undefined;
-  readonly stop: Operation | undefined;
+  readonly all: readonly BulkOperationStatus[];
+  readonly view: BulkOperationStatus | undefined;
+  readonly stop: BulkOperationStatus | undefined;
   /** The invocations for which the operation failed. */
   readonly failed: readonly InvocationId[] | undefined;
 }
@@ -78,7 +78,7 @@ export class OperationDirectory {
   }
 
   /** Returns the operations of all nodes that respond, newest first. */
-  async list(): Promise<readonly Operation[]> {
+  async list(): Promise<readonly BulkOperationStatus[]> {
     const requested = this.#peers.nodeIds().map((nodeId) => this.#ask<"all">(nodeId, ALL));
     const answered = await Promise.allSettled(requested);
     return answered

@@ -1,8 +1,8 @@
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
-import type { Operation, OperationVerb } from "#core/api-types/bulk";
-import { type FilterTerm, printWord } from "#core/filter-words/index";
-import { formatTime, type InvocationId } from "#core/model/index";
+import type { BulkOperationStatus, BulkOperationVerb } from "#core/api-types/bulk";
+import { type FilterTerm, printFilterWord } from "#core/filter-words/index";
+import { formatRfc3339, type InvocationId } from "#core/model/index";
 import { toAdminError } from "../error-mapping.ts";
 import type { OperationOutcome } from "../invocation-operation.ts";
 import type { InvocationFinder, InvocationIdPage } from "./invocation-finder.ts";
@@ -32,7 +32,7 @@ const PAGE_PAUSE_MS = 1_000;
 
 export interface OperationPlan {
   readonly id: string;
-  readonly verb: OperationVerb;
+  readonly verb: BulkOperationVerb;
   readonly selection: InvocationSelection;
   readonly finder: Pick<InvocationFinder, "page">;
   readonly perSecond: number;
@@ -52,7 +52,7 @@ export interface OperationPlan {
 export class OperationRun {
   readonly #plan: OperationPlan;
   readonly #createdAtMs: number;
-  #state: Operation["state"] = "waiting";
+  #state: BulkOperationStatus["state"] = "waiting";
   #problem: string | null = null;
   #matching: number;
   #startedAtMs: number | undefined;
@@ -106,7 +106,7 @@ export class OperationRun {
     logger.info("An operation on many invocations is over", { id, verb, state, matching, changed });
   }
 
-  view(): Operation {
+  view(): BulkOperationStatus {
     const { id, verb, selection, perSecond } = this.#plan;
     const isShown = this.#failed.length > 0 && this.#tried - this.#changed <= SHOWN_MAX;
     return {
@@ -120,14 +120,14 @@ export class OperationRun {
       tried: this.#tried,
       changed: this.#changed,
       refusals: this.#refusals.list(),
-      failed_show: isShown ? printWord("id", this.#failed) : null,
-      created_at: formatTime(this.#createdAtMs),
+      failed_show: isShown ? printFilterWord("id", this.#failed) : null,
+      created_at: formatRfc3339(this.#createdAtMs),
       started_at: printTime(this.#startedAtMs),
       ended_at: printTime(this.#endedAtMs),
     };
   }
 
-  #end(state: Operation["state"]): void {
+  #end(state: BulkOperationStatus["state"]): void {
     this.#state = state;
     this.#endedAtMs = this.#plan.clock.nowMs();
   }
@@ -204,9 +204,11 @@ export class OperationRun {
 function fixMoment(term: FilterTerm, nowMs: number): FilterTerm {
   if (term.field !== "since" && term.field !== "until") return term;
   const { moment } = term;
-  return "time" in moment ? term : { ...term, moment: { time: formatTime(nowMs - moment.agoMs) } };
+  return "time" in moment
+    ? term
+    : { ...term, moment: { time: formatRfc3339(nowMs - moment.agoMs) } };
 }
 
 function printTime(timeMs: number | undefined): string | null {
-  return timeMs === undefined ? null : formatTime(timeMs);
+  return timeMs === undefined ? null : formatRfc3339(timeMs);
 }

@@ -1,4 +1,4 @@
-import type { InvocationGroup } from "#core/api-types/lists";
+import type { InvocationStatusCount } from "#core/api-types/lists";
 import type { OperationRefusal, PartitionReply } from "#runtime/partition/index";
 import type { OperationRequest } from "../invocation-operation.ts";
 
@@ -8,7 +8,7 @@ import type { OperationRequest } from "../invocation-operation.ts";
  */
 export function predictReply(
   request: OperationRequest,
-  group: Omit<InvocationGroup, "count" | "examples">,
+  group: Omit<InvocationStatusCount, "count" | "examples">,
 ): PartitionReply {
   const { status } = group;
   const isOver = status === "completed";

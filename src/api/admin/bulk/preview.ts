@@ -1,4 +1,8 @@
-import type { OperationExample, OperationPreview, OperationVerb } from "#core/api-types/bulk";
+import type {
+  BulkOperationExample,
+  BulkOperationPreview,
+  BulkOperationVerb,
+} from "#core/api-types/bulk";
 import type { InvocationId } from "#core/model/index";
 import { type OperationRequest, operationOutcome } from "../invocation-operation.ts";
 import type { InvocationFinder } from "./invocation-finder.ts";
@@ -7,7 +11,7 @@ import { REFUSAL_EXAMPLES_MAX, RefusalCounts } from "./refusal-counts.ts";
 import { type InvocationSelection, selectionToFilters } from "./selection.ts";
 
 export interface PreviewOptions {
-  readonly verb: OperationVerb;
+  readonly verb: BulkOperationVerb;
   readonly selection: InvocationSelection;
   readonly finder: InvocationFinder;
   readonly requestFor: (id: InvocationId) => OperationRequest;
@@ -29,11 +33,11 @@ export async function countSelected(
  * Predicts the outcome of a bulk operation, assuming that the invocations do not change in the
  * meantime.
  */
-export async function previewOperation(options: PreviewOptions): Promise<OperationPreview> {
+export async function previewOperation(options: PreviewOptions): Promise<BulkOperationPreview> {
   const { verb, selection, finder } = options;
   const request = options.requestFor(ANY_ID);
   const refusals = new RefusalCounts();
-  const changed: OperationExample[] = [];
+  const changed: BulkOperationExample[] = [];
   let matching = 0;
   for (const terms of selectionToFilters(selection)) {
     for (const group of await finder.groups(terms)) {

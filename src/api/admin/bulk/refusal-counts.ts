@@ -1,4 +1,4 @@
-import type { OperationRefusals } from "#core/api-types/bulk";
+import type { BulkOperationRefusals } from "#core/api-types/bulk";
 import type { InvocationId } from "#core/model/index";
 import type { OperationOutcome } from "../invocation-operation.ts";
 
@@ -36,7 +36,7 @@ export class RefusalCounts {
   }
 
   /** Returns the refusals by reason, most frequent first. */
-  list(): readonly OperationRefusals[] {
+  list(): readonly BulkOperationRefusals[] {
     return [...this.#byReason.values()]
       .sort((left, right) => right.count - left.count)
       .map((counted) => ({ ...counted, ids: [...counted.ids] }));

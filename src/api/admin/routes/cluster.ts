@@ -4,7 +4,7 @@ import { NODE_RPC_SERVICES } from "#base/service-table";
 import { TOOL_REQUEST_SPECS } from "#base/tool-requests";
 import type { StatusReply } from "#cluster";
 import type { ClusterHealth, ClusterOverview } from "#core/api-types/server";
-import { findPause, viewCluster } from "#core/cluster-status/index";
+import { queryClusterPause, toClusterView } from "#core/cluster-status/index";
 import { type ErrorCode, findErrorDefinition } from "#core/errors/index";
 import { toolAuditFields } from "#security/audit/tool-audit-fields";
 import { AdminError } from "../admin-error.ts";
@@ -52,7 +52,10 @@ const clusterStatus = route({
     const status = await ask<StatusReply>("cluster.status");
     return {
       status: 200,
-      json: { ...viewCluster(status), ...(await findPause(status, ask)) } satisfies ClusterOverview,
+      json: {
+        ...toClusterView(status),
+        ...(await queryClusterPause(status, ask)),
+      } satisfies ClusterOverview,
     };
   },
 });

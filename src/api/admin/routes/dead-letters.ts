@@ -10,7 +10,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type {
   DeadLetter,
   DeadLetterList,
-  ResendReply,
+  ResendDeadLettersReply,
   SentTestEvent,
 } from "#core/api-types/events";
 import {
@@ -182,7 +182,11 @@ const resendDeadLetters = route({
     });
     return {
       status: 200,
-      json: { ...result, before, has_more: found.length === PAGE_MAX } satisfies ResendReply,
+      json: {
+        ...result,
+        before,
+        has_more: found.length === PAGE_MAX,
+      } satisfies ResendDeadLettersReply,
     };
   },
 });

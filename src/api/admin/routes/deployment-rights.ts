@@ -3,7 +3,7 @@
  * behind the buttons do their own checks.
  */
 import type { OperationSubject } from "#base/operation";
-import type { DeploymentRights } from "#core/api-types/overview";
+import type { DeploymentPermissions } from "#core/api-types/overview";
 import { mayUse } from "#security/permissions/roles";
 import { route } from "../route.ts";
 
@@ -24,7 +24,7 @@ export const getDeploymentRights = route({
     const changes = (subject: OperationSubject) =>
       isUnlimited &&
       mayUse(roles, { port: "admin", access: "change", subject, name: "", text: "" });
-    const json: DeploymentRights = {
+    const json: DeploymentPermissions = {
       may_read_releases: isUnlimited,
       may_change: changes("deployments"),
       may_move_back: changes("deployments") && changes("invocations"),

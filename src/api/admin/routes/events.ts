@@ -12,8 +12,8 @@ import {
   validSecrets,
 } from "#connectors/events/index";
 import type {
-  DestinationList,
-  DestinationReply,
+  EventDestinationList,
+  EventDestinationReply,
   EventRule,
   EventRuleList,
 } from "#core/api-types/events";
@@ -98,7 +98,7 @@ function destinationBody(
   destination: EventDestination,
   eventService: EventService,
   nowMs: number,
-): DestinationReply {
+): EventDestinationReply {
   const { name, receiver } = destination;
   const receiverFields =
     receiver.type === "kafka"
@@ -128,7 +128,7 @@ function changedBody(
   changed: ChangedDestination,
   eventService: EventService,
   nowMs: number,
-): DestinationReply {
+): EventDestinationReply {
   return {
     ...destinationBody(changed.destination, eventService, nowMs),
     secret: changed.generatedSecret,
@@ -149,7 +149,7 @@ const listDestinations = route({
     const eventService = await events();
     const { destinations } = await eventService.read();
     const bodies = destinations.map((each) => destinationBody(each, eventService, clock.nowMs()));
-    return { status: 200, json: { destinations: bodies } satisfies DestinationList };
+    return { status: 200, json: { destinations: bodies } satisfies EventDestinationList };
   },
 });
 
@@ -249,7 +249,7 @@ const rotateSecret = route({
       json: {
         ...changedBody(changed, eventService, clock.nowMs()),
         ...behind,
-      } satisfies DestinationReply,
+      } satisfies EventDestinationReply,
     };
   },
 });

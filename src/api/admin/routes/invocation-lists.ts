@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { decodeJson } from "#base/json-bytes";
-import type { InvocationList, Summary } from "#core/api-types/lists";
-import type { Traffic } from "#core/api-types/overview";
+import type { InvocationList, InvocationSummary } from "#core/api-types/lists";
+import type { ServiceTraffic } from "#core/api-types/overview";
 import { ServerError } from "#core/errors/index";
 import { INVOCATION_SORT_ORDERS, type IndexQuery, parseFilter } from "#core/filter-words/index";
 import type { Identity } from "#security/auth/identity";
@@ -55,7 +55,7 @@ const getSummary = route({
 
   handle(request, services) {
     const answer = async (isRenewal: boolean, signal: AbortSignal) => {
-      const summary = await queryIndex<Summary>(services, signal, {
+      const summary = await queryIndex<InvocationSummary>(services, signal, {
         kind: "summary",
         removed: removedDeploymentIds(services.registry.view()),
         ...freshnessOptions(request.query.wait, isRenewal),
@@ -102,7 +102,7 @@ const getTraffic = route({
 
   handle(request, services) {
     const answer = (isRenewal: boolean, signal: AbortSignal) =>
-      queryIndex<Traffic>(services, signal, {
+      queryIndex<ServiceTraffic>(services, signal, {
         kind: "traffic",
         ...freshnessOptions(request.query.wait, isRenewal),
       });

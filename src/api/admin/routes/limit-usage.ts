@@ -2,11 +2,11 @@ import { z } from "zod";
 import type {
   LimitPathUsage,
   LimitRuleUsage,
+  LimitRuleUsageHistory,
   LimitUsage,
-  RuleHistory,
 } from "#core/api-types/limit-usage";
-import { hashPattern } from "#core/model/flow/rule-pattern";
-import { formatTime } from "#core/model/index";
+import { toStoredRulePattern } from "#core/model/flow/rule-pattern";
+import { formatRfc3339 } from "#core/model/index";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
 import {
   HISTORY_STEP_MS,
@@ -25,7 +25,7 @@ import { unlessUnavailable } from "../views/limit-waits.ts";
 export interface LimitUsageServices {
   readonly limitUsage: {
     levels(): AsyncIterable<readonly LimitPathUsage[]>;
-    history(): Promise<readonly RuleHistory[]>;
+    history(): Promise<readonly LimitRuleUsageHistory[]>;
     stalls(): Promise<readonly Stall[]>;
     /**
      * Queries the partitions that coordinate flow-control limits. The results are not filtered by
@@ -76,7 +76,7 @@ export const viewLimitUsage = createRouteBuilder<AdminServices & LimitUsageServi
     const { limits } = clientViewOf(identity);
     const isShared = limits && findSharedLimits(registry.view());
     const isSeen = (path: string) => isShared === undefined || seesLimit(limits, path, isShared);
-    const requestedPattern = query.rule && hashPattern(query.rule);
+    const requestedPattern = query.rule && toStoredRulePattern(query.rule);
     const isRequested = (pattern: string | null) => (requestedPattern ?? pattern) === pattern;
     const uses = new RuleUsageAggregator(query.levels);
     for await (const page of limitUsage.levels()) {
@@ -98,7 +98,7 @@ export const viewLimitUsage = createRouteBuilder<AdminServices & LimitUsageServi
     const named = limits === undefined ? rules.view().rules : [];
     const texts = new Map(named.map(({ pattern, written }) => [pattern, written]));
     const usage: LimitUsage = {
-      as_of: formatTime(Math.floor(clock.nowMs())),
+      as_of: formatRfc3339(Math.floor(clock.nowMs())),
       rules: uses.all.map((use) => ({
         ...use,
         written: texts.get(use.pattern),

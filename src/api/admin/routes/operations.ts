@@ -1,5 +1,5 @@
 import { z } from "zod";
-import type { OperationBody } from "#core/api-types/bulk";
+import type { BulkOperationBody } from "#core/api-types/bulk";
 import { parseFilter } from "#core/filter-words/index";
 import { type InvocationId, parseInvocationId } from "#core/model/index";
 import { AdminError, invalidField } from "../admin-error.ts";
@@ -37,7 +37,7 @@ const bodySchema = z.object({
   per_second: z.number().int().min(1).max(PER_SECOND_MAX).default(PER_SECOND_DEFAULT),
   deployment: z.string().optional().describe("keep, latest or an id; for resume and restart"),
   at_most: z.number().int().min(0).optional().describe("Refuse if more match by now"),
-}) satisfies z.ZodType<OperationBody>;
+}) satisfies z.ZodType<BulkOperationBody>;
 
 const startOperation = route({
   ...about,
@@ -155,7 +155,7 @@ const stopOperation = route({
 
 /** @throws AdminError unless the body selects the invocations in exactly one way */
 async function selectionOf(
-  { show, ids, failed_in: failedIn }: OperationBody,
+  { show, ids, failed_in: failedIn }: BulkOperationBody,
   { operations }: Pick<AdminServices, "operations">,
 ): Promise<InvocationSelection> {
   const ways = [show, ids, failedIn].filter((way) => way !== undefined);

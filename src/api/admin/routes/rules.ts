@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { PausedQueues } from "#core/api-types/server";
 import { ServerError } from "#core/errors/index";
-import { findWrittenPatternProblem, hashPattern } from "#core/model/flow/rule-pattern";
+import { findRulePatternProblem, toStoredRulePattern } from "#core/model/flow/rule-pattern";
 import { type PartialRuleLimits, parseQueueNumber } from "#core/model/index";
 import {
   type FlowRule,
@@ -54,7 +54,7 @@ const checkedBy = (findProblem: (pattern: string) => string | undefined) =>
  * valid scope or limit key. Stet's own routes accept such a segment, and store its hash.
  */
 const patternSchema = checkedBy(findPatternProblem);
-const writtenPatternSchema = checkedBy(findWrittenPatternProblem);
+const writtenPatternSchema = checkedBy(findRulePatternProblem);
 
 const concurrencySchema = z
   .number({ error: (issue) => wrongTypeMessage(issue.input, "a nonzero u32") })
@@ -118,7 +118,7 @@ const writtenRuleSchema = ruleSchema.extend({ pattern: writtenPatternSchema });
 
 /** Returns the pattern to store and, if that differs from the input, the input text for display. */
 function readPattern(text: string): Pick<FlowRule, "pattern" | "written"> {
-  const pattern = hashPattern(text);
+  const pattern = toStoredRulePattern(text);
   return { pattern, written: pattern === text ? undefined : text };
 }
 
@@ -284,10 +284,10 @@ const deleteRules = [
 
     async handle({ body }, { rules, awaitLimits }) {
       const deletions = body.map(({ pattern, expected_version: version }) => ({
-        pattern: hashPattern(pattern),
+        pattern: toStoredRulePattern(pattern),
         expectedVersion: version ?? undefined,
       }));
-      const texts = new Map(body.map(({ pattern }) => [hashPattern(pattern), pattern]));
+      const texts = new Map(body.map(({ pattern }) => [toStoredRulePattern(pattern), pattern]));
       const deleted = await rules.delete(deletions);
       await awaitLimits(BRIEF_FOLLOW_WAIT_MS);
       return { status: 200, json: deleted.map((each) => texts.get(each)) };

@@ -2,7 +2,7 @@ import { z } from "zod";
 import type { ServiceList } from "#core/api-types/registry";
 import type { ServiceSettings } from "#core/api-types/views";
 import {
-  mapSettings,
+  buildServiceOptions,
   parseAboutFields,
   SERVICE_SETTINGS,
   type SettingValue,
@@ -132,7 +132,7 @@ export const modifyService = route({
   async handle({ params, body, identity }, services) {
     const { registry } = services;
     const name = params["service"] ?? "";
-    const modification = mapSettings(({ name }) => body[name]);
+    const modification = buildServiceOptions(({ name }) => body[name]);
     const { withdraw: withdrawn = [], dry_run: isDryRun = false } = body;
     const both = withdrawn.find((each) => body[each] !== undefined);
     if (both !== undefined) throw invalidField("withdraw", `the request also sets ${both}`);

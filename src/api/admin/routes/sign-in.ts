@@ -2,9 +2,9 @@
 
 import { z } from "zod";
 import type {
-  DeviceSession,
+  DeviceSignInPollReply,
   DeviceSignInStart,
-  ProviderList,
+  SignInProviderList,
   SignInSession,
   SignInStart,
 } from "#core/api-types/access";
@@ -43,7 +43,7 @@ const listProviders = route({
   records: "nothing",
   handle: (_request, { oidc }) => ({
     status: 200,
-    json: { providers: oidc?.signIns.list() ?? [] } satisfies ProviderList,
+    json: { providers: oidc?.signIns.list() ?? [] } satisfies SignInProviderList,
   }),
 });
 
@@ -171,7 +171,7 @@ const finishOnDevice = route({
     const signIns = signInsOf(services);
     const finished = await signIns.finishOnDevice(body.provider, body.device_code);
     if (typeof finished === "string")
-      return { status: 202, json: { reason: finished } satisfies DeviceSession };
+      return { status: 202, json: { reason: finished } satisfies DeviceSignInPollReply };
     return { status: 200, json: print(finished), recorded: signedIn(finished) };
   },
 });

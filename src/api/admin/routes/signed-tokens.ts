@@ -8,7 +8,7 @@ import type {
   RotatedSigningKey,
 } from "#core/api-types/access";
 import {
-  findAddressProblem,
+  findStreamAddressProblem,
   formatStreamAddress,
   STREAMS_SERVICE,
   type StreamAddress,
@@ -108,7 +108,7 @@ function addressOf(body: Partial<Record<"name" | "prefix" | "scope", string | un
   }
   // A prefix is valid if some valid stream name begins with it, so validate it with one character
   // appended.
-  const problem = findAddressProblem({ scope, name: name ?? `${prefix}x` });
+  const problem = findStreamAddressProblem({ scope, name: name ?? `${prefix}x` });
   if (problem !== undefined) throw invalidField(name === undefined ? "prefix" : "name", problem);
   return { scope, name: name ?? prefix ?? "" };
 }

@@ -1,7 +1,12 @@
 import { z } from "zod";
 import { decodeJson } from "#base/json-bytes";
 import type { ListedObject, ObjectList } from "#core/api-types/views";
-import { formatTime, instanceOf, keyedPartitionKey, scopePartitionKey } from "#core/model/index";
+import {
+  formatRfc3339,
+  keyedPartitionKey,
+  scopePartitionKey,
+  serviceInstanceKeyOf,
+} from "#core/model/index";
 import type { SchemaRegistry } from "#runtime/schema/index";
 import { AdminError, serviceNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
@@ -76,7 +81,7 @@ async function findObjects(
   const bounds = { signal, endMs: clock.monotonicMs() + queryTimeoutMs };
   const objects: ListedObject[] = [];
   const pageOf = (next_page: string | null): ObjectList => {
-    return { as_of: formatTime(Math.floor(clock.nowMs())), objects, next_page };
+    return { as_of: formatRfc3339(Math.floor(clock.nowMs())), objects, next_page };
   };
   let { after } = cursor;
   const owningPartitionId =
@@ -113,7 +118,11 @@ async function readPage(
     const last = page.objects.at(-1);
     if (last !== undefined) {
       const { key, scope } = last;
-      const next = instanceOf({ service: partitionQuery.service, key, scope: scope ?? undefined });
+      const next = serviceInstanceKeyOf({
+        service: partitionQuery.service,
+        key,
+        scope: scope ?? undefined,
+      });
       return { ...page, next };
     }
     if (clock.monotonicMs() > endMs) {

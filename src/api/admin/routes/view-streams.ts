@@ -26,7 +26,7 @@ import {
   scopePartitionKey,
   streamIdOf,
 } from "#core/model/index";
-import { splitMessages } from "#core/model/streams/split-messages";
+import { splitJsonStreamMessages } from "#core/model/streams/split-messages";
 import { formatAllows } from "#core/records/formats";
 import { streamNotFoundRefusal } from "#core/state-machine/streams/stream-edit";
 import { outsideRestrictionsError } from "#runtime/partition/index";
@@ -249,7 +249,7 @@ async function startOf(
 }
 
 function showAppend({ data, count, drop }: StreamPageChunk, isJson: boolean): StreamMessageView[] {
-  return (isJson && count > 1 ? splitMessages(data) : [data]).map((message) => {
+  return (isJson && count > 1 ? splitJsonStreamMessages(data) : [data]).map((message) => {
     const bytes = Buffer.from(message.buffer, message.byteOffset, message.length);
     if (!isUtf8(bytes)) return { base64: bytes.toString("base64") };
     return drop === undefined ? { text: bytes.toString() } : { text: bytes.toString(), drop };

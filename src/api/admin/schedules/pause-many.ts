@@ -1,6 +1,6 @@
 import type { BulkScheduleChange } from "#core/api-types/schedules";
 import type { ScheduleStatus } from "#core/model/index";
-import { stateOf } from "#core/schedules/index";
+import { scheduleStateOf } from "#core/schedules/index";
 import type { AdminServices } from "../admin-services.ts";
 import { changeSchedule, type ScheduleServices } from "./stored-schedules.ts";
 import { type BulkChangeObserver, writeSchedules } from "./write-many.ts";
@@ -32,5 +32,5 @@ export async function pauseOrResumeSchedules(
 }
 
 function isMeant(status: ScheduleStatus, kind: "pause" | "resume"): boolean {
-  return kind === "pause" ? stateOf(status) === "active" : status.pause?.isJoint === true;
+  return kind === "pause" ? scheduleStateOf(status) === "active" : status.pause?.isJoint === true;
 }

@@ -8,7 +8,7 @@ import type {
 } from "#core/api-types/schedules";
 import {
   DUE_PLACEHOLDER,
-  formatTime,
+  formatRfc3339,
   type ScheduleDefinition,
   type ScheduleFiring,
   type ScheduleResult,
@@ -20,7 +20,7 @@ import {
   describeSchedule,
   describeTiming,
   nextDueOf,
-  stateOf,
+  scheduleStateOf,
 } from "#core/schedules/index";
 import type { ScheduleBody } from "./schedule-body.ts";
 
@@ -42,8 +42,8 @@ export function toScheduleDefinitionJson(definition: ScheduleDefinition): Schedu
     scope: call.scope,
     limit_key: call.limitKey,
     ...printTiming(definition),
-    start: startMs === undefined ? undefined : formatTime(startMs),
-    end: endMs === undefined ? undefined : formatTime(endMs),
+    start: startMs === undefined ? undefined : formatRfc3339(startMs),
+    end: endMs === undefined ? undefined : formatRfc3339(endMs),
     times: callsMax,
     jitter: jitterMs === 0 ? undefined : formatDuration(jitterMs),
     overlap: overlap === "skip" ? undefined : overlap,
@@ -82,7 +82,7 @@ function printTiming({ timing }: ScheduleDefinition): Partial<ScheduleBody> {
       return { every: formatDuration(everyMs), offset };
     }
     case "dates":
-      return { at: timing.timesMs.map(formatTime) };
+      return { at: timing.timesMs.map(formatRfc3339) };
   }
 }
 
@@ -91,24 +91,24 @@ export function toScheduleReply(status: ScheduleStatus): ScheduleReply {
   const { definition, pause, next, backfill, running, waiting, results } = status;
   return {
     name: definition.name,
-    state: stateOf(status),
+    state: scheduleStateOf(status),
     sentence: describeSchedule(status),
     idle_reason: describeIdleReason(status) ?? null,
     when: describeTiming(definition),
-    next: next === undefined || pause !== undefined ? null : formatTime(next.dueMs),
-    paused_at: pause === undefined ? null : formatTime(pause.atMs),
+    next: next === undefined || pause !== undefined ? null : formatRfc3339(next.dueMs),
+    paused_at: pause === undefined ? null : formatRfc3339(pause.atMs),
     running: running.map(printRun),
     waiting: waiting.map(printFiring),
     backfill:
       backfill === undefined
         ? null
-        : { next: formatTime(backfill.dueMs), until: formatTime(backfill.endMs) },
+        : { next: formatRfc3339(backfill.dueMs), until: formatRfc3339(backfill.endMs) },
     results: results.map(printResult),
     calls: status.callCount,
     failures_in_row: status.failuresInRow,
     revision: status.revision,
-    created_at: formatTime(status.createdAtMs),
-    modified_at: formatTime(status.modifiedAtMs),
+    created_at: formatRfc3339(status.createdAtMs),
+    modified_at: formatRfc3339(status.modifiedAtMs),
     definition: toScheduleDefinitionJson(definition),
   };
 }
@@ -118,7 +118,7 @@ export function toScheduleReply(status: ScheduleStatus): ScheduleReply {
  * out.
  */
 export function toScheduleReplyWithUpcoming(status: ScheduleStatus): ScheduleReply {
-  return { ...toScheduleReply(status), upcoming: upcomingOf(status).map(formatTime) };
+  return { ...toScheduleReply(status), upcoming: upcomingOf(status).map(formatRfc3339) };
 }
 
 /** Returns the next due times, or none while the schedule is paused. */
@@ -135,12 +135,12 @@ function upcomingOf({ definition, next, pause, dueCallCount }: ScheduleStatus): 
 }
 
 function printFiring({ dueMs, cause }: ScheduleFiring): ScheduleFiringReply {
-  return { due: formatTime(dueMs), cause };
+  return { due: formatRfc3339(dueMs), cause };
 }
 
 function printRun(run: ScheduleRun) {
   const { invocationId: invocation_id, startedAtMs } = run;
-  return { ...printFiring(run), invocation_id, started_at: formatTime(startedAtMs) };
+  return { ...printFiring(run), invocation_id, started_at: formatRfc3339(startedAtMs) };
 }
 
 function printResult(result: ScheduleResult): ScheduleFiringResult {
@@ -148,9 +148,9 @@ function printResult(result: ScheduleResult): ScheduleFiringResult {
   return {
     ...printFiring(result),
     outcome,
-    at: formatTime(atMs),
+    at: formatRfc3339(atMs),
     invocation_id: invocationId ?? null,
     reason: reason ?? null,
-    ...(untilMs === undefined ? {} : { until: formatTime(untilMs) }),
+    ...(untilMs === undefined ? {} : { until: formatRfc3339(untilMs) }),
   };
 }

@@ -3,7 +3,7 @@
  * records when each invocation began to fail for a cause, but not which invocations have stopped
  * failing. So the node also remembers the counts that it reported earlier.
  */
-import type { ProblemCause, Summary } from "#core/api-types/lists";
+import type { InvocationSummary, ProblemCause } from "#core/api-types/lists";
 
 const MINUTE_MS = 60_000;
 /** A trend compares now with this many minutes ago. */
@@ -33,7 +33,7 @@ export class FailureCauseTrends {
     causes,
     as_of,
     ended,
-  }: Pick<Summary, "causes" | "as_of" | "ended">): readonly ProblemCause[] {
+  }: Pick<InvocationSummary, "causes" | "as_of" | "ended">): readonly ProblemCause[] {
     const first = Date.parse(ended.last_hour.from) / MINUTE_MS;
     const before = this.#peaks;
     this.#peaks = new Map();

@@ -4,7 +4,7 @@
  */
 import type { HeldResourceView, SentencePart } from "#core/api-types/views";
 import {
-  formatTime,
+  formatRfc3339,
   type InvocationId,
   type InvocationMetadata,
   UNLIMITED_CONCURRENCY,
@@ -34,7 +34,7 @@ export function findHeldResources(
     UNLIMITED_CONCURRENCY;
   const slots = holds.slice(0, HOLDS_MAX).flatMap(({ kind, path, levels, leaseUntilMs }) => {
     const name = kind === "permit" ? path : levels.findLast(isLimited);
-    const lease_until = leaseUntilMs === undefined ? null : formatTime(leaseUntilMs);
+    const lease_until = leaseUntilMs === undefined ? null : formatRfc3339(leaseUntilMs);
     return name === undefined ? [] : { kind, name, lease_until };
   });
   return holdsKey ? [{ kind: "key", name: target.key ?? "", lease_until: null }, ...slots] : slots;

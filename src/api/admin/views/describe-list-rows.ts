@@ -1,7 +1,7 @@
 /** Describes invocations for the rows of a list. Runs on the partition that stores them. */
 
 import type { SentencePart } from "#core/api-types/views";
-import type { State } from "#core/filter-words/index";
+import type { InvocationDisplayState } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { type InspectorContext, viewInvocation } from "./invocation-view.ts";
@@ -13,7 +13,7 @@ import { findQueuePositions } from "./limit-waits.ts";
  */
 export interface ListRowDescription {
   /** Missing in responses from earlier versions. */
-  readonly state?: State;
+  readonly state?: InvocationDisplayState;
   readonly sentence: string;
   readonly error: string | null;
 }

@@ -2,11 +2,11 @@
 import { decodeJson } from "#base/json-bytes";
 import type {
   InvocationList,
+  InvocationSummary,
   ListedInvocation,
   ProblemCause,
-  Summary,
 } from "#core/api-types/lists";
-import type { ContentCaches, DeploymentId, InvocationId } from "#core/model/index";
+import type { DecryptedContentCaches, DeploymentId, InvocationId } from "#core/model/index";
 import type { PartitionInspection } from "#runtime/partition/index";
 import { findDeployment, type SchemaRegistry, type SchemaSnapshot } from "#runtime/schema/index";
 import { describeInvocation } from "./describe-invocation.ts";
@@ -29,7 +29,7 @@ const INSPECTED_MAX = DESCRIBED_ROWS_MAX;
 export interface ListDescriptionSources {
   readonly inspection: PartitionInspection;
   readonly registry: Pick<SchemaRegistry, "view">;
-  readonly caches: ContentCaches;
+  readonly caches: DecryptedContentCaches;
 }
 
 export async function describeInvocationList(
@@ -58,9 +58,9 @@ export async function describeInvocationList(
  * which have lost their deployment.
  */
 export async function explainFailureCauses(
-  summary: Summary,
+  summary: InvocationSummary,
   { inspection, registry, caches }: ListDescriptionSources,
-): Promise<Summary> {
+): Promise<InvocationSummary> {
   const isUnexplained = ({ state, message }: ProblemCause) =>
     state === "paused" && message === null;
   const unexplained = summary.causes.filter(isUnexplained);

@@ -1,6 +1,6 @@
 /** Encodes server-sent events, and limits the number of open event streams. */
 
-import type { ChangeEvents } from "#core/api-types/views";
+import type { LiveUpdateEvents } from "#core/api-types/views";
 import { AdminError } from "../admin-error.ts";
 import type { RouteReply } from "../route.ts";
 
@@ -12,9 +12,9 @@ const RETRY = Buffer.from("retry: 1000\n\n");
 export const KEEP_ALIVE_COMMENT = Buffer.from(":\n\n");
 
 /** Encodes one event. A client that reconnects sends the last `id` back as `last-event-id`. */
-export function encodeServerSentEvent<Name extends keyof ChangeEvents>(
+export function encodeServerSentEvent<Name extends keyof LiveUpdateEvents>(
   name: Name,
-  data: ChangeEvents[Name],
+  data: LiveUpdateEvents[Name],
   id: string,
 ): Uint8Array {
   // `JSON.stringify` emits no line breaks, so the data fits on one line.

@@ -1,15 +1,15 @@
 /** Finds what an invocation is waiting for. */
 
 import type { WaitingFor } from "#core/api-types/views";
-import { calledStream } from "#core/journal/called-stream";
+import { streamNameOfTarget } from "#core/journal/called-stream";
 import { cachedStepReaderOf, flattenFuture, nameOfSignal, type Step } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
   type Future,
-  formatTime,
+  formatRfc3339,
   type InvocationId,
   type InvocationStatus,
-  isInvocationless,
+  isInvocationlessService,
   queueIdOf,
   streamIdOf,
 } from "#core/model/index";
@@ -55,13 +55,13 @@ export function findInvocationWaits(inspected: InspectedInvocation): InvocationW
   const wait = waitOf(state, id);
   if (wait === undefined) return NOTHING;
   const one = (fields: object): InvocationWaits => ({
-    waitingFor: [{ since: formatTime(wait.sinceMs), step_index: null, ...fields } as WaitingFor],
+    waitingFor: [{ since: formatRfc3339(wait.sinceMs), step_index: null, ...fields } as WaitingFor],
     needs: "all",
   });
   const { reason } = wait;
   switch (reason.kind) {
     case "delay":
-      return one({ kind: "start", until: formatTime(reason.untilMs) });
+      return one({ kind: "start", until: formatRfc3339(reason.untilMs) });
     case "key": {
       const holder = reason.holder && linkToInvocation(state, reason.holder, { attemptOf });
       const position = positionInKeyQueue(inspected.keyQueue, reason.sequence);
@@ -69,7 +69,7 @@ export function findInvocationWaits(inspected: InspectedInvocation): InvocationW
     }
     case "group": {
       const { runner = null, dueMs } = positions?.groups?.get(id) ?? {};
-      const until = dueMs === undefined ? null : formatTime(dueMs);
+      const until = dueMs === undefined ? null : formatRfc3339(dueMs);
       return one({ kind: "group", mode: reason.mode, runner, until });
     }
     case "held":
@@ -103,7 +103,7 @@ function duringAttempt(
   if (attempt === undefined || attempt.phase === "ready") return undefined;
   if (attempt.phase === "running") return awaited(inspected, wait, attempt.lastAwaitingOn);
   const { nextRetryAtMs, lastFailure } = attempt;
-  const until = formatTime(Math.floor(nextRetryAtMs ?? inspected.status.modifiedAtMs));
+  const until = formatRfc3339(Math.floor(nextRetryAtMs ?? inspected.status.modifiedAtMs));
   const { id, state } = inspected;
   const step_index = cachedStepReaderOf(id, state.journals.view(id).entries).entryIndexOf(
     lastFailure?.relatedCommandIndex,
@@ -146,7 +146,7 @@ function awaited(
   }
   for (const step of steps.slice(0, WAITS_MAX - waitingFor.length)) {
     const permit = permits.find(({ completionId }) => reader.waitingFor(completionId) === step);
-    const fields = { since: formatTime(step.startMs), step_index: step.index };
+    const fields = { since: formatRfc3339(step.startMs), step_index: step.index };
     waitingFor.push(
       permit
         ? { ...fields, ...limitWaitOf(permit.ticket, positions) }
@@ -201,22 +201,22 @@ function waitForStep(
   inspected: InspectedInvocation,
 ): WaitingFor {
   const { state, attemptOf } = inspected;
-  const fields = { since: formatTime(startMs), step_index: index };
+  const fields = { since: formatRfc3339(startMs), step_index: index };
   if (kind === "sleep" && untilMs !== undefined) {
     return {
       kind: "timer",
       name: name === "" ? null : name,
-      until: formatTime(untilMs),
+      until: formatRfc3339(untilMs),
       ...fields,
     };
   }
   if (kind === "get-promise") return { kind: "promise", promise: name, ...fields };
   const id = called?.id as InvocationId | null | undefined;
   const target = called?.target ?? null;
-  const stream = target?.handler === "read" ? calledStream(target) : undefined;
+  const stream = target?.handler === "read" ? streamNameOfTarget(target) : undefined;
   if (stream !== undefined)
     return { kind: "stream", stream: withScope(stream, inspected), ...fields };
-  if (target !== null && isInvocationless(target.service)) {
+  if (target !== null && isInvocationlessService(target.service)) {
     return { kind: "run", name: name || `${target.service}/${target.handler}`, ...fields };
   }
   if (id !== undefined && id !== null) {

@@ -1,7 +1,7 @@
 /** Builds the links from one invocation's page to other invocations. */
 
 import type { InvocationLink, TargetView } from "#core/api-types/views";
-import { stateOf, toTargetView } from "#core/journal/index";
+import { displayStateOf, toTargetView } from "#core/journal/index";
 import type { InvocationId } from "#core/model/index";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
 
@@ -25,5 +25,5 @@ export function linkToInvocation(
   if (status === undefined) return { id, ...known, state: null };
   const attempt = attemptOf(id);
   const isIdle = attempt?.lastAwaitingOn !== undefined;
-  return { id, ...known, state: stateOf(status, attempt, { isIdle }) };
+  return { id, ...known, state: displayStateOf(status, attempt, { isIdle }) };
 }

@@ -7,18 +7,23 @@ import type {
   TraceView,
 } from "#core/api-types/views";
 import { adviceUnlessHandlerError } from "#core/errors/index";
-import { cachedStepReaderOf, type StepReader, stateOf, toTargetView } from "#core/journal/index";
+import {
+  cachedStepReaderOf,
+  displayStateOf,
+  type StepReader,
+  toTargetView,
+} from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
   type DeploymentPin,
   type Failure,
-  formatTime,
+  formatRfc3339,
   hideSignedTokens,
   type InvocationId,
   type InvocationMetadata,
   type InvocationStatus,
-  instanceOf,
   resultExpiresAtMs,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
 import {
   type InspectedPartition,
@@ -86,7 +91,7 @@ export async function viewInvocation(
   const keyQueue =
     target?.key === undefined
       ? EMPTY_KEY_QUEUE
-      : await context.queues.read(partition, instanceOf(target));
+      : await context.queues.read(partition, serviceInstanceKeyOf(target));
   if (before !== undefined) await readAhead(partition, id);
   const positions =
     context.positions ??
@@ -160,9 +165,9 @@ function viewFieldsOf(
   const holds = findHeldResources(state, id, metadata);
   const trace = traceOf?.(id, metadata);
   return {
-    as_of: formatTime(nowMs),
+    as_of: formatRfc3339(nowMs),
     id,
-    state: stateOf(status, attempt, { isIdle }),
+    state: displayStateOf(status, attempt, { isIdle }),
     ...target,
     service_type,
     waiting_for: waitingFor,
@@ -201,7 +206,7 @@ function cameBy({ invokedBy, isExpiry }: InvocationStatus["metadata"]): string |
 }
 
 function timeOrNull(timeMs: number | undefined): string | null {
-  return timeMs === undefined || timeMs === 0 ? null : formatTime(Math.floor(timeMs));
+  return timeMs === undefined || timeMs === 0 ? null : formatRfc3339(Math.floor(timeMs));
 }
 
 /**
@@ -216,10 +221,10 @@ function timesOf(status: InvocationStatus) {
   const { createdAtMs, executionTimeMs } = status.metadata;
   const isEnded = status.kind === "completed";
   return {
-    created_at: formatTime(createdAtMs),
+    created_at: formatRfc3339(createdAtMs),
     start_at: timeOrNull(executionTimeMs),
     started_at: timeOrNull(startedAtOf(status)),
-    modified_at: formatTime(status.modifiedAtMs),
+    modified_at: formatRfc3339(status.modifiedAtMs),
     ended_at: timeOrNull(isEnded ? status.completedAtMs : undefined),
     expires_at: timeOrNull(isEnded ? resultExpiresAtMs(status) : undefined),
   };

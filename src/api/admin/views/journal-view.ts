@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 import type { FailedAttempt, JournalView } from "#core/api-types/views";
 import { type Step, StepReader } from "#core/journal/index";
 import {
-  formatTime,
+  formatRfc3339,
   type InvocationId,
   type InvocationStatus,
   type JournalEntry,
@@ -48,7 +48,7 @@ export async function viewJournal(
     const epochMs = entries[0]?.appendedAtMs ?? status.metadata.createdAtMs;
     const shown = steps.slice(0, stepsMax);
     return {
-      as_of: formatTime(nowMs),
+      as_of: formatRfc3339(nowMs),
       length: entries.length,
       next: steps[stepsMax]?.index ?? null,
       steps: stepColumnsOf(shown, { epochMs, previewBytes }),
@@ -167,7 +167,7 @@ export async function failedAttempts(
   const tables = await partition.tables();
   for await (const [, { event, appendedAtMs }] of tables.events(id)) {
     if (event.kind !== "transient-error") continue;
-    attempts.push({ at: formatTime(appendedAtMs), ...attemptFailureView(event.cause, steps) });
+    attempts.push({ at: formatRfc3339(appendedAtMs), ...attemptFailureView(event.cause, steps) });
     if (attempts.length > COUNTED_ATTEMPTS_MAX) attempts.shift();
   }
   return attempts;

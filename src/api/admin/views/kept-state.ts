@@ -3,7 +3,7 @@
  * agree with the current state of the object.
  */
 import { findStaleState, type StaleStateValue } from "#core/journal/index";
-import { type InvocationId, instanceOf, shortenText } from "#core/model/index";
+import { type InvocationId, serviceInstanceKeyOf, shortenText } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { previewOf } from "./payload-preview.ts";
 
@@ -38,7 +38,7 @@ export function compareRerunState(
     if (status?.kind !== "completed" || status.journalLength === 0) {
       return { differences: [], mayChange };
     }
-    const instance = instanceOf(status.metadata.target);
+    const instance = serviceInstanceKeyOf(status.metadata.target);
     const stale = findStaleState({ id, entries: state.journals.view(id).entries }, from, () => {
       mayChange = state.objects.lock(instance) !== undefined;
       return state.objects.stateValues(instance);

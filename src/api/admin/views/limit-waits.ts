@@ -5,7 +5,7 @@
 import type { SlotHolder } from "#core/api-types/limit-usage";
 import type { WaitingFor } from "#core/api-types/views";
 import { ServerError } from "#core/errors/index";
-import { formatTime, type InvocationId } from "#core/model/index";
+import { formatRfc3339, type InvocationId } from "#core/model/index";
 import { ticketName } from "#core/state-machine/flow-control/limit-tables";
 import type { Ticket } from "#core/state-machine/flow-control/tickets";
 import {
@@ -156,6 +156,6 @@ export function limitWaitOf(ticket: Ticket, positions: QueuePositions | undefine
     limit,
     ...details,
     ...(holders && { holders }),
-    since: formatTime(sinceMs),
+    since: formatRfc3339(sinceMs),
   };
 }

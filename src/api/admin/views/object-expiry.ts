@@ -4,7 +4,7 @@ import {
   type ExpiryCounts,
   type ObjectExpiry,
 } from "#core/api-types/expiry";
-import { formatTime, splitInstance } from "#core/model/index";
+import { formatRfc3339, splitServiceInstanceKey } from "#core/model/index";
 import type { ObjectExpiryTimes } from "#core/state-machine/objects/catalogue";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
 
@@ -37,11 +37,11 @@ function idleSinceMs(sinceMs: number, times: ObjectExpiryTimes | undefined): num
 }
 
 export function objectExpiryOf(state: PartitionState, instance: string): ObjectExpiry | undefined {
-  const service = state.catalogue.services().get(splitInstance(instance).service);
+  const service = state.catalogue.services().get(splitServiceInstanceKey(instance).service);
   if (service?.expiresAfterMs === undefined || !state.objects.hasState(instance)) return undefined;
   const sinceMs = idleSinceMs(service.sinceMs, state.objects.times(instance));
   return {
-    at: formatTime(sinceMs + service.expiresAfterMs),
+    at: formatRfc3339(sinceMs + service.expiresAfterMs),
     handler: service.handler ?? null,
     is_walking: service.pass !== undefined,
   };
@@ -65,7 +65,7 @@ export async function countExpiringObjects(
     rowCount += page.length;
     next = page.length < READ_ROWS ? null : (page.at(-1)?.instance ?? null);
     for (const { instance, value } of page) {
-      if (!value.hasRows || splitInstance(instance).service !== service) continue;
+      if (!value.hasRows || splitServiceInstanceKey(instance).service !== service) continue;
       counts.objects++;
       if (expiresAfterMs === null) continue;
       const leftMs = idleSinceMs(sinceMs, value.times) + expiresAfterMs - nowMs;

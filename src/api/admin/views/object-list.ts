@@ -2,7 +2,7 @@
 
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ListedObject } from "#core/api-types/views";
-import { splitInstance } from "#core/model/index";
+import { splitServiceInstanceKey } from "#core/model/index";
 import type { InspectedPartition, PartitionInspection } from "#runtime/partition/index";
 import {
   allowedScopes,
@@ -59,7 +59,7 @@ export async function listObjects(
       return { objects, next: last };
     }
     last = instance;
-    const named = splitInstance(instance);
+    const named = splitServiceInstanceKey(instance);
     if (named.service !== service || !named.key.startsWith(prefix)) continue;
     if ((scope !== null && named.scope !== scope) || !isWithinRestrictions(limits, named)) continue;
     const object = await lineOf(partition, instance, { queues, tables });
@@ -87,7 +87,8 @@ export async function listPermittedObjects(
   const shown = objects.filter(({ key, scope }) =>
     isWithinRestrictions(limits, { service, key, scope: scope ?? undefined }),
   );
-  const isNextOutside = next !== null && !isWithinRestrictions(limits, splitInstance(next));
+  const isNextOutside =
+    next !== null && !isWithinRestrictions(limits, splitServiceInstanceKey(next));
   return encodeJson({ objects: shown, next, isNextOutside } satisfies ObjectsResponse);
 }
 
@@ -109,7 +110,7 @@ async function lineOf(
   }
   if (count === 0 && holder === null && (await isEmpty(tables.promises(instance))))
     return undefined;
-  const { key, scope = null } = splitInstance(instance);
+  const { key, scope = null } = splitServiceInstanceKey(instance);
   return { key, scope, state_keys: count, state_bytes: bytes, holder, waiting };
 }
 

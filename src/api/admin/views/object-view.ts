@@ -2,11 +2,11 @@
 
 import type { LockWaiterView, ObjectView, PromiseView, StateValue } from "#core/api-types/views";
 import {
-  formatTime,
+  formatRfc3339,
   hideSignedTokens,
   type InvocationStatus,
-  instanceOf,
   type ResponseSink,
+  serviceInstanceKeyOf,
   stateVersion,
 } from "#core/model/index";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
@@ -52,13 +52,13 @@ export async function viewObject(
   { nowMs, schema, queues }: InspectorContext,
 ): Promise<ObjectView> {
   const attemptOf: AttemptLookup = (id) => partition.attemptOf(id);
-  const instance = instanceOf({ service, key, scope: scope ?? undefined });
+  const instance = serviceInstanceKeyOf({ service, key, scope: scope ?? undefined });
   const { length: waiting } = await queues.read(partition, instance);
   return partition.read((state) => {
     const values = state.objects.stateValues(instance);
     const owner = state.objects.lock(instance);
     return {
-      as_of: formatTime(nowMs),
+      as_of: formatRfc3339(nowMs),
       service,
       key,
       scope,
@@ -82,7 +82,7 @@ export function readStateValue(
   partition: InspectedPartition,
   { service, key, scope, name }: StateValueQuery,
 ): Promise<Uint8Array | undefined> {
-  const instance = instanceOf({ service, key, scope: scope ?? undefined });
+  const instance = serviceInstanceKeyOf({ service, key, scope: scope ?? undefined });
   return partition.read((state) => state.objects.stateValue(instance, name));
 }
 

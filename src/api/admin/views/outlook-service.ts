@@ -8,7 +8,7 @@ import { systemScheduler } from "#async/timers";
 import { decodeJson } from "#base/json-bytes";
 import type { AuditRow } from "#core/api-types/audit";
 import type { FailingSchedule, RecentChange, StartPageOutlook } from "#core/api-types/overview";
-import { formatTime, type ScheduleStatus } from "#core/model/index";
+import { formatRfc3339, type ScheduleStatus } from "#core/model/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import type { ClientView } from "#security/permissions/view";
 import type { AdminServices } from "../admin-services.ts";
@@ -173,7 +173,7 @@ export class ActivityOverviewService {
     ]);
     const known = schedules ?? [];
     const calls = countScheduledCalls(known, span);
-    const steps = { from: formatTime(span.fromMs), step_ms: MINUTE_MS };
+    const steps = { from: formatRfc3339(span.fromMs), step_ms: MINUTE_MS };
     const sleeps = calls.counts.map((_, minute) =>
       timers.reduce((sum, each) => sum + (each?.counts[minute] ?? 0), 0),
     );
@@ -186,7 +186,7 @@ export class ActivityOverviewService {
           ...changesOfRules(rules.view()),
           ...changesOfBulkOperations(operated ?? []),
         ];
-    const as_of = formatTime(nowMs);
+    const as_of = formatRfc3339(nowMs);
     const hasAll = schedules !== undefined && known.length < SCHEDULES_MAX;
     const outlook = {
       as_of,
@@ -225,7 +225,7 @@ export class ActivityOverviewService {
 }
 
 function latest(changes: readonly RecentChange[], now: string): readonly RecentChange[] {
-  const oldest = formatTime(Date.parse(now) - CHANGES_MS);
+  const oldest = formatRfc3339(Date.parse(now) - CHANGES_MS);
   return changes
     .filter(({ at }) => at >= oldest)
     .sort((left, right) => Number(left.at < right.at) - Number(left.at > right.at))

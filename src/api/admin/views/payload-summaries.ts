@@ -5,7 +5,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { isJson, splitJsonArray, splitJsonObject } from "#base/json-text";
 import type { BusinessField, PayloadSummary } from "#core/api-types/lists";
-import { findText, type TextPattern } from "#core/filter-words/index";
+import { findMatchRanges, type TextPattern } from "#core/filter-words/index";
 import {
   ABOUT_METADATA,
   decodeInput,
@@ -16,7 +16,7 @@ import {
   parseAboutFields,
   toSearchableText,
 } from "#core/model/index";
-import { type ContractPath, canonicalValue } from "#core/model/json/contract-path";
+import { type ContractPath, canonicalProtoJsonValue } from "#core/model/json/contract-path";
 import type { InspectedPartition } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import type { InspectorContext } from "./invocation-view.ts";
@@ -106,7 +106,7 @@ export function summarisePayloads(
     result: toSearchableText(payloads.result.subarray(0, TEXT_BYTES)),
   };
   const around = (part: "input" | "result"): PayloadSummary["found"] => {
-    const [start] = findText(texts[part], searched[part])[0] ?? [];
+    const [start] = findMatchRanges(texts[part], searched[part])[0] ?? [];
     if (start === undefined) return null;
     const before = texts[part].slice(0, start);
     const from =
@@ -142,7 +142,7 @@ function fieldsOf(input: Uint8Array, paths: readonly AboutSource[]): readonly Bu
     const value = (contract?.steps ?? path).reduce<string>(stepInto, json.trim());
     if (value === "" || value === "null" || fields.has(name)) continue;
     const text: string = value.startsWith('"') ? JSON.parse(value) : value;
-    const shown = contract?.field ? canonicalValue(contract.field, text) : text;
+    const shown = contract?.field ? canonicalProtoJsonValue(contract.field, text) : text;
     if (shown !== undefined) fields.set(name, cut(shown, VALUE_CHARACTERS));
   }
   return [...fields].map(([name, value]) => ({ name, value }));

@@ -5,10 +5,10 @@
 
 import { plural } from "#base/plural";
 import type { AuditRow } from "#core/api-types/audit";
-import type { Operation } from "#core/api-types/bulk";
+import type { BulkOperationStatus } from "#core/api-types/bulk";
 import type { RecentChange, ReleaseUpdate } from "#core/api-types/overview";
 import { parseFilter } from "#core/filter-words/index";
-import { formatTime, type ScheduleStatus } from "#core/model/index";
+import { formatRfc3339, type ScheduleStatus } from "#core/model/index";
 import type { RuleDocument, SchemaSnapshot } from "#runtime/schema/index";
 import { lastReleaseChange, type ReleaseChange } from "#runtime/schema/release";
 import { currentReleaseOf } from "#runtime/schema/release-changes";
@@ -45,7 +45,7 @@ function change(
   text: string,
   services: string[] = [],
 ): RecentChange {
-  return { at: formatTime(atMs), kind, text, services, by: null };
+  return { at: formatRfc3339(atMs), kind, text, services, by: null };
 }
 
 function listed(names: readonly string[]): string {
@@ -110,7 +110,7 @@ export function releaseUpdatesOf(document: Document, nowMs: number): readonly Re
       );
     if (state !== "running" && !(state === "rolled-back" && isRecent())) return [];
     const subject = listed(services);
-    return [{ deployment_id, subject, state, percent, at: formatTime(atMs), reason }];
+    return [{ deployment_id, subject, state, percent, at: formatRfc3339(atMs), reason }];
   });
   const rankOf = ({ state }: ReleaseUpdate) => Number(state === "running");
   return updates.sort((left, right) => rankOf(left) - rankOf(right)).slice(0, RELEASE_UPDATES_MAX);
@@ -159,7 +159,7 @@ export function changesOfSchedules(schedules: readonly ScheduleStatus[]): readon
   });
 }
 
-const DONE: Readonly<Record<Operation["verb"], string>> = {
+const DONE: Readonly<Record<BulkOperationStatus["verb"], string>> = {
   cancel: "cancelled",
   kill: "killed",
   pause: "paused",
@@ -168,7 +168,9 @@ const DONE: Readonly<Record<Operation["verb"], string>> = {
   purge: "purged",
 };
 
-export function changesOfBulkOperations(operations: readonly Operation[]): readonly RecentChange[] {
+export function changesOfBulkOperations(
+  operations: readonly BulkOperationStatus[],
+): readonly RecentChange[] {
   return operations
     .filter(({ changed }) => changed > 0)
     .map(({ verb, changed, show, created_at }) => {

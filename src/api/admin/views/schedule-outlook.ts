@@ -1,7 +1,7 @@
 /** Finds the schedules that are due in the next minutes, and those that are failing. */
 import { createHash } from "node:crypto";
 import type { FailingSchedule, NextSchedule } from "#core/api-types/overview";
-import { formatTime, type ScheduleStatus, scheduleProblemOf } from "#core/model/index";
+import { formatRfc3339, type ScheduleStatus, scheduleProblemOf } from "#core/model/index";
 import { nextDueOf } from "#core/schedules/index";
 import type { TimersQuery } from "./coming-timers.ts";
 
@@ -43,7 +43,7 @@ export function findNextSchedules(schedules: readonly ScheduleStatus[]): readonl
     )
     .sort((left, right) => left.dueMs - right.dueMs)
     .slice(0, NEXT_MAX)
-    .map(({ name, dueMs }) => ({ name, at: formatTime(dueMs) }));
+    .map(({ name, dueMs }) => ({ name, at: formatRfc3339(dueMs) }));
 }
 
 /**
@@ -74,9 +74,9 @@ function failingOf(status: ScheduleStatus): FailingSchedule {
     failures_in_row: failuresInRow,
     is_stopped: pause !== undefined,
     reason: last?.reason ?? null,
-    since: formatTime(failures.at(-1)?.atMs ?? modifiedAtMs),
-    last_at: formatTime(last?.atMs ?? modifiedAtMs),
-    next_at: next === undefined || pause !== undefined ? null : formatTime(next.dueMs),
+    since: formatRfc3339(failures.at(-1)?.atMs ?? modifiedAtMs),
+    last_at: formatRfc3339(last?.atMs ?? modifiedAtMs),
+    next_at: next === undefined || pause !== undefined ? null : formatRfc3339(next.dueMs),
     invocation: last?.invocationId ?? null,
     service: definition.call.service,
   };

@@ -3,7 +3,7 @@
 import { formatElapsed } from "#base/elapsed";
 import { plural } from "#base/plural";
 import type { SentencePart } from "#core/api-types/views";
-import { formatTime } from "#core/model/index";
+import { formatRfc3339 } from "#core/model/index";
 
 /** Longer user text is truncated, so that a sentence fits on one line. */
 const QUOTED_LENGTH_MAX = 300;
@@ -39,9 +39,9 @@ export function quoted(text: string): SentencePart {
 }
 
 export function timeUntil(atMs: number, nowMs: number): SentencePart {
-  return { text: formatElapsed(atMs - nowMs), is: "until", at: formatTime(atMs) };
+  return { text: formatElapsed(atMs - nowMs), is: "until", at: formatRfc3339(atMs) };
 }
 
 export function timeSince(atMs: number, nowMs: number): SentencePart {
-  return { text: formatElapsed(nowMs - atMs), is: "since", at: formatTime(atMs) };
+  return { text: formatElapsed(nowMs - atMs), is: "since", at: formatRfc3339(atMs) };
 }

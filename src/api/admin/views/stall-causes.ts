@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import type { ProblemCause } from "#core/api-types/lists";
-import { formatTime } from "#core/model/index";
+import { formatRfc3339 } from "#core/model/index";
 import { findSharedLimits } from "#runtime/calls/shared-limits";
 import { describeStall, type Stall } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
@@ -49,7 +49,7 @@ export function causesOfStalls(
 function causeOf(stall: Stall): ProblemCause {
   const { kind, name, waiting, oldest, holders } = stall;
   const { service, handler, scope } = oldest.target;
-  const since = formatTime(stall.sinceMs);
+  const since = formatRfc3339(stall.sinceMs);
   const hash = createHash("sha256").update(`stalled ${kind} ${name}`).digest("hex");
   return {
     state: "queued",

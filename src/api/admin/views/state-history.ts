@@ -6,10 +6,10 @@
 import type { PastStateValue, StateChange, StateHistory } from "#core/api-types/views";
 import { type Step, traitsOfStepKind } from "#core/journal/index";
 import {
-  formatTime,
+  formatRfc3339,
   type InvocationId,
   type InvocationStatus,
-  instanceOf,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { type InspectorContext, startedAtOf } from "./invocation-view.ts";
@@ -81,7 +81,7 @@ export async function viewStateHistory(
   const own = await partition.read((state) => {
     const status = state.invocations.get(id);
     if (status === undefined) return undefined;
-    const values = new Map(state.objects.stateValues(instanceOf(status.metadata.target)));
+    const values = new Map(state.objects.stateValues(serviceInstanceKeyOf(status.metadata.target)));
     return { status, values, steps: stepsExcludingCopied(state, id)?.steps };
   });
   if (own === undefined) return undefined;
@@ -109,10 +109,10 @@ export async function viewStateHistory(
   const latestFirst = shownWrites(writes, shown).toReversed();
   const show = showing(previewBytes);
   const changes = latestFirst.map(({ invocation, index, atMs, name, value }): StateChange => {
-    return { invocation, index, at: formatTime(atMs), name: name ?? null, value: show(value) };
+    return { invocation, index, at: formatRfc3339(atMs), name: name ?? null, value: show(value) };
   });
   return {
-    as_of: formatTime(nowMs),
+    as_of: formatRfc3339(nowMs),
     before: stateValuesBefore(id, shown, accesses, showing(previewBytes)),
     changes: changes.reverse(),
     is_cut: all.length > shown.length || writes.length > changes.length,

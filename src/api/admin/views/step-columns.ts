@@ -2,7 +2,7 @@
 
 import type { StepColumns } from "#core/api-types/views";
 import type { Step } from "#core/journal/index";
-import { formatTime, hideSignedTokens, shortenText } from "#core/model/index";
+import { formatRfc3339, hideSignedTokens, shortenText } from "#core/model/index";
 import { previewOf } from "./payload-preview.ts";
 
 /** Maximum length of a failure message, which may contain a handler's stack trace. */
@@ -23,7 +23,7 @@ export function stepColumnsOf(
     index: steps.map(({ index }) => index),
     kind: steps.map(({ kind }) => kind),
     name: steps.map(({ name }) => name),
-    epoch: formatTime(epochMs),
+    epoch: formatRfc3339(epochMs),
     start_ms: steps.map(({ startMs }) => startMs - epochMs),
     took_ms: steps.map(({ startMs, endMs }) => (endMs === undefined ? null : endMs - startMs)),
     input: inputs.map(({ text }) => text),
@@ -39,7 +39,7 @@ export function stepColumnsOf(
     }),
     called: rowsWith(steps, ({ called }) => called),
     until: rowsWith(steps, ({ untilMs }) => {
-      return untilMs === undefined ? undefined : { at: formatTime(untilMs) };
+      return untilMs === undefined ? undefined : { at: formatRfc3339(untilMs) };
     }),
   };
 }

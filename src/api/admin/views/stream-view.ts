@@ -2,16 +2,16 @@
 import type { ListedStream, StreamDetails } from "#core/api-types/streams";
 import {
   formatOffset,
+  formatRfc3339,
   formatStreamAddress,
-  formatTime,
   type InvocationId,
   type StreamOffset,
 } from "#core/model/index";
 import {
-  expiryOf,
-  isExpired,
+  isStreamExpired,
   type StreamHead,
   stateOfStream,
+  streamExpiresAtMs,
 } from "#core/state-machine/streams/stream-rows";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { seesStream } from "#security/permissions/stream-visibility";
@@ -60,7 +60,7 @@ export async function listStreams(
     const items = head.producers.length + head.discarded.length + head.waiting.length;
     workUnits += 1 + items / ITEMS_PER_WORK_UNIT;
     const isWanted = head.name.startsWith(prefix) && (scope ?? head.scope) === head.scope;
-    if (isWanted && !isExpired(head, nowMs) && seesStream(limits, head)) {
+    if (isWanted && !isStreamExpired(head, nowMs) && seesStream(limits, head)) {
       streams.push(listedStream(head));
     }
   }
@@ -78,9 +78,9 @@ function listedStream(head: StreamHead): ListedStream {
     messages: end.count - start.count,
     bytes: end.bytes - start.bytes,
     waiting: head.waiting.length,
-    created_at: formatTime(head.createdAtMs),
-    used_at: formatTime(head.touchedAtMs),
-    expires_at: formatTime(expiryOf(head)),
+    created_at: formatRfc3339(head.createdAtMs),
+    used_at: formatRfc3339(head.touchedAtMs),
+    expires_at: formatRfc3339(streamExpiresAtMs(head)),
   };
 }
 
@@ -91,7 +91,7 @@ export async function viewStream(
   { nowMs }: Now,
 ): Promise<StreamDetails | undefined> {
   const head = await partition.read((state) => state.streams.head(id));
-  if (head === undefined || isExpired(head, nowMs)) return undefined;
+  if (head === undefined || isStreamExpired(head, nowMs)) return undefined;
   const { writer, owner, waiting } = head;
   const waiters = new Set(waiting.map(({ invocationId }) => invocationId));
   return {

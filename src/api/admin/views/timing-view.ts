@@ -5,7 +5,7 @@
 import { decodeJson } from "#base/json-bytes";
 import type { CriticalPathStep, HandlerStepStats, TimingView } from "#core/api-types/views";
 import { stepGroupKeyOf } from "#core/journal/index";
-import { formatTime, type InvocationId } from "#core/model/index";
+import { formatRfc3339, type InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
 import { describeTiming } from "./describe-timing.ts";
 import { queryPartition } from "./inspectors.ts";
@@ -23,7 +23,7 @@ type Called = ReadonlyMap<StepGroup, TimeSpent>;
 
 export async function viewTiming(id: InvocationId, services: AdminServices): Promise<TimingView> {
   const nowMs = Math.floor(services.clock.nowMs());
-  const as_of = formatTime(nowMs);
+  const as_of = formatRfc3339(nowMs);
   const run = await readOne(id, services);
   if (run === undefined) return { as_of, sentence: [], path: [], usual: null };
   const [called, usual] = await Promise.all([readCalled(run, services), usualFor(run, services)]);

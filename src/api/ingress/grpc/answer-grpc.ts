@@ -1,7 +1,7 @@
 /** Dispatches gRPC requests to the handlers of services and to built-in methods. */
 
 import type { Contract } from "#api/contracts/index";
-import { loadMessages } from "#core/messages/message";
+import { loadProtobufCodecs } from "#core/messages/message";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import type { StreamedResponse } from "#platform/listener/streamed-response";
 import { findHeader } from "#runtime/submit/header-fields";
@@ -69,7 +69,7 @@ function withLatestRegistry<T>(call: GrpcCall, find: () => T | Promise<T>): T | 
 
 /** Loads protobufjs, except for health checks, which do not need it. */
 async function loadFor({ segments }: IngressRequest): Promise<void> {
-  if (segments[0] !== HEALTH_SERVICE) await loadMessages();
+  if (segments[0] !== HEALTH_SERVICE) await loadProtobufCodecs();
 }
 
 /**

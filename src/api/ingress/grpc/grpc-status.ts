@@ -2,7 +2,7 @@
 import { encodeUnprefixed } from "#base/unprefixed-codec";
 import { bytes, field, message, pair, repeated, string, uint } from "#base/wire-codec";
 import { ERRORS, type ErrorCode, grpcStatusOf } from "#core/errors/index";
-import { type Failure, type InvocationId, RETRY_AFTER } from "#core/model/index";
+import { type Failure, type InvocationId, RETRY_AFTER_METADATA_KEY } from "#core/model/index";
 import { retryAfterHeader } from "#runtime/submit/flow-refusal";
 import { findHeader } from "#runtime/submit/header-fields";
 
@@ -128,7 +128,7 @@ function trailersOf(
   const availableBytes = detailsBytesMax - Buffer.byteLength(message) - ENVELOPE_BYTES;
   const fitting = { ...info, metadata: entriesWithin(availableBytes, info.metadata) };
   const details = [detailOf("ErrorInfo", encodeUnprefixed(errorInfoCodec, fitting))];
-  const seconds = findHeader(headers, RETRY_AFTER);
+  const seconds = findHeader(headers, RETRY_AFTER_METADATA_KEY);
   if (seconds !== undefined) {
     const retryDelay = { seconds: Number(seconds) };
     details.push(detailOf("RetryInfo", encodeUnprefixed(retryInfoCodec, { retryDelay })));

@@ -1,5 +1,5 @@
 /** Converts journal entries to the `Step` messages that `Follow` streams. */
-import { describeEntry } from "#core/journal/index";
+import { decodeEntryDetails } from "#core/journal/index";
 import {
   entryTypeName,
   type InvocationId,
@@ -11,7 +11,7 @@ import { formatTime } from "./status.ts";
 
 /** Describes a journal entry, with the field names of the message `Step`. */
 export function toStepMessage(id: InvocationId, index: number, entry: JournalEntry) {
-  const { name, input, result, failure, untilMs, ...details } = describeEntry(id, entry);
+  const { name, input, result, failure, untilMs, ...details } = decodeEntryDetails(id, entry);
   const value = result ?? input;
   return {
     index,

@@ -1,6 +1,6 @@
 /** Lists of objects: `/stet.objects/{service}` and `/stet.objects/@{scope}/{service}`. */
 import { ServerError } from "#core/errors/index";
-import { joinConditions, type WrittenCondition } from "#core/model/services/object-filters";
+import { type RawObjectCondition, toObjectFilters } from "#core/model/services/object-filters";
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import { parseQuery, QUERY_BYTES_MAX } from "#runtime/objects/read-query";
 import {
@@ -72,7 +72,7 @@ async function queryOf({ exchange, query }: IngressRequest): Promise<object> {
  * dots.
  */
 function readParameters(query: string): object {
-  const conditions: WrittenCondition[] = [];
+  const conditions: RawObjectCondition[] = [];
   const others = new Map<string, string | number>();
   for (const [name, value] of new URLSearchParams(query)) {
     if (others.has(name)) throw invalidArgument(`the query has ${name} twice`);
@@ -81,7 +81,7 @@ function readParameters(query: string): object {
     else if (name === "sort" || name === "cursor") others.set(name, value);
     else conditions.push([field, how.join(".") || "eq", value]);
   }
-  const where = joinConditions(conditions);
+  const where = toObjectFilters(conditions);
   if (typeof where === "string") throw invalidArgument(where);
   return { where, ...Object.fromEntries(others) };
 }

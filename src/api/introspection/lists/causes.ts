@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import type { ProblemCause, StateCounts } from "#core/api-types/lists";
-import { printWord, type State } from "#core/filter-words/index";
+import { type InvocationDisplayState, printFilterWord } from "#core/filter-words/index";
 import { quote } from "../engine/query-engine.ts";
 import { HAS_OWN_RESULT_SQL } from "./conditions.ts";
 import { VARIABLE_PART_MARK } from "./problem.ts";
@@ -54,7 +54,8 @@ export async function findCauses(
     epoch_ms(min(next_retry_at)) AS next_try, max_by(id, last, ${IDS_MAX}) AS ids,
     epoch_ms(min(since)) AS since, map_keys(${minutes}) AS minutes,
     map_values(${minutes}) AS arrivals`;
-  const hasAny = (states: readonly State[]) => states.some((state) => (counts[state] ?? 0) > 0);
+  const hasAny = (states: readonly InvocationDisplayState[]) =>
+    states.some((state) => (counts[state] ?? 0) > 0);
   const rows = (last: string) => `
     SELECT state, target_service_name AS service, target_handler_name AS handler,
       last_failure_related_command_name AS step, problem, error, next_retry_at, id,
@@ -240,13 +241,13 @@ function causeOf(row: Row, hour: TimeBuckets): ProblemCause {
     ids: itemsOf(row["ids"]).map(String),
     show: [
       state,
-      printWord("service", [service]),
-      ...(key === null ? [] : [printWord("key", [key])]),
-      ...(scope === null ? [] : [printWord("scope", [scope])]),
+      printFilterWord("service", [service]),
+      ...(key === null ? [] : [printFilterWord("key", [key])]),
+      ...(scope === null ? [] : [printFilterWord("scope", [scope])]),
       ...(row["is_also_in_scopes"] === true ? ["-scope:*"] : []),
-      ...(key !== null || handler === null ? [] : [printWord("handler", [handler])]),
-      ...(isStranded ? [printWord("deployment", [deployment ?? ""])] : []),
-      ...(step === null ? [] : [printWord("step", [step])]),
+      ...(key !== null || handler === null ? [] : [printFilterWord("handler", [handler])]),
+      ...(isStranded ? [printFilterWord("deployment", [deployment ?? ""])] : []),
+      ...(step === null ? [] : [printFilterWord("step", [step])]),
       ...(problem === null ? [] : [printError(problem)]),
       ...(state === "failed" ? ["ended-since:1d"] : []),
     ].join(" "),
@@ -258,6 +259,6 @@ function causeOf(row: Row, hour: TimeBuckets): ProblemCause {
  * invocations.
  */
 function printError(problem: string): string {
-  const parts = problem.split(VARIABLE_PART_MARK).map((part) => printWord(undefined, [part]));
+  const parts = problem.split(VARIABLE_PART_MARK).map((part) => printFilterWord(undefined, [part]));
   return `error:${parts.join("*")}`;
 }

@@ -1,5 +1,5 @@
 import type { InvocationCountsByStatus, ShortInvocation } from "#core/api-types/lists";
-import type { InvocationGroupsQuery } from "#core/filter-words/index";
+import type { CountsByStatusQuery } from "#core/filter-words/index";
 import { quote } from "../engine/query-engine.ts";
 import { bulkOperationFilterSql } from "./conditions.ts";
 import { listedInvocationColumnsSql, toListedInvocation } from "./invocation-line.ts";
@@ -14,7 +14,7 @@ const SHORT = ["id", "state", "service", "key", "handler", "scope", "created_at"
  */
 export async function groupInvocations(
   source: RowSource,
-  query: InvocationGroupsQuery,
+  query: CountsByStatusQuery,
 ): Promise<Omit<InvocationCountsByStatus, "indexing">> {
   const rows = await source.read(`
     SELECT status::VARCHAR AS status,

@@ -1,5 +1,5 @@
 import type { IndexedInvocation } from "#core/api-types/lists";
-import type { State } from "#core/filter-words/index";
+import type { InvocationDisplayState } from "#core/filter-words/index";
 import { DURATION_MS_SQL } from "./conditions.ts";
 import { formatTimeOrNull, type Row, textOrNull } from "./row-source.ts";
 
@@ -18,7 +18,7 @@ const FIELDS: {
 } = {
   id: ["id", String],
   // The cast is safe: the SQL index stores only valid invocation states.
-  state: ["state::VARCHAR", (value) => value as State],
+  state: ["state::VARCHAR", (value) => value as InvocationDisplayState],
   service: ["target_service_name", String],
   key: ["target_service_key", textOrNull],
   handler: ["target_handler_name", String],

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { IndexProgress } from "#core/api-types/lists";
 import type { FilterTerm, HandlerStatsQuery, IndexQuery } from "#core/filter-words/index";
-import { formatTime } from "#core/model/index";
+import { formatRfc3339 } from "#core/model/index";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import type { QueryEngine } from "../engine/query-engine.ts";
@@ -204,7 +204,7 @@ export class InvocationLists {
     const { sqlIndex } = this.#options;
     const isRenewal = "isRenewal" in query && query.isRenewal === true;
     const waited_ms = machineMonotonicMs() - requestedAtMs;
-    const age = !isCaughtUp && { behind_since: formatTime(this.#caughtUpAtMs) };
+    const age = !isCaughtUp && { behind_since: formatRfc3339(this.#caughtUpAtMs) };
     const payloadPosition = sqlIndex.payloads;
     const terms = "terms" in query ? query.terms : [];
     const read = (sql: string) => connection.readRows(sql);
@@ -270,7 +270,7 @@ export class InvocationLists {
   }
 
   #print(answer: object, indexing: IndexProgress | null): Answer {
-    const bytes = this.#encode({ as_of: formatTime(Date.now()), indexing, ...answer });
+    const bytes = this.#encode({ as_of: formatRfc3339(Date.now()), indexing, ...answer });
     return { bytes, isWhole: indexing === null };
   }
 

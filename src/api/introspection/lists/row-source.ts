@@ -1,5 +1,5 @@
-import type { FilterTerm, State } from "#core/filter-words/index";
-import { formatTime } from "#core/model/index";
+import type { FilterTerm, InvocationDisplayState } from "#core/filter-words/index";
+import { formatRfc3339 } from "#core/model/index";
 import type { StateChange } from "../sql-index/state-marks.ts";
 
 /** A result row with plain JavaScript values. */
@@ -39,8 +39,8 @@ export interface RowSource {
  */
 export async function readByState(
   source: RowSource,
-  { name, states }: { readonly name: string; readonly states: readonly State[] },
-  sqlOf: (isInState: string, state: State) => string,
+  { name, states }: { readonly name: string; readonly states: readonly InvocationDisplayState[] },
+  sqlOf: (isInState: string, state: InvocationDisplayState) => string,
 ): Promise<readonly Row[]> {
   const rows: (readonly Row[])[] = [];
   for (const state of states) {
@@ -60,12 +60,12 @@ export function timestampAgoSql(agoMs: number): string {
 }
 
 export function timestampSql(timeMs: number): string {
-  return `TIMESTAMPTZ '${formatTime(timeMs)}'`;
+  return `TIMESTAMPTZ '${formatRfc3339(timeMs)}'`;
 }
 
 /** Formats milliseconds since the Unix epoch as text. Null stays null. */
 export function formatTimeOrNull(value: unknown): string | null {
-  return value === null || value === undefined ? null : formatTime(Number(value));
+  return value === null || value === undefined ? null : formatRfc3339(Number(value));
 }
 
 export function textOrNull(value: unknown): string | null {

@@ -1,12 +1,16 @@
 import { plural } from "#base/plural";
 import type {
   CompletionStats,
-  DeploymentUse,
+  DeploymentRunCounts,
   HandlerSummary,
+  InvocationSummary,
   StateCounts,
-  Summary,
 } from "#core/api-types/lists";
-import { INVOCATION_STATES, type State, UNFINISHED_STATES } from "#core/filter-words/index";
+import {
+  INVOCATION_STATES,
+  type InvocationDisplayState,
+  UNFINISHED_STATES,
+} from "#core/filter-words/index";
 import { findCauses } from "./causes.ts";
 import { HAS_OWN_RESULT_SQL, IS_UNFINISHED } from "./conditions.ts";
 import { type Row, type RowSource, readByState, timestampAgoSql } from "./row-source.ts";
@@ -47,7 +51,7 @@ const NOTHING: CompletionStats = {
 export async function summarizeInvocations(
   source: RowSource,
   removed: readonly string[] = [],
-): Promise<Omit<Summary, "as_of" | "indexing">> {
+): Promise<Omit<InvocationSummary, "as_of" | "indexing">> {
   const handler = "target_service_name AS service, target_handler_name AS handler, state";
   const open = await readByState(
     source,
@@ -108,10 +112,10 @@ function nameOf(service: unknown, handler: unknown): string {
 
 /** Adds up rows with a `state` and a `count`. */
 export function sumCountsByState(rows: readonly Row[]): StateCounts {
-  const counts = new Map<State, number>();
+  const counts = new Map<InvocationDisplayState, number>();
   for (const { state, count } of rows) {
     // The cast is safe: the SQL index stores only valid invocation states.
-    const word = state as State;
+    const word = state as InvocationDisplayState;
     counts.set(word, (counts.get(word) ?? 0) + Number(count));
   }
   const present = INVOCATION_STATES.filter((state) => counts.has(state));
@@ -168,7 +172,7 @@ function paceOf(row: Row, window: Window): CompletionStats {
 }
 
 /** Counts the unfinished invocations that are pinned to each deployment. */
-function deploymentsOf(open: readonly Row[]): readonly DeploymentUse[] {
+function deploymentsOf(open: readonly Row[]): readonly DeploymentRunCounts[] {
   const pinned = open.filter(({ deployment }) => typeof deployment === "string");
   return [...Map.groupBy(pinned, ({ deployment }) => String(deployment))]
     .map(([id, found]) => ({ id, counts: sumCountsByState(found) }))

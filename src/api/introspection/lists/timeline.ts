@@ -4,7 +4,7 @@
  */
 
 import type { CountSeries, EndedInvocationCounts, UpcomingWorkCounts } from "#core/api-types/lists";
-import { formatTime } from "#core/model/index";
+import { formatRfc3339 } from "#core/model/index";
 import { TIME_SLICE_MS, timeSliceOf } from "../sql-index/state-marks.ts";
 import { HAS_OWN_RESULT_SQL } from "./conditions.ts";
 import { type Row, type RowSource, readByState, timestampSql } from "./row-source.ts";
@@ -146,7 +146,7 @@ function endedOf(rows: readonly Row[], steps: TimeBuckets): EndedInvocationCount
 }
 
 function overTime(rows: readonly Row[], steps: TimeBuckets): CountSeries {
-  const from = formatTime(steps.first * steps.stepMs);
+  const from = formatRfc3339(steps.first * steps.stepMs);
   return { from, step_ms: steps.stepMs, counts: sumByBucket(rows, steps) };
 }
 
@@ -186,7 +186,7 @@ export async function readUpcomingHistograms(
             service: String(most["service"]),
             handler: String(most["handler"]),
             count: Number(most["count"]),
-            at: formatTime(Math.max(steps.first, Number(most["step"])) * MINUTE_MS),
+            at: formatRfc3339(Math.max(steps.first, Number(most["step"])) * MINUTE_MS),
           },
   };
 }

@@ -1,4 +1,4 @@
-import type { Traffic, TrafficRoute } from "#core/api-types/overview";
+import type { ServiceTraffic, TrafficRoute } from "#core/api-types/overview";
 import { UNFINISHED_STATES } from "#core/filter-words/index";
 import {
   type Row,
@@ -28,7 +28,7 @@ const ROUTE = `CASE invoked_by WHEN 'restart_as_new' THEN 'ingress' ELSE invoked
  * Returns the call graph: which callers call which service, how often, and how many calls are
  * blocked.
  */
-export async function findTraffic(source: RowSource): Promise<Pick<Traffic, "routes">> {
+export async function findTraffic(source: RowSource): Promise<Pick<ServiceTraffic, "routes">> {
   const isOld = `modified_at < ${timestampAgoSql(QUEUED_MS_MAX)}`;
   const open = await readByState(
     source,

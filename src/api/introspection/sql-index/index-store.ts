@@ -1,4 +1,4 @@
-import type { State } from "#core/filter-words/index";
+import type { InvocationDisplayState } from "#core/filter-words/index";
 import {
   type ChangeNotePosition,
   type RowChange,
@@ -368,7 +368,10 @@ export class SqlIndexStore {
     );
     for (const [state, endMs] of removed) {
       // The cast is safe: the SQL index stores only valid invocation states.
-      this.marks.noteRemoved(state as State, endMs === null ? undefined : Number(endMs));
+      this.marks.noteRemoved(
+        state as InvocationDisplayState,
+        endMs === null ? undefined : Number(endMs),
+      );
     }
     await this.#connection.run(`DELETE FROM ${table} AS old USING gone WHERE ${isGone}`);
   }

@@ -1,11 +1,15 @@
-import type { State } from "#core/filter-words/index";
+import type { InvocationDisplayState } from "#core/filter-words/index";
 
 /**
  * A kind of change to the SQL index that invalidates cached results: any change among the
  * invocations in a state, only invocations leaving a state, or any change at all. A number is a
  * time slice from `timeSliceOf`, and means a change among the invocations that ended in that slice.
  */
-export type StateChange = State | `no longer ${State}` | "any" | number;
+export type StateChange =
+  | InvocationDisplayState
+  | `no longer ${InvocationDisplayState}`
+  | "any"
+  | number;
 
 /** The length of a slice of time; it divides a minute. */
 export const TIME_SLICE_MS = 15_000;
@@ -36,12 +40,12 @@ export class StateVersionMarkers {
     return this.#marks.get(change) ?? this.#all;
   }
 
-  noteAdded(state: State, completedAtMs: number | undefined): void {
+  noteAdded(state: InvocationDisplayState, completedAtMs: number | undefined): void {
     if (completedAtMs !== undefined) this.#noted.add(timeSliceOf(completedAtMs));
     if (!this.#noted.has(state)) this.#noted.add("any").add(state);
   }
 
-  noteRemoved(state: State, completedAtMs: number | undefined): void {
+  noteRemoved(state: InvocationDisplayState, completedAtMs: number | undefined): void {
     this.noteAdded(state, completedAtMs);
     this.#noted.add(`no longer ${state}`);
   }

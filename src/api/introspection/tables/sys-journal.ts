@@ -1,5 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import { payloadOf } from "#core/journal/index";
+import { payloadOfEntry } from "#core/journal/index";
 import { entryTypeName, isNotificationType, nameOfCommand } from "#core/model/index";
 import type { StoredJournalRun } from "#runtime/partition/stored-runs";
 import type { JournalRow } from "../journal-decoder.ts";
@@ -40,7 +40,7 @@ export const sysJournal = table<JournalRow, StoredJournalRun>({
     [
       "text payload_utf8",
       "The input, result or value in the entry as text; null if it has none, or that is no text",
-      ({ entry }) => textOrAbsent(payloadOf(entry)),
+      ({ entry }) => textOrAbsent(payloadOfEntry(entry)),
     ],
     ["text scope", "Scope of the invocation", ({ journal }) => journal.scope],
   ]),

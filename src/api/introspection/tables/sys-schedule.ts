@@ -1,5 +1,5 @@
 import { formatTarget, type ScheduleStatus } from "#core/model/index";
-import { describeSchedule, describeTiming, stateOf } from "#core/schedules/index";
+import { describeSchedule, describeTiming, scheduleStateOf } from "#core/schedules/index";
 import { defineColumns, table } from "../table.ts";
 
 export const sysSchedule = table<ScheduleStatus>({
@@ -11,7 +11,7 @@ export const sysSchedule = table<ScheduleStatus>({
     [
       "text state",
       "active, paused (by an operator), stopped (after failures) or finished",
-      stateOf,
+      scheduleStateOf,
     ],
     ["text sentence", "What it does and waits for", describeSchedule],
     ["text schedule", "When it is due", ({ definition }) => describeTiming(definition)],

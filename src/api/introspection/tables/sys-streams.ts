@@ -1,5 +1,5 @@
 import { formatOffset, formatStreamAddress, type StreamAddress } from "#core/model/index";
-import { expiryOf, stateOfStream } from "#core/state-machine/streams/stream-rows";
+import { stateOfStream, streamExpiresAtMs } from "#core/state-machine/streams/stream-rows";
 import type { StreamMessageRow, StreamRow } from "#runtime/partition/index";
 import { utf8OrAbsent } from "../results/utf8-text.ts";
 import { type ColumnShorthand, defineColumns, table } from "../table.ts";
@@ -41,7 +41,7 @@ export const sysStreams = table<StreamRow>({
     ["uint64 max_bytes", "Size beyond which the oldest messages are trimmed", "keptBytes"],
     ["timestamp created_at", "When it was created", "createdAtMs"],
     ["timestamp used_at", "Last append or change; with a TTL, also a read", "touchedAtMs"],
-    ["timestamp expires_at", "When it expires, unless it is used before", expiryOf],
+    ["timestamp expires_at", "When it expires, unless it is used before", streamExpiresAtMs],
   ]),
   pushed,
   scan: ({ scanner }, filter) => scanner.streams(filter),

@@ -5,7 +5,7 @@ import { Readable } from "node:stream";
 import type { Command } from "commander";
 import { detectTextEncoding } from "#base/decode-text";
 import { errorMessage } from "#base/error-message";
-import type { AuditHead, AuditPosition, AuditRow } from "#core/api-types/audit";
+import type { AuditLogBounds, AuditPosition, AuditRow } from "#core/api-types/audit";
 import { AuditChainVerifier, type KnownAuditPosition } from "#security/audit/verify-chain";
 import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
@@ -73,7 +73,7 @@ async function checkCluster(
   known: KnownAuditPosition | undefined,
 ): Promise<CheckResult> {
   for (let tries = 1; ; tries++) {
-    const { start, end } = await run.client.call<AuditHead>("/stet/audit/head");
+    const { start, end } = await run.client.call<AuditLogBounds>("/stet/audit/head");
     const check = new AuditChainVerifier(known);
     let atEnd: AuditPosition | undefined;
     for await (const lines of readAuditLines(run.client, {})) {

@@ -1,7 +1,7 @@
 /** Finds out whether deployments are still needed. */
 
 import type { DeploymentReply } from "#core/api-types/registry";
-import type { CodeDependentsReport, DeploymentState } from "#core/api-types/replay-check";
+import type { CodeDependentsReport, DeploymentDrainStatus } from "#core/api-types/replay-check";
 import type { CommandRun } from "../../command.ts";
 import { readServices } from "../registry.ts";
 
@@ -33,7 +33,7 @@ export async function readDeploymentUsage(
 export async function readDeploymentStates(
   run: RequestContext,
   deployments: readonly DeploymentReply[],
-): Promise<ReadonlyMap<string, DeploymentState>> {
+): Promise<ReadonlyMap<string, DeploymentDrainStatus>> {
   const states =
     (await readDeploymentUsage(run))?.deployments ?? (await countStarted(run, deployments));
   return new Map(states.map((state) => [state.id, state]));
@@ -43,7 +43,7 @@ export async function readDeploymentStates(
 async function countStarted(
   { client }: RequestContext,
   deployments: readonly DeploymentReply[],
-): Promise<readonly DeploymentState[]> {
+): Promise<readonly DeploymentDrainStatus[]> {
   const services = await readServices(client);
   const rows = await client.rows<{ readonly id: string; readonly count: number }>(
     "SELECT pinned_deployment_id AS id, COUNT(1) AS count FROM sys_invocation_status " +

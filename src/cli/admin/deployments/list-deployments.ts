@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
-import type { DeploymentState } from "#core/api-types/replay-check";
+import type { DeploymentDrainStatus } from "#core/api-types/replay-check";
 import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
 import {
   deploymentAddressOf,
@@ -87,7 +87,7 @@ function describeRevision(
 }
 
 function fieldsOf(
-  deployment: DeploymentReply & Partial<DeploymentState>,
+  deployment: DeploymentReply & Partial<DeploymentDrainStatus>,
   { times }: CommandRun,
 ): [string, string | number][] {
   const { min_protocol_version: oldest, max_protocol_version: newest } = deployment;

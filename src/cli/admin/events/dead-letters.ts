@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import type { DeadLetterList, ResendReply } from "#core/api-types/events";
+import type { DeadLetterList, ResendDeadLettersReply } from "#core/api-types/events";
 import {
   adminCommand,
   commandGroup,
@@ -54,11 +54,11 @@ function resendCommand(): Command {
     if (ids === undefined) await run.confirm(`Send all dead letters of ${name} again?`);
     const path = `${destinationPath(run)}/dead-letters/resend`;
     let [resent, dropped] = [0, 0];
-    let page: ResendReply | undefined;
+    let page: ResendDeadLettersReply | undefined;
     do {
       if (resent > 0) run.note(`${resent} sent again so far`);
       const body: object = { ids, before: page?.before };
-      page = await run.client.call<ResendReply>(path, { method: "POST", body });
+      page = await run.client.call<ResendDeadLettersReply>(path, { method: "POST", body });
       resent += page.resent;
       dropped += page.dropped ?? 0;
     } while (page.has_more && page.refused.length === 0);

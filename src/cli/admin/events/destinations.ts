@@ -1,6 +1,10 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { DestinationList, DestinationReply, SentTestEvent } from "#core/api-types/events";
+import type {
+  EventDestinationList,
+  EventDestinationReply,
+  SentTestEvent,
+} from "#core/api-types/events";
 import {
   adminCommand,
   type CommandRun,
@@ -34,7 +38,7 @@ export function destinationsCommands(): Command {
 
 function listCommand(): Command {
   return withAction(watchedCommand("list", "list the destinations").alias("ls"), async (run) => {
-    const answer = await run.client.call<DestinationList>(PATH);
+    const answer = await run.client.call<EventDestinationList>(PATH);
     run.report(answer, () =>
       run.table(
         ["NAME", "SENDS TO", "TIMEOUT", "CONCURRENCY", "RETRIES FOR", "RETENTION"],
@@ -100,7 +104,7 @@ function setCommand(): Command {
       retry_for: options.retryFor,
       retention,
     };
-    const set = await run.client.call<DestinationReply>(destinationPath(run), {
+    const set = await run.client.call<EventDestinationReply>(destinationPath(run), {
       method: "PUT",
       body,
     });
@@ -127,7 +131,7 @@ function rotateCommand(): Command {
     command,
     async (run) => {
       const { secretFile, overlap } = run.options;
-      const rotated = await run.client.call<DestinationReply>(
+      const rotated = await run.client.call<EventDestinationReply>(
         `${destinationPath(run)}/rotate-secret`,
         {
           method: "POST",
@@ -148,7 +152,7 @@ function deleteCommand(): Command {
     .alias("rm")
     .argument("<name>", DESTINATION_HELP);
   return withAction(command, async (run) => {
-    const destination = await run.client.call<DestinationReply>(destinationPath(run));
+    const destination = await run.client.call<EventDestinationReply>(destinationPath(run));
     const { name } = destination;
     const text = () =>
       `${name} sends to ${addressOf(destination)}. Without it, handlers that send to it fail and ` +
@@ -178,10 +182,10 @@ async function readSecret(path: string | undefined): Promise<string | undefined>
   return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8").trim();
 }
 
-function addressOf({ origin, kafka }: DestinationReply): string {
+function addressOf({ origin, kafka }: EventDestinationReply): string {
   return origin ?? `kafka://${kafka?.cluster}/${kafka?.topic}`;
 }
 
-function secretLine({ secret }: DestinationReply): string {
+function secretLine({ secret }: EventDestinationReply): string {
   return secret === undefined ? "" : `\nSigning secret, shown only now: ${secret}`;
 }

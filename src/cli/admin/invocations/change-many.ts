@@ -1,5 +1,9 @@
 /** Changes a large number of invocations with a bulk operation on the server. */
-import type { Operation, OperationBody, OperationPreview } from "#core/api-types/bulk";
+import type {
+  BulkOperationBody,
+  BulkOperationPreview,
+  BulkOperationStatus,
+} from "#core/api-types/bulk";
 import type { CommandRun } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { tableWithScopes } from "../scope-option.ts";
@@ -27,8 +31,8 @@ export async function runBulkOperation(
   // full.
   await fetchInvocationPage(run, { limit: 1 });
   const preview = (show: string) => {
-    const body = { verb: verb.name, show, dry_run: true } satisfies OperationBody;
-    return client.call<OperationPreview>(OPERATIONS_PATH, { method: "POST", body });
+    const body = { verb: verb.name, show, dry_run: true } satisfies BulkOperationBody;
+    return client.call<BulkOperationPreview>(OPERATIONS_PATH, { method: "POST", body });
   };
   const show = await bulkFilterFor(choice, verb, async (words) => (await preview(words)).matching);
   const previewed = await preview(show);
@@ -37,7 +41,7 @@ export async function runBulkOperation(
   const { matching } = previewed;
   if (!(await run.agreeTo({ ...previewed, show }, text, confirmationPromptFor(verb, matching))))
     return 0;
-  const body: OperationBody = {
+  const body: BulkOperationBody = {
     verb: verb.name,
     show,
     deployment: options.deployment,
@@ -46,7 +50,7 @@ export async function runBulkOperation(
     at_most: matching * 2,
     per_second: perSecond,
   };
-  const begun = await client.call<Operation>(OPERATIONS_PATH, { method: "POST", body });
+  const begun = await client.call<BulkOperationStatus>(OPERATIONS_PATH, { method: "POST", body });
   const ended = await followOperation(run, begun);
   run.report({ operation: ended }, () => describeOperation(ended));
   return ended.state === "done" && ended.refusals.every(({ code }) => isOver(verb, code)) ? 0 : 1;
@@ -63,7 +67,7 @@ function isOver({ name }: InvocationAction, code: string): boolean {
 
 function describePreview(
   run: CommandRun<ChangeInvocationsOptions>,
-  { matching, examples, refusals }: OperationPreview,
+  { matching, examples, refusals }: BulkOperationPreview,
 ): string {
   const rest = matching - examples.length;
   return [

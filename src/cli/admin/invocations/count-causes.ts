@@ -1,6 +1,6 @@
 /** Summarizes by cause the invocations that a command is about to change. */
 
-import type { InvocationList, ProblemCause, Summary } from "#core/api-types/lists";
+import type { InvocationList, InvocationSummary, ProblemCause } from "#core/api-types/lists";
 import { INVOCATION_STATES } from "#core/filter-words/index";
 import type { CommandRun } from "../../command.ts";
 
@@ -17,7 +17,7 @@ const CAUSES_MAX = 30;
 export async function countByCause(run: CommandRun, show: string): Promise<string> {
   const { client, options, terminal } = run;
   if (options.json === true) return "";
-  const summary = await client.find<Summary>("/stet/summary");
+  const summary = await client.find<InvocationSummary>("/stet/summary");
   if (summary?.indexing !== null) return "";
   const count = async (words: string): Promise<number> => {
     const query = { show: `${show} ${words}`, limit: 1 };

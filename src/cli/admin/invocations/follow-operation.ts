@@ -1,6 +1,6 @@
 /** Shows the progress of a bulk operation until it ends. */
 import { urlPath } from "#base/url-path";
-import type { Operation } from "#core/api-types/bulk";
+import type { BulkOperationStatus } from "#core/api-types/bulk";
 import type { CommandRun } from "../../command.ts";
 import { OperatorError } from "../../operator/operator-error.ts";
 import { formatInvocationCount, INVOCATION_ACTIONS } from "./invocation-actions.ts";
@@ -13,7 +13,10 @@ const EXIT_LEFT = 7;
  * Waits until an operation ends. Ctrl-C stops the waiting, but not the operation.
  * @throws OperatorError after Ctrl-C, with the commands that follow or stop the operation
  */
-export async function followOperation(run: CommandRun, begun: Operation): Promise<Operation> {
+export async function followOperation(
+  run: CommandRun,
+  begun: BulkOperationStatus,
+): Promise<BulkOperationStatus> {
   const { client, environment, terminal } = run;
   const interruption = environment.awaitInterrupt();
   let operation = begun;
@@ -22,7 +25,9 @@ export async function followOperation(run: CommandRun, begun: Operation): Promis
       terminal.status(formatOperationProgress(operation));
       const next = await Promise.race([interruption.happened, environment.pause(POLL_MS)]);
       if (next === "interrupted") throw leftAlone(operation);
-      operation = await client.call<Operation>(OPERATIONS_PATH + urlPath`/${operation.id}`);
+      operation = await client.call<BulkOperationStatus>(
+        OPERATIONS_PATH + urlPath`/${operation.id}`,
+      );
     }
     return operation;
   } finally {
@@ -31,7 +36,7 @@ export async function followOperation(run: CommandRun, begun: Operation): Promis
   }
 }
 
-function leftAlone(operation: Operation): OperatorError {
+function leftAlone(operation: BulkOperationStatus): OperatorError {
   const { id } = operation;
   return new OperatorError(
     "CANCELLED",
@@ -46,7 +51,7 @@ function leftAlone(operation: Operation): OperatorError {
 }
 
 /** Formats the progress of an operation: `12000 of 123456, about 9 min left`. */
-export function formatOperationProgress(operation: Operation): string {
+export function formatOperationProgress(operation: BulkOperationStatus): string {
   const { state, tried, matching, per_second: perSecond } = operation;
   if (state === "waiting") return "waits for its turn";
   const leftS = Math.max(matching - tried, 0) / paceOf(operation, perSecond);
@@ -55,13 +60,16 @@ export function formatOperationProgress(operation: Operation): string {
 }
 
 /** Estimates invocations per second. The cluster may be slower than the requested rate. */
-function paceOf({ tried, started_at: startedAt }: Operation, requestedRate: number): number {
+function paceOf(
+  { tried, started_at: startedAt }: BulkOperationStatus,
+  requestedRate: number,
+): number {
   const tookS = startedAt === null ? 0 : (Date.now() - Date.parse(startedAt)) / 1_000;
   return tookS > 2 && tried > 0 ? Math.min(requestedRate, tried / tookS) : requestedRate;
 }
 
 /** Describes the outcome of an operation, with the reasons for any refusals. */
-export function describeOperation(operation: Operation): string {
+export function describeOperation(operation: BulkOperationStatus): string {
   const { verb, state, changed, matching, refusals, problem, failed_show: show } = operation;
   const done = INVOCATION_ACTIONS.find(({ name }) => name === verb)?.done ?? verb;
   const lines = [`${done} ${formatInvocationCount(changed)}`];

@@ -1,8 +1,8 @@
-import type { OperationVerb } from "#core/api-types/bulk";
+import type { BulkOperationVerb } from "#core/api-types/bulk";
 
 /** An action that a command applies to invocations, such as cancel or purge. */
 export interface InvocationAction {
-  readonly name: OperationVerb;
+  readonly name: BulkOperationVerb;
   readonly alias?: string;
   readonly description: string;
   /**

@@ -1,5 +1,5 @@
 /** Converts a command's arguments to SQL conditions and filter words for invocations. */
-import { printWord } from "#core/filter-words/index";
+import { printFilterWord } from "#core/filter-words/index";
 import { sqlLiteral } from "../sql-text.ts";
 import { unescapeNegatedWord } from "./negated-words.ts";
 
@@ -31,15 +31,15 @@ export function conditionOfQuery(query: string): string {
  * meaning.
  */
 export function filtersOfQuery(query: string): readonly string[] {
-  if (ID.test(query)) return [printWord("id", [query])];
+  if (ID.test(query)) return [printFilterWord("id", [query])];
   const first = query.indexOf("/");
   const last = query.lastIndexOf("/");
-  if (first === -1) return [printWord("service", [query])];
-  const service = printWord("service", [query.slice(0, first)]);
-  const isKey = `${service} ${printWord("key", [query.slice(first + 1)])}`;
-  const handler = printWord("handler", [query.slice(last + 1)]);
+  if (first === -1) return [printFilterWord("service", [query])];
+  const service = printFilterWord("service", [query.slice(0, first)]);
+  const isKey = `${service} ${printFilterWord("key", [query.slice(first + 1)])}`;
+  const handler = printFilterWord("handler", [query.slice(last + 1)]);
   if (first === last) return [`${service} ${handler} -key:*`, isKey];
-  return [`${service} ${printWord("key", [query.slice(first + 1, last)])} ${handler}`, isKey];
+  return [`${service} ${printFilterWord("key", [query.slice(first + 1, last)])} ${handler}`, isKey];
 }
 
 /** Joins arguments into a filter, and restores the quotes that the shell removed. */

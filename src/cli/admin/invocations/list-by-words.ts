@@ -1,7 +1,7 @@
 /** Lists invocations by filter words, in the same syntax as the console. */
 
 import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
-import { parseFilter, printWord } from "#core/filter-words/index";
+import { parseFilter, printFilterWord } from "#core/filter-words/index";
 import type { CommandRun } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import {
@@ -104,7 +104,7 @@ function filterOf({ options }: CommandRun<ListOptions>, given: string): string {
   };
   const words = [given, ...scopeFilterWords(scopeChoiceOf({ options }))];
   for (const [name, values = []] of Object.entries(named)) {
-    if (values.length > 0) words.push(printWord(name, values));
+    if (values.length > 0) words.push(printFilterWord(name, values));
   }
   const parsed = parseFilter(words.join(" "));
   if (!parsed.ok) throw usageError(parsed.problem);

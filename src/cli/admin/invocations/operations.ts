@@ -1,6 +1,6 @@
 import { Argument, type Command } from "commander";
 import { urlPath } from "#base/url-path";
-import type { Operation, OperationList } from "#core/api-types/bulk";
+import type { BulkOperationList, BulkOperationStatus } from "#core/api-types/bulk";
 import { adminCommand, commandGroup, withAction } from "../../command.ts";
 import {
   describeOperation,
@@ -19,12 +19,15 @@ export function operationsCommands(): Command {
   return commandGroup("operations", "changes of many invocations: show and stop them", [
     listCommand(),
     withAction(follow, async (run) => {
-      const ended = await followOperation(run, await run.client.call<Operation>(pathOf(run)));
+      const ended = await followOperation(
+        run,
+        await run.client.call<BulkOperationStatus>(pathOf(run)),
+      );
       run.report({ operation: ended }, () => describeOperation(ended));
       return ended.state === "done" ? 0 : 1;
     }),
     withAction(stop, async (run) => {
-      const stopped = await run.client.call<Operation>(pathOf(run), { method: "DELETE" });
+      const stopped = await run.client.call<BulkOperationStatus>(pathOf(run), { method: "DELETE" });
       run.report({ operation: stopped }, () => describeOperation(stopped));
     }),
   ]);
@@ -33,7 +36,7 @@ export function operationsCommands(): Command {
 function listCommand(): Command {
   const command = adminCommand("list", "list running, waiting and finished operations").alias("ls");
   return withAction(command, async (run) => {
-    const answer = await run.client.call<OperationList>(OPERATIONS_PATH);
+    const answer = await run.client.call<BulkOperationList>(OPERATIONS_PATH);
     run.report(answer, () =>
       run.table(
         ["ID", "VERB", "STATE", "PROGRESS", "CREATED", "FILTER"],

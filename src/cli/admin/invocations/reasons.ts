@@ -2,7 +2,7 @@
 import { urlPath } from "#base/url-path";
 import type { InvocationView } from "#core/api-types/views";
 import { STATE_WORDS } from "#core/filter-words/index";
-import { instanceOf } from "#core/model/index";
+import { serviceInstanceKeyOf } from "#core/model/index";
 import type { CommandRun } from "../../command.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { sqlOneOf, whereAll } from "../sql-text.ts";
@@ -53,7 +53,9 @@ export async function explainInvocations(
     rows.map(({ id, status, target_service_name: service, target_service_key: key, scope }) => {
       const { state = stateOfStatus(status), reason = "" } = known.get(id) ?? {};
       const holder =
-        status === "pending" ? holders.get(instanceOf({ service, key, scope })) : undefined;
+        status === "pending"
+          ? holders.get(serviceInstanceKeyOf({ service, key, scope }))
+          : undefined;
       // The explanation names the lock's holder only by its target. Append the holder's ID, which
       // commands take as an argument.
       const end = holder && `: ${holder.invocation_id}`;
@@ -103,7 +105,7 @@ export async function findExplanations(
   return found;
 }
 
-/** Returns the holders of keys, indexed by `instanceOf`. Keys that are not locked are left out. */
+/** Returns the holders of keys, indexed by `serviceInstanceKeyOf`. Keys that are not locked are left out. */
 export async function findLockHolders(
   keys: readonly InstanceKey[],
   client: AdminClient,
@@ -129,7 +131,7 @@ export async function findLockHolders(
         scope,
       } = byId.get(lock.invocation_id) ?? {};
       const { invocation_id, service_name: service, service_key: key } = lock;
-      return [instanceOf({ service, key, scope }), { invocation_id, target, status }];
+      return [serviceInstanceKeyOf({ service, key, scope }), { invocation_id, target, status }];
     }),
   );
 }

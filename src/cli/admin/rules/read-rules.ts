@@ -1,5 +1,5 @@
 import { FLOW_FIELDS, type FlowSettings } from "#core/model/flow/flow-settings";
-import { hashPattern } from "#core/model/flow/rule-pattern";
+import { toStoredRulePattern } from "#core/model/flow/rule-pattern";
 import { OperatorError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
 import { sqlLiteral } from "../sql-text.ts";
@@ -33,7 +33,7 @@ export async function readRules(
   const which =
     pattern === undefined
       ? "ORDER BY pattern"
-      : `WHERE pattern = ${sqlLiteral(hashPattern(pattern))}`;
+      : `WHERE pattern = ${sqlLiteral(toStoredRulePattern(pattern))}`;
   try {
     // Use `*`, since servers of earlier versions lack the column `written`.
     const sql = `SELECT * FROM sys_rule_limits ${which}`;

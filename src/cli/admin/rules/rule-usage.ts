@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import type { LimitPathUsage, LimitUsage, QuotaUsage } from "#core/api-types/limit-usage";
-import { unhashPath } from "#core/model/flow/rule-pattern";
+import { toReadableLimitPath } from "#core/model/flow/rule-pattern";
 import { watchedCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { printSlotHolders } from "./print-holders.ts";
@@ -22,7 +22,7 @@ export function usageCommand(): Command {
     const shown = rules.flatMap(({ levels, written }) =>
       levels.map((level) => ({
         ...level,
-        path: unhashPath(level.path, written),
+        path: toReadableLimitPath(level.path, written),
         rule: written ?? level.rule,
       })),
     );

@@ -5,7 +5,7 @@ import {
   type FlowChanges,
   FlowSettingError,
 } from "#core/model/flow/flow-settings";
-import { findWrittenPatternProblem, hashPattern } from "#core/model/flow/rule-pattern";
+import { findRulePatternProblem, toStoredRulePattern } from "#core/model/flow/rule-pattern";
 import {
   type CommandRun,
   changingCommand,
@@ -97,7 +97,7 @@ function setCommand(): Command {
     if (concurrency !== undefined && unlimited === true) {
       throw usageError("--concurrency and --unlimited exclude each other");
     }
-    const problem = findWrittenPatternProblem(pattern);
+    const problem = findRulePatternProblem(pattern);
     if (problem !== undefined) throw usageError(`"${pattern}" is no pattern: ${problem}`);
     const changes = readFlowFlags(run.options);
     const { rules, isOldServer } = await readRules(run.client, pattern);
@@ -131,9 +131,9 @@ function setCommand(): Command {
  * nothing, so setting a weight for one tenant would silently lift that tenant's budget.
  */
 async function findLoss({ client }: CommandRun, rule: RuleDefinition): Promise<string | undefined> {
-  const parts = hashPattern(rule.pattern).split("/");
+  const parts = toStoredRulePattern(rule.pattern).split("/");
   const covers = ({ pattern, disabled }: RuleRow): boolean => {
-    const others = hashPattern(pattern).split("/");
+    const others = toStoredRulePattern(pattern).split("/");
     const fits = others.every((part, at) => part === "*" || part === parts[at]);
     return fits && others.length === parts.length && !disabled;
   };
@@ -217,7 +217,7 @@ async function tryRules(run: CommandRun, body: object): Promise<WrittenRules> {
  * versions have, but which refuses patterns that have to be stored as a hash.
  */
 function routeOf(pattern: string): string {
-  return hashPattern(pattern) === pattern ? "/limits/rules" : "/stet/rules";
+  return toStoredRulePattern(pattern) === pattern ? "/limits/rules" : "/stet/rules";
 }
 
 /**

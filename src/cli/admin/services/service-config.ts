@@ -3,7 +3,7 @@ import { parse as parseToml, stringify as printToml } from "smol-toml";
 import { urlPath } from "#base/url-path";
 import type { ExpiryForecast } from "#core/api-types/expiry";
 import { formatMetadataReports, type ServiceReply } from "#core/api-types/registry";
-import { POLICY_FIELDS } from "#core/model/flow/flow-metadata";
+import { GROUP_POLICY_FIELDS } from "#core/model/flow/flow-metadata";
 import { SERVICE_SETTINGS } from "#core/model/index";
 import { PERSISTENT_SETTINGS } from "#core/model/services/object-settings";
 import {
@@ -141,8 +141,8 @@ async function applyChanges(
  * override.
  */
 function replacedGroups({ handlers }: ServiceReply, changes: Readonly<Record<string, unknown>>) {
-  const chosen = POLICY_FIELDS.find((field) => changes[field]);
-  const fields = POLICY_FIELDS.filter((field) => chosen !== undefined || field in changes);
+  const chosen = GROUP_POLICY_FIELDS.find((field) => changes[field]);
+  const fields = GROUP_POLICY_FIELDS.filter((field) => chosen !== undefined || field in changes);
   const instead = chosen === undefined ? "none" : `${chosen} ${changes[chosen]}`;
   return handlers.flatMap(({ name, metadata }) =>
     fields.flatMap((field) => {

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { isSafePathSegment, urlPath } from "#base/url-path";
 import {
-  describeForecast,
+  describeExpiryForecast,
   type ExpiryForecast,
   sumExpiryForecastPages,
 } from "#core/api-types/expiry";
@@ -24,7 +24,7 @@ export function serviceExpiryCommand(): Command {
     const query = expiresAfter === undefined ? {} : { expires_after: expiresAfter };
     const first = await run.client.call<ExpiryForecast>(pathOf(service.name), { query });
     const forecast = await countOn(run, first);
-    run.report(forecast, () => describeForecast(forecast));
+    run.report(forecast, () => describeExpiryForecast(forecast));
     if (forecast.is_walking) run.note(WALKING);
     noteOverridingSettings(run, service);
   });
@@ -60,7 +60,7 @@ export async function forecastExpiry(
 ) {
   const forecasts: ExpiryForecast[] = [];
   for (const first of firstPages ?? []) forecasts.push(await countOn(run, first));
-  for (const forecast of forecasts) run.note(describeForecast(forecast));
+  for (const forecast of forecasts) run.note(describeExpiryForecast(forecast));
   const count = forecasts.reduce((sum, { at_once }) => sum + at_once, 0);
   const objects = count === 1 ? "1 object expires" : `${count} objects expire`;
   const warning = count === 0 ? "" : `${objects} at once, which cannot be undone. `;

@@ -1,8 +1,8 @@
 import { type Command, Option } from "commander";
-import type { Summary } from "#core/api-types/lists";
+import type { InvocationSummary } from "#core/api-types/lists";
 import type { ServiceReply } from "#core/api-types/registry";
 import { UNFINISHED_STATES } from "#core/filter-words/index";
-import { instanceOf } from "#core/model/index";
+import { serviceInstanceKeyOf } from "#core/model/index";
 import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "../invocations/invocation-row.ts";
@@ -68,12 +68,13 @@ async function showStatus(run: CommandRun<StatusOptions>): Promise<0> {
   ]);
   const held = keys.map((row) => ({
     ...row,
-    held_by: holders.get(instanceOf({ scope: undefined, ...row })),
+    held_by: holders.get(serviceInstanceKeyOf({ scope: undefined, ...row })),
   }));
   const invocations = recent.map((row) => ({ ...row, ...explained.get(row.id) }));
   // Take the counts for the printed table from the server's summary. SQL reports an invocation as
   // running until it is suspended, even while it only waits.
-  const summary = options.json === true ? undefined : await client.find<Summary>("/stet/summary");
+  const summary =
+    options.json === true ? undefined : await client.find<InvocationSummary>("/stet/summary");
   const stateOf = await findLockHolderStates(
     run,
     summary === undefined ? [] : [...holders.values()],
@@ -141,7 +142,7 @@ function printCounts(
   { table, times }: CommandRun,
   services: readonly ServiceReply[],
   counts: readonly CountRow[],
-  summary: Summary | undefined,
+  summary: InvocationSummary | undefined,
 ): string {
   const rows = services.flatMap((service) =>
     service.handlers.map(({ name: handler }) => {

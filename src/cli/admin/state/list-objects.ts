@@ -6,7 +6,7 @@ import {
   type ListedObject,
   type ObjectListWithFields,
 } from "#core/api-types/object-lists";
-import { parseConditions } from "#core/model/services/object-filters";
+import { parseObjectFilters } from "#core/model/services/object-filters";
 import { watchedCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
@@ -38,7 +38,7 @@ export function listObjectsCommand(): Command {
     const choice = scopeChoiceOf(run);
     const scope = choice === false ? "" : choice;
     const most = parseCount(run.options.limit, { min: 1, name: "limit" });
-    const where = parseConditions(words);
+    const where = parseObjectFilters(words);
     if (typeof where === "string") throw usageError(where);
     const path = urlPath`/stet/object-lists/${run.parameters[0] ?? ""}`;
     const objects: ListedObject[] = [];

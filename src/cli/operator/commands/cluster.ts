@@ -5,13 +5,13 @@ import {
   type ClusterProblems,
   type ClusterView,
   countPartitions,
-  describePause,
+  describeClusterPause,
   findNotices,
-  findPause,
   findProblems,
   METADATA_PARTITION,
+  queryClusterPause,
   renderProblems,
-  viewCluster,
+  toClusterView,
 } from "#core/cluster-status/index";
 import { describeBackupStatus, describeOrigin } from "../../backup/describe-backups.ts";
 import { readLocalTime } from "../../backup/point-in-time.ts";
@@ -28,8 +28,8 @@ export function statusCommand(): Command {
   ).option("--extra", "with every node of every machine, and every replica of every partition");
   return withAction<{ readonly extra?: true }>(command, async (run) => {
     const status = await run.cluster.call("cluster.status");
-    const paused = await findPause(status, (service) => run.cluster.call(service));
-    const view = { ...viewCluster(status), ...paused };
+    const paused = await queryClusterPause(status, (service) => run.cluster.call(service));
+    const view = { ...toClusterView(status), ...paused };
     const { counts } = view;
     run.report(view, () => renderStatus(view, run.options.extra === true));
     const isServing = counts.leaderless === 0 && counts.withoutQuorum === 0;
@@ -89,7 +89,7 @@ function renderStatus(status: ClusterView, isExtra: boolean): string {
 function renderPause(pause: ClusterPauseView | undefined): string[] {
   return pause === undefined
     ? []
-    : [["Paused since the restore:", ...describePause(pause)].join("\n  ")];
+    : [["Paused since the restore:", ...describeClusterPause(pause)].join("\n  ")];
 }
 
 function renderBackups({ backups, restoredFrom }: ClusterView): string[] {

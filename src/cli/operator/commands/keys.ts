@@ -1,6 +1,10 @@
 import { writeFile } from "node:fs/promises";
 import type { Command } from "commander";
-import type { EncryptReply, KeyDestructionReport, KeyReport } from "#core/api-types/operators";
+import type {
+  EncryptionKeysReport,
+  EncryptReply,
+  KeyDestructionReport,
+} from "#core/api-types/operators";
 import { commandGroup, operatorCommand, withAction, withConfirmation } from "../../command.ts";
 import { renderTable } from "../table.ts";
 
@@ -27,12 +31,18 @@ export function keysCommands(): Command {
 function listCommand(): Command {
   const command = operatorCommand("list", "show whether data is encrypted, and changed keys");
   return withAction(command, async (run) => {
-    const reply = await run.cluster.call<KeyReport>("keys.list");
+    const reply = await run.cluster.call<EncryptionKeysReport>("keys.list");
     run.report(reply, () => describe(reply));
   });
 }
 
-function describe({ state, reason, sinceMs = 0, masterKey, ...reply }: KeyReport): string {
+function describe({
+  state,
+  reason,
+  sinceMs = 0,
+  masterKey,
+  ...reply
+}: EncryptionKeysReport): string {
   if (state === "off") return "Nothing is encrypted: encryption.master-key-file is not set.";
   if (state === "waiting") return `Nothing is encrypted yet. It waits for this: ${reason}.`;
   const { rotations = {}, destroyed = [], destroying = [], pending = [], notReached = [] } = reply;

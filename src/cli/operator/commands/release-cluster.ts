@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import { formatDuration } from "#base/duration";
 import { plural } from "#base/plural";
-import type { RestoreReply } from "#core/api-types/operators";
+import type { RestoreLossReport } from "#core/api-types/operators";
 import type { ClusterResumeReply } from "#core/api-types/server";
-import { describePause } from "#core/cluster-status/index";
+import { describeClusterPause } from "#core/cluster-status/index";
 import { describeOrigin } from "../../backup/describe-backups.ts";
 import { readLocalTime } from "../../backup/point-in-time.ts";
 import { type CommandRun, operatorCommand, withAction, withConfirmation } from "../../command.ts";
@@ -47,7 +47,7 @@ export function resumeClusterCommand(): Command {
     run.report({ ...reply, ...restored }, () =>
       [
         ...(reply === undefined ? [] : outcomeOf(reply)),
-        ...(reply?.pause === undefined ? [] : describePause(reply.pause)),
+        ...(reply?.pause === undefined ? [] : describeClusterPause(reply.pause)),
         ...linesOf(restored),
       ].join("\n"),
     );
@@ -80,11 +80,11 @@ function findHeld({ cluster }: CommandRun): Promise<ClusterResumeReply | undefin
  * Waits until the cluster has finished its search for calls that a restore has lost. If the search
  * fails, this only warns and returns undefined, so that the command still succeeds.
  */
-async function findLost(run: CommandRun): Promise<RestoreReply | undefined> {
+async function findLost(run: CommandRun): Promise<RestoreLossReport | undefined> {
   const { cluster, terminal, environment } = run;
   try {
     for (;;) {
-      const reply = await cluster.call<RestoreReply>("cluster.restored");
+      const reply = await cluster.call<RestoreLossReport>("cluster.restored");
       const { part } = reply.lostWaits;
       const percent = Math.floor(part * 100);
       terminal.status(part < 1 ? `Looking for calls that were lost: ${percent} %` : "");
@@ -105,7 +105,7 @@ function outcomeOf({ wasPaused, pause }: ClusterResumeReply): readonly string[] 
   return [wasPaused ? "The cluster works now." : "The cluster was not paused: nothing to do."];
 }
 
-function linesOf(restored: RestoreReply | undefined): readonly string[] {
+function linesOf(restored: RestoreLossReport | undefined): readonly string[] {
   if (restored === undefined) return [];
   const { backup, snapshots, lostWaits } = restored;
   const lines = backup ? [`It was restored from ${describeOrigin(backup, readLocalTime())}.`] : [];

@@ -1,7 +1,7 @@
 import { plural } from "#base/plural";
-import type { ClusterNode, ClusterOverview, Partition } from "#core/api-types/server";
+import type { ClusterNode, ClusterOverview, PartitionOverview } from "#core/api-types/server";
 import { groupByMachine, hasSharedMachine } from "#core/cluster-status/group-machines";
-import { describePause } from "#core/cluster-status/pause-view";
+import { describeClusterPause } from "#core/cluster-status/pause-view";
 import { getCluster } from "../../api/cluster.ts";
 import { useResource } from "../../frame/resource.ts";
 import { counted } from "../../model/format.ts";
@@ -55,7 +55,7 @@ export function PauseNotice({ cluster }: { readonly cluster: ClusterOverview | u
         <b>This cluster was restored and is paused.</b> Resume services with{" "}
         <code>stet cluster resume SERVICE...</code>
       </p>
-      {describePause(cluster.pause).map((line) => (
+      {describeClusterPause(cluster.pause).map((line) => (
         <p key={line} class="soft">
           {line}
         </p>
@@ -159,7 +159,7 @@ function Grid({ nodes, partitions }: ClusterOverview) {
 /** Finds the machine's node that holds a replica. If several do, it prefers the leader. */
 function hostOf(
   nodes: readonly ClusterNode[],
-  { replicas, leaderNode }: Partition,
+  { replicas, leaderNode }: PartitionOverview,
 ): ClusterNode | undefined {
   const hosts = nodes.filter(({ nodeId }) => replicas.some((each) => each.nodeId === nodeId));
   return hosts.find(({ nodeId }) => nodeId === leaderNode) ?? hosts[0];
@@ -167,7 +167,7 @@ function hostOf(
 
 function replicaOn(
   nodeId: number,
-  { members, replicas, leaderNode, commit = 0 }: Partition,
+  { members, replicas, leaderNode, commit = 0 }: PartitionOverview,
 ): keyof typeof REPLICAS | undefined {
   if (!replicas.some((replica) => replica.nodeId === nodeId)) return undefined;
   const member = members.find((each) => each.nodeId === nodeId);

@@ -1,4 +1,4 @@
-import type { ClusterNode, ClusterOverview, Partition } from "#core/api-types/server";
+import type { ClusterNode, ClusterOverview, PartitionOverview } from "#core/api-types/server";
 import { formatDuration } from "../../model/format.ts";
 import { describeLoss, predictNodeLoss } from "../../model/node-loss.ts";
 import { type Column, Table } from "../../parts/table.tsx";
@@ -62,7 +62,7 @@ function describeStates(nodes: readonly ClusterNode[]): string {
   return [...states].map(([state, { length }]) => `${length} ${state}`).join(", ");
 }
 
-function countLed(nodes: readonly ClusterNode[], partitions: readonly Partition[]): number {
+function countLed(nodes: readonly ClusterNode[], partitions: readonly PartitionOverview[]): number {
   const nodeIds = idsOf(nodes);
   return partitions.filter(({ leaderNode = 0 }) => nodeIds.includes(leaderNode)).length;
 }

@@ -2,8 +2,8 @@
  * Works out what a deployment is still used for: new calls, a gradual release, or its unfinished
  * runs.
  */
-import type { DeploymentUse } from "#core/api-types/lists";
-import type { DeploymentRights } from "#core/api-types/overview";
+import type { DeploymentRunCounts } from "#core/api-types/lists";
+import type { DeploymentPermissions } from "#core/api-types/overview";
 import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
 import type { CodeDependentsReport } from "#core/api-types/replay-check";
 import { counted } from "../../model/format.ts";
@@ -11,12 +11,12 @@ import { counted } from "../../model/format.ts";
 export interface RegistryData {
   readonly deployments: readonly DeploymentReply[];
   readonly services: readonly ServiceReply[];
-  readonly rights: DeploymentRights;
+  readonly rights: DeploymentPermissions;
 }
 
 export interface RegistryUsage extends RegistryData {
   /** The run counts of each deployment, or undefined while they are unknown. */
-  readonly uses: readonly DeploymentUse[] | undefined;
+  readonly uses: readonly DeploymentRunCounts[] | undefined;
   /** Tells which deployments are still needed. Undefined until the report has loaded. */
   readonly needs: CodeDependentsReport | undefined;
 }

@@ -1,5 +1,5 @@
 import { type Signal, useSignal } from "@preact/signals";
-import { describeForecast } from "#core/api-types/expiry";
+import { describeExpiryForecast } from "#core/api-types/expiry";
 import type { RegisteredDeployment } from "#core/api-types/registry";
 import {
   type DeploymentAddress,
@@ -37,7 +37,7 @@ export function Register({ onDone }: { readonly onDone: () => void }) {
     stage.value = { kind: "asks" };
     try {
       const reply = await registerDeployment(address, releaseOptions, isDryRun);
-      const expiry = isDryRun ? (await forecastExpiry(reply)).map(describeForecast) : [];
+      const expiry = isDryRun ? (await forecastExpiry(reply)).map(describeExpiryForecast) : [];
       stage.value = isDryRun
         ? { kind: "found", address, releaseOptions, reply, expiry }
         : { kind: "idle" };

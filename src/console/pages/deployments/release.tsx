@@ -1,5 +1,5 @@
 import { useSignal } from "@preact/signals";
-import { describeForecast } from "#core/api-types/expiry";
+import { describeExpiryForecast } from "#core/api-types/expiry";
 import type { ReleaseChangeReply, ReleaseReply } from "#core/api-types/releases";
 import {
   endRelease,
@@ -175,7 +175,8 @@ function Controls({ release, onChange }: Omit<RunningProps, "mayChange">) {
  */
 function Promotion({ id }: { readonly id: string }) {
   const { value, problem } = useResource(id, () => forecastPromotionExpiry(id)).state.value;
-  const expiry = problem ?? value?.map(describeForecast).join(" ") ?? "Checking what would expire…";
+  const expiry =
+    problem ?? value?.map(describeExpiryForecast).join(" ") ?? "Checking what would expire…";
   return (
     <span class="users">
       All new calls go here, and Stet no longer rolls back. <b>{escapeInvisible(expiry)}</b>

@@ -1,11 +1,11 @@
-import type { DestinationReply } from "#core/api-types/events";
-import type { Summary } from "#core/api-types/lists";
+import type { EventDestinationReply } from "#core/api-types/events";
+import type { InvocationSummary } from "#core/api-types/lists";
 import { UNFINISHED_STATES } from "#core/filter-words/index";
 import { counted } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 
 /** An event destination with its delivery statistics. */
-export interface DestinationStats extends DestinationReply {
+export interface DestinationStats extends EventDestinationReply {
   readonly state: "failed" | "failing" | "succeeded";
   readonly backlog: number;
   readonly failing: number;
@@ -21,8 +21,8 @@ export interface DestinationStats extends DestinationReply {
  * object.
  */
 export function destinationStatsOf(
-  destination: DestinationReply,
-  summary: Summary,
+  destination: EventDestinationReply,
+  summary: InvocationSummary,
 ): DestinationStats {
   const isOwn = ({ service }: { readonly service: string }) => service === destination.service;
   const { counts = {}, last_hour: hour } = summary.handlers.find(isOwn) ?? {};
@@ -66,6 +66,6 @@ export function describeDeliveries(all: readonly DestinationStats[]): Sentence {
   return { strong: "No delivery fails", rest, tone: "plain" };
 }
 
-export function destinationAddressOf({ origin, kafka }: DestinationReply): string {
+export function destinationAddressOf({ origin, kafka }: EventDestinationReply): string {
   return origin ?? `Kafka, ${kafka?.cluster}/${kafka?.topic}`;
 }

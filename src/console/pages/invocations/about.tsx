@@ -1,6 +1,6 @@
 import { Fragment } from "preact";
 import type { PayloadSummary as AboutRow } from "#core/api-types/lists";
-import { findText, printWord, type TextPattern } from "#core/filter-words/index";
+import { findMatchRanges, printFilterWord, type TextPattern } from "#core/filter-words/index";
 import { linkTo } from "../../frame/router.ts";
 import { oneLine } from "../../model/format.ts";
 import { type PayloadPair, parsePayloadPairs } from "../../model/payload-pairs.ts";
@@ -12,7 +12,7 @@ export interface SearchProps {
 
 /** Shows user-supplied text with the search matches highlighted. */
 export function HighlightedText({ text, searched = [] }: { readonly text: string } & SearchProps) {
-  const ends = [0, ...findText(text, searched).flat(), text.length];
+  const ends = [0, ...findMatchRanges(text, searched).flat(), text.length];
   return (
     <>
       {ends.slice(1).map((end, index) => {
@@ -56,7 +56,8 @@ export function BusinessFields({
 }: { readonly of: Partial<AboutRow> } & SearchProps) {
   const { about = [], input, found } = of;
   const own = about.length > 0 ? about : input ? parsePayloadPairs(input) : [];
-  const has = ({ name, value }: PayloadPair) => findText(`${name} ${value}`, searched).length > 0;
+  const has = ({ name, value }: PayloadPair) =>
+    findMatchRanges(`${name} ${value}`, searched).length > 0;
   const hits = found?.in === "input" ? [...own, ...parsePayloadPairs(found.text)] : [];
   const hit = hits.find(has);
   const others = own.filter((pair) => pair !== hit);
@@ -76,7 +77,9 @@ export function BusinessFieldTags({
           class="tag users"
           key={name}
           title="Find all runs with this value"
-          href={linkTo(["invocations"], { show: printWord("contains", [value.replace(/…$/, "")]) })}
+          href={linkTo(["invocations"], {
+            show: printFilterWord("contains", [value.replace(/…$/, "")]),
+          })}
         >
           {oneLine(name)}{" "}
           <b>

@@ -1,13 +1,17 @@
 import { useSignal } from "@preact/signals";
 import { useLayoutEffect, useRef } from "preact/hooks";
-import type { OperationBody, OperationPreview, OperationVerb } from "#core/api-types/bulk";
+import type {
+  BulkOperationBody,
+  BulkOperationPreview,
+  BulkOperationVerb,
+} from "#core/api-types/bulk";
 import { previewOperation, startOperation } from "../../api/operations.ts";
 import { setQuery } from "../../frame/router.ts";
 import { counted, formatCount } from "../../model/format.ts";
 import { StateIcon } from "../../parts/state-icon.tsx";
 import { Target } from "../../parts/target.tsx";
 
-const VERBS: readonly (readonly [OperationVerb, string, string])[] = [
+const VERBS: readonly (readonly [BulkOperationVerb, string, string])[] = [
   ["resume", "Resume", "tried again now, or continued after a pause"],
   ["pause", "Pause", "stopped until they are resumed"],
   ["cancel", "Cancel", "told to undo what they did, and to end"],
@@ -27,12 +31,12 @@ interface ChangeManyProps {
  * runs.
  */
 export function BulkOperationForm({ selection, onClose }: ChangeManyProps) {
-  const verb = useSignal<OperationVerb>("resume");
-  const preview = useSignal<OperationPreview | undefined>(undefined);
+  const verb = useSignal<BulkOperationVerb>("resume");
+  const preview = useSignal<BulkOperationPreview | undefined>(undefined);
   const problem = useSignal<string | undefined>(undefined);
   const first = useRef<HTMLSelectElement>(null);
   useLayoutEffect(() => first.current?.focus(), []);
-  const body: OperationBody = { verb: verb.value, ...selection };
+  const body: BulkOperationBody = { verb: verb.value, ...selection };
   const attempt = async (run: () => Promise<void>): Promise<void> => {
     problem.value = undefined;
     try {
@@ -60,7 +64,7 @@ export function BulkOperationForm({ selection, onClose }: ChangeManyProps) {
           aria-label="What to do"
           value={verb}
           onChange={(event) => {
-            verb.value = event.currentTarget.value as OperationVerb;
+            verb.value = event.currentTarget.value as BulkOperationVerb;
             preview.value = undefined;
           }}
         >
@@ -89,7 +93,7 @@ export function BulkOperationForm({ selection, onClose }: ChangeManyProps) {
 }
 
 interface PreviewProps {
-  readonly preview: OperationPreview;
+  readonly preview: BulkOperationPreview;
   /** The label of the operation, such as "Cancel". */
   readonly name: string;
   readonly start: (matching: number) => Promise<void>;

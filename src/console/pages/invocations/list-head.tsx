@@ -3,8 +3,8 @@ import type { InvocationList } from "#core/api-types/lists";
 import {
   INVOCATION_SORT_ORDERS,
   INVOCATION_STATES,
+  type InvocationDisplayState,
   type InvocationSortOrder,
-  type State,
 } from "#core/filter-words/index";
 import { setQuery } from "../../frame/router.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
@@ -52,7 +52,7 @@ export function ListTitle({ words, answer }: HeadProps) {
 }
 
 /** The display order of states: those that need attention come first. */
-const ORDER: readonly State[] = [
+const ORDER: readonly InvocationDisplayState[] = [
   "failing",
   "paused",
   "failed",
@@ -71,7 +71,7 @@ export function StateBar({ words, answer }: HeadProps) {
   const states = ORDER.filter((state) => counts[state]);
   if (answer !== undefined && states.length === 0) return null;
   const most = Math.max(...Object.values(counts));
-  const isOnly = (state: State) =>
+  const isOnly = (state: InvocationDisplayState) =>
     ORDER.every((each) => allowsState(words, each) === (each === state));
   return (
     <div class="facets" role="group" aria-label="States">

@@ -1,4 +1,4 @@
-import type { Operation } from "#core/api-types/bulk";
+import type { BulkOperationStatus } from "#core/api-types/bulk";
 import { getOperation, stopOperation } from "../../api/operations.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo, setQuery } from "../../frame/router.ts";
@@ -48,7 +48,7 @@ export function OperationLine({ id }: { readonly id: string }) {
   );
 }
 
-const VERBS: Readonly<Record<Operation["verb"], string>> = {
+const VERBS: Readonly<Record<BulkOperationStatus["verb"], string>> = {
   cancel: "Cancelling",
   kill: "Killing",
   pause: "Pausing",
@@ -57,7 +57,7 @@ const VERBS: Readonly<Record<Operation["verb"], string>> = {
   purge: "Forgetting",
 };
 
-function titleOf({ verb, state }: Operation): string {
+function titleOf({ verb, state }: BulkOperationStatus): string {
   if (state === "done") return `${VERBS[verb]} is done`;
   if (state === "stopped") return `${VERBS[verb]} was stopped`;
   if (state === "failed") return `${VERBS[verb]} could not go on`;

@@ -1,4 +1,4 @@
-import { printWord } from "#core/filter-words/index";
+import { printFilterWord } from "#core/filter-words/index";
 import { pauseOrResumeQueue, type QueueRow } from "../../api/flow-control.ts";
 import { linkTo } from "../../frame/router.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
@@ -71,7 +71,7 @@ export function QueueTable({ queues, isLimited, onChange }: QueueTableProps) {
 function Name({ id, service, key, handler, scope, limit_key: limitKey }: QueueRow) {
   if (service === undefined) return <code>{id}</code>;
   const words = Object.entries({ service, key, handler, scope }).flatMap(([name, value]) =>
-    value === undefined ? [] : [printWord(name, [value])],
+    value === undefined ? [] : [printFilterWord(name, [value])],
   );
   return (
     <a class="ink users" href={linkTo(["invocations"], { show: ["queued", ...words].join(" ") })}>

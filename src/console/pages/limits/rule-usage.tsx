@@ -1,5 +1,5 @@
 import type { LimitPathUsage, LimitUsage, QuotaUsage } from "#core/api-types/limit-usage";
-import { unhashPath } from "#core/model/flow/rule-pattern";
+import { toReadableLimitPath } from "#core/model/flow/rule-pattern";
 import type { FlowRule } from "../../api/flow-control.ts";
 import { linkTo } from "../../frame/router.ts";
 import { formatCount, oneLine, shortenIds } from "../../model/format.ts";
@@ -65,7 +65,7 @@ export function RuleUsage({ usage, rule: { pattern, written } }: UsageProps) {
         columns={[
           [
             "Level",
-            (level) => <LevelName {...level} path={unhashPath(level.path, written)} />,
+            (level) => <LevelName {...level} path={toReadableLimitPath(level.path, written)} />,
             "grows",
           ],
           [

@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { InvocationList } from "#core/api-types/lists";
-import { printWord } from "#core/filter-words/index";
+import { printFilterWord } from "#core/filter-words/index";
 import { listInvocations } from "../../api/invocations.ts";
 import { getTraffic } from "../../api/summary.ts";
 import { useShortcuts } from "../../frame/keys.ts";
@@ -56,7 +56,7 @@ export function LivePage() {
 }
 
 function Arrivals({ service }: { readonly service: string | null }) {
-  const words = service === null ? "" : printWord("service", [service]);
+  const words = service === null ? "" : printFilterWord("service", [service]);
   const { value, problem } = useResource<InvocationList>(
     words,
     (signal, known) =>

@@ -1,4 +1,4 @@
-import type { CountSeries, Summary } from "#core/api-types/lists";
+import type { CountSeries, InvocationSummary } from "#core/api-types/lists";
 import type { StartPageOutlook } from "#core/api-types/overview";
 import { currentView, linkTo, setQuery } from "../../frame/router.ts";
 import { counted, formatCount, formatShare, oneLine } from "../../model/format.ts";
@@ -7,7 +7,7 @@ import { StateIcon } from "../../parts/state-icon.tsx";
 import { formatMinute } from "../../parts/time.tsx";
 
 interface ActivityChartProps {
-  readonly summary: Summary;
+  readonly summary: InvocationSummary;
   readonly outlook: StartPageOutlook | undefined;
 }
 
@@ -22,7 +22,7 @@ export const runsLink = (words: string): string => linkTo(["invocations"], { sho
  * Whether the page shows the last day instead of the last hour: by the user's choice, or because
  * runs have ended in the last day but none in the last hour.
  */
-export function isLastDayRangeShown({ ended }: Summary): boolean {
+export function isLastDayRangeShown({ ended }: InvocationSummary): boolean {
   const chosen = currentView.value.query.get("past");
   const isIdle = sum(ended.last_hour.counts) === 0 && sum(ended.last_day.counts) > 0;
   return chosen === null ? isIdle : chosen === "day";

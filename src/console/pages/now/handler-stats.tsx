@@ -1,6 +1,6 @@
 import type { ComponentChildren } from "preact";
-import type { HandlerSummary, Summary } from "#core/api-types/lists";
-import { printWord, UNFINISHED_STATES } from "#core/filter-words/index";
+import type { HandlerSummary, InvocationSummary } from "#core/api-types/lists";
+import { printFilterWord, UNFINISHED_STATES } from "#core/filter-words/index";
 import { linkTo } from "../../frame/router.ts";
 import { formatCount, formatDuration, formatShare, oneLine } from "../../model/format.ts";
 import { sum } from "../../model/issues.ts";
@@ -16,7 +16,7 @@ const openOf = ({ counts }: HandlerSummary) =>
 const positionOf = (ms: number) => Math.min(1, Math.log10(Math.max(1, ms)) / POWERS) * 100;
 
 /** Compares handlers in a table: runs in progress, throughput, failures and typical duration. */
-export function HandlerStats({ summary }: { readonly summary: Summary }) {
+export function HandlerStats({ summary }: { readonly summary: InvocationSummary }) {
   const { handlers } = summary;
   const isDay = isLastDayRangeShown(summary);
   // Sort by name, because rows that reorder every second are unreadable.
@@ -94,7 +94,7 @@ interface HandlerStatsRowProps {
 export function HandlerStatsRow({ of, top, isDay, isChosen, children }: HandlerStatsRowProps) {
   const { service, handler, counts, per_minute } = of;
   const { ended, failed, median_ms, p95_ms } = isDay ? of.last_day : of.last_hour;
-  const words = `${printWord("service", [service])} ${printWord("handler", [handler])}`;
+  const words = `${printFilterWord("service", [service])} ${printFilterWord("handler", [handler])}`;
   const open = openOf(of);
   const states = UNFINISHED_STATES.filter((state) => (counts[state] ?? 0) > 0);
   const said = states.map((state) => `${formatCount(counts[state] ?? 0)} ${state}`).join(", ");

@@ -1,6 +1,6 @@
 /** Buttons for the actions that can fix a cause of failures. */
 
-import type { OperationBody } from "#core/api-types/bulk";
+import type { BulkOperationBody } from "#core/api-types/bulk";
 import type { ProblemCause } from "#core/api-types/lists";
 import { changeInvocation } from "../../api/calls.ts";
 import { startOperation } from "../../api/operations.ts";
@@ -9,7 +9,7 @@ import { formatCount } from "../../model/format.ts";
 import { type HealthIssue, isProblemCause } from "../../model/issues.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 
-function onAll(cause: ProblemCause, body: OperationBody): () => Promise<void> {
+function onAll(cause: ProblemCause, body: BulkOperationBody): () => Promise<void> {
   return async () =>
     setQuery({ operation: (await startOperation({ ...body, show: cause.show })).id });
 }

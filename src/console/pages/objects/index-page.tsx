@@ -7,7 +7,7 @@ import {
   type ListedObject,
   type ObjectListWithFields,
 } from "#core/api-types/object-lists";
-import { parseConditions } from "#core/model/services/object-filters";
+import { parseObjectFilters } from "#core/model/services/object-filters";
 import { AdminApiError, isForbidden } from "../../api/client.ts";
 import { findObjects } from "../../api/object-lists.ts";
 import { useResource } from "../../frame/resource.ts";
@@ -72,7 +72,7 @@ export function StateIndexPage() {
 }
 
 async function ask(service: string, query: URLSearchParams, signal: AbortSignal): Promise<Answer> {
-  const where = parseConditions(query.get("where")?.match(WORD) ?? []);
+  const where = parseObjectFilters(query.get("where")?.match(WORD) ?? []);
   if (typeof where === "string") return where;
   const given = ["scope", "sort", "cursor"].map((name) => [name, query.get(name) || undefined]);
   try {

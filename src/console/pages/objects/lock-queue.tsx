@@ -1,5 +1,5 @@
 import type { ObjectView } from "#core/api-types/views";
-import { printWord } from "#core/filter-words/index";
+import { printFilterWord } from "#core/filter-words/index";
 import type { ObjectName } from "../../api/objects.ts";
 import { linkTo } from "../../frame/router.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
@@ -16,8 +16,8 @@ interface LockQueueProps {
 
 /** Returns the filter words that select the runs of an object. */
 export function objectFilterOf({ service, key, scope }: ObjectName): string {
-  const words = `${printWord("service", [service])} ${printWord("key", [key])}`;
-  return `${words} ${scope === null ? "-scope:*" : printWord("scope", [scope])}`;
+  const words = `${printFilterWord("service", [service])} ${printFilterWord("key", [key])}`;
+  return `${words} ${scope === null ? "-scope:*" : printFilterWord("scope", [scope])}`;
 }
 
 /** Shows the run that holds an object's key, and the runs that are queued for it. */

@@ -1,6 +1,6 @@
 import { type Signal, useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
-import type { ChangeEvents, InvocationView } from "#core/api-types/views";
+import type { InvocationView, LiveUpdateEvents } from "#core/api-types/views";
 import { ENDED_STATES } from "#core/filter-words/index";
 import { followChanges } from "../../api/changes.ts";
 import { isBadRequest, isForbidden } from "../../api/client.ts";
@@ -143,8 +143,8 @@ class RunFollower {
     this.#unfollow = followChanges(
       { invocation: this.#id },
       {
-        invocation: (run: ChangeEvents["invocation"]) => this.#onRunChanged(run),
-        steps: ({ length, steps }: ChangeEvents["steps"]) => {
+        invocation: (run: LiveUpdateEvents["invocation"]) => this.#onRunChanged(run),
+        steps: ({ length, steps }: LiveUpdateEvents["steps"]) => {
           this.#merge(length, readSteps(steps));
         },
         reload: () => void this.#load(true),

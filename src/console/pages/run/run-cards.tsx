@@ -2,7 +2,7 @@
 import type { ComponentChildren } from "preact";
 import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
 import type { CriticalPathStep, InvocationView, TimingView } from "#core/api-types/views";
-import { printWord } from "#core/filter-words/index";
+import { printFilterWord } from "#core/filter-words/index";
 import { listInvocations } from "../../api/invocations.ts";
 import { getObject } from "../../api/objects.ts";
 import { getOutcome, type Journal } from "../../api/run.ts";
@@ -178,7 +178,7 @@ function stateOfTime({ kind }: CriticalPathStep): string {
 }
 
 function LastRuns({ run }: { readonly run: InvocationView }) {
-  const show = `${printWord("service", [run.service])} ${printWord("handler", [run.handler])}`;
+  const show = `${printFilterWord("service", [run.service])} ${printFilterWord("handler", [run.handler])}`;
   const { value, problem } = useResource<InvocationList>(
     `${run.id} ${run.ended_at}`,
     (signal) => listInvocations({ show, limit: LAST_RUNS, about: true }, signal),

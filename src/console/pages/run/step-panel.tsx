@@ -1,5 +1,5 @@
 import type { InvocationView, StepStats } from "#core/api-types/views";
-import { calledStream } from "#core/journal/called-stream";
+import { streamNameOfTarget } from "#core/journal/called-stream";
 import { linkTo, setQuery } from "../../frame/router.ts";
 import {
   counted,
@@ -30,7 +30,7 @@ interface StepPanelProps {
 export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
   const { step, kind, name, attempts, wait } = line;
   const own = line.depth === 0 ? steps.find(({ index }) => index === step?.index) : undefined;
-  const stream = calledStream(step?.called);
+  const stream = streamNameOfTarget(step?.called);
   return (
     <aside class="sheet detail run-panel" aria-label="Chosen step">
       <p class="small soft">

@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
-import type { HandlerSummary, Summary } from "#core/api-types/lists";
+import type { HandlerSummary, InvocationSummary } from "#core/api-types/lists";
 import type { ServiceReply } from "#core/api-types/registry";
 import { listServices } from "../../api/services.ts";
 import { getSummary } from "../../api/summary.ts";
@@ -75,7 +75,7 @@ export function ServicesPage() {
   );
 }
 
-function describe(services: readonly ServiceReply[], summary: Summary | undefined) {
+function describe(services: readonly ServiceReply[], summary: InvocationSummary | undefined) {
   if (services.length === 0) return { strong: "No service yet", rest: "." };
   const isDay = summary !== undefined && isLastDayRangeShown(summary);
   const paceOf = (each: HandlerSummary) => (isDay ? each.last_day : each.last_hour);
@@ -119,7 +119,7 @@ function Origin({ service }: { readonly service: ServiceReply }) {
 
 interface ServiceProps {
   readonly service: ServiceReply;
-  readonly summary: Summary | undefined;
+  readonly summary: InvocationSummary | undefined;
 }
 
 /** Returns the summaries of a service's handlers, those with the most runs first. */

@@ -1,5 +1,5 @@
 import { useSignal } from "@preact/signals";
-import { describeForecast } from "#core/api-types/expiry";
+import { describeExpiryForecast } from "#core/api-types/expiry";
 import type { ServiceSetting } from "#core/api-types/views";
 import { changeSettings, forecastExpiry, getSettings } from "../../api/services.ts";
 import { focusOnMount } from "../../frame/focus.ts";
@@ -48,7 +48,7 @@ export function SettingTable({ service, onChange }: SettingTableProps) {
       await changeSettings(service, { ...changes, dry_run: true }),
     );
     if (forecast === undefined) await apply(changes);
-    else pending.value = { changes, text: describeForecast(forecast) };
+    else pending.value = { changes, text: describeExpiryForecast(forecast) };
   };
   const prompt = pending.value;
   return (

@@ -7,7 +7,7 @@ const DAYS_PER_ERA = 146_097;
 const EPOCH_DAYS = 719_468;
 
 /** Milliseconds since the Unix epoch as RFC 3339 in UTC, up to the year 9999. */
-export function formatTime(timeMs: number): string {
+export function formatRfc3339(timeMs: number): string {
   const days = Math.floor(timeMs / DAY_MS) + EPOCH_DAYS;
   const era = Math.floor(days / DAYS_PER_ERA);
   const dayOfEra = days - era * DAYS_PER_ERA;

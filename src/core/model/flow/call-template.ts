@@ -7,7 +7,7 @@ import { sha256 } from "../encoding/sha256.ts";
 import { findScopeNameProblem } from "../ids/scope-name.ts";
 import type { Header } from "../journal/journal-entry.ts";
 import { type LabelledInputPath, parseValuePath } from "../json/about-fields.ts";
-import { type ContractPath, canonicalValue } from "../json/contract-path.ts";
+import { type ContractPath, canonicalProtoJsonValue } from "../json/contract-path.ts";
 import { findJsonValue, NOT_JSON, parseScalar } from "../json/json-scan.ts";
 
 /** A reference to a value of a call. `text` is the reference as written between the braces. */
@@ -83,7 +83,10 @@ function parseField(text: string): TemplateField | undefined {
  * Reads the value of a template's field from a call: a string as it is, and any other value as
  * JSON. `null` counts as missing, and so does an empty string unless it is the key.
  */
-export function readField(field: TemplateField, call: TemplateInput): string | UnreadableField {
+export function readTemplateField(
+  field: TemplateField,
+  call: TemplateInput,
+): string | UnreadableField {
   const value = readValue(field, call);
   // Go, Java and protobuf write an empty string for an unset field.
   const isUnset = value === "" && field.kind !== "key";
@@ -113,7 +116,9 @@ function readValue(field: TemplateField, call: TemplateInput): string | Unreadab
   const written = isExact ? String(value) : text;
   const declared = field.contract?.field;
   if (declared === undefined || written === "") return written;
-  return canonicalValue(declared, written) ?? unreadable(describeUnset(declared.defaultValue));
+  return (
+    canonicalProtoJsonValue(declared, written) ?? unreadable(describeUnset(declared.defaultValue))
+  );
 }
 
 function describeUnset(defaultValue: string): string {
@@ -134,11 +139,11 @@ export function findHeaderValue(headers: readonly Header[], name: string): strin
 
 /** Returns the text if it is a valid component of a limit's path, and its hash otherwise. */
 export function asLimitComponent(text: string): string {
-  return findScopeNameProblem(text) === undefined ? text : hashOfText(text);
+  return findScopeNameProblem(text) === undefined ? text : shortHexHashOf(text);
 }
 
 /** Hashes a text to 32 hexadecimal digits. */
-export function hashOfText(text: string): string {
+export function shortHexHashOf(text: string): string {
   const digest = sha256(encoder.encode(text)).subarray(0, HASH_BYTES);
   return Array.from(digest, (byte) => byte.toString(16).padStart(2, "0")).join("");
 }

@@ -5,12 +5,12 @@ import type { TemplateField } from "./call-template.ts";
 import {
   type CallTemplate,
   compileTemplate,
-  hashOfText,
   type ParseResult,
+  shortHexHashOf,
 } from "./call-template.ts";
 import { CALLS_UNIT, PRIORITIES } from "./flow.ts";
 import { checkFlowSettings, FlowSettingError } from "./flow-settings.ts";
-import { type HandlerGroupSettings, POLICY_PARSERS } from "./group-metadata.ts";
+import { GROUP_POLICY_PARSERS, type HandlerGroupSettings } from "./group-metadata.ts";
 import { parseAmount } from "./rate-text.ts";
 
 /** The keys of the flow-control metadata, without the prefix `stet.`. */
@@ -30,15 +30,18 @@ export type FlowMetadataName = (typeof FLOW_METADATA)[number];
 export type FlowMetadataTexts = { readonly [Field in FlowMetadataName]?: string | undefined };
 
 /** For each unit, a fixed amount or the field from which to read the amount. */
-export type UnitsTemplate = readonly (readonly [unit: string, count: number | TemplateField])[];
+export type CostAmountsTemplate = readonly (readonly [
+  unit: string,
+  count: number | TemplateField,
+])[];
 
 /** A handler's compiled flow-control metadata, from which each call gets its `CallFlow`. */
 export interface HandlerFlow {
   /** One template for each component of the limit's path. */
   readonly limit: readonly CallTemplate[] | undefined;
-  readonly cost: UnitsTemplate;
+  readonly cost: CostAmountsTemplate;
   /** The units actually used, which are read from the result. */
-  readonly used: UnitsTemplate | undefined;
+  readonly used: CostAmountsTemplate | undefined;
   readonly priority: number | undefined;
   readonly group?: HandlerGroupSettings | undefined;
 }
@@ -66,9 +69,9 @@ export type OnFlowProblem = (
 ) => void;
 
 export const LIMIT_COMPONENTS_MAX = 3;
-export const UNITS_MAX = 8;
+export const COST_UNITS_MAX = 8;
 /** The ways to combine calls. A handler uses at most one. */
-export const POLICY_FIELDS = ["debounce", "batch", "singleton"] as const;
+export const GROUP_POLICY_FIELDS = ["debounce", "batch", "singleton"] as const;
 const CONCURRENCY_MAX = 2 ** 32 - 1;
 /**
  * A service or handler name that is not a valid component of a limit path is cut to this many
@@ -149,9 +152,11 @@ function readGroup(
   onProblem: OnFlowProblem,
 ): HandlerGroupSettings | undefined {
   const [general, own] = [service, handler].map((declaration) => {
-    const [field, second] = POLICY_FIELDS.filter((each) => declaration.texts[each] !== undefined);
+    const [field, second] = GROUP_POLICY_FIELDS.filter(
+      (each) => declaration.texts[each] !== undefined,
+    );
     if (second !== undefined) onProblem(declaration, second, `it cannot go with stet.${field}`);
-    const policy = field && readField(declaration, field, POLICY_PARSERS[field], onProblem);
+    const policy = field && readField(declaration, field, GROUP_POLICY_PARSERS[field], onProblem);
     return { policy, name: readField(declaration, "group", compileTemplate, onProblem) };
   });
   const policy = own?.policy ?? general?.policy;
@@ -193,7 +198,7 @@ export function readConcurrencyAndRates(
 export function nameToLimitComponent(name: string): string {
   if (findScopeNameProblem(name) === undefined) return name;
   const start = name.replace(/[^\w.-]/g, "_").slice(0, NAME_START_LENGTH);
-  return `${start}-${hashOfText(name).slice(0, 8)}`;
+  return `${start}-${shortHexHashOf(name).slice(0, 8)}`;
 }
 
 function wrong(problem: string): ParseResult<never> {
@@ -216,7 +221,7 @@ function parseLimitTemplate(text: string): ParseResult<readonly CallTemplate[]> 
   return wrong(`a limit has at most ${LIMIT_COMPONENTS_MAX} parts, like openai/{$.tenant}/{key}`);
 }
 
-function parseUnitsTemplate(text: string): ParseResult<UnitsTemplate> {
+function parseUnitsTemplate(text: string): ParseResult<CostAmountsTemplate> {
   const whole = compileTemplate(text);
   if (!whole.ok) return whole;
   const units = new Map<string, number | TemplateField>();
@@ -231,7 +236,7 @@ function parseUnitsTemplate(text: string): ParseResult<UnitsTemplate> {
     if (problem !== undefined) return wrong(`"${name}" cannot be the unit: ${problem}`);
     units.set(name, count);
   }
-  if (units.size > UNITS_MAX) return wrong(`at most ${UNITS_MAX} units can be named`);
+  if (units.size > COST_UNITS_MAX) return wrong(`at most ${COST_UNITS_MAX} units can be named`);
   return { ok: true, value: [...units] };
 }
 
@@ -239,15 +244,15 @@ function readAmount(text: string): number | TemplateField | undefined {
   const template = compileTemplate(text);
   if (!template.ok || template.value.length !== 1) return undefined;
   const [part] = template.value;
-  if (typeof part === "string") return wholeNumberOf(part);
+  if (typeof part === "string") return parseWholeNumber(part);
   // A scope name is not a number, so in a cost `{scope}` means the input's JSON member `scope`
   // instead of the call's scope.
   return part?.kind === "scope" ? { ...part, kind: "path", path: ["scope"] } : part;
 }
 
-function parseUsedTemplate(text: string): ParseResult<UnitsTemplate> {
+function parseUsedTemplate(text: string): ParseResult<CostAmountsTemplate> {
   const units = parseUnitsTemplate(text);
-  const isOfResult = ([, count]: UnitsTemplate[number]) =>
+  const isOfResult = ([, count]: CostAmountsTemplate[number]) =>
     typeof count === "number" || count.kind === "path";
   if (!units.ok || units.value.every(isOfResult)) return units;
   return wrong("it is read from the result, so write a path like tokens={$.usage.total}");
@@ -263,20 +268,20 @@ export function findCostUnitProblem(unit: string): string | undefined {
 }
 
 /** Parses a non-negative safe integer. Returns undefined for any other text. */
-export function wholeNumberOf(text: string | undefined): number | undefined {
+export function parseWholeNumber(text: string | undefined): number | undefined {
   const number = text !== undefined && /^\d{1,16}$/.test(text) ? Number(text) : undefined;
   return Number.isSafeInteger(number) ? number : undefined;
 }
 
 export function parsePriority(text: string): ParseResult<number> {
   const { min, max } = PRIORITIES;
-  const value = wholeNumberOf(text) ?? 0;
+  const value = parseWholeNumber(text) ?? 0;
   if (value >= min && value <= max) return { ok: true, value };
   return wrong(`it must be a whole number from ${min} (urgent) to ${max}`);
 }
 
 function parseConcurrency(text: string): ParseResult<number> {
-  const value = wholeNumberOf(text) ?? 0;
+  const value = parseWholeNumber(text) ?? 0;
   if (value >= 1 && value <= CONCURRENCY_MAX) return { ok: true, value };
   return wrong(`it must be a whole number from 1 to ${CONCURRENCY_MAX}`);
 }

@@ -6,7 +6,7 @@
 import { shortenText } from "../encoding/shorten-text.ts";
 import type { Budget, FlowLimits, Rate } from "./flow.ts";
 import {
-  daysOfMonths,
+  estimateCalendarDurationDays,
   parseAmount,
   parseBudget,
   parseRate,
@@ -194,7 +194,7 @@ function isTimeZone(timeZone: string): boolean {
 
 function readMaxWait(text: string): number {
   const ms = parseWholeMs(text) ?? 0;
-  const days = daysOfMonths(text) ?? 0;
+  const days = estimateCalendarDurationDays(text) ?? 0;
   const example = days >= 1 && days <= 365 ? `${days}d` : "30s";
   const reason = `${quote(text)} is not a duration from 1ms to 365d, such as ${example}`;
   need(ms >= 1 && ms <= LIMIT_WAIT_MS_MAX, "max_wait", reason);

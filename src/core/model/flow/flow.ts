@@ -8,7 +8,7 @@ import type { CallGroup } from "./group.ts";
 export const CALLS_UNIT = "calls";
 
 /** Whole amounts of units that users name, such as tokens. Each unit appears once. */
-export type Units = readonly (readonly [unit: string, count: number])[];
+export type CostAmounts = readonly (readonly [unit: string, count: number])[];
 
 /** The range of priorities. A lower number is more urgent. */
 export const PRIORITIES = { min: 1, usual: 3, max: 5 } as const;
@@ -87,7 +87,7 @@ export interface CallFlow {
    * The units, such as tokens, that each start of the call reserves from the rates and budgets of
    * its limit and scope. The implicit unit `calls` is not listed.
    */
-  readonly cost: Units;
+  readonly cost: CostAmounts;
   /**
    * The requested priority; a lower number is more urgent. If undefined, the call has the priority
    * of the calling invocation, or else the default.
@@ -116,7 +116,7 @@ export const UNREADABLE_COST = Number.MAX_SAFE_INTEGER;
 export const PRIORITY_HEADER = "stet-priority";
 
 /** The metadata key under which a refusal gives the seconds to wait before a retry. */
-export const RETRY_AFTER = "retry-after";
+export const RETRY_AFTER_METADATA_KEY = "retry-after";
 
 /** The built-in service whose handlers `acquire` and `release` permits. */
 export const LIMITS_SERVICE = "stet.limits";

@@ -16,7 +16,7 @@ export interface HandlerGroupSettings {
 }
 
 /** The parser of each metadata field that combines calls. */
-export const POLICY_PARSERS = {
+export const GROUP_POLICY_PARSERS = {
   debounce: parseDebounce,
   batch: parseBatch,
   singleton: parseSingleton,

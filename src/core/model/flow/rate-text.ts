@@ -59,7 +59,7 @@ export function parseRate(text: string): Rate | string {
   const periodMs = parseWholeMs(period);
   if (periodMs === undefined) {
     const usual = "the period must be a duration such as 1s, 1m or 1h";
-    if (daysOfMonths(period) === undefined) return usual;
+    if (estimateCalendarDurationDays(period) === undefined) return usual;
     return `${usual}; for a month, write 30d, or set a budget per calendar month`;
   }
   if (periodMs < RATE_PERIOD_MS_MIN || periodMs > RATE_PERIOD_MS_MAX) {
@@ -105,7 +105,7 @@ export function parseWholeMs(text: string): number | undefined {
  * Estimates the days in a duration like `6mo`, `1 year` or `P1Y6M`. Returns undefined if it has no
  * months or years.
  */
-export function daysOfMonths(text: string): number | undefined {
+export function estimateCalendarDurationDays(text: string): number | undefined {
   const [, years, months, days] = MONTHS_AND_YEARS.exec(text) ?? [];
   if (years === undefined && months === undefined) return undefined;
   const all = 12 * Number(years ?? 0) + Number(months ?? 0);

@@ -12,15 +12,15 @@ const PATTERN_LENGTH_MAX = 1_000;
  * Returns the form in which a pattern is stored and matched: each part that is not a valid path
  * component is replaced by its hash.
  */
-export function hashPattern(written: string): string {
+export function toStoredRulePattern(written: string): string {
   return written
     .split("/")
     .map((part) => (part === "*" ? part : asLimitComponent(part)))
     .join("/");
 }
 
-/** Finds mistakes that `hashPattern` would turn into a rule that never applies. */
-export function findWrittenPatternProblem(written: string): string | undefined {
+/** Finds mistakes that `toStoredRulePattern` would turn into a rule that never applies. */
+export function findRulePatternProblem(written: string): string | undefined {
   if (written === "") return "pattern cannot be empty";
   if (written.length > PATTERN_LENGTH_MAX) {
     return `a pattern has at most ${PATTERN_LENGTH_MAX} characters`;
@@ -47,7 +47,7 @@ function findPartProblem(part: string): string | undefined {
  * Makes a limit path readable: replaces its hashed components with the texts that the operator
  * wrote in the matching rule's pattern.
  */
-export function unhashPath(path: string, written: string | undefined): string {
+export function toReadableLimitPath(path: string, written: string | undefined): string {
   const texts = written?.split("/") ?? [];
   return path
     .split("/")

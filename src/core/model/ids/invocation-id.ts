@@ -96,7 +96,7 @@ export function invocationIdFromParts(partitionKey: Uint8Array, uuid: Uint8Array
  * Returns an invocation id with the same partition key and another uuid, so that a restart stays in
  * the same partition.
  */
-export function withUuid(id: InvocationId, uuid: Uint8Array): InvocationId {
+export function invocationIdWithUuid(id: InvocationId, uuid: Uint8Array): InvocationId {
   return (id.slice(0, UUID_START) + encodeBase62(uuid, 0, 16)) as InvocationId;
 }
 

@@ -42,7 +42,7 @@ export function serviceBucketOf(idempotencyKey: string): number {
  * Replaces the last four characters of an idempotency key with digits that put it into the given
  * bucket. That takes 512 tries on average, so each try rewrites only the bytes of the digits.
  */
-export function adjustKeyToBucket(idempotencyKey: string, bucket: number): string {
+export function idempotencyKeyForBucket(idempotencyKey: string, bucket: number): string {
   const bytes = scratchFor(idempotencyKey.length);
   const end = writeString(idempotencyKey, bytes, 0);
   for (let digits = 1_000; digits < 10_000; digits++) {
@@ -53,7 +53,7 @@ export function adjustKeyToBucket(idempotencyKey: string, bucket: number): strin
       return idempotencyKey.slice(0, -4) + digits;
     }
   }
-  return adjustKeyToBucket(`${idempotencyKey}0`, bucket);
+  return idempotencyKeyForBucket(`${idempotencyKey}0`, bucket);
 }
 
 /**

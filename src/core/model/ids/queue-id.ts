@@ -10,7 +10,7 @@ import type { InvocationTarget } from "../invocation-target.ts";
 import type { InvocationId } from "./id-types.ts";
 
 /** The fields of an invocation that determine its queue. */
-export interface QueuedInvocation {
+export interface QueueIdInputs {
   readonly id: InvocationId;
   readonly target: InvocationTarget;
   readonly limitKey: string | undefined;
@@ -34,13 +34,13 @@ export const QUEUE_ID_PARTS = {
 } as const;
 
 /** Returns the name of the lock that the invocation needs, if it needs one. */
-export function lockNameOf({ target }: Pick<QueuedInvocation, "target">): string | undefined {
+export function lockNameOf({ target }: Pick<QueueIdInputs, "target">): string | undefined {
   const isLocking = target.serviceType === "virtual-object" && target.handlerType === "exclusive";
   return isLocking ? `${target.service}/${target.key}` : undefined;
 }
 
 /** Returns the 64-bit hash that identifies the invocation's queue. */
-export function queueNumberOf(queued: QueuedInvocation): bigint {
+export function queueNumberOf(queued: QueueIdInputs): bigint {
   const { id, target, limitKey = "" } = queued;
   const prefix = `${id.slice(ID_PREFIX, ID_KEY_END)}\0${target.service}`;
   const name = `${prefix}\0${lockNameOf(queued) ?? ""}\0${target.scope ?? ""}\0${limitKey}`;
@@ -49,7 +49,7 @@ export function queueNumberOf(queued: QueuedInvocation): bigint {
   return xxh3(bytes);
 }
 
-export function queueIdOf(queued: QueuedInvocation): string {
+export function queueIdOf(queued: QueueIdInputs): string {
   const number = String(queueNumberOf(queued)).padStart(QUEUE_ID_PARTS.numberDigits, "0");
   return `vq_1${queued.id.slice(ID_PREFIX, ID_KEY_END)}${number}`;
 }

@@ -8,17 +8,17 @@ import type { Failure } from "../failure.ts";
 const FAILURE_CODE_MAX = 65535;
 
 /** Size of the body of a Value message. */
-export function valueSize(content: Uint8Array): number {
+export function valueMessageSize(content: Uint8Array): number {
   return content.length === 0 ? 0 : lengthDelimitedSize(content.length);
 }
 
 /** Writes the body of a Value message. */
-export function writeValue(writer: ByteWriter, content: Uint8Array): void {
+export function writeValueMessage(writer: ByteWriter, content: Uint8Array): void {
   if (content.length > 0) writer.bytesField(0x0a, content);
 }
 
 /** Reads a Value message; the content is a view of the source. */
-export function readValue(reader: ByteReader): Uint8Array {
+export function readValueMessage(reader: ByteReader): Uint8Array {
   const outerEnd = reader.enter();
   let content: Uint8Array = EMPTY;
   while (reader.hasMore) {

@@ -11,12 +11,12 @@ const COMBINATOR_NAMES: Readonly<Record<Combinator, string>> = {
 /**
  * Converts an awaited future to JSON, such as `{"FirstCompleted":[{"Single":{"CompletionId":1}}]}`.
  */
-export function futureJson(future: Future): unknown {
+export function futureToJson(future: Future): unknown {
   const children: unknown[] = [
     ...future.completions.map((id) => ({ Single: { CompletionId: id } })),
     ...future.signals.map((index) => ({ Single: { SignalIndex: index } })),
     ...future.namedSignals.map((name) => ({ Single: { SignalName: name } })),
-    ...future.nested.map(futureJson),
+    ...future.nested.map(futureToJson),
   ];
   return { [COMBINATOR_NAMES[future.combinator]]: children };
 }
@@ -27,7 +27,7 @@ interface Leaf {
   readonly SignalName?: string;
 }
 
-/** The inverse of `futureJson`. Restate also prints a single leaf without a combinator. */
+/** The inverse of `futureToJson`. Restate also prints a single leaf without a combinator. */
 export function futureFromJson(json: object): Future {
   const [name, children] = "Single" in json ? ["Unknown", [json]] : (Object.entries(json)[0] ?? []);
   const nodes: readonly { readonly Single?: Leaf }[] = children ?? [];

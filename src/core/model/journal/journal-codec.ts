@@ -7,10 +7,10 @@ import type { InvocationResult } from "../failure.ts";
 import {
   readFailure,
   readStringPair,
-  readValue,
-  valueSize,
+  readValueMessage,
+  valueMessageSize,
   writeStringPair,
-  writeValue,
+  writeValueMessage,
 } from "./failure-codec.ts";
 import type { Header } from "./journal-entry.ts";
 import { COMMAND_TYPES } from "./message-type.ts";
@@ -39,11 +39,11 @@ const inputHeaders = new ByteWriter();
 export function encodeInput(headers: readonly Header[], payload: Uint8Array): Uint8Array {
   inputHeaders.cutTo(0);
   for (const header of headers) writeStringPair(inputHeaders, HEADERS, header);
-  const size = inputHeaders.length + lengthDelimitedSize(valueSize(payload));
+  const size = inputHeaders.length + lengthDelimitedSize(valueMessageSize(payload));
   const writer = new ByteWriter(allocatePooledBytes(size));
   writer.writeRaw(inputHeaders.written);
-  writer.varintField(VALUE, valueSize(payload));
-  writeValue(writer, payload);
+  writer.varintField(VALUE, valueMessageSize(payload));
+  writeValueMessage(writer, payload);
   return writer.finishFull();
 }
 
@@ -58,7 +58,7 @@ export function decodeInput(body: Uint8Array): {
   while (reader.hasMore) {
     const tag = reader.readTag();
     if (tag === HEADERS) headers.push(readStringPair(reader));
-    else if (tag === VALUE) payload = readValue(reader);
+    else if (tag === VALUE) payload = readValueMessage(reader);
     else reader.skip(tag);
   }
   return { headers, payload };
@@ -70,7 +70,7 @@ export function decodeInputPayload(body: Uint8Array): Uint8Array {
   let payload: Uint8Array = EMPTY;
   while (reader.hasMore) {
     const tag = reader.readTag();
-    if (tag === VALUE) payload = readValue(reader);
+    if (tag === VALUE) payload = readValueMessage(reader);
     else reader.skip(tag);
   }
   return payload;
@@ -86,7 +86,7 @@ export function decodeOutput(body: Uint8Array, itemsMax?: number): InvocationRes
   let result: InvocationResult | undefined;
   while (reader.hasMore) {
     const tag = reader.readTag();
-    if (tag === VALUE) result = { kind: "success", value: readValue(reader) };
+    if (tag === VALUE) result = { kind: "success", value: readValueMessage(reader) };
     else if (tag === FAILURE) result = { kind: "failure", failure: readFailure(reader) };
     else reader.skip(tag);
   }
@@ -105,7 +105,7 @@ export function decodeEagerState(body: Uint8Array): {
   while (reader.hasMore) {
     const tag = reader.readTag();
     if (tag === STATE_KEY) key = reader.readString();
-    else if (tag === VALUE) value = readValue(reader);
+    else if (tag === VALUE) value = readValueMessage(reader);
     else reader.skip(tag);
   }
   return { key, value };
@@ -138,7 +138,7 @@ export function completionIdsOfCommand(type: number, body: Uint8Array): readonly
 }
 
 /** Completion id of the result of a command that has one. */
-export function resultCompletionOf(body: Uint8Array): number {
+export function resultCompletionIdOf(body: Uint8Array): number {
   // Treat the command as a `run`, so that the extra completion id of a call is ignored.
   return completionIdsOfCommand(COMMAND_TYPES.run, body)[0] ?? 0;
 }

@@ -11,10 +11,10 @@ import type { NotificationResult, SignalId } from "../command.ts";
 import {
   failureSize,
   readFailure,
-  readValue,
-  valueSize,
+  readValueMessage,
+  valueMessageSize,
   writeFailure,
-  writeValue,
+  writeValueMessage,
 } from "./failure-codec.ts";
 import { NOTIFICATION_TYPES } from "./message-type.ts";
 
@@ -106,7 +106,7 @@ function readId(reader: ByteReader, tag: number): DecodedNotification["id"] | un
 }
 
 function readResult(reader: ByteReader, tag: number): NotificationResult | undefined {
-  if (tag === VALUE) return { kind: "success", value: readValue(reader) };
+  if (tag === VALUE) return { kind: "success", value: readValueMessage(reader) };
   if (tag === FAILURE) return { kind: "failure", failure: readFailure(reader) };
   if (tag === INVOCATION_ID) return { kind: "invocation-id", invocationId: reader.readString() };
   if (tag === STATE_KEYS) return { kind: "state-keys", keys: readStateKeys(reader) };
@@ -133,7 +133,7 @@ function resultContentSize(result: NotificationResult): number {
     case "void":
       return 0;
     case "success":
-      return valueSize(result.value);
+      return valueMessageSize(result.value);
     case "failure":
       return failureSize(result.failure);
     case "invocation-id":
@@ -163,7 +163,7 @@ function writeResult(writer: ByteWriter, result: NotificationResult, contentSize
       return;
     case "success":
       writer.varintField(VALUE, contentSize);
-      writeValue(writer, result.value);
+      writeValueMessage(writer, result.value);
       return;
     case "failure":
       writer.varintField(FAILURE, contentSize);

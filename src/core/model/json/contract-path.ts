@@ -11,7 +11,7 @@ export interface ContractField {
   readonly type: "number" | "bool" | "enum" | "text" | "list" | "map" | "message";
   /** Without presence, protobuf cannot tell the default value from a field that is not set. */
   readonly hasPresence: boolean;
-  /** The default value, in the form that `canonicalValue` returns. */
+  /** The default value, in the form that `canonicalProtoJsonValue` returns. */
   readonly defaultValue: string;
   /** For an enum field: maps each number and alias to the name of its enum value. */
   readonly names?: ReadonlyMap<string, string>;
@@ -39,7 +39,7 @@ export interface ContractPath {
 export type FindContractPath = (path: LabelledInputPath["path"]) => ContractPath;
 
 /** Path lookups in the request and response message types of a handler's gRPC method. */
-export interface HandlerMessageLookups {
+export interface HandlerContractLookups {
   readonly input: FindContractPath;
   readonly result: FindContractPath;
 }
@@ -53,7 +53,7 @@ const EMPTY = /^(?:\[\s*\]|\{\s*\})$/;
  *
  * @param value a string without its quotes, or any other value as JSON
  */
-export function canonicalValue(field: ContractField, value: string): string | undefined {
+export function canonicalProtoJsonValue(field: ContractField, value: string): string | undefined {
   const text = canonicalText(field, value);
   return field.hasPresence || text !== field.defaultValue ? text : undefined;
 }

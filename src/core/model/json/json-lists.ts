@@ -5,7 +5,7 @@ const [COMMA, QUOTE, BACKSLASH, SPACE] = [0x2c, 0x22, 0x5c, 0x20];
 const NULL = new TextEncoder().encode("null");
 
 /** Concatenates lists into one. Each must be a valid JSON list. */
-export function joinLists(lists: readonly Uint8Array[]): Uint8Array {
+export function concatJsonLists(lists: readonly Uint8Array[]): Uint8Array {
   const insides = lists.map((list) => trim(trim(list).subarray(1, -1)));
   return listOf(insides.filter(({ length }) => length > 0));
 }
@@ -14,7 +14,7 @@ export function joinLists(lists: readonly Uint8Array[]): Uint8Array {
  * Divides a list into lists of the given lengths. If the value is empty or `null`, every part is
  * that value. Returns undefined for anything else, including a list of another length.
  */
-export function divideList(
+export function splitJsonList(
   value: Uint8Array,
   lengths: readonly number[],
 ): readonly Uint8Array[] | undefined {

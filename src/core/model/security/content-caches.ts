@@ -6,7 +6,7 @@ export type IsScopeKeyDestroyed = (scope: string | undefined) => boolean;
  * all dropped when the encryption key of a scope is destroyed. Create such a cache with `of`, or
  * clear it in an `onDrop` listener.
  */
-export class ContentCaches {
+export class DecryptedContentCaches {
   #byOwner = new WeakMap<object, Map<() => unknown, unknown>>();
   readonly #listeners = new Set<(isDestroyed: IsScopeKeyDestroyed) => void>();
 

@@ -46,12 +46,12 @@ export const ENCRYPTED_KINDS = {
 export const ENCRYPTED_BYTES_MIN = 44;
 
 /** The prefix of encrypted texts: a readable word, then the mark in URL-safe base64. */
-export const ENCRYPTED_TEXT = "sealed:9VNFQUxU";
-const WHOLE_TEXT = new RegExp(`^${ENCRYPTED_TEXT}[\\w-]+$`);
+export const ENCRYPTED_TEXT_PREFIX = "sealed:9VNFQUxU";
+const WHOLE_TEXT = new RegExp(`^${ENCRYPTED_TEXT_PREFIX}[\\w-]+$`);
 
 /** Returns whether the whole text has the encrypted form. An encrypted substring does not count. */
 export function isEncryptedText(text: string): boolean {
-  return text.startsWith(ENCRYPTED_TEXT) && WHOLE_TEXT.test(text);
+  return text.startsWith(ENCRYPTED_TEXT_PREFIX) && WHOLE_TEXT.test(text);
 }
 
 /** Describes the invocation whose attempt events are being encrypted. */
@@ -92,13 +92,13 @@ export function markEncrypted(bytes: Uint8Array, kind: number): void {
  * A schedule's due time, and the name of the member under which it is added to an encrypted JSON
  * payload on decryption.
  */
-export interface DueTime {
+export interface DueTimeJsonMember {
   readonly member: string;
   readonly due: string;
 }
 
 /** Prefixes an encrypted payload with a due time, since the payload itself cannot be changed. */
-export function withDueTime(encrypted: Uint8Array, time: DueTime): Uint8Array {
+export function withDueTime(encrypted: Uint8Array, time: DueTimeJsonMember): Uint8Array {
   const note = encoder.encode(JSON.stringify([time.member, time.due]));
   const noted = new Uint8Array(NOTE_START + note.length + encrypted.length);
   markEncrypted(noted, ENCRYPTED_KINDS.due);
@@ -112,7 +112,7 @@ export function withDueTime(encrypted: Uint8Array, time: DueTime): Uint8Array {
 /** Reverses `withDueTime`. Returns undefined if the bytes have its prefix but are malformed. */
 export function splitDueTime(
   noted: Uint8Array,
-): (DueTime & { readonly encrypted: Uint8Array }) | undefined {
+): (DueTimeJsonMember & { readonly encrypted: Uint8Array }) | undefined {
   const [high = 0, low = 0] = noted.subarray(ENCRYPTED_MARK_BYTES);
   const end = NOTE_START + high * 256 + low;
   try {
@@ -128,7 +128,7 @@ export function splitDueTime(
  * Packs several values, encrypted or plain, into one encrypted value: the mark and the kind, then
  * each part after its four-byte length.
  */
-export function packParts(kind: number, parts: readonly Uint8Array[]): Uint8Array {
+export function packEncryptedParts(kind: number, parts: readonly Uint8Array[]): Uint8Array {
   const size = parts.reduce((sum, { length }) => sum + 4 + length, ENCRYPTED_MARK_BYTES);
   const packed = new Uint8Array(size);
   const view = new DataView(packed.buffer);
@@ -142,8 +142,11 @@ export function packParts(kind: number, parts: readonly Uint8Array[]): Uint8Arra
   return packed;
 }
 
-/** Reverses `packParts`. Returns undefined if the bytes are not packed parts of this kind. */
-export function unpackParts(kind: number, packed: Uint8Array): readonly Uint8Array[] | undefined {
+/** Reverses `packEncryptedParts`. Returns undefined if the bytes are not packed parts of this kind. */
+export function unpackEncryptedParts(
+  kind: number,
+  packed: Uint8Array,
+): readonly Uint8Array[] | undefined {
   if (encryptedKindOf(packed) !== kind) return undefined;
   const view = new DataView(packed.buffer, packed.byteOffset, packed.length);
   const parts: Uint8Array[] = [];

@@ -5,7 +5,7 @@ type Filter = Readonly<Record<string, unknown>>;
 type Where = Readonly<Record<string, Filter>>;
 
 /** A field, an operator, and the value as the user wrote it. */
-export type WrittenCondition = readonly [field: string, how: string, value: string];
+export type RawObjectCondition = readonly [field: string, how: string, value: string];
 
 const SIGNS: Readonly<Record<string, string>> = {
   "=": "eq",
@@ -17,8 +17,8 @@ const SIGNS: Readonly<Record<string, string>> = {
 };
 
 /** Parses conditions like `status=open` and `touched>=5`. Returns a message if one is invalid. */
-export function parseConditions(words: readonly string[]): Where | string {
-  const conditions: WrittenCondition[] = [];
+export function parseObjectFilters(words: readonly string[]): Where | string {
+  const conditions: RawObjectCondition[] = [];
   for (const word of words) {
     const [, field, sign = "", value = ""] =
       /^\s*([\p{L}\d_-]+)\s*([<>^]?=|[<>])(?![=<>])\s*(.*)$/su.exec(word) ?? [];
@@ -27,14 +27,14 @@ export function parseConditions(words: readonly string[]): Where | string {
     }
     conditions.push([field, SIGNS[sign] ?? sign, value]);
   }
-  return joinConditions(conditions);
+  return toObjectFilters(conditions);
 }
 
 /**
  * Combines conditions into one filter for each field, or returns an error message. The list query
  * validates the names later.
  */
-export function joinConditions(conditions: readonly WrittenCondition[]): Where | string {
+export function toObjectFilters(conditions: readonly RawObjectCondition[]): Where | string {
   const filters = new Map<string, Filter>();
   for (const [field, how, written] of conditions) {
     const filter = filters.get(field) ?? {};

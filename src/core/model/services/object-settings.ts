@@ -4,7 +4,7 @@
 
 import { xxh3 } from "../encoding/xxh3.ts";
 import type { ParseResult } from "../flow/call-template.ts";
-import { daysOfMonths, parseWholeMs } from "../flow/rate-text.ts";
+import { estimateCalendarDurationDays, parseWholeMs } from "../flow/rate-text.ts";
 import { type LabelledInputPath, parseAboutFields } from "../json/about-fields.ts";
 import { countJsonItems, findJsonValue, NOT_JSON, parseScalar } from "../json/json-scan.ts";
 
@@ -62,14 +62,14 @@ export function parseExpiresAfter(text: string): ParseResult<number | undefined>
   if (text === "never") return { ok: true, value: undefined };
   const ms = parseWholeMs(text) ?? 0;
   if (ms >= EXPIRY_MS.min && ms <= EXPIRY_MS.max) return { ok: true, value: ms };
-  const days = daysOfMonths(text) ?? 0;
+  const days = estimateCalendarDurationDays(text) ?? 0;
   if (days > 0 && days * DAY_MS <= EXPIRY_MS.max) {
     return { ok: false, problem: `months and years differ in length, so write ${days}d` };
   }
   return { ok: false, problem: "it must be a duration like 30d, from 1s to 100 years, or never" };
 }
 
-export function parseIndex(text: string): ParseResult<readonly IndexField[]> {
+export function parseIndexFields(text: string): ParseResult<readonly IndexField[]> {
   const { fields, problem = findFieldProblem(fields) } = parseAboutFields(text);
   if (problem !== undefined) return { ok: false, problem };
   const value = fields.map(({ name, path }) => ({ name, source: JSON.stringify(path) }));
@@ -118,7 +118,7 @@ export function indexFieldReader(
 }
 
 /** Returns the state key from which a field is read, or undefined for the object's own key. */
-export function stateNameOf(source: string): string | undefined {
+export function stateKeyOfIndexField(source: string): string | undefined {
   return pathOf(source)[0] as string | undefined;
 }
 

@@ -211,12 +211,12 @@ export type PartialServiceOptions = {
 export type ConfiguredOptions = Omit<ServiceOptions, "public">;
 
 /** The caps that the configuration puts on settings. Undefined means unlimited. */
-export type OptionMaxima = Readonly<
+export type ServiceOptionCaps = Readonly<
   Record<Extract<Setting, { readonly hasMaximum: true }>["key"], number | undefined>
 >;
 
 /** Builds options by calling `valueFor` for each setting, which must return that setting's type. */
-export function mapSettings<Value extends SettingValue | undefined>(
+export function buildServiceOptions<Value extends SettingValue | undefined>(
   valueFor: (setting: (typeof SERVICE_SETTINGS)[number]) => Value,
 ): undefined extends Value ? PartialServiceOptions : ServiceOptions {
   const entries = SERVICE_SETTINGS.map((setting) => [setting.key, valueFor(setting)]);

@@ -4,7 +4,7 @@ const CLOSING = new Set([0x5d, 0x7d]);
 const SPACE = 0x20;
 
 /** Splits an append of a JSON stream into its messages, without parsing them. */
-export function splitMessages(data: Uint8Array): Uint8Array[] {
+export function splitJsonStreamMessages(data: Uint8Array): Uint8Array[] {
   const messages: Uint8Array[] = [];
   let [start, depth, isQuoted] = [0, 0, false];
   for (let at = 0; at < data.length; at++) {

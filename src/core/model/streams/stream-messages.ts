@@ -60,7 +60,7 @@ function isReset(message: unknown): boolean {
  *
  * @param members further JSON members without their braces; may be empty
  */
-export function resetMessage(drop: number, members: Uint8Array): Uint8Array {
+export function encodeResetMessage(drop: number, members: Uint8Array): Uint8Array {
   const start = `{"stet":"reset","drop":${drop}${members.length === 0 ? "" : ","}`;
   return concatBytes([encoder.encode(start), members, encoder.encode("}")]);
 }

@@ -21,7 +21,7 @@ const INVOCATIONLESS = [STREAMS_SERVICE, LINKS_SERVICE, LIMITS_SERVICE, OBJECTS_
  * Returns whether calls of a service start no invocation. The callee id that the handler receives
  * for such a call refers to nothing.
  */
-export function isInvocationless(service: string | undefined): boolean {
+export function isInvocationlessService(service: string | undefined): boolean {
   return service !== undefined && INVOCATIONLESS.includes(service);
 }
 
@@ -48,11 +48,11 @@ export const FIRST_OFFSET: StreamOffset = { position: 0, hash: 0 };
 export function parseStreamAddress(text: string): StreamAddress | string {
   const [, scope, name = text] = /^@([^/]*)\/?(.*)$/s.exec(text) ?? [];
   const address = { scope, name };
-  return findAddressProblem(address) ?? address;
+  return findStreamAddressProblem(address) ?? address;
 }
 
 /** Returns an error message if the address is invalid. The message does not quote the address. */
-export function findAddressProblem({ scope, name }: StreamAddress): string | undefined {
+export function findStreamAddressProblem({ scope, name }: StreamAddress): string | undefined {
   const ofScope = scope === undefined ? undefined : findScopeNameProblem(scope);
   if (ofScope !== undefined) return `the scope of the stream is wrong: ${ofScope}`;
   if (name === "") return "the name of the stream is missing";

@@ -2,9 +2,9 @@ import { utf8Length, writeUtf8 } from "#base/utf8";
 import { sha256 } from "#core/model/index";
 import type {
   AppendAudit,
-  AuditPosition,
+  AuditBatchId,
   AuditSegment,
-  AuditSource,
+  AuditSenderState,
   UnfinishedAuditedChange,
 } from "../audit.ts";
 import { reply } from "../messages.ts";
@@ -70,12 +70,12 @@ function giveUpOld(turn: Turn): void {
   }
 }
 
-function isRepeated({ run, batch }: AuditPosition, known: AuditSource | undefined): boolean {
+function isRepeated({ run, batch }: AuditBatchId, known: AuditSenderState | undefined): boolean {
   if (known === undefined) return false;
   return run === known.run ? batch <= known.batch : known.runsBefore.includes(run);
 }
 
-function runsOf({ run, runsBefore }: AuditSource): readonly string[] {
+function runsOf({ run, runsBefore }: AuditSenderState): readonly string[] {
   return [run, ...runsBefore].slice(0, RUNS_KEPT);
 }
 

@@ -1,4 +1,4 @@
-import { attach } from "../accept-request.ts";
+import { attachToInvocation } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
 import { reply } from "../messages.ts";
 import type { Turn } from "../turn.ts";
@@ -13,5 +13,5 @@ export function applyAttachInvocation(turn: Turn, command: CommandOf<"attach-inv
     reply(turn, requestId, { kind: "not-found" });
     return;
   }
-  attach(turn, { id, status, sink: { kind: "request", ...requestId } });
+  attachToInvocation(turn, { id, status, sink: { kind: "request", ...requestId } });
 }

@@ -8,19 +8,19 @@ import {
   NOTIFICATION_TYPES,
 } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
-import { complete } from "../completion.ts";
+import { completeInvocation } from "../completion.ts";
 import { applyJournalCommand } from "../entries/journal-command.ts";
 import { releaseLimits } from "../flow-control/admission.ts";
 import { applyFailureToLimits, applyRetryLimitRequest } from "../flow-control/attempts.ts";
-import { reportBackOffError, reportStarts } from "../flow-control/returns.ts";
+import { reportBackOffError, reportTicketStarts } from "../flow-control/returns.ts";
 import { mustKillReplaced } from "../groups/replacement.ts";
 import { JournalDraft } from "../journal-draft.ts";
-import { resume } from "../notifications.ts";
+import { resumeStartedInvocation } from "../notifications.ts";
 import { completeWithOutput, endedByCancel } from "../output.ts";
-import { isResolved } from "../resolve-future.ts";
+import { isFutureResolved } from "../resolve-future.ts";
 import type { Turn } from "../turn.ts";
 import { kill } from "./kill-invocation.ts";
-import { enterPaused } from "./pause-invocation.ts";
+import { pauseWithJournalEvent } from "./pause-invocation.ts";
 
 /** An invoked invocation while the events of one record are applied to it. */
 interface Progress {
@@ -105,7 +105,7 @@ function applyEvent(
       return "goes-on";
     }
     case "started":
-      if (progress.status.metadata.hasClaims === true) reportStarts(turn, id, event.upTo);
+      if (progress.status.metadata.hasClaims === true) reportTicketStarts(turn, id, event.upTo);
       return "goes-on";
     case "ask-limits":
       applyRetryLimitRequest(turn, progress, event.number);
@@ -123,7 +123,14 @@ function applyEvent(
       const { status, pin } = progress;
       const result = { kind: "failure", failure: event.failure } as const;
       const wasCancelled = endedByCancel(turn, id, { result, ...event });
-      complete(turn, { id, status, journal: draft.position(), pin, result, wasCancelled });
+      completeInvocation(turn, {
+        id,
+        status,
+        journal: draft.position(),
+        pin,
+        result,
+        wasCancelled,
+      });
       return "left-invoker";
     }
     default:
@@ -152,13 +159,13 @@ function pause(
   const { id, draft } = progress;
   const status = current(progress);
   if (event.isAskedFor !== true) {
-    enterPaused(turn, { status, draft, cause: event.cause });
+    pauseWithJournalEvent(turn, { status, draft, cause: event.cause });
     return;
   }
   // The attempt stopped for an operator's pause, but the invocation has been resumed or cancelled
   // since. Continue it.
   releaseLimits(turn, id, status.metadata, "halted");
-  resume(turn, id, status);
+  resumeStartedInvocation(turn, id, status);
 }
 
 const LAST_EVENTS = ["fail-attempt", "suspend", "pause", "end", "fail"] as const;
@@ -177,7 +184,12 @@ function pauseInstead(turn: Turn, progress: Progress, event: LastEvent): void {
   const { id, draft } = progress;
   if (event.kind === "fail-attempt") draft.appendErrorEvent(event.cause, event.isOwnEvent === true);
   const status = current(progress);
-  enterPaused(turn, { status, draft, cause: reasonOf(event), hasEnded: event.kind === "end" });
+  pauseWithJournalEvent(turn, {
+    status,
+    draft,
+    cause: reasonOf(event),
+    hasEnded: event.kind === "end",
+  });
   // Without an abort, the invoker would retry a failed attempt.
   turn.effects.push({ kind: "abort", invocationId: id });
 }
@@ -207,10 +219,10 @@ function suspend(
   const { id, draft } = progress;
   const { future: awaiting, recordEvent, earlierRaces } = event;
   const { metadata, sinks } = progress.status;
-  if (isResolved(awaiting, turn.state.journals.index(id).notifications)) {
+  if (isFutureResolved(awaiting, turn.state.journals.index(id).notifications)) {
     // The awaited result has already arrived, so resume without suspending.
     releaseLimits(turn, id, metadata, "suspended");
-    resume(turn, id, current(progress));
+    resumeStartedInvocation(turn, id, current(progress));
     return;
   }
   if (recordEvent)

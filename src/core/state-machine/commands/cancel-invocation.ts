@@ -7,9 +7,9 @@ import {
 } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import { completeUnstarted } from "../completion.ts";
-import { hasRun } from "../flow-control/admission.ts";
-import { cancelWaits } from "../flow-control/claim-review.ts";
-import { hasWaitRule } from "../flow-control/wait-rule.ts";
+import { hasRunBefore } from "../flow-control/admission.ts";
+import { interruptWaitsOnCancel } from "../flow-control/claim-review.ts";
+import { hasWaitsFeature } from "../flow-control/wait-rule.ts";
 import { reply } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
 import type { PartitionReply } from "../partition-reply.ts";
@@ -36,7 +36,7 @@ export function cancel(turn: Turn, id: InvocationId): PartitionReply {
   switch (status.kind) {
     case "scheduled":
     case "inboxed":
-      if (status.kind === "inboxed" && hasRun(status)) return signalCancel(turn, id, status);
+      if (status.kind === "inboxed" && hasRunBefore(status)) return signalCancel(turn, id, status);
       completeUnstarted(turn, id, status, { kind: "failure", failure: CANCELED });
       return { kind: "done" };
     case "invoked":
@@ -53,7 +53,8 @@ export function cancel(turn: Turn, id: InvocationId): PartitionReply {
 function signalCancel(turn: Turn, id: InvocationId, status: InvocationStatus): PartitionReply {
   const notification = { kind: "signal", signal: CANCEL_SIGNAL, result: { kind: "void" } } as const;
   const signal = () => appendNotification(turn, id, notification);
-  if (status.metadata.hasClaims === true && hasWaitRule(turn.state)) cancelWaits(turn, id, signal);
+  if (status.metadata.hasClaims === true && hasWaitsFeature(turn.state))
+    interruptWaitsOnCancel(turn, id, signal);
   else signal();
   return { kind: "accepted" };
 }

@@ -1,9 +1,9 @@
 import { assertNever } from "#base/assert";
 import {
-  formatTime,
+  formatRfc3339,
   type InvocationId,
   isSameTiming,
-  LATE_MS_MAX,
+  SCHEDULE_LATE_MS_MAX,
   type ScheduleDefinition,
   type ScheduleFiring,
   type ScheduleStatus,
@@ -16,7 +16,7 @@ import {
   fireDueTime,
   putSchedule,
   recordScheduleResult,
-  startWaitingDueTimes,
+  startQueuedFirings,
   stopScheduleAtCallsMax,
 } from "../schedules.ts";
 import type { Turn } from "../turn.ts";
@@ -87,7 +87,7 @@ function actOnDue(
   }
   // The schedule is being paused while far behind, as after an outage. The overdue times are
   // reported as skipped when it resumes.
-  if (turn.nowMs - due.wakeMs > LATE_MS_MAX) return { ...after, next: due };
+  if (turn.nowMs - due.wakeMs > SCHEDULE_LATE_MS_MAX) return { ...after, next: due };
   // Queue this due time, and set `next` just after it. Resuming the schedule then finds any later
   // due times that have arrived.
   const dueMs = due.dueMs + 1;
@@ -154,7 +154,7 @@ function change(
       const resumed = isStrict
         ? stopScheduleAtCallsMax({ ...noted, callee, next: kept })
         : { ...noted, next };
-      putSchedule(turn, id, status, startWaitingDueTimes(turn, id, resumed));
+      putSchedule(turn, id, status, startQueuedFirings(turn, id, resumed));
       return { kind: "done" };
     }
     case "backfill":
@@ -179,7 +179,7 @@ function notePause(
   const { pause } = status;
   if (pause === undefined || missed === undefined) return status;
   const { dueMs, untilMs } = missed;
-  const reason = `it was paused since ${formatTime(pause.atMs)}`;
+  const reason = `it was paused since ${formatRfc3339(pause.atMs)}`;
   return recordScheduleResult(
     turn,
     status,

@@ -1,4 +1,4 @@
-import { instanceOf } from "#core/model/index";
+import { serviceInstanceKeyOf } from "#core/model/index";
 import { refusalUnlessCompletable } from "../awaited.ts";
 import type { CommandOf } from "../command.ts";
 import { completePromise } from "../entries/promise.ts";
@@ -16,6 +16,11 @@ export function applyCompletePromise(turn: Turn, command: CommandOf<"complete-pr
     reply(turn, requestId, refusal);
     return;
   }
-  const isCompleted = completePromise(turn, { id, instance: instanceOf(instance), key, result });
+  const isCompleted = completePromise(turn, {
+    id,
+    instance: serviceInstanceKeyOf(instance),
+    key,
+    result,
+  });
   reply(turn, requestId, { kind: isCompleted ? "done" : "already-completed" });
 }

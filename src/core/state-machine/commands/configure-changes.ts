@@ -1,7 +1,7 @@
 import {
   type ChangeLogCommand,
   type ConfigureChanges,
-  endOfChanges,
+  changeLogEndPosition,
   type MoveChangeSink,
 } from "../change-log.ts";
 import { reply } from "../messages.ts";
@@ -31,7 +31,7 @@ function configure(turn: Turn, { revision, settings }: ConfigureChanges): boolea
   }
   // Continue the numbering, so that a row of the earlier feed is never mistaken for one of this
   // feed.
-  const number = head === undefined ? 0 : endOfChanges(head).number;
+  const number = head === undefined ? 0 : changeLogEndPosition(head).number;
   if (number > 0) changes.removeUpTo(number);
   const start = { number, mark: (settings?.feedId ?? 0) >>> 0 };
   changes.putHead({ revision, settings, start, segments: [], sinks: [] });

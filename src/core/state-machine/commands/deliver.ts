@@ -9,17 +9,17 @@ import {
   type NotificationResult,
   SCHEDULE_RESULT_TYPE,
 } from "#core/model/index";
-import { acceptRequest, attach } from "../accept-request.ts";
+import { acceptRequest, attachToInvocation } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
 import { releaseLock, startWaiters } from "../flow-control/admission.ts";
 import { prefetchTicketRows } from "../flow-control/coordinator/read-ahead.ts";
 import { applyTicketMessage } from "../flow-control/ticket-responses.ts";
 import { leaveGroup } from "../groups/coordinator.ts";
 import { applyGroupInstruction, applyGroupResult } from "../groups/member.ts";
-import { joinInOrder } from "../groups/record-order.ts";
+import { joinGroupInSourceOrder } from "../groups/record-order.ts";
 import { send, sendResultToSink } from "../messages.ts";
 import { appendNotification } from "../notifications.ts";
-import { type OutboxMessage, receiverOf } from "../outbox-message.ts";
+import { type OutboxMessage, receiverIdOf } from "../outbox-message.ts";
 import { finishScheduleRun } from "../schedules.ts";
 import { dropSinkPage, respondToSinkPage } from "../sinks.ts";
 import { applyStreamMessage, isStreamMessage } from "../streams/handler-calls.ts";
@@ -35,17 +35,17 @@ export function applyDeliver(turn: Turn, command: CommandOf<"deliver">): void {
   let last = turn.state.deliveries.lastSequence(producer);
   prefetchTicketRows(turn.state, items);
   const toStreams = items.filter(({ message }) => isStreamMessage(message));
-  turn.state.streams.expect(toStreams.map(({ message }) => receiverOf(message)));
+  turn.state.streams.expect(toStreams.map(({ message }) => receiverIdOf(message)));
   for (const { sequence, message } of items) {
     if (sequence <= last) continue;
-    applyMessage(turn, message);
+    applyOutboxMessage(turn, message);
     last = sequence;
   }
   turn.state.deliveries.setLastSequence(producer, last);
 }
 
 /** Applies one outbox message, from this partition or another. */
-export function applyMessage(turn: Turn, message: OutboxMessage): void {
+export function applyOutboxMessage(turn: Turn, message: OutboxMessage): void {
   switch (message.kind) {
     case "invoke":
       acceptRequest(turn, message.request, { sink: message.sink, submission: undefined });
@@ -54,7 +54,7 @@ export function applyMessage(turn: Turn, message: OutboxMessage): void {
       applyComplete(turn, message);
       return;
     case "join-group":
-      joinInOrder(turn, message);
+      joinGroupInSourceOrder(turn, message);
       return;
     case "leave-group":
       leaveGroup(turn, message);
@@ -127,7 +127,7 @@ function applyAttach(turn: Turn, message: OutboxMessage & { readonly kind: "atta
     return;
   }
   if (blocking) {
-    attach(turn, { id: targetId, status, sink });
+    attachToInvocation(turn, { id: targetId, status, sink });
     return;
   }
   const result: NotificationResult = status.kind === "completed" ? status.result : { kind: "void" };

@@ -1,4 +1,4 @@
-import { mayStartQueuedFiring, type ScheduleStatus, wakeTimeOf } from "#core/model/index";
+import { mayStartQueuedFiring, type ScheduleStatus, scheduleWakeTimeOf } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import {
   fireDueTime,
@@ -6,7 +6,7 @@ import {
   recordScheduleResult,
   type ScheduleWakeUp,
   scheduleTimerOf,
-  startWaitingDueTimes,
+  startQueuedFirings,
   stopScheduleAtCallsMax,
 } from "../schedules.ts";
 import type { Turn } from "../turn.ts";
@@ -22,12 +22,12 @@ export function applyFireSchedules(turn: Turn, { turns }: CommandOf<"fire-schedu
 function applyTurn(turn: Turn, due: ScheduleWakeUp): void {
   const { scheduleId: id, incarnation, wakeMs } = due;
   const status = turn.state.schedules.get(id);
-  if (status?.incarnation !== incarnation || wakeTimeOf(status) !== wakeMs) return;
+  if (status?.incarnation !== incarnation || scheduleWakeTimeOf(status) !== wakeMs) return;
   if (isCurrent(due, status)) putSchedule(turn, id, status, afterTurn(turn, due, status));
   // Set the timer again if the wake time is unchanged: the old timer has fired, and `putSchedule`
   // sets a new one only for a new wake time.
   const after = turn.state.schedules.get(id);
-  if (after !== undefined && wakeTimeOf(after) === wakeMs) {
+  if (after !== undefined && scheduleWakeTimeOf(after) === wakeMs) {
     turn.effects.push({ kind: "set-timer", timer: scheduleTimerOf(id, wakeMs) });
   }
 }
@@ -43,7 +43,7 @@ function isCurrent({ revision, startsWaiting = false }: ScheduleWakeUp, status: 
 
 function afterTurn(turn: Turn, due: ScheduleWakeUp, status: ScheduleStatus): ScheduleStatus {
   const { scheduleId: id, callee, next, backfill, missed } = due;
-  if (due.startsWaiting === true) return startWaitingDueTimes(turn, id, { ...status, callee });
+  if (due.startsWaiting === true) return startQueuedFirings(turn, id, { ...status, callee });
   let after: ScheduleStatus = { ...status, callee, next, backfill };
   if (missed !== undefined) {
     const { dueMs, untilMs } = missed;

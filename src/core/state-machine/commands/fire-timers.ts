@@ -3,7 +3,7 @@ import { NOTIFICATION_TYPES } from "#core/model/index";
 import type { CommandOf, Timer } from "../command.ts";
 import { fireClaimsTimer } from "../flow-control/claim-review.ts";
 import { admitOrJoinGroup } from "../groups/member.ts";
-import { wakeGroup } from "../groups/window.ts";
+import { fireGroupTimer } from "../groups/window.ts";
 import { appendNotification } from "../notifications.ts";
 import { fireStreamTimer } from "../streams/lifetime.ts";
 import type { Turn } from "../turn.ts";
@@ -49,7 +49,7 @@ function fire(turn: Turn, timer: Timer): void {
       fireClaimsTimer(turn, timer.invocationId, timer.timeMs);
       return;
     case "group":
-      wakeGroup(turn, timer);
+      fireGroupTimer(turn, timer);
       return;
     case "stream":
       fireStreamTimer(turn, timer);

@@ -2,24 +2,24 @@ import { assertNever } from "#base/assert";
 import {
   type InvocationId,
   type InvocationMetadata,
-  instanceOf,
   isExclusive,
   type JournalEntry,
   NOTIFICATION_TYPES,
-  splitInstance,
+  serviceInstanceKeyOf,
+  splitServiceInstanceKey,
 } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import { retainCompleted } from "../completion.ts";
 import { completePromise, listenToPromise } from "../entries/promise.ts";
 import { admit } from "../flow-control/admission.ts";
 import type { ImportedInvocation, ImportedRow, ImportedWaitRow } from "../imported-rows.ts";
-import { positionAfter } from "../journal-draft.ts";
+import { journalPositionAfter } from "../journal-draft.ts";
 import { reply, send, sendResultToSink } from "../messages.ts";
 import { appendFeedChange } from "../note-change.ts";
-import { resume, startedFieldsOf, takesNotifications } from "../notifications.ts";
+import { resumeStartedInvocation, startedFieldsOf, takesNotifications } from "../notifications.ts";
 import { afterStateChange, beforeStateChange } from "../objects/state-changes.ts";
 import { endedByCancel } from "../output.ts";
-import { isResolved } from "../resolve-future.ts";
+import { isFutureResolved } from "../resolve-future.ts";
 import type { Turn } from "../turn.ts";
 
 /**
@@ -35,7 +35,7 @@ export function applyImportRows(turn: Turn, { rows, requestId }: CommandOf<"impo
 function instancesOf(row: ImportedRow): readonly string[] {
   if ("instance" in row) return [row.instance];
   if (row.kind !== "invocation" || row.stage.kind === "completed") return [];
-  return isExclusive(row.metadata.target) ? [instanceOf(row.metadata.target)] : [];
+  return isExclusive(row.metadata.target) ? [serviceInstanceKeyOf(row.metadata.target)] : [];
 }
 
 function store(turn: Turn, row: ImportedRow): void {
@@ -59,7 +59,7 @@ function store(turn: Turn, row: ImportedRow): void {
 }
 
 function storeValue(turn: Turn, { instance, name, value }: ImportedRow & { kind: "state" }): void {
-  const { service } = splitInstance(instance);
+  const { service } = splitServiceInstanceKey(instance);
   const tended = beforeStateChange(turn, service, instance);
   turn.state.objects.setStateValue(instance, name, value);
   if (tended !== undefined) afterStateChange(turn, tended, name);
@@ -91,8 +91,8 @@ function create(turn: Turn, row: ImportedInvocation): void {
   const { invocations, journals, objects, timers } = turn.state;
   const { target, invokedBy, executionTimeMs = 0 } = row.metadata;
   if ((stage.kind === "suspended" || stage.kind === "paused") && isExclusive(target)) {
-    if (objects.lock(instanceOf(target)) !== undefined) return;
-    objects.setLock(instanceOf(target), id);
+    if (objects.lock(serviceInstanceKeyOf(target)) !== undefined) return;
+    objects.setLock(serviceInstanceKeyOf(target), id);
   }
   journals.create(id);
   for (const [index, entry] of entries.entries()) journals.append(id, index, entry);
@@ -103,7 +103,12 @@ function create(turn: Turn, row: ImportedInvocation): void {
     incarnation: turn.logIndex,
   };
   const live = { metadata, sinks: [], modifiedAtMs: turn.nowMs };
-  const started = { journal: positionAfter(entries), pin, inboxedAtMs: undefined, runningAtMs };
+  const started = {
+    journal: journalPositionAfter(entries),
+    pin,
+    inboxedAtMs: undefined,
+    runningAtMs,
+  };
   switch (stage.kind) {
     case "delayed":
       invocations.put(id, { kind: "scheduled", ...live });
@@ -141,7 +146,7 @@ function extend(turn: Turn, id: InvocationId, from: number, given: readonly Jour
   for (const [at, entry] of entries.entries()) {
     turn.state.journals.append(id, before.length + at, entry);
   }
-  const journal = positionAfter(entries, before);
+  const journal = journalPositionAfter(entries, before);
   const changed = "resumed" in status ? { resumed: { ...status.resumed, journal } } : { journal };
   turn.state.invocations.put(id, { ...status, ...changed });
 }
@@ -152,8 +157,11 @@ function wake(turn: Turn, row: ImportedWaitRow): void {
   if (status === undefined || !takesNotifications(status)) return;
   if (row.kind === "wake") {
     if (status.kind !== "suspended") return;
-    if (row.isReady || isResolved(status.awaiting, turn.state.journals.index(id).notifications))
-      resume(turn, id, status);
+    if (
+      row.isReady ||
+      isFutureResolved(status.awaiting, turn.state.journals.index(id).notifications)
+    )
+      resumeStartedInvocation(turn, id, status);
     return;
   }
   // Importing this row twice is harmless: the command gets two completions, and the journal drops
@@ -168,7 +176,7 @@ function wake(turn: Turn, row: ImportedWaitRow): void {
     const sink = { kind: "invocation", ...waiter, notificationType } as const;
     send(turn, { kind: "attach", targetId, sink, blocking });
   } else {
-    const result = listenToPromise(turn, instanceOf(target), row.name, waiter);
+    const result = listenToPromise(turn, serviceInstanceKeyOf(target), row.name, waiter);
     const notificationType = NOTIFICATION_TYPES.getPromise;
     const sink = { kind: "invocation", ...waiter, notificationType } as const;
     if (result !== undefined) sendResultToSink(turn, sink, { invocationId: id, target, result });

@@ -1,14 +1,14 @@
 import { acceptRequest } from "../accept-request.ts";
 import type { CommandOf } from "../command.ts";
 import { skipDuplicateRecord } from "../groups/record-order.ts";
-import { keepsLineages, withRecordLineage } from "../lineage.ts";
+import { keepsLineages, withSourceRecordLineage } from "../lineage.ts";
 import { reply } from "../messages.ts";
 import {
-  ALL_STREAMS,
   highWatermarkAfter,
+  LIST_SOURCE_STREAMS,
   lowWatermarkAfter,
   resumeOffsetOf,
-  streamProgressOf,
+  sourceStreamProgressOf,
   withWatermark,
 } from "../producers.ts";
 import type { Turn } from "../turn.ts";
@@ -21,7 +21,7 @@ const NO_CALLER = { sink: undefined, submission: undefined };
 export function applyIngest(turn: Turn, command: CommandOf<"ingest">): void {
   const { subscriptionId, epoch, stream, requestId } = command;
   const { producers } = turn.state;
-  const progress = streamProgressOf(producers, command);
+  const progress = sourceStreamProgressOf(producers, command);
   if (progress === undefined) {
     reply(turn, requestId, { kind: "fenced" });
     return;
@@ -33,7 +33,11 @@ export function applyIngest(turn: Turn, command: CommandOf<"ingest">): void {
     for (const call of command.calls) if (!fresh.has(call)) skipDuplicateRecord(turn, call.request);
   }
   for (const call of unseen) {
-    acceptRequest(turn, hasLineages ? withRecordLineage(command, call) : call.request, NO_CALLER);
+    acceptRequest(
+      turn,
+      hasLineages ? withSourceRecordLineage(command, call) : call.request,
+      NO_CALLER,
+    );
   }
   const offset = unseen.at(-1)?.offset;
   const raised = lowWatermarkAfter(command, progress.floor);
@@ -53,7 +57,7 @@ export function applyIngest(turn: Turn, command: CommandOf<"ingest">): void {
     highestOffset: mark?.offset,
     resumeOffset: resumeOffsetOf(mark, lowWatermark?.offset),
     ...(lowWatermark?.landmark !== undefined && { landmark: lowWatermark.landmark }),
-    ...(stream === ALL_STREAMS && {
+    ...(stream === LIST_SOURCE_STREAMS && {
       streams: [...row.streams, ...row.floors].map((each) => each.stream),
     }),
   });

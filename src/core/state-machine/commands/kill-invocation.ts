@@ -8,9 +8,9 @@ import {
   NOTIFICATION_TYPES,
 } from "#core/model/index";
 import type { CommandOf, RequestId } from "../command.ts";
-import { complete, completeUnstarted, type StartedStatus } from "../completion.ts";
-import { hasRun, leaveLimitQueue } from "../flow-control/admission.ts";
-import { reply, sendLater } from "../messages.ts";
+import { completeInvocation, completeUnstarted, type StartedStatus } from "../completion.ts";
+import { hasRunBefore, leaveLimitQueue } from "../flow-control/admission.ts";
+import { reply, sendThroughOutbox } from "../messages.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
 import type { PartitionReply } from "../partition-reply.ts";
 import type { Turn } from "../turn.ts";
@@ -72,7 +72,7 @@ export function kill(
       completeUnstarted(turn, id, status, KILLED_RESULT);
       return DONE;
     case "inboxed": {
-      if (!hasRun(status)) {
+      if (!hasRunBefore(status)) {
         completeUnstarted(turn, id, status, KILLED_RESULT);
         return DONE;
       }
@@ -104,17 +104,23 @@ function killStarted(
     if (type !== NOTIFICATION_TYPES.callInvocationId) continue;
     const { result } = decodeNotification(body);
     assert(result.kind === "invocation-id", "this completion names the callee");
-    sendLater(turn, { kind: "kill", targetId: result.invocationId as InvocationId });
+    sendThroughOutbox(turn, { kind: "kill", targetId: result.invocationId as InvocationId });
   }
   turn.effects.push({ kind: "abort", invocationId: id });
   if (end < entries.length) {
     // Pause the invocation, so that it does not run while its remaining callees are killed.
     pauseWithoutJournalEvent(turn, id, status);
     const { incarnation } = status.metadata;
-    sendLater(turn, { kind: "continue-kill", targetId: id, incarnation, from: end, requestId });
+    sendThroughOutbox(turn, {
+      kind: "continue-kill",
+      targetId: id,
+      incarnation,
+      from: end,
+      requestId,
+    });
     return "goes-on";
   }
   const { journal, pin } = status;
-  complete(turn, { id, status, journal, pin, result: KILLED_RESULT });
+  completeInvocation(turn, { id, status, journal, pin, result: KILLED_RESULT });
   return DONE;
 }

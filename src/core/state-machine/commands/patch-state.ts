@@ -1,11 +1,11 @@
 import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import { clearPromises } from "../completion.ts";
-import { hasRun } from "../flow-control/admission.ts";
-import { findPause } from "../flow-control/paused-queues.ts";
+import { hasRunBefore } from "../flow-control/admission.ts";
+import { findPausedQueuePath } from "../flow-control/paused-queues.ts";
 import { reply } from "../messages.ts";
-import { dropWaitingExpiry } from "../objects/expiry.ts";
-import { mutatedInstance, replaceState } from "../replace-state.ts";
+import { cancelWaitingExpiryCall } from "../objects/expiry.ts";
+import { instanceKeyOfMutation, replaceState } from "../replace-state.ts";
 import type { Turn } from "../turn.ts";
 
 /**
@@ -15,7 +15,7 @@ import type { Turn } from "../turn.ts";
 export function applyPatchState(turn: Turn, command: CommandOf<"patch-state">): void {
   const { mutation, requestId, promisesOf } = command;
   const isAwaited = mutation.waiter !== undefined;
-  const instance = mutatedInstance(mutation);
+  const instance = instanceKeyOfMutation(mutation);
   // If the workflow's run still exists, its promises are removed only when the run is purged.
   if (promisesOf !== undefined && turn.state.invocations.get(promisesOf) === undefined) {
     clearPromises(turn, promisesOf, instance);
@@ -23,7 +23,11 @@ export function applyPatchState(turn: Turn, command: CommandOf<"patch-state">): 
   if (mutation.serviceType === "virtual-object" && isBusy(turn, instance)) {
     const sequence = turn.state.nextSequence();
     turn.state.objects.addInboxItem(instance, sequence, { kind: "mutation", mutation });
-    dropWaitingExpiry(turn, mutation.service, turn.state.objects.lock(instance) as InvocationId);
+    cancelWaitingExpiryCall(
+      turn,
+      mutation.service,
+      turn.state.objects.lock(instance) as InvocationId,
+    );
   } else {
     replaceState(turn, mutation);
   }
@@ -38,6 +42,6 @@ function isBusy(turn: Turn, instance: string): boolean {
   const owner = turn.state.objects.lock(instance);
   if (owner === undefined) return false;
   const status = turn.state.invocations.get(owner);
-  if (status?.kind !== "inboxed" || hasRun(status)) return true;
-  return findPause(turn.state, owner, status.metadata) === undefined;
+  if (status?.kind !== "inboxed" || hasRunBefore(status)) return true;
+  return findPausedQueuePath(turn.state, owner, status.metadata) === undefined;
 }

@@ -36,7 +36,7 @@ function pause(
         return { kind: "accepted" };
       }
       const draft = new JournalDraft(turn, { id, token: undefined }, status);
-      enterPaused(turn, { status, draft, cause: undefined });
+      pauseWithJournalEvent(turn, { status, draft, cause: undefined });
       turn.effects.push({ kind: "abort", invocationId: id });
       return { kind: "accepted" };
     }
@@ -58,7 +58,7 @@ function pauseAfterStep(turn: Turn, id: InvocationId, status: InvokedStatus): vo
 }
 
 /** Pauses a started invocation, and records the cause as a journal event. */
-export function enterPaused(
+export function pauseWithJournalEvent(
   turn: Turn,
   {
     status,

@@ -1,5 +1,5 @@
 import type { CommandOf } from "../command.ts";
-import { purge, purgeJournal } from "../completion.ts";
+import { purgeInvocation, purgeJournal } from "../completion.ts";
 import type { Turn } from "../turn.ts";
 
 /**
@@ -13,7 +13,7 @@ export function applyPurgeExpired(turn: Turn, command: CommandOf<"purge-expired"
     const status = turn.state.invocations.get(id);
     if (status?.kind !== "completed") continue;
     if (status.completedAtMs + status.metadata.retention[`${kind}Ms`] > timeMs) continue;
-    if (kind === "completion") purge(turn, id, status);
+    if (kind === "completion") purgeInvocation(turn, id, status);
     else purgeJournal(turn, id, status);
   }
 }

@@ -1,6 +1,6 @@
 import type { CompletedStatus, InvocationId } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
-import { purge, purgeJournal } from "../completion.ts";
+import { purgeInvocation, purgeJournal } from "../completion.ts";
 import { noteEarlyPurge } from "../lineage.ts";
 import { reply } from "../messages.ts";
 import type { PartitionReply } from "../partition-reply.ts";
@@ -13,7 +13,7 @@ export function applyPurgeInvocation(turn: Turn, command: CommandOf<"purge-invoc
 
 function purgeEarly(turn: Turn, id: InvocationId, status: CompletedStatus): void {
   noteEarlyPurge(turn, status.metadata);
-  purge(turn, id, status);
+  purgeInvocation(turn, id, status);
 }
 
 /** Removes the journal of a completed invocation before its retention ends. */

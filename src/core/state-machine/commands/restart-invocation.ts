@@ -15,15 +15,15 @@ import {
 } from "#core/model/index";
 import type { CommandOf } from "../command.ts";
 import { withClaims } from "../flow-control/claims.ts";
-import { withInput, withResult } from "../given-results.ts";
+import { journalWithInput, journalWithStepResult } from "../given-results.ts";
 import { admitOrJoinGroup, groupMetadataForRestart } from "../groups/member.ts";
-import { positionAfter } from "../journal-draft.ts";
+import { journalPositionAfter } from "../journal-draft.ts";
 import { reply } from "../messages.ts";
 import { readNotificationHead } from "../notification-head.ts";
 import type { PartitionReply } from "../partition-reply.ts";
 import { reopenWriters } from "../streams/callers.ts";
 import type { Turn } from "../turn.ts";
-import { changedPin } from "./resume-invocation.ts";
+import { pinAfterChange } from "./resume-invocation.ts";
 
 /** The first protocol version that allows a restart from a journal prefix. */
 const PREFIX_PROTOCOL_VERSION_MIN = 6;
@@ -67,12 +67,12 @@ function restartCompleted(
   if (from > 0 && (pin === undefined || pin.protocolVersion < PREFIX_PROTOCOL_VERSION_MIN)) {
     return { kind: "refused", reason: { kind: "unsupported-restart" } };
   }
-  const recorded = withInput(turn.state.journals.view(invocationId).entries, command);
-  const entries = given === undefined ? recorded : withResult(recorded, given);
+  const recorded = journalWithInput(turn.state.journals.view(invocationId).entries, command);
+  const entries = given === undefined ? recorded : journalWithStepResult(recorded, given);
   if (entries === undefined) return { kind: "refused", reason: { kind: "index-out-of-range" } };
   const prefix = cutJournal(entries, from);
   if (prefix === undefined) return { kind: "refused", reason: { kind: "incomplete-prefix" } };
-  const newPin = changedPin(pin, pinChange);
+  const newPin = pinAfterChange(pin, pinChange);
   if ("refusal" in newPin) return newPin.refusal;
 
   const id = newInvocationId;
@@ -80,7 +80,7 @@ function restartCompleted(
   for (const [index, { type, body }] of prefix.entries()) {
     turn.state.journals.append(id, index, { type, body, appendedAtMs: turn.nowMs });
   }
-  const journal = positionAfter(prefix);
+  const journal = journalPositionAfter(prefix);
   // Only note that the object's state must be checked. The leader compares it later, since the
   // values may be encrypted here.
   const isChecked = command.checksState === true && isExclusive(metadata.target);

@@ -4,14 +4,14 @@ import {
   type DeploymentPin,
   type InvocationId,
   NOTIFICATION_TYPES,
-  resultCompletionOf,
+  resultCompletionIdOf,
 } from "#core/model/index";
 import type { CommandOf, OperatorStepResult, PinChange } from "../command.ts";
 import type { StartedStatus } from "../completion.ts";
 import { releaseLimits } from "../flow-control/admission.ts";
 import { JournalDraft } from "../journal-draft.ts";
 import { reply } from "../messages.ts";
-import { resume } from "../notifications.ts";
+import { resumeStartedInvocation } from "../notifications.ts";
 import type { PartitionReply } from "../partition-reply.ts";
 import type { Turn } from "../turn.ts";
 
@@ -34,21 +34,21 @@ function resumeByOperator(turn: Turn, command: CommandOf<"resume-invocation">): 
   const status = turn.state.invocations.get(id);
   if (status === undefined) return { kind: "not-found" };
   if (given !== undefined && "journal" in status) {
-    const pin = changedPin(status.pin, pinChange);
+    const pin = pinAfterChange(status.pin, pinChange);
     if ("refusal" in pin) return pin.refusal;
     return resumeWithResult(turn, id, { ...status, pin: pin.pin }, given);
   }
   switch (status.kind) {
     case "paused":
     case "suspended": {
-      const pin = changedPin(status.pin, pinChange);
+      const pin = pinAfterChange(status.pin, pinChange);
       if ("refusal" in pin) return pin.refusal;
-      resume(turn, id, { ...status, pin: pin.pin });
+      resumeStartedInvocation(turn, id, { ...status, pin: pin.pin });
       return { kind: "done" };
     }
     case "invoked":
       if (status.isPausing === true) {
-        const pin = changedPin(status.pin, pinChange);
+        const pin = pinAfterChange(status.pin, pinChange);
         if ("refusal" in pin) return pin.refusal;
         const { nowMs: modifiedAtMs } = turn;
         turn.state.invocations.put(id, {
@@ -89,19 +89,19 @@ function resumeWithResult(
   const draft = new JournalDraft(turn, { id, token: undefined }, status);
   const isRecorded =
     step?.type === COMMAND_TYPES.run &&
-    draft.appendCompletion(NOTIFICATION_TYPES.run, resultCompletionOf(step.body), result) !==
+    draft.appendCompletion(NOTIFICATION_TYPES.run, resultCompletionIdOf(step.body), result) !==
       undefined;
   if (!isRecorded) return { kind: "refused", reason: { kind: "index-out-of-range" } };
   if (status.kind === "invoked") {
     turn.effects.push({ kind: "abort", invocationId: id });
     releaseLimits(turn, id, status.metadata, "halted");
   }
-  resume(turn, id, { ...status, journal: draft.position() });
+  resumeStartedInvocation(turn, id, { ...status, journal: draft.position() });
   return { kind: "done" };
 }
 
 /** Returns the pin after a change, or a refusal. The protocol version never changes. */
-export function changedPin(
+export function pinAfterChange(
   pin: DeploymentPin | undefined,
   change: PinChange,
 ): { readonly pin: DeploymentPin | undefined } | { readonly refusal: PartitionReply } {

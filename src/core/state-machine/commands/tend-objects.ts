@@ -1,5 +1,5 @@
 import type { CommandOf } from "../command.ts";
-import { applyExpire } from "../objects/expiry.ts";
+import { applyDueExpiries } from "../objects/expiry.ts";
 import { applyCatalogueScan, applyObjectRules } from "../objects/follow-rules.ts";
 import type { Turn } from "../turn.ts";
 
@@ -8,6 +8,6 @@ import type { Turn } from "../turn.ts";
  */
 export function applyObjectMaintenance(turn: Turn, { step }: CommandOf<"tend-objects">): void {
   if (step.kind === "pass") applyCatalogueScan(turn, step);
-  else if (step.kind === "expire") applyExpire(turn, step);
+  else if (step.kind === "expire") applyDueExpiries(turn, step);
   else applyObjectRules(turn);
 }

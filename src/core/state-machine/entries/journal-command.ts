@@ -1,6 +1,6 @@
 import type { JournalCommand } from "#core/model/index";
 import { storeReportedUsage } from "../flow-control/attempts.ts";
-import { applyPermit } from "../flow-control/permits.ts";
+import { applyPermitCall } from "../flow-control/permits.ts";
 import { applyBuiltInCall } from "../streams/callers.ts";
 import type { Turn } from "../turn.ts";
 import { applyCall, applyOneWayCall } from "./call.ts";
@@ -38,7 +38,7 @@ const APPLIERS: {
   "send-signal": applySendSignal,
   "attach-invocation": applyAttach,
   "get-invocation-output": applyGetOutput,
-  permit: applyPermit,
+  permit: applyPermitCall,
   "built-in": applyBuiltInCall,
 };
 

@@ -1,10 +1,10 @@
 import {
   type InvocationId,
   type InvocationResult,
-  instanceOf,
   NOTIFICATION_TYPES,
   PROMISE_ALREADY_COMPLETED,
   type ResponseSink,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
 import type { PromiseListener, PromiseStatus } from "../partition-state.ts";
 import { respondToAllSinks, SINKS_MAX, storeSinkPage } from "../sinks.ts";
@@ -19,7 +19,7 @@ export function applyGetPromise(
 ): void {
   const { target, incarnation } = status.metadata;
   const listener = { invocationId: id, completionId, incarnation };
-  const result = listenToPromise(turn, instanceOf(target), key, listener);
+  const result = listenToPromise(turn, serviceInstanceKeyOf(target), key, listener);
   if (result === undefined) return;
   draft.appendCompletion(NOTIFICATION_TYPES.getPromise, completionId, result);
 }
@@ -73,7 +73,7 @@ export function applyPeekPromise(
   { status, draft }: CommandIssuer,
   { key, completionId }: JournalCommandOf<"peek-promise">,
 ): void {
-  const promise = turn.state.objects.promise(instanceOf(status.metadata.target), key);
+  const promise = turn.state.objects.promise(serviceInstanceKeyOf(status.metadata.target), key);
   const result = promise?.result ?? ({ kind: "void" } as const);
   draft.appendCompletion(NOTIFICATION_TYPES.peekPromise, completionId, result);
 }
@@ -84,7 +84,7 @@ export function applyCompletePromise(
   { id, status, draft }: CommandIssuer,
   { key, result, completionId }: JournalCommandOf<"complete-promise">,
 ): void {
-  const instance = instanceOf(status.metadata.target);
+  const instance = serviceInstanceKeyOf(status.metadata.target);
   const isCompleted = completePromise(turn, { id, instance, key, result }, () =>
     draft.appendCompletion(NOTIFICATION_TYPES.completePromise, completionId, { kind: "void" }),
   );

@@ -1,4 +1,4 @@
-import { instanceOf, NOTIFICATION_TYPES } from "#core/model/index";
+import { NOTIFICATION_TYPES, serviceInstanceKeyOf } from "#core/model/index";
 import { appendFeedChange } from "../note-change.ts";
 import { afterStateChange, beforeStateChange } from "../objects/state-changes.ts";
 import type { Turn } from "../turn.ts";
@@ -12,7 +12,7 @@ export function applyGetLazyState(
   { status, draft }: CommandIssuer,
   { key, completionId }: JournalCommandOf<"get-lazy-state">,
 ): void {
-  const value = turn.state.objects.stateValue(instanceOf(status.metadata.target), key);
+  const value = turn.state.objects.stateValue(serviceInstanceKeyOf(status.metadata.target), key);
   draft.appendCompletion(
     NOTIFICATION_TYPES.getLazyState,
     completionId,
@@ -26,7 +26,9 @@ export function applyGetLazyStateKeys(
   { status, draft }: CommandIssuer,
   { completionId }: JournalCommandOf<"get-lazy-state-keys">,
 ): void {
-  const keys = [...turn.state.objects.stateValues(instanceOf(status.metadata.target)).keys()];
+  const keys = [
+    ...turn.state.objects.stateValues(serviceInstanceKeyOf(status.metadata.target)).keys(),
+  ];
   draft.appendCompletion(NOTIFICATION_TYPES.getLazyStateKeys, completionId, {
     kind: "state-keys",
     keys: keys.sort(compareCodePoints),
@@ -64,7 +66,7 @@ function change(
   value?: Uint8Array,
 ): void {
   const { target } = status.metadata;
-  const instance = instanceOf(target);
+  const instance = serviceInstanceKeyOf(target);
   const tended = beforeStateChange(turn, target.service, instance);
   if (name === undefined) turn.state.objects.clearState(instance);
   else turn.state.objects.setStateValue(instance, name, value);

@@ -3,15 +3,15 @@ import {
   type InboxedStatus,
   type InvocationId,
   type InvocationMetadata,
-  instanceOf,
   isExclusive,
   type JournalPosition,
   type LimitGrant,
   type ResponseSink,
   type StartedInvocationFields,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
-import { sendLater } from "../messages.ts";
-import { dropWaitingExpiry } from "../objects/expiry.ts";
+import { sendThroughOutbox } from "../messages.ts";
+import { cancelWaitingExpiryCall } from "../objects/expiry.ts";
 import type { LimitWaiter, QueuedInboxItem } from "../partition-state.ts";
 import { replaceState } from "../replace-state.ts";
 import type { Turn } from "../turn.ts";
@@ -19,7 +19,7 @@ import { changeClaims, claimsOf, needsTickets, replyToWaitingSends, withClaims }
 import { allowAttempt, collectTickets } from "./collect.ts";
 import { unblockPath } from "./coordinator/limit-coordinator.ts";
 import { endLease } from "./leases.ts";
-import { findPause, pausePathOf } from "./paused-queues.ts";
+import { findPausedQueuePath, pausePathOf } from "./paused-queues.ts";
 import { withLeasedPermits } from "./permits.ts";
 import {
   returnTicketsOnEnd,
@@ -29,16 +29,16 @@ import {
 } from "./returns.ts";
 import {
   acquireSlots,
-  hasCapacity,
+  hasFreeSlots,
   limitPaths,
   nextWaiter,
   releaseSlots,
 } from "./slots-and-rules.ts";
 import { TICKET_WAIT_SEQUENCE } from "./tickets.ts";
-import { hasWaitRule, heldServicePathOf, isServiceHeld } from "./wait-rule.ts";
+import { hasWaitsFeature, heldServicePathOf, isServiceHeld } from "./wait-rule.ts";
 
 /** Position of a journal that holds only its Input. */
-export const INITIAL_JOURNAL: JournalPosition = {
+export const INITIAL_JOURNAL_POSITION: JournalPosition = {
   length: 1,
   commandCount: 1,
   outputIndex: undefined,
@@ -47,7 +47,7 @@ export const INITIAL_JOURNAL: JournalPosition = {
 };
 
 /** An inboxed invocation that has run before. */
-export type ResumedStatus = InboxedStatus & { readonly resumed: StartedInvocationFields };
+export type ResumedInboxedStatus = InboxedStatus & { readonly resumed: StartedInvocationFields };
 
 /**
  * An invocation that is being admitted: it needs its lock and limits before the invoker gets it.
@@ -71,11 +71,11 @@ export interface AdmissionCandidate {
 export function admit(turn: Turn, candidate: AdmissionCandidate): void {
   const { id, metadata } = candidate;
   if (isExclusive(metadata.target)) {
-    const instance = instanceOf(metadata.target);
+    const instance = serviceInstanceKeyOf(metadata.target);
     const ownerId = turn.state.objects.lock(instance);
     if (ownerId !== undefined) {
       joinInbox(turn, instance, candidate);
-      dropWaitingExpiry(turn, metadata.target.service, ownerId);
+      cancelWaitingExpiryCall(turn, metadata.target.service, ownerId);
       return;
     }
     turn.state.objects.setLock(instance, id);
@@ -112,12 +112,12 @@ function findHalt({ state }: Turn, { id, metadata }: AdmissionCandidate): string
   const { service } = metadata.target;
   if (isServiceHeld(state.rules(), service) && needsTickets(state, metadata))
     return heldServicePathOf(service);
-  return findPause(state, id, metadata);
+  return findPausedQueuePath(state, id, metadata);
 }
 
 function waitInPause(turn: Turn, path: string, candidate: AdmissionCandidate): void {
   const { id, metadata } = candidate;
-  if (metadata.hasClaims === true && hasWaitRule(turn.state)) {
+  if (metadata.hasClaims === true && hasWaitsFeature(turn.state)) {
     endLease(turn, { id, metadata, isFirst: isFirstStart(candidate) }, "yielded");
     if (path === heldServicePathOf(metadata.target.service))
       returnTicketsOnServiceHold(turn, id, false);
@@ -148,7 +148,7 @@ function startWithTickets(turn: Turn, candidate: AdmissionCandidate): void {
  * Starts an invocation that all its limits have granted, unless its queue has been paused
  * meanwhile.
  */
-export function startGranted(turn: Turn, id: InvocationId, status: InboxedStatus): void {
+export function startGrantedInvocation(turn: Turn, id: InvocationId, status: InboxedStatus): void {
   const { metadata, sinks, resumed } = status;
   // An invocation whose limits granted it immediately does not count as having waited.
   const hasWaited = status.inboxedAtMs < turn.nowMs;
@@ -165,7 +165,7 @@ export function startGranted(turn: Turn, id: InvocationId, status: InboxedStatus
     return;
   }
   replyToWaitingSends(turn, candidate);
-  if (!hasWaitRule(turn.state)) returnTicketsOnPause(turn, id);
+  if (!hasWaitsFeature(turn.state)) returnTicketsOnPause(turn, id);
   waitInPause(turn, pause, candidate);
 }
 
@@ -222,7 +222,7 @@ export function leaveLimitQueue(
 
 /** Returns true if there is free capacity that no waiting invocation could use. */
 function maySkipQueue(turn: Turn, scope: string, metadata: InvocationMetadata): boolean {
-  return hasCapacity(turn, metadata) && nextWaiter(turn, scope) === undefined;
+  return hasFreeSlots(turn, metadata) && nextWaiter(turn, scope) === undefined;
 }
 
 /** Hands an invocation over to the invoker. It already holds its lock and slots. */
@@ -234,7 +234,7 @@ function start(turn: Turn, candidate: AdmissionCandidate, grant?: LimitGrant): v
     metadata,
     sinks,
     modifiedAtMs: turn.nowMs,
-    journal: resumed?.journal ?? INITIAL_JOURNAL,
+    journal: resumed?.journal ?? INITIAL_JOURNAL_POSITION,
     pin: resumed?.pin,
     inboxedAtMs: resumed?.inboxedAtMs ?? candidate.inboxedAtMs,
     runningAtMs: resumed === undefined ? turn.nowMs : resumed.runningAtMs || turn.nowMs,
@@ -267,7 +267,7 @@ function joinInbox(turn: Turn, instance: string, candidate: AdmissionCandidate):
  * has not run if it waits for its key, or was restarted with a journal and waits for its first
  * start.
  */
-export function hasRun(status: InboxedStatus): status is ResumedStatus {
+export function hasRunBefore(status: InboxedStatus): status is ResumedInboxedStatus {
   const { queue, resumed } = status;
   return queue.kind === "limit" && resumed !== undefined && resumed.runningAtMs > 0;
 }
@@ -328,7 +328,7 @@ function offerSlots(turn: Turn, scope: string | undefined, startsMax: number): v
     const waiter = nextWaiter(turn, scope);
     if (waiter === undefined) return;
     if (moved === MOVES_PER_RECORD_MAX) {
-      sendLater(turn, { kind: "start-waiters", targetId: waiter.invocationId });
+      sendThroughOutbox(turn, { kind: "start-waiters", targetId: waiter.invocationId });
       return;
     }
     if (startWaiter(turn, waiter)) started++;
@@ -342,7 +342,7 @@ function startWaiter(turn: Turn, { invocationId: id }: LimitWaiter): boolean {
   const { metadata, sinks, resumed, inboxedAtMs } = status;
   const candidate = { id, metadata, sinks, resumed, inboxedAtMs };
   const left = leaveLimitQueue(turn, id, status);
-  const isPaused = left === "pause" || findPause(turn.state, id, metadata) !== undefined;
+  const isPaused = left === "pause" || findPausedQueuePath(turn.state, id, metadata) !== undefined;
   if (isPaused || needsTickets(turn.state, metadata)) {
     startOrWait(turn, candidate);
     return turn.state.invocations.get(id)?.kind === "invoked";
@@ -371,7 +371,7 @@ export function releaseLock(turn: Turn, instance: string): void {
       // Continue in a later log record. The ended invocation keeps the lock until then, so that no
       // new call overtakes the queue.
       const targetId = turn.state.objects.lock(instance) as InvocationId;
-      sendLater(turn, { kind: "release-lock", targetId, instance });
+      sendThroughOutbox(turn, { kind: "release-lock", targetId, instance });
       return;
     }
     turn.state.objects.removeInboxItem(instance, head.sequence);

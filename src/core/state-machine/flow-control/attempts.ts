@@ -7,7 +7,7 @@ import { changeClaims, claimsOf, withClaims } from "./claims.ts";
 import { allowAttempt, collectTickets } from "./collect.ts";
 import { limitLevelsWithRules } from "./levels.ts";
 import { returnTicketsOnFailure } from "./returns.ts";
-import { hasWaitRule } from "./wait-rule.ts";
+import { hasWaitsFeature } from "./wait-rule.ts";
 
 /**
  * An invocation with the status `invoked`. Functions may replace `status`, and their caller stores
@@ -53,7 +53,7 @@ export function applyRetryLimitRequest(turn: Turn, running: Running, askNumber: 
   // An earlier leader has already requested the tickets.
   if (awaited !== undefined) return;
   // No record reports a failure of the last attempt, so a change of leader interrupted it.
-  if (hadClaims && !owesStart && hasWaitRule(turn.state)) {
+  if (hadClaims && !owesStart && hasWaitsFeature(turn.state)) {
     changeClaims(turn, id, { isInterrupted: true });
   }
   // Free the call's concurrency slots if its retry needs a rate or budget, since a budget could

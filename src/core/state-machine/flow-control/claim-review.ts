@@ -12,8 +12,8 @@ import { endLease, lacksLease, startLease } from "./leases.ts";
 import { limitLevelsWithRules } from "./levels.ts";
 import { completePermitRequest, expirePermitRequests, withdrawPermitRequests } from "./permits.ts";
 import { returnTicketsOnServiceHold, returnUnusedTickets } from "./returns.ts";
-import { isCancelled, levelsHeldUntilEnd } from "./ticket-plan.ts";
-import { continueWaiting, ticketCollectorOf } from "./ticket-responses.ts";
+import { hasCancelSignal, levelsHeldUntilEnd } from "./ticket-plan.ts";
+import { requestNextTicketOrStart, ticketCollectorOf } from "./ticket-responses.ts";
 import {
   type Claims,
   type HeldTicket,
@@ -35,7 +35,7 @@ export function fireClaimsTimer(turn: Turn, id: InvocationId, timeMs: number): v
     const stale = queuedForOwnSlots(claims);
     returnUnusedTickets(turn, id, stale);
     endLease(turn, ticketCollectorOf(id, status), "expired");
-    if (stale.length > 0) continueWaiting(turn, id, status);
+    if (stale.length > 0) requestNextTicketOrStart(turn, id, status);
   }
   expirePermitRequests(turn, id, timeMs);
 }
@@ -61,7 +61,7 @@ function queuedForOwnSlots({ tickets }: Claims): readonly HeldTicket[] {
  * @param signal appends the cancel signal, which the handler has to see before those failures
  * @param selects picks the requests that are older than the signal
  */
-export function cancelWaits(
+export function interruptWaitsOnCancel(
   turn: Turn,
   id: InvocationId,
   signal: () => void,
@@ -80,7 +80,7 @@ export function cancelWaits(
 
 function requestAgain(turn: Turn, id: InvocationId, awaited: HeldTicket): void {
   returnUnusedTickets(turn, id, [awaited]);
-  continueWaiting(turn, id, turn.state.invocations.get(id) as InvocationStatus);
+  requestNextTicketOrStart(turn, id, turn.state.invocations.get(id) as InvocationStatus);
 }
 
 /**
@@ -170,5 +170,6 @@ function reviewClaims(turn: Turn, id: InvocationId): void {
   startLease(turn, collector);
   const waiting = awaitedTicket(claimsOf(state, id));
   if (waiting !== undefined && waitsBehindUnits(rules, waiting)) requestAgain(turn, id, waiting);
-  if (!collector.isFirst && isCancelled(state, id)) cancelWaits(turn, id, () => {}, isOldRequest);
+  if (!collector.isFirst && hasCancelSignal(state, id))
+    interruptWaitsOnCancel(turn, id, () => {}, isOldRequest);
 }

@@ -9,8 +9,8 @@ import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
 import { limitLevelsWithRules } from "./levels.ts";
 import { hasFairQueueing, limitPaths } from "./slots-and-rules.ts";
-import { type Claims, coordinatorOf, type HeldTicket, type WantedTicket } from "./tickets.ts";
-import { hasWaitRule, limitOf } from "./wait-rule.ts";
+import { type Claims, coordinatorIdOf, type HeldTicket, type PlannedTicket } from "./tickets.ts";
+import { effectiveLimitPathOf, hasWaitsFeature } from "./wait-rule.ts";
 
 /** An invocation that has a row of flow-control state (`Claims`). */
 export interface Claimant {
@@ -35,7 +35,8 @@ const NO_CLAIMS: Claims = {
 /** Returns whether an invocation needs tickets. Most do not, and so cost no row and no message. */
 export function needsTickets(state: PartitionState, metadata: InvocationMetadata): boolean {
   const rules = state.rules();
-  if (metadata.hasClaims === true || limitOf(rules, metadata) !== undefined) return true;
+  if (metadata.hasClaims === true || effectiveLimitPathOf(rules, metadata) !== undefined)
+    return true;
   if (metadata.target.scope === undefined || !hasFairQueueing(rules)) return false;
   const path = limitPaths(metadata).at(-1) as string;
   return limitLevelsWithRules(rules, path).some(({ rule }) => rule !== undefined);
@@ -102,7 +103,7 @@ export function awaitedTicket({ tickets, awaited }: Claims): HeldTicket | undefi
 /** Numbers a ticket, sends it to the coordinator of its limit, and returns the number. */
 export function requestTicket(
   turn: Turn,
-  wanted: WantedTicket,
+  wanted: PlannedTicket,
   { isForced = false, wantsReceipt = false } = {},
 ): number {
   const { state, nowMs } = turn;
@@ -117,13 +118,13 @@ export function requestTicket(
     ticket,
     state: isPlaceholder === true ? "granted" : "asked",
     grantedIndex: 0,
-    ...(hasWaitRule(state) && {
+    ...(hasWaitsFeature(state) && {
       askedMs: Math.floor(nowMs),
       queuesWithStarts: (charge.length === 0 && isUnmetered()) || undefined,
     }),
   };
   changeClaims(turn, id, { tickets: [...claimsOf(state, id).tickets, held] });
-  const targetId = coordinatorOf(path);
+  const targetId = coordinatorIdOf(path);
   send(turn, { kind: "ask-ticket", targetId, ticket, isForced, wantsReceipt, isRepeated: false });
   return ticket.number;
 }
@@ -133,7 +134,11 @@ export function requestTicket(
  *
  * @param askNumber the number of the invoker's retry request, if this grant responds to one
  */
-export function grantOf(turn: Turn, id: InvocationId, askNumber: number | undefined): LimitGrant {
+export function limitGrantOf(
+  turn: Turn,
+  id: InvocationId,
+  askNumber: number | undefined,
+): LimitGrant {
   const { tickets } = claimsOf(turn.state, id);
   const levels = tickets.flatMap(({ ticket }) =>
     limitLevelsWithRules(turn.state.rules(), ticket.path),

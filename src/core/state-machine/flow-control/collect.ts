@@ -6,7 +6,7 @@ import {
   type Claimant,
   changeClaims,
   claimsOf,
-  grantOf,
+  limitGrantOf,
   replyToWaitingSends,
   requestTicket,
 } from "./claims.ts";
@@ -15,24 +15,24 @@ import { type LimitLevel, limitLevelsWithRules } from "./levels.ts";
 import { returnUnusedTickets } from "./returns.ts";
 import {
   chargeOf,
-  isCancelled,
-  levelsOfPermit,
+  hasCancelSignal,
   planTickets,
   scopeAndLimitPaths,
+  slotLevelsOfPermit,
   type TicketCollector,
 } from "./ticket-plan.ts";
 import {
   type Claims,
   type HeldTicket,
-  hasLevel,
+  hasLevelBit,
   isReacquiredPermit,
   isUndeliveredPermit,
   levelsOf,
   limitRootOf,
   type Permit,
-  type WantedTicket,
+  type PlannedTicket,
 } from "./tickets.ts";
-import { hasWaitRule } from "./wait-rule.ts";
+import { hasWaitsFeature } from "./wait-rule.ts";
 
 /**
  * Starts to request the tickets that the next attempt needs. Returns true if it needs none.
@@ -55,7 +55,7 @@ export function collectTickets(
     wanted.some(({ ticket }) => ticket.kind === "new" || isHeard) &&
     scopeAndLimitPaths(state.rules(), metadata).some(isCapped);
   changeClaims(turn, id, { senders: isUndecided ? [] : undefined });
-  if (!hasWaitRule(state)) requestOpenPermits(turn, id);
+  if (!hasWaitsFeature(state)) requestOpenPermits(turn, id);
   return requestFirst(turn, collector, wanted);
 }
 
@@ -70,14 +70,14 @@ function mayRefuse({ limits, isMetered }: LimitLevel): boolean {
 export function requestNextTicket(turn: Turn, collector: TicketCollector): boolean {
   const { state } = turn;
   const { wanted } = claimsOf(state, collector.id);
-  return requestFirst(turn, collector, hasWaitRule(state) ? planAnew(turn, collector) : wanted);
+  return requestFirst(turn, collector, hasWaitsFeature(state) ? planAnew(turn, collector) : wanted);
 }
 
 /**
  * Plans the missing tickets. It first returns tickets for paths that no longer apply, since a
  * change of `stet.concurrency` or `stet.rate` may have moved the call to another limit.
  */
-function planAnew(turn: Turn, collector: TicketCollector): readonly WantedTicket[] {
+function planAnew(turn: Turn, collector: TicketCollector): readonly PlannedTicket[] {
   const { state } = turn;
   const { id, metadata } = collector;
   const paths = scopeAndLimitPaths(state.rules(), metadata);
@@ -92,11 +92,11 @@ function planAnew(turn: Turn, collector: TicketCollector): readonly WantedTicket
 function requestFirst(
   turn: Turn,
   collector: TicketCollector,
-  wanted: readonly WantedTicket[],
+  wanted: readonly PlannedTicket[],
 ): boolean {
   const { state } = turn;
   const { id } = collector;
-  const hasLeases = hasWaitRule(state);
+  const hasLeases = hasWaitsFeature(state);
   const { tickets } = claimsOf(state, id);
   const queued = tickets.find(
     (held) => hasLeases && held.state === "asked" && isReacquiredPermit(held),
@@ -116,7 +116,7 @@ function requestFirst(
 function requestAll(
   turn: Turn,
   id: InvocationId,
-  wanted: readonly WantedTicket[],
+  wanted: readonly PlannedTicket[],
 ): number | undefined {
   let first: number | undefined;
   for (const next of wanted) {
@@ -137,13 +137,13 @@ function requestAll(
 export function needsForcedGrant(
   state: PartitionState,
   claims: Claims,
-  next: WantedTicket,
+  next: PlannedTicket,
 ): boolean {
   const { path, charge, isYielded } = next.ticket;
   // After the call's lease has expired, the units for a permit may be granted again before the
   // call's own slot. The call must still queue for that slot.
   if (isYielded === true && next.purpose === "run") return false;
-  if (next.purpose === "permit" && hasWaitRule(state)) return fillsLevel(state, claims, next);
+  if (next.purpose === "permit" && hasWaitsFeature(state)) return fillsLevel(state, claims, next);
   const taken = claims.tickets.filter(
     (held) => held.state === "granted" && limitRootOf(held.ticket.path) === limitRootOf(path),
   );
@@ -158,15 +158,15 @@ export function needsForcedGrant(
  * Returns whether the invocation's own permits already take all slots of a limit path. That happens
  * if the concurrency was lowered below the number of permits in its journal.
  */
-function fillsLevel(state: PartitionState, claims: Claims, next: WantedTicket): boolean {
+function fillsLevel(state: PartitionState, claims: Claims, next: PlannedTicket): boolean {
   const others = claims.tickets.filter(
     (held) => held !== next && (isReacquiredPermit(held) || held.state !== "asked"),
   );
   return limitLevelsWithRules(state.rules(), next.ticket.path).some(({ path, depth, rule }) => {
-    const takesSlot = ({ purpose, ticket }: WantedTicket) =>
+    const takesSlot = ({ purpose, ticket }: PlannedTicket) =>
       purpose === "permit" &&
       levelsOf(ticket.path)[depth] === path &&
-      hasLevel(ticket.slotLevels, depth);
+      hasLevelBit(ticket.slotLevels, depth);
     const count = others.filter(
       (held) => takesSlot(held) && !isUndeliveredPermit(claims, held),
     ).length;
@@ -182,10 +182,11 @@ export function requestPermit(
   isYielded?: boolean,
 ): void {
   const { state } = turn;
-  const slotLevels = levelsOfPermit(path, claimsOf(state, invocationId));
+  const slotLevels = slotLevelsOfPermit(path, claimsOf(state, invocationId));
   // A cancelled handler may ignore the cancellation, so refuse its new permits when the budget is
   // spent instead of letting them overspend.
-  const refusesWhenSpent = (hasWaitRule(state) && isCancelled(state, invocationId)) || undefined;
+  const refusesWhenSpent =
+    (hasWaitsFeature(state) && hasCancelSignal(state, invocationId)) || undefined;
   const needs = { path, slotLevels, charge: chargeOf(cost), isYielded, refusesWhenSpent };
   const ticket = { invocationId, number: 0, priority, kind: "new", ...needs } as const;
   requestTicket(
@@ -215,7 +216,7 @@ export function allowAttempt(turn: Turn, claimant: Claimant): LimitGrant {
   const { id } = claimant;
   replyToWaitingSends(turn, claimant);
   const { lostLeases, askNumber } = claimsOf(turn.state, id);
-  const asksAgain = hasWaitRule(turn.state) && requestOpenPermits(turn, id, true);
+  const asksAgain = hasWaitsFeature(turn.state) && requestOpenPermits(turn, id, true);
   changeClaims(turn, id, {
     owesStart: false,
     goIndex: turn.logIndex,
@@ -225,5 +226,5 @@ export function allowAttempt(turn: Turn, claimant: Claimant): LimitGrant {
     lostLeases: asksAgain ? lostLeases : undefined,
     isInterrupted: undefined,
   });
-  return grantOf(turn, id, askNumber);
+  return limitGrantOf(turn, id, askNumber);
 }

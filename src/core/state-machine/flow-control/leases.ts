@@ -7,7 +7,7 @@
  * A call that returns the slot of its scope leaves a placeholder there. Without that, the scope's
  * whole backlog would pass through its free slots into the queue of the shared limit.
  */
-import { type InvocationId, UNLIMITED_CONCURRENCY, type Units } from "#core/model/index";
+import { type CostAmounts, type InvocationId, UNLIMITED_CONCURRENCY } from "#core/model/index";
 import type { PartitionRule } from "../command.ts";
 import type { Turn } from "../turn.ts";
 import { awaitedTicket, changeClaims, claimsOf, requestTicket } from "./claims.ts";
@@ -94,7 +94,7 @@ function jitterOf(id: InvocationId): number {
 export function endLease(
   turn: Turn,
   collector: TicketCollector,
-  why: "expired" | "yielded" | Units[number],
+  why: "expired" | "yielded" | CostAmounts[number],
 ): void {
   const { id, metadata, isFirst } = collector;
   const rules = turn.state.rules();
@@ -135,7 +135,7 @@ function leavePlaceholder(
   turn: Turn,
   ofScope: readonly HeldTicket[],
   nextLimit: string,
-  minCost: Units[number] | undefined,
+  minCost: CostAmounts[number] | undefined,
 ): void {
   const [first] = ofScope;
   if (first === undefined) return;

@@ -117,7 +117,7 @@ export interface FairQueueOrder {
    */
   tagBlocksAt(path: string): readonly string[];
   /** Returns whether any queue has the tag of this block. */
-  hasTaggedQueue(blockName: string): boolean;
+  hasTaggedQueue(blockRowName: string): boolean;
   /** The block or queue whose deadline is earliest. */
   readonly firstDue: { readonly name: string; readonly dueMs: number } | undefined;
 }
@@ -148,7 +148,7 @@ export interface LimitTables {
   /** Keyed by the level's path. */
   readonly meters: CachedLimitRows<Meter>;
   readonly nodes: ResidentLimitRows<FairQueueNode>;
-  /** Keyed by `blockName`. */
+  /** Keyed by `blockRowName`. */
   readonly blocks: ResidentLimitRows<LevelBlock>;
   readonly order: FairQueueOrder;
 }
@@ -169,7 +169,7 @@ export function queuedTicketName(queue: string, number: number): string {
  * Returns what a blocked limit path lacks: `slots`, `units`, `work`, or the block's tag. A path has
  * a separate block for each, since a ticket may be affected by only one.
  */
-export function shortageOf({ cause, tag }: LevelBlock): string {
+export function lackedResourceOf({ cause, tag }: LevelBlock): string {
   if (tag !== undefined) return tag;
   if (cause === "concurrency") return "slots";
   return cause === "work" ? "work" : "units";
@@ -184,6 +184,6 @@ export function isTagBlock({ tag }: LevelBlock): boolean {
  * Returns the row name of a block on a limit path. `lack` is `slots`, `units`, `budget`, `work` or
  * a queue's tag. The counter of the placeholders with that tag has the same name.
  */
-export function blockName(path: string, lack: string): string {
+export function blockRowName(path: string, lack: string): string {
   return `${path}/:${lack}`;
 }

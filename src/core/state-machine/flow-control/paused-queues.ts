@@ -7,14 +7,14 @@ import {
   parseQueueNumber,
   queueNumberOf,
 } from "#core/model/index";
-import type { PartitionRule, PauseRule } from "../command.ts";
+import type { PartitionRule, PausedQueueRule } from "../command.ts";
 import type { PartitionState } from "../partition-state.ts";
 
 /** The prefix of a paused queue's path. No scope can contain this character. */
 export const PAUSED_QUEUE_PREFIX = "#";
 
 /** Returns the rule that pauses a queue, or undefined if the id is malformed. */
-export function pauseRuleOfQueue(queueId: string): PauseRule | undefined {
+export function pauseRuleOfQueue(queueId: string): PausedQueueRule | undefined {
   const number = parseQueueNumber(queueId);
   return number === undefined
     ? undefined
@@ -27,7 +27,7 @@ export function pausePathOf(id: InvocationId, metadata: InvocationMetadata): str
 }
 
 /** Returns the pause path of an invocation if its queue is paused now, and undefined otherwise. */
-export function findPause(
+export function findPausedQueuePath(
   state: PartitionState,
   id: InvocationId,
   metadata: InvocationMetadata,

@@ -9,22 +9,22 @@ import {
   type InvocationStatus,
   NOTIFICATION_TYPES,
   PRIORITIES,
-  RETRY_AFTER,
+  RETRY_AFTER_METADATA_KEY,
   type StartedInvocationFields,
 } from "#core/model/index";
 import type { CommandIssuer, JournalCommandOf } from "../entries/issuer.ts";
 import { JournalDraft } from "../journal-draft.ts";
-import { appendNotification, resume } from "../notifications.ts";
-import { wouldResolve } from "../resolve-future.ts";
+import { appendNotification, resumeStartedInvocation } from "../notifications.ts";
+import { wouldResolveFuture } from "../resolve-future.ts";
 import type { Turn } from "../turn.ts";
 import { ensureClaims } from "./attempts.ts";
-import { changeClaims, claimsOf, grantOf } from "./claims.ts";
+import { changeClaims, claimsOf, limitGrantOf } from "./claims.ts";
 import { requestPermit } from "./collect.ts";
 import { startLease } from "./leases.ts";
 import { returnPermit, returnUnusedTickets } from "./returns.ts";
-import { isCancelled, scopeAndLimitPaths } from "./ticket-plan.ts";
+import { hasCancelSignal, scopeAndLimitPaths } from "./ticket-plan.ts";
 import { type HeldTicket, isUndeliveredPermit, type Permit } from "./tickets.ts";
-import { hasWaitRule, isServiceHeld } from "./wait-rule.ts";
+import { hasWaitsFeature, isServiceHeld } from "./wait-rule.ts";
 
 /** Permits that one invocation may hold or wait for at a time. */
 export const PERMITS_MAX = 1_000;
@@ -39,7 +39,7 @@ const FIRST_RESPONSE_MS = 2_000;
 const NULL = { kind: "success", value: Uint8Array.of(0x6e, 0x75, 0x6c, 0x6c) } as const;
 
 /** Applies a call of the built-in service for permits. */
-export function applyPermit(
+export function applyPermitCall(
   turn: Turn,
   issuer: CommandIssuer,
   command: JournalCommandOf<"permit">,
@@ -75,10 +75,11 @@ export function applyPermit(
     ensureClaims(turn, issuer);
     const { limit: path, cost, maxWaitMs } = request;
     const priority = request.priority ?? issuer.status.metadata.flow?.priority ?? PRIORITIES.usual;
-    const askedMs = hasWaitRule(turn.state) ? Math.floor(turn.nowMs) : undefined;
+    const askedMs = hasWaitsFeature(turn.state) ? Math.floor(turn.nowMs) : undefined;
     const dueMs = maxWaitMs && Math.ceil(turn.nowMs + Math.max(maxWaitMs, FIRST_RESPONSE_MS));
     const shorter = maxWaitMs !== undefined && maxWaitMs < FIRST_RESPONSE_MS && { maxWaitMs };
-    const late = askedMs !== undefined && isCancelled(turn.state, id) && { calleeId: invocationId };
+    const late = askedMs !== undefined &&
+      hasCancelSignal(turn.state, id) && { calleeId: invocationId };
     const name = `${id}.${completionId}`;
     const permit = {
       name,
@@ -125,7 +126,7 @@ export function cancelLatePermitRequest(
  * concurrency slots, the permit is delivered only when the attempt starts, since a permit in the
  * journal cannot be taken back. Until then the call holds the permit under its lease.
  */
-export function takePermit(
+export function acceptGrantedPermit(
   turn: Turn,
   id: InvocationId,
   status: InvocationStatus,
@@ -135,18 +136,20 @@ export function takePermit(
   const { metadata } = status;
   const { permits, awaited, owesStart } = claimsOf(state, id);
   const permit = permits.find(({ name }) => name === held.permit);
-  if (hasWaitRule(state) && awaited !== undefined) {
+  if (hasWaitsFeature(state) && awaited !== undefined) {
     startLease(turn, { id, metadata, isFirst: false });
     return;
   }
   assert(permit?.completionId !== undefined, "a handler waits for the permit");
-  if (!hasWaitRule(state)) {
+  if (!hasWaitsFeature(state)) {
     deliverPermit(turn, id, status, permit);
   } else if (status.kind === "suspended") {
     const { notifications } = state.journals.index(id);
     const mayWait = scopeAndLimitPaths(state.rules(), metadata).length > 0 || owesStart;
-    const wakes = mayWait && wouldResolve(status.awaiting, notifications, permit.completionId);
-    if (wakes || isServiceHeld(state.rules(), metadata.target.service)) resume(turn, id, status);
+    const wakes =
+      mayWait && wouldResolveFuture(status.awaiting, notifications, permit.completionId);
+    if (wakes || isServiceHeld(state.rules(), metadata.target.service))
+      resumeStartedInvocation(turn, id, status);
     else deliverPermit(turn, id, status, permit);
   } else if (status.kind === "invoked" && !owesStart) {
     // While a paused cluster holds back the service, the call has no attempt, so give the capacity
@@ -165,7 +168,7 @@ function deliverPermit(turn: Turn, id: InvocationId, status: InvocationStatus, p
   // Send the grant to the invoker before the completion, since the invoker needs the grant to hold
   // back a permit that arrives late.
   if (status.kind === "invoked") {
-    const grant = grantOf(turn, id, undefined);
+    const grant = limitGrantOf(turn, id, undefined);
     turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
   }
   completePermitRequest(turn, id, permit, resultOf(permit));
@@ -261,7 +264,10 @@ export function expirePermitRequests(turn: Turn, id: InvocationId, timeMs: numbe
   const isDue = ({ dueMs }: Permit) => dueMs !== undefined && dueMs <= timeMs;
   for (const permit of withdrawPermitRequests(turn, id, isDue)) {
     const message = `The limit "${permit.path}" has granted no permit within max_wait`;
-    const failure: Failure = { ...failureOf(429, message), metadata: [[RETRY_AFTER, "1"]] };
+    const failure: Failure = {
+      ...failureOf(429, message),
+      metadata: [[RETRY_AFTER_METADATA_KEY, "1"]],
+    };
     completePermitRequest(turn, id, permit, { kind: "failure", failure });
   }
 }

@@ -9,7 +9,7 @@ import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import { needsForcedGrant } from "./collect.ts";
 import { sendGrant } from "./coordinator/limit-coordinator.ts";
-import { coordinatorOf } from "./tickets.ts";
+import { coordinatorIdOf } from "./tickets.ts";
 
 export function applyRepeatTickets(turn: Turn, command: CommandOf<"wake-limits">): void {
   const { claimants = [], granted = [] } = command;
@@ -34,7 +34,7 @@ function requestAgain(turn: Turn, id: InvocationId): void {
     const isAwaited = ticket.number === claims.awaited;
     send(turn, {
       kind: "ask-ticket",
-      targetId: coordinatorOf(ticket.path),
+      targetId: coordinatorIdOf(ticket.path),
       // If the coordinator has lost a granted ticket, it takes the ticket's slots again, even
       // beyond the limit. The units are not charged again.
       ticket: isPending ? ticket : { ...ticket, charge: [] },

@@ -2,7 +2,12 @@
  * Reports from an invocation to the coordinators of its tickets: starts, outcomes, and returned
  * tickets.
  */
-import type { AttemptFailureReport, BackOffError, InvocationId, Units } from "#core/model/index";
+import type {
+  AttemptFailureReport,
+  BackOffError,
+  CostAmounts,
+  InvocationId,
+} from "#core/model/index";
 import { send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import {
@@ -13,14 +18,14 @@ import {
   replyToWaitingSends,
 } from "./claims.ts";
 import {
-  coordinatorOf,
+  coordinatorIdOf,
   type HeldTicket,
   isReacquiredPermit,
   type Reservation,
   type TicketOutcome,
   type UsageSettlement,
 } from "./tickets.ts";
-import { hasWaitRule } from "./wait-rule.ts";
+import { hasWaitsFeature } from "./wait-rule.ts";
 
 /** Describes which tickets to report, which of them end, and with what outcome. */
 interface Return {
@@ -37,7 +42,7 @@ interface Return {
 }
 
 /** The units that were used. `nothing` refunds all that was reserved. */
-type Used = Units | "nothing";
+type Used = CostAmounts | "nothing";
 
 const PASSED: TicketOutcome = { kind: "passed" };
 const FAILED: TicketOutcome = { kind: "failed" };
@@ -63,7 +68,7 @@ function giveBack(turn: Turn, id: InvocationId, returned: Return): void {
     if (held === undefined && settlements.length === 0) return;
     send(turn, {
       kind: "report-ticket",
-      targetId: coordinatorOf(path),
+      targetId: coordinatorIdOf(path),
       invocationId: id,
       number,
       path,
@@ -94,7 +99,7 @@ function settlementOf({ grantedMs, reserved }: Reservation, used: Used = []): Us
  * Reports to the limits' coordinators that work has started under the tickets that charge units and
  * were granted up to the log index `upTo`.
  */
-export function reportStarts(turn: Turn, id: InvocationId, upTo: number): void {
+export function reportTicketStarts(turn: Turn, id: InvocationId, upTo: number): void {
   const selects = ({ state, grantedIndex, ticket }: HeldTicket): boolean =>
     state === "granted" && grantedIndex <= upTo && ticket.charge.length > 0;
   giveBack(turn, id, { selects, ends: () => false, hasStarted: true });
@@ -122,10 +127,10 @@ export function returnTicketsOnSuspension(turn: Turn, id: InvocationId): void {
   giveBack(turn, id, { selects: isOfAttempt, ends: all, hasStarted: true, outcome: PASSED });
   // Report starts only for grants from before the attempt. The handler may not have seen a permit
   // that was granted later.
-  reportStarts(turn, id, claimsOf(turn.state, id).goIndex);
+  reportTicketStarts(turn, id, claimsOf(turn.state, id).goIndex);
   const { tickets } = claimsOf(turn.state, id);
   const isLate = ({ state, ticket }: HeldTicket) => state === "granted" && ticket.charge.length > 0;
-  if (!hasWaitRule(turn.state) || !tickets.some(isLate)) return;
+  if (!hasWaitsFeature(turn.state) || !tickets.some(isLate)) return;
   const marked = tickets.map((held) => (isLate(held) ? { ...held, mayBeUsed: true } : held));
   changeClaims(turn, id, { tickets: marked });
 }
@@ -141,7 +146,7 @@ export function returnTicketsOnFailure(
 ): void {
   const { owesStart, awaited } = claimsOf(turn.state, id);
   const { word, delayMs, freesSlots, neverStarted } = note;
-  if (neverStarted && hasWaitRule(turn.state)) refundAssumedStarts(turn, id);
+  if (neverStarted && hasWaitsFeature(turn.state)) refundAssumedStarts(turn, id);
   giveBack(turn, id, {
     selects: (held) => isGranted(held) && held.purpose !== "kept",
     ends: (held) => held.purpose === "charge" || (held.purpose === "run" && freesSlots),
@@ -215,7 +220,7 @@ function halt(turn: Turn, id: InvocationId, selects: Return["selects"]): void {
   // If a new leader has already counted the attempt as lost, no reservation is left to correct.
   // Keep the usage that the output reported, and apply it to the next attempt.
   const isSettled = hasStarted && reservations.some(({ permit }) => permit === undefined);
-  const unsettled = isSettled || !hasWaitRule(turn.state) ? [] : used;
+  const unsettled = isSettled || !hasWaitsFeature(turn.state) ? [] : used;
   // Report the actual usage now: the handler may have finished, and the invocation then ends
   // without another attempt.
   const settles = { selects: ({ permit }: Reservation) => permit === undefined, used };
@@ -248,7 +253,11 @@ export function returnTicketsOnEnd(turn: Turn, claimant: Claimant, isSuccess: bo
 export function returnPermit(
   turn: Turn,
   id: InvocationId,
-  { name, path, used }: { readonly name: string; readonly path: string; readonly used: Units },
+  {
+    name,
+    path,
+    used,
+  }: { readonly name: string; readonly path: string; readonly used: CostAmounts },
 ): void {
   giveBack(turn, id, {
     selects: (held) =>

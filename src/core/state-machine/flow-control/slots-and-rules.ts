@@ -29,7 +29,7 @@ export function limitPaths({ target, limitKey }: SlotHolder): readonly string[] 
  * Returns whether every prefix of the invocation's limit path has a free concurrency slot, or no
  * rule.
  */
-export function hasCapacity(turn: Turn, limited: SlotHolder): boolean {
+export function hasFreeSlots(turn: Turn, limited: SlotHolder): boolean {
   if (turn.state.rules().length === 0) return true;
   return limitPaths(limited).every((path) => hasFreeSlot(turn, path));
 }

@@ -5,12 +5,12 @@
 import {
   CALLS_UNIT,
   CANCEL_SIGNAL,
+  type CostAmounts,
   type InvocationId,
   type InvocationMetadata,
   isEventService,
   isSourceRecord,
   PRIORITIES,
-  type Units,
 } from "#core/model/index";
 import type { PartitionRule } from "../command.ts";
 import { signalKey } from "../notification-head.ts";
@@ -18,17 +18,17 @@ import type { PartitionState } from "../partition-state.ts";
 import { limitLevelsWithRules } from "./levels.ts";
 import { limitPaths } from "./slots-and-rules.ts";
 import {
-  ALL_LEVELS,
+  ALL_LEVEL_BITS,
   type Claims,
-  hasLevel,
+  hasLevelBit,
   levelsOf,
   limitRootOf,
   type Permit,
+  type PlannedTicket,
   type Ticket,
-  type WantedTicket,
 } from "./tickets.ts";
 import { addUnits } from "./units.ts";
-import { hasWaitRule, limitOf } from "./wait-rule.ts";
+import { effectiveLimitPathOf, hasWaitsFeature } from "./wait-rule.ts";
 
 /** An invocation that requests capacity (tickets) from its limits for its next attempt. */
 export interface TicketCollector {
@@ -44,7 +44,7 @@ interface Plan extends TicketCollector {
 }
 
 /** Returns the units that one start reserves: one call, plus its cost. */
-export function chargeOf(cost: Units): Units {
+export function chargeOf(cost: CostAmounts): CostAmounts {
   return addUnits([[CALLS_UNIT, 1]], cost);
 }
 
@@ -57,7 +57,7 @@ export function scopeAndLimitPaths(
   metadata: Pick<InvocationMetadata, "target" | "limitKey" | "flow">,
 ): readonly string[] {
   const scoped = limitPaths(metadata).at(-1);
-  const limit = limitOf(rules, metadata);
+  const limit = effectiveLimitPathOf(rules, metadata);
   if (limit === undefined) return scoped === undefined ? [] : [scoped];
   return scoped === undefined || limitRootOf(limit) === metadata.target.scope
     ? [limit]
@@ -76,13 +76,13 @@ export function planTickets(
   state: PartitionState,
   collector: TicketCollector,
   claims: Claims,
-): readonly WantedTicket[] {
+): readonly PlannedTicket[] {
   const plan = { ...collector, state, claims };
   const paths = scopeAndLimitPaths(state.rules(), plan.metadata);
   const kept = paths.flatMap((path) => wantKept(plan, path));
   const runs = paths.flatMap((path) => wantRun(plan, path, kept));
   const permitPlan = { ...plan, isFirst: false };
-  if (!hasWaitRule(state)) {
+  if (!hasWaitsFeature(state)) {
     const { flow, target } = plan.metadata;
     const first = flow?.isScopeFirst === true ? target.scope : undefined;
     return [...byRoot(kept, first), ...byRoot([...runs, ...wantPermits(permitPlan)], first)];
@@ -104,7 +104,7 @@ function waitFieldsOf(plan: Plan, ticket: Ticket, [scoped, limit]: readonly stri
   const isYielded = claims.lostLeases !== undefined;
   const isNewInScope = isFirst && !isYielded && ticket.path === scoped;
   const mayOverspend =
-    !isFirst && ticket.charge.length > 0 && (claims.isInterrupted || isCancelled(state, id));
+    !isFirst && ticket.charge.length > 0 && (claims.isInterrupted || hasCancelSignal(state, id));
   const nextLimit = isNewInScope ? limit : undefined;
   const hidesCost = nextLimit !== undefined && ticket.charge.length === 0;
   return {
@@ -116,7 +116,7 @@ function waitFieldsOf(plan: Plan, ticket: Ticket, [scoped, limit]: readonly stri
 }
 
 /** Whether the journal of an invocation that has run has the cancel signal. */
-export function isCancelled(state: PartitionState, id: InvocationId): boolean {
+export function hasCancelSignal(state: PartitionState, id: InvocationId): boolean {
   return state.journals.index(id).notifications.has(signalKey(CANCEL_SIGNAL));
 }
 
@@ -125,10 +125,10 @@ export function isCancelled(state: PartitionState, id: InvocationId): boolean {
  * by always acquiring limits in this order.
  */
 function byRoot(
-  wanted: readonly WantedTicket[],
+  wanted: readonly PlannedTicket[],
   first: string | undefined,
-): readonly WantedTicket[] {
-  const rankOf = ({ ticket: { path } }: WantedTicket) =>
+): readonly PlannedTicket[] {
+  const rankOf = ({ ticket: { path } }: PlannedTicket) =>
     limitRootOf(path) === first ? "" : limitRootOf(path);
   return wanted.toSorted((left, right) => {
     const [one, other] = [rankOf(left), rankOf(right)];
@@ -165,7 +165,7 @@ export function levelsHeldUntilEnd(rules: readonly PartitionRule[], path: string
   return slotLevels;
 }
 
-function wantKept(plan: Plan, path: string): readonly WantedTicket[] {
+function wantKept(plan: Plan, path: string): readonly PlannedTicket[] {
   const { state, claims } = plan;
   if (holds(claims, "kept", path)) return [];
   const slotLevels =
@@ -175,7 +175,11 @@ function wantKept(plan: Plan, path: string): readonly WantedTicket[] {
   return [{ ticket, purpose: "kept", permit: undefined }];
 }
 
-function wantRun(plan: Plan, path: string, kept: readonly WantedTicket[]): readonly WantedTicket[] {
+function wantRun(
+  plan: Plan,
+  path: string,
+  kept: readonly PlannedTicket[],
+): readonly PlannedTicket[] {
   const { claims, metadata } = plan;
   if (holds(claims, "run", path)) return [];
   const slotLevels = freeLevels(path, [...claims.tickets, ...kept], claims.permits);
@@ -190,18 +194,18 @@ function wantRun(plan: Plan, path: string, kept: readonly WantedTicket[]): reado
  */
 function freeLevels(
   path: string,
-  tickets: readonly WantedTicket[],
+  tickets: readonly PlannedTicket[],
   permits: readonly Permit[],
 ): number {
   const taken = [
     ...tickets
       .filter(({ purpose }) => purpose !== "placeholder")
       .flatMap(({ ticket }) =>
-        levelsOf(ticket.path).filter((_, depth) => hasLevel(ticket.slotLevels, depth)),
+        levelsOf(ticket.path).filter((_, depth) => hasLevelBit(ticket.slotLevels, depth)),
       ),
     ...permits.flatMap((permit) => levelsOf(permit.path)),
   ];
-  let free = ALL_LEVELS;
+  let free = ALL_LEVEL_BITS;
   for (const [depth, level] of levelsOf(path).entries()) {
     if (taken.includes(level)) free &= ~(1 << depth);
   }
@@ -212,7 +216,7 @@ function freeLevels(
  * Returns the bit set of a limit path's prefixes on which a permit takes a slot: all except those
  * where the invocation already keeps a slot until it ends.
  */
-export function levelsOfPermit(path: string, { tickets }: Claims): number {
+export function slotLevelsOfPermit(path: string, { tickets }: Claims): number {
   return freeLevels(
     path,
     tickets.filter(({ purpose }) => purpose === "kept"),
@@ -220,7 +224,7 @@ export function levelsOfPermit(path: string, { tickets }: Claims): number {
   );
 }
 
-function holds({ tickets }: Claims, purpose: WantedTicket["purpose"], path: string): boolean {
+function holds({ tickets }: Claims, purpose: PlannedTicket["purpose"], path: string): boolean {
   return tickets.some((each) => each.purpose === purpose && each.ticket.path === path);
 }
 
@@ -228,20 +232,23 @@ function holds({ tickets }: Claims, purpose: WantedTicket["purpose"], path: stri
  * Plans the tickets for the permits in the journal. The handler replays those without a new
  * request, so a retry or a restart must pay for them again first. They cannot be refused any more.
  */
-function* wantPermits(plan: Plan): Iterable<WantedTicket> {
+function* wantPermits(plan: Plan): Iterable<PlannedTicket> {
   const { claims } = plan;
   if (!claims.owesStart) return;
   const open = claims.permits.filter(({ completionId }) => completionId === undefined);
   const ticketed = new Set(claims.tickets.map(({ permit }) => permit));
   for (const { name, path, priority } of open) {
     if (ticketed.has(name)) continue;
-    const needs = { path, slotLevels: levelsOfPermit(path, claims), charge: [] };
+    const needs = { path, slotLevels: slotLevelsOfPermit(path, claims), charge: [] };
     yield { ticket: ticketOf(plan, needs, priority), purpose: "permit", permit: name };
   }
   for (const path of new Set(open.map((permit) => permit.path))) {
     if (holds(claims, "charge", path)) continue;
     const permits = open.filter((permit) => permit.path === path);
-    const charge = permits.reduce<Units>((sum, { cost }) => addUnits(sum, chargeOf(cost)), []);
+    const charge = permits.reduce<CostAmounts>(
+      (sum, { cost }) => addUnits(sum, chargeOf(cost)),
+      [],
+    );
     const ticket = ticketOf(plan, { path, slotLevels: 0, charge }, permits[0]?.priority);
     yield { ticket, purpose: "charge", permit: undefined };
   }

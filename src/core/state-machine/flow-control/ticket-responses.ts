@@ -9,27 +9,27 @@ import {
   type InvocationId,
   type InvocationStatus,
   isWorkflowRun,
-  RETRY_AFTER,
+  RETRY_AFTER_METADATA_KEY,
 } from "#core/model/index";
 import { alwaysRetainsResult, completeRefused, completeUnstarted } from "../completion.ts";
 import { reply, send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
-import { hasRun, startGranted } from "./admission.ts";
+import { hasRunBefore, startGrantedInvocation } from "./admission.ts";
 import { changeClaims, claimsOf, replyToWaitingSends } from "./claims.ts";
 import { allowAttempt, requestNextTicket } from "./collect.ts";
-import { applyAskTicket, applyReportTicket } from "./coordinator/limit-coordinator.ts";
+import { applyTicketReport, applyTicketRequest } from "./coordinator/limit-coordinator.ts";
 import { endLease, lengthenLease, placeholdersOf } from "./leases.ts";
 import {
+  acceptGrantedPermit,
   applyPermitMaxWait,
   completePermitRequest,
-  takePermit,
   withLeasedPermits,
 } from "./permits.ts";
 import { returnUnusedTickets } from "./returns.ts";
 import { chargeOf, type TicketCollector } from "./ticket-plan.ts";
 import {
   type Claims,
-  coordinatorOf,
+  coordinatorIdOf,
   type HeldTicket,
   limitRootOf,
   type Permit,
@@ -38,7 +38,7 @@ import {
   type TicketMessageOf,
   type WaitingSend,
 } from "./tickets.ts";
-import { hasWaitRule } from "./wait-rule.ts";
+import { hasWaitsFeature } from "./wait-rule.ts";
 
 /** A ticket, with the invocation that holds it. */
 interface Found {
@@ -55,8 +55,8 @@ interface Found {
 const SENDERS_MAX = 64;
 
 export function applyTicketMessage(turn: Turn, message: TicketMessage): void {
-  if (message.kind === "ask-ticket") applyAskTicket(turn, message);
-  else if (message.kind === "report-ticket") applyReportTicket(turn, message);
+  if (message.kind === "ask-ticket") applyTicketRequest(turn, message);
+  else if (message.kind === "report-ticket") applyTicketReport(turn, message);
   else applyAnswer(turn, message);
 }
 
@@ -82,7 +82,11 @@ function applyAnswer(
 }
 
 export function ticketCollectorOf(id: InvocationId, status: InvocationStatus): TicketCollector {
-  return { id, metadata: status.metadata, isFirst: status.kind === "inboxed" && !hasRun(status) };
+  return {
+    id,
+    metadata: status.metadata,
+    isFirst: status.kind === "inboxed" && !hasRunBefore(status),
+  };
 }
 
 /**
@@ -97,7 +101,7 @@ function takeReceipt(turn: Turn, found: Found, receipt: TicketMessageOf<"queue-t
   if (held.permit !== undefined) applyPermitMaxWait(turn, id, held);
   // Check for the `waits` rule here too, since the coordinator's partition may get that rule before
   // this partition does.
-  if (held.ticket.number !== claims.awaited || !hasWaitRule(turn.state)) return;
+  if (held.ticket.number !== claims.awaited || !hasWaitsFeature(turn.state)) return;
   if (receipt.lacks !== undefined) {
     const tickets = claims.tickets.map((each) =>
       each === held ? { ...held, isDeferred: true } : each,
@@ -118,7 +122,7 @@ function answerRepeat(
   { targetId, number, path }: TicketMessageOf<"grant-ticket">,
   state: "unknown" | "started",
 ): void {
-  const about = { targetId: coordinatorOf(path), invocationId: targetId, number, path };
+  const about = { targetId: coordinatorIdOf(path), invocationId: targetId, number, path };
   const report = { hasStarted: state === "started", ends: state === "unknown" };
   send(turn, { kind: "report-ticket", ...about, ...report, outcome: undefined, settlements: [] });
 }
@@ -131,20 +135,24 @@ function takeGrant(turn: Turn, found: Found, grantedMs: number): void {
     reservations: [...claims.reservations, ...reservationsOf(found, grantedMs)],
   });
   if (held.ticket.number !== claims.awaited) {
-    takePermit(turn, id, status, granted);
+    acceptGrantedPermit(turn, id, status, granted);
     return;
   }
   const replaced = placeholdersOf(claims).filter(({ ticket }) => ticket.path === held.ticket.path);
   returnUnusedTickets(turn, id, replaced);
   if (held.isDeferred === true) lengthenLease(turn, id, held);
-  continueWaiting(turn, id, status);
+  requestNextTicketOrStart(turn, id, status);
 }
 
 /** Requests the next ticket of a waiting invocation, or lets its attempt begin if it has all. */
-export function continueWaiting(turn: Turn, id: InvocationId, status: InvocationStatus): void {
+export function requestNextTicketOrStart(
+  turn: Turn,
+  id: InvocationId,
+  status: InvocationStatus,
+): void {
   if (!requestNextTicket(turn, ticketCollectorOf(id, status))) return;
   if (status.kind === "inboxed") {
-    startGranted(turn, id, status);
+    startGrantedInvocation(turn, id, status);
     return;
   }
   assert(status.kind === "invoked", "only a start or a retry waits for tickets");
@@ -185,7 +193,7 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
   // An accepted one-way call must not vanish, so store the refusal as its result if no caller is
   // waiting. Data format 5 does not do that for workflows.
   const isHeard = status.sinks.length + (claims.senders?.length ?? 0) > 0;
-  const isKept = !isHeard && (hasWaitRule(turn.state) || !isWorkflowRun(target));
+  const isKept = !isHeard && (hasWaitsFeature(turn.state) || !isWorkflowRun(target));
   if (isKept || alwaysRetainsResult(turn, status.metadata)) {
     completeRefused(turn, id, status, result);
     return;
@@ -200,7 +208,7 @@ function failureOfRefusal(refusal: TicketMessageOf<"refuse-ticket">): Failure {
   const { cause, message, retryAfterMs } = refusal;
   if (cause === "cost") return failureOf(400, message);
   const seconds = `${Math.ceil(retryAfterMs / 1_000)}`;
-  return { ...failureOf(429, message), metadata: [[RETRY_AFTER, seconds]] };
+  return { ...failureOf(429, message), metadata: [[RETRY_AFTER_METADATA_KEY, seconds]] };
 }
 
 /**

@@ -3,10 +3,10 @@
  * invocations store.
  */
 import {
+  type CostAmounts,
   type InvocationId,
   type InvocationStatus,
   invocationIdFromParts,
-  type Units,
   writeKeyedPartitionKey,
 } from "#core/model/index";
 import type { RequestId } from "../command.ts";
@@ -30,7 +30,7 @@ export interface Ticket {
    * The units to reserve from rates and budgets, including the unit `calls`. Empty if the ticket
    * only needs slots, as when an invocation resumes.
    */
-  readonly charge: Units;
+  readonly charge: CostAmounts;
   /**
    * Determines when the limit may refuse the ticket.
    * - `new`: until it is granted.
@@ -47,7 +47,7 @@ export interface Ticket {
    * The units that the call will request from `nextLimit`. Set only if this ticket's `charge` is
    * empty.
    */
-  readonly nextCost?: Units | undefined;
+  readonly nextCost?: CostAmounts | undefined;
   /**
    * True if the ticket only marks a scope's slot that a waiting call gave back. The slot then
    * counts as taken only for new tickets with the same `nextLimit` and priority.
@@ -57,7 +57,7 @@ export interface Ticket {
    * Set on a placeholder ticket whose call waits for a budget. The placeholder then counts only
    * against tickets that cost at least this much.
    */
-  readonly minCost?: Units[number] | undefined;
+  readonly minCost?: CostAmounts[number] | undefined;
   /**
    * True if this limit has granted the call before and the call gave the grant back. The ticket
    * then goes ahead of new calls.
@@ -73,7 +73,7 @@ export interface Ticket {
 }
 
 /** The bit set that contains all three prefixes of a limit path. */
-export const ALL_LEVELS = 0b111;
+export const ALL_LEVEL_BITS = 0b111;
 
 /** The outcome of the work under a ticket, which determines whether the limit backs off. */
 export type TicketOutcome =
@@ -87,8 +87,8 @@ export type TicketOutcome =
  */
 export interface UsageSettlement {
   readonly grantedMs: number;
-  readonly reserved: Units;
-  readonly used: Units;
+  readonly reserved: CostAmounts;
+  readonly used: CostAmounts;
 }
 
 /** The reasons why a coordinator refuses a ticket. */
@@ -157,7 +157,7 @@ export type TicketMessage =
        * Set if the ticket waits because a budget cannot cover it: that cost, accurate to 1 % of the
        * budget.
        */
-      readonly lacks?: Units[number] | undefined;
+      readonly lacks?: CostAmounts[number] | undefined;
     }
   | {
       readonly kind: "refuse-ticket";
@@ -174,7 +174,7 @@ export type TicketMessageOf<Kind extends TicketMessage["kind"]> = Extract<
 >;
 
 /** A ticket that an invocation plans to request, and what it needs the ticket for. */
-export interface WantedTicket {
+export interface PlannedTicket {
   readonly ticket: Ticket;
   /**
    * The reason why the invocation needs the ticket:
@@ -190,7 +190,7 @@ export interface WantedTicket {
 }
 
 /** A ticket that the invocation has sent to its coordinator. */
-export interface HeldTicket extends WantedTicket {
+export interface HeldTicket extends PlannedTicket {
   readonly state: "asked" | "granted" | "started";
   /** Log index of the record in this partition that received the grant; 0 until then. */
   readonly grantedIndex: number;
@@ -220,14 +220,14 @@ export interface Reservation {
   readonly path: string;
   readonly permit: string | undefined;
   readonly grantedMs: number;
-  readonly reserved: Units;
+  readonly reserved: CostAmounts;
 }
 
 /** A permit that a handler has requested and not released. */
 export interface Permit {
   readonly name: string;
   readonly path: string;
-  readonly cost: Units;
+  readonly cost: CostAmounts;
   readonly priority: number;
   /**
    * The completion id of the pending `acquire` call. Undefined once the permit is in the journal.
@@ -261,7 +261,7 @@ export interface WaitingSend extends RequestId {
 export interface Claims {
   readonly tickets: readonly HeldTicket[];
   /** The tickets still to be requested before the invocation may run. Only format 5 stores them. */
-  readonly wanted: readonly WantedTicket[];
+  readonly wanted: readonly PlannedTicket[];
   readonly reservations: readonly Reservation[];
   readonly permits: readonly Permit[];
   /** The number of the ticket that the next attempt waits for, if any. */
@@ -286,7 +286,7 @@ export interface Claims {
    */
   readonly senders: readonly WaitingSend[] | undefined;
   /** The units that the invocation's output reports as used. */
-  readonly used: Units;
+  readonly used: CostAmounts;
   /**
    * The time at which the invocation returns the tickets collected for its next attempt. See
    * `leases.ts`.
@@ -343,7 +343,7 @@ export function levelsOf(path: string): readonly string[] {
 }
 
 /** Returns whether a bit set of levels contains the level at this depth, counted from 0. */
-export function hasLevel(levels: number, depth: number): boolean {
+export function hasLevelBit(levels: number, depth: number): boolean {
   return ((levels >> depth) & 1) === 1;
 }
 
@@ -354,7 +354,7 @@ const NO_UUID = new Uint8Array(16);
  * Returns an id that routes to a limit's coordinator: the partition of the scope with the limit's
  * name.
  */
-export function coordinatorOf(path: string): InvocationId {
+export function coordinatorIdOf(path: string): InvocationId {
   writeKeyedPartitionKey(limitRootOf(path), partitionKey);
   return invocationIdFromParts(partitionKey, NO_UUID);
 }

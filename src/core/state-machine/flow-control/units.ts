@@ -1,19 +1,19 @@
-import type { Units } from "#core/model/index";
+import type { CostAmounts } from "#core/model/index";
 
-export function unitCountOf(units: Units, unit: string): number {
+export function unitCountOf(units: CostAmounts, unit: string): number {
   for (const [name, count] of units) if (name === unit) return count;
   return 0;
 }
 
 /** Adds or subtracts units. Units that reach zero are left out. */
-export function addUnits(units: Units, added: Units, sign: 1 | -1 = 1): Units {
+export function addUnits(units: CostAmounts, added: CostAmounts, sign: 1 | -1 = 1): CostAmounts {
   const sums = new Map(units);
   for (const [unit, count] of added)
-    sums.set(unit, clampCount((sums.get(unit) ?? 0) + sign * count));
+    sums.set(unit, clampUnitCount((sums.get(unit) ?? 0) + sign * count));
   return [...sums].filter(([, count]) => count > 0);
 }
 
 /** Clamps a count to the range that can be stored, whatever handlers report. */
-export function clampCount(count: number): number {
+export function clampUnitCount(count: number): number {
   return Math.max(0, Math.min(count, Number.MAX_SAFE_INTEGER));
 }

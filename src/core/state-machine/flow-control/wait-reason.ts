@@ -8,18 +8,18 @@ import {
   type InboxedStatus,
   type InvocationId,
   type InvocationStatus,
-  instanceOf,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
 import type { PartitionState } from "../partition-state.ts";
-import { hasRun } from "./admission.ts";
+import { hasRunBefore } from "./admission.ts";
 import { needsTickets } from "./claims.ts";
 import { leasedTickets } from "./leases.ts";
-import { findPause } from "./paused-queues.ts";
+import { findPausedQueuePath } from "./paused-queues.ts";
 import { limitPaths, matchingRule } from "./slots-and-rules.ts";
 import {
   type Claims,
   type HeldTicket,
-  hasLevel,
+  hasLevelBit,
   levelsOf,
   TICKET_WAIT_SEQUENCE,
   type Ticket,
@@ -97,7 +97,7 @@ export function waitOf(state: PartitionState, id: InvocationId): InvocationWait 
     reason: awaited ? { kind: "ticket", ticket: awaited.ticket } : reasonOf(state, id, status),
     sinceMs:
       status.kind === "inboxed" ? status.inboxedAtMs : (awaited?.askedMs ?? status.modifiedAtMs),
-    holdsKey: target.key !== undefined && state.objects.lock(instanceOf(target)) === id,
+    holdsKey: target.key !== undefined && state.objects.lock(serviceInstanceKeyOf(target)) === id,
     holds: [...directSlotsOf(status, claims), ...(claims ? grantsOf(state, status, claims) : [])],
     permits: (claims?.permits ?? []).flatMap(({ name, completionId }) => {
       const ticket = byPermit.get(name);
@@ -131,13 +131,13 @@ function reasonInQueue(state: PartitionState, id: InvocationId, status: InboxedS
     return { kind: "group", homeId: metadata.seat?.homeId ?? group.id, mode: group.mode };
   }
   if (queue === "key") {
-    const holder = state.objects.lock(instanceOf(metadata.target));
+    const holder = state.objects.lock(serviceInstanceKeyOf(metadata.target));
     return { kind: "key", holder, sequence: status.queue.sequence };
   }
   if (isServiceHeld(state.rules(), metadata.target.service) && needsTickets(state, metadata)) {
     return { kind: "held" };
   }
-  if (findPause(state, id, metadata) !== undefined) return { kind: "paused-queue" };
+  if (findPausedQueuePath(state, id, metadata) !== undefined) return { kind: "paused-queue" };
   for (const path of limitPaths(metadata)) {
     const concurrency = matchingRule(state.rules(), path)?.concurrency;
     if (concurrency !== undefined && state.flow.slotsInUse(path) >= concurrency) {
@@ -169,13 +169,13 @@ function grantsOf(
   status: InvocationStatus,
   claims: Claims,
 ): readonly HeldSlots[] {
-  const isFirst = status.kind === "inboxed" && !hasRun(status);
+  const isFirst = status.kind === "inboxed" && !hasRunBefore(status);
   const leased = new Set(claims.leaseUntilMs ? leasedTickets(state.rules(), claims, isFirst) : []);
   return claims.tickets.flatMap((held) => {
     const { path, slotLevels, number } = held.ticket;
     const kind = KINDS[held.purpose];
     if (kind === undefined || held.state === "asked") return [];
-    const levels = levelsOf(path).filter((_, depth) => hasLevel(slotLevels, depth));
+    const levels = levelsOf(path).filter((_, depth) => hasLevelBit(slotLevels, depth));
     const leaseUntilMs = leased.has(held) ? claims.leaseUntilMs : undefined;
     return { kind, path, levels, number, leaseUntilMs };
   });

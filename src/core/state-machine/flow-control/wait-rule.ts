@@ -9,7 +9,7 @@ import type { PartitionState } from "../partition-state.ts";
  * slots. Without this rule, log records are applied as in data format 5, so that replaying an old
  * log gives the same rows.
  */
-export interface WaitRule {
+export interface WaitsFeatureRule {
   readonly kind: "waits";
   /**
    * The limits of handlers whose limit path is constant, that is, uses no value of the call. They
@@ -27,7 +27,7 @@ export interface HandlerLimit {
 }
 
 interface WaitIndex {
-  readonly rule: WaitRule | undefined;
+  readonly rule: WaitsFeatureRule | undefined;
   /** Paths by service and then by handler. */
   readonly limits: ReadonlyMap<string, ReadonlyMap<string, string>>;
   readonly releasedPaths: ReadonlySet<string>;
@@ -52,12 +52,12 @@ function indexOf(rules: readonly PartitionRule[]): WaitIndex {
   return index;
 }
 
-export function waitRuleOf(rules: readonly PartitionRule[]): WaitRule | undefined {
+export function waitsFeatureRuleOf(rules: readonly PartitionRule[]): WaitsFeatureRule | undefined {
   return indexOf(rules).rule;
 }
 
-export function hasWaitRule(state: PartitionState): boolean {
-  return waitRuleOf(state.rules()) !== undefined;
+export function hasWaitsFeature(state: PartitionState): boolean {
+  return waitsFeatureRuleOf(state.rules()) !== undefined;
 }
 
 /**
@@ -77,7 +77,7 @@ export function handlerLimitOf(
  * was accepted, since it may be pinned to a deployment that still uses the old provider. If it had
  * none, or only the default path of its service or handler, the handler's current limit applies.
  */
-export function limitOf(
+export function effectiveLimitPathOf(
   rules: readonly PartitionRule[],
   { target, flow }: Pick<InvocationMetadata, "target" | "flow">,
 ): string | undefined {

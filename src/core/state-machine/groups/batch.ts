@@ -6,7 +6,8 @@ import {
   BATCH_BYTES_MAX,
   BATCH_NEEDS_LIST_MESSAGE,
   type CallFlow,
-  divideList,
+  type CostAmounts,
+  concatJsonLists,
   ENCRYPTED_KINDS,
   encryptedKindOf,
   failureOf,
@@ -14,24 +15,23 @@ import {
   type InvocationId,
   type InvocationRequest,
   type InvocationResult,
-  joinLists,
   NO_GROUP_OPTIONS,
   PRIORITIES,
-  packParts,
+  packEncryptedParts,
+  splitJsonList,
   UNREADABLE_COST,
-  type Units,
-  unpackParts,
+  unpackEncryptedParts,
 } from "#core/model/index";
 import { acceptRequest } from "../accept-request.ts";
 import type { InvocationEnding } from "../completion.ts";
 import { limitLevelsWithRules } from "../flow-control/levels.ts";
 import { scopeAndLimitPaths } from "../flow-control/ticket-plan.ts";
 import { addUnits, unitCountOf } from "../flow-control/units.ts";
-import { hasWaitRule } from "../flow-control/wait-rule.ts";
-import { send, sendLater } from "../messages.ts";
+import { hasWaitsFeature } from "../flow-control/wait-rule.ts";
+import { send, sendThroughOutbox } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import { type Group, type GroupMember, SHARED_COMPLETION_ID } from "./group-row.ts";
-import { emptyGroup, shareResult } from "./runs.ts";
+import { emptyGroup, sendResultToFollowers } from "./runs.ts";
 
 export const BATCH_NEEDS_LIST_FAILURE = failureOf(400, BATCH_NEEDS_LIST_MESSAGE);
 const NO_REQUESTER = { sink: undefined, submission: undefined };
@@ -56,14 +56,14 @@ export function splitBatchByCostLimits(
 ): readonly GroupMember[][] {
   const rules = state.rules();
   // The calls of a batch have the same scope, limit key and limit.
-  const paths = hasWaitRule(state)
+  const paths = hasWaitsFeature(state)
     ? scopeAndLimitPaths(rules, members[0]?.call as InvocationRequest)
     : [];
   const amounts = paths
     .flatMap((path) => limitLevelsWithRules(rules, path))
     .flatMap(({ limits }) => [...limits.rates, ...limits.budgets]);
   const batches: GroupMember[][] = [];
-  let sum: Units = [];
+  let sum: CostAmounts = [];
   for (const member of members) {
     const cost = member.call?.flow?.cost ?? [];
     sum = addUnits(sum, cost);
@@ -96,7 +96,9 @@ export function runBatch(
   });
   const lists = calls.map(({ payload }) => payload);
   const isEncrypted = lists.some((list) => encryptedKindOf(list) !== undefined);
-  const payload = isEncrypted ? packParts(ENCRYPTED_KINDS.joined, lists) : joinLists(lists);
+  const payload = isEncrypted
+    ? packEncryptedParts(ENCRYPTED_KINDS.joined, lists)
+    : concatJsonLists(lists);
   const group = { ...NO_GROUP_OPTIONS, id, mode: "batch", items: undefined, parts } as const;
   const first = calls[0] as InvocationRequest;
   // A limit must not refuse a batch that contains an ingested record, such as a Kafka record.
@@ -128,7 +130,8 @@ function flowOfAll(flows: readonly CallFlow[]): CallFlow {
 function divide(value: Uint8Array, parts: readonly number[]): readonly Uint8Array[] | undefined {
   // An encrypted result cannot be split here, so the leader has already packed it as the whole list
   // followed by each call's part.
-  const values = unpackParts(ENCRYPTED_KINDS.divided, value)?.slice(1) ?? divideList(value, parts);
+  const values =
+    unpackEncryptedParts(ENCRYPTED_KINDS.divided, value)?.slice(1) ?? splitJsonList(value, parts);
   return values?.length === parts.length ? values : undefined;
 }
 
@@ -147,7 +150,7 @@ function wrongShape(id: InvocationId, parts: readonly number[]): InvocationResul
 export function checkBatchResult({ state }: Turn, ending: InvocationEnding): InvocationEnding {
   const { id, status, result } = ending;
   const parts = status.metadata.flow?.group?.parts ?? [];
-  if (parts.length === 0 || result.kind !== "success" || !hasWaitRule(state)) return ending;
+  if (parts.length === 0 || result.kind !== "success" || !hasWaitsFeature(state)) return ending;
   return divide(result.value, parts) ? ending : { ...ending, result: wrongShape(id, parts) };
 }
 
@@ -161,10 +164,10 @@ export function sendBatchResultParts(
   const { followers, parts } = group;
   const values = divide(value, parts);
   if (values === undefined) {
-    shareResult(turn, id, group, { result: wrongShape(id, parts), hasRun: true });
+    sendResultToFollowers(turn, id, group, { result: wrongShape(id, parts), hasRun: true });
     return;
   }
-  const runId = hasWaitRule(turn.state) ? id : undefined;
+  const runId = hasWaitsFeature(turn.state) ? id : undefined;
   for (const [index, { id: targetId, ticket: incarnation }] of followers.entries()) {
     // Copy the part, since retaining a view would keep the whole result in memory.
     const result = { kind: "success", value: new Uint8Array(values[index] as Uint8Array) } as const;
@@ -174,6 +177,6 @@ export function sendBatchResultParts(
       completionId: SHARED_COMPLETION_ID,
       notificationType: GROUP_RESULT_TYPE,
     };
-    sendLater(turn, { kind: "complete", ...to, result, runId });
+    sendThroughOutbox(turn, { kind: "complete", ...to, result, runId });
   }
 }

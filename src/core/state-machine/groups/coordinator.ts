@@ -3,7 +3,13 @@ import type { Turn } from "../turn.ts";
 import { sendBatchResultParts } from "./batch.ts";
 import type { GroupJoinRequest, GroupMember, GroupMessage } from "./group-row.ts";
 import { dropHeldBackCall } from "./record-order.ts";
-import { earlierRunRowId, emptyGroup, runNewest, runNext, shareResult } from "./runs.ts";
+import {
+  earlierRunRowId,
+  emptyGroup,
+  runNewestMember,
+  sendResultToFollowers,
+  startNextSingletonRun,
+} from "./runs.ts";
 import { joinSingleton } from "./singleton.ts";
 import { joinWindow, removeGroupTimer } from "./window.ts";
 
@@ -47,7 +53,7 @@ export function leaveGroup(
     return;
   }
   if (result === undefined && followers.length > 0) {
-    runNewest(turn, rowId, group, followers);
+    runNewestMember(turn, rowId, group, followers);
     return;
   }
   const isRefused = result !== undefined && !hasRun && parts.length === 0;
@@ -56,14 +62,14 @@ export function leaveGroup(
     // refusal, since no caller would retry them, so they run again.
     const records = followers.filter(({ isRecord }) => isRecord);
     const others = followers.filter(({ isRecord }) => !isRecord);
-    shareResult(turn, rowId, { runner, followers: others }, { result, hasRun });
-    runNewest(turn, rowId, group, records);
+    sendResultToFollowers(turn, rowId, { runner, followers: others }, { result, hasRun });
+    runNewestMember(turn, rowId, group, records);
     return;
   }
   // A refused batch invocation is not retained, so its calls do not record its id.
   const run = { runner: hasRun || parts.length === 0 ? runner : undefined, followers };
   if (result?.kind === "success" && parts.length > 0)
     sendBatchResultParts(turn, rowId, group, result.value);
-  else if (result !== undefined) shareResult(turn, rowId, run, { result, hasRun });
-  runNext(turn, rowId, group);
+  else if (result !== undefined) sendResultToFollowers(turn, rowId, run, { result, hasRun });
+  startNextSingletonRun(turn, rowId, group);
 }

@@ -68,7 +68,7 @@ export interface Group {
 }
 
 /** The calls of one object that wait in groups. */
-export interface GroupedCalls {
+export interface GroupedCallsOfKey {
   readonly count: number;
   /**
    * The call groups of this object key whose calls may not have queued for the key's lock yet,

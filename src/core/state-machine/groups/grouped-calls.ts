@@ -7,12 +7,12 @@ import {
   type InvocationId,
   type InvocationMetadata,
   type InvocationTarget,
-  instanceOf,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
-import { dropWaitingExpiry } from "../objects/expiry.ts";
+import { cancelWaitingExpiryCall } from "../objects/expiry.ts";
 import type { Turn } from "../turn.ts";
 import type { Group, GroupMember, OpenGroup } from "./group-row.ts";
-import { earlierRunRowId, runNext } from "./runs.ts";
+import { earlierRunRowId, startNextSingletonRun } from "./runs.ts";
 import { closeWindow } from "./window.ts";
 
 /** If a key has more open groups than this, the oldest runs early. This bounds a record's work. */
@@ -21,11 +21,11 @@ export const KEY_GROUPS_MAX = 256;
 /** Counts a call of an object that begins to wait in its group. */
 export function countGroupedCall(turn: Turn, target: InvocationTarget): void {
   const { objects } = turn.state;
-  const instance = instanceOf(target);
+  const instance = serviceInstanceKeyOf(target);
   const { count = 0, open = [] } = objects.groupedCalls(instance) ?? {};
   objects.setGroupedCalls(instance, { count: count + 1, open });
   const ownerId = objects.lock(instance);
-  if (ownerId !== undefined) dropWaitingExpiry(turn, target.service, ownerId);
+  if (ownerId !== undefined) cancelWaitingExpiryCall(turn, target.service, ownerId);
 }
 
 /**
@@ -34,7 +34,7 @@ export function countGroupedCall(turn: Turn, target: InvocationTarget): void {
  */
 export function addOpenGroupToKey(turn: Turn, target: InvocationTarget, id: InvocationId): void {
   const { objects, groups } = turn.state;
-  const instance = instanceOf(target);
+  const instance = serviceInstanceKeyOf(target);
   const { count = 0, open = [] } = objects.groupedCalls(instance) ?? {};
   if (!groups.get(id)?.waiting.length || open.some((each) => each.id === id)) return;
   const all = [...open, { id, handler: target.handler }];
@@ -46,23 +46,23 @@ export function addOpenGroupToKey(turn: Turn, target: InvocationTarget, id: Invo
 export function uncountGroupedCall(turn: Turn, { target, flow, seat }: InvocationMetadata): void {
   if (seat?.isCounted !== true) return;
   const { objects, groups } = turn.state;
-  const instance = instanceOf(target);
+  const instance = serviceInstanceKeyOf(target);
   const { count = 0, open = [] } = objects.groupedCalls(instance) ?? {};
   const rest = open.filter(({ id }) => id !== flow?.group?.id || groups.get(id)?.waiting.length);
   objects.setGroupedCalls(instance, count > 1 ? { count: count - 1, open: rest } : undefined);
 }
 
 /** Moves the grouped calls that must run before a new exclusive call into the key's queue. */
-export function startEarlierCalls(turn: Turn, call: InvocationMetadata): void {
+export function flushEarlierGroups(turn: Turn, call: InvocationMetadata): void {
   const { objects, groups, invocations } = turn.state;
   const { target, flow } = call;
-  const open = objects.groupedCalls(instanceOf(target))?.open;
+  const open = objects.groupedCalls(serviceInstanceKeyOf(target))?.open;
   if (open === undefined) return;
   // Skip the groups of the new call's own handler if the call is grouped too: those groups are
   // meant to collect calls side by side.
   const others = open.filter(({ handler }) => handler !== target.handler || !flow?.group?.isOfKey);
   groups.require(others.map(({ id }) => id));
-  const sender = senderOf(call);
+  const sender = senderIdOf(call);
   // A batch can always run early, since it drops no input. A debounce or singleton would be useless
   // if every call ended its wait, so only a call from the same sender or to the same handler does.
   const goesFirst = ({ id, handler }: OpenGroup) =>
@@ -79,7 +79,7 @@ function nextRunners(waiting: readonly GroupMember[]): readonly InvocationId[] {
 }
 
 /** Returns the id of a call's sender, or undefined for clients, which Stet cannot tell apart. */
-export function senderOf({ invokedBy }: InvocationMetadata): string | undefined {
+export function senderIdOf({ invokedBy }: InvocationMetadata): string | undefined {
   if (invokedBy.kind === "subscription") return invokedBy.subscriptionId;
   return invokedBy.kind === "service" ? invokedBy.invocationId : undefined;
 }
@@ -100,6 +100,6 @@ function startWaiting(turn: Turn, id: InvocationId): void {
     groups.put(earlierRunRowId(id, group.runner), { ...group, waiting: [] });
   }
   for (let rest: Group | undefined = group; rest?.waiting.length; rest = groups.get(id)) {
-    runNext(turn, id, rest);
+    startNextSingletonRun(turn, id, rest);
   }
 }

@@ -21,8 +21,8 @@ import {
 import { cancel } from "../commands/cancel-invocation.ts";
 import { completeRefused, completeUnstarted, completeWithGroupResult } from "../completion.ts";
 import { type AdmissionCandidate, admit } from "../flow-control/admission.ts";
-import { hasWaitRule } from "../flow-control/wait-rule.ts";
-import { send, sendLater } from "../messages.ts";
+import { hasWaitsFeature } from "../flow-control/wait-rule.ts";
+import { send, sendThroughOutbox } from "../messages.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
 import type { Turn } from "../turn.ts";
 import { joinGroup } from "./coordinator.ts";
@@ -30,8 +30,8 @@ import { type GroupInstruction, type GroupMember, REFUSED_COMPLETION_ID } from "
 import {
   addOpenGroupToKey,
   countGroupedCall,
-  senderOf,
-  startEarlierCalls,
+  flushEarlierGroups,
+  senderIdOf,
   uncountGroupedCall,
 } from "./grouped-calls.ts";
 import { cancelReplaced } from "./replacement.ts";
@@ -57,20 +57,23 @@ export function admitOrJoinGroup(turn: Turn, candidate: AdmissionCandidate): voi
   // A new exclusive call first makes the key's waiting groups run. A restart does not, since its
   // input is older than theirs.
   const isLater = isExclusive(metadata.target) && metadata.invokedBy.kind !== "restart-as-new";
-  if (isLater) startEarlierCalls(turn, metadata);
+  if (isLater) flushEarlierGroups(turn, metadata);
   if (group === undefined) admit(turn, candidate);
   else join(turn, candidate, group);
 }
 
 function join(turn: Turn, candidate: AdmissionCandidate, given: CallGroup): void {
   const { service, handler, serviceType } = candidate.metadata.target;
-  const isFormat6 = given.isOfKey === true || hasWaitRule(turn.state);
+  const isFormat6 = given.isOfKey === true || hasWaitsFeature(turn.state);
   const group = isFormat6 && candidate.sinks.length > 0 ? { ...given, isAwaited: true } : given;
   const isCounted = (isFormat6 && serviceType === "virtual-object") || undefined;
   const ticket = turn.state.nextSequence();
   const seat = { homeId: group.id, ticket, isCounted };
   const { id, sinks, resumed } = candidate;
-  const metadata = { ...changeGroup(candidate.metadata, { ...group, position: undefined }), seat };
+  const metadata = {
+    ...withGroupFields(candidate.metadata, { ...group, position: undefined }),
+    seat,
+  };
   turn.state.invocations.put(id, {
     kind: "inboxed",
     metadata,
@@ -88,7 +91,7 @@ function join(turn: Turn, candidate: AdmissionCandidate, given: CallGroup): void
     isRecord: isSourceRecord(metadata) || undefined,
     ...(isFormat6 && {
       priority: metadata.flow?.priority,
-      sender: senderOf(metadata),
+      sender: senderIdOf(metadata),
       isOfKey: group.isOfKey,
     }),
   };
@@ -143,7 +146,7 @@ export function groupMetadataForRestart(metadata: InvocationMetadata): Invocatio
 }
 
 /** Returns a call with changed group fields. A call without a group is returned unchanged. */
-export function changeGroup<Call extends { readonly flow?: CallFlow | undefined }>(
+export function withGroupFields<Call extends { readonly flow?: CallFlow | undefined }>(
   call: Call,
   change: Partial<CallGroup>,
 ): Call {
@@ -161,9 +164,9 @@ export function markSingletonSelfCall(
   sender: InvocationMetadata,
 ): InvocationRequest {
   const id = request.flow?.group?.id;
-  const isOwn = id !== undefined && id === sender.flow?.group?.id && hasWaitRule(state);
+  const isOwn = id !== undefined && id === sender.flow?.group?.id && hasWaitsFeature(state);
   const isSequel = isOwn && request.executionTimeMs === undefined;
-  return isSequel ? changeGroup(request, { isSequel }) : request;
+  return isSequel ? withGroupFields(request, { isSequel }) : request;
 }
 
 /** Runs or cancels a call, as its group has ordered. An order may arrive more than once. */
@@ -174,7 +177,7 @@ export function applyGroupInstruction(turn: Turn, message: GroupInstruction): vo
     // The call is gone, so tell its group. Do that in a later log record, since the next call that
     // the group chooses may be gone too.
     const member = { id, ticket };
-    sendLater(turn, {
+    sendThroughOutbox(turn, {
       kind: "leave-group",
       targetId: groupId,
       member,
@@ -210,12 +213,12 @@ export function applyGroupResult(
   // The group has already removed the call, so the call must not report its end.
   const left = {
     ...status,
-    metadata: { ...changeGroup(status.metadata, { runId }), seat: undefined },
+    metadata: { ...withGroupFields(status.metadata, { runId }), seat: undefined },
   };
   const result = message.result as InvocationResult;
   const isFinal = completionId !== REFUSED_COMPLETION_ID || isServedRecord(status.metadata);
   if (isFinal) completeWithGroupResult(turn, id, left, result);
-  else if (hasWaitRule(turn.state)) completeRefused(turn, id, left, result);
+  else if (hasWaitsFeature(turn.state)) completeRefused(turn, id, left, result);
   else completeUnstarted(turn, id, left, result);
 }
 
@@ -247,7 +250,7 @@ export function reportEndToGroup(
   const isShared = hasRun || !isStopped || (flow?.group?.parts.length ?? 0) > 0;
   // Report a cancelled or killed batch as having run. Its calls then do not count as refused, so a
   // client's retry does not run them again.
-  const isFinal = isStopped && isShared && hasWaitRule(turn.state);
+  const isFinal = isStopped && isShared && hasWaitsFeature(turn.state);
   const mayBeHeld = !isShared && flow?.refusable !== undefined;
   send(turn, {
     kind: "leave-group",

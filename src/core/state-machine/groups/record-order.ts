@@ -43,7 +43,7 @@ export function skipDuplicateRecord(turn: Turn, { id, target, flow }: Invocation
 }
 
 /** Lets a call join its group, now or as soon as the previous record of its source has joined. */
-export function joinInOrder(turn: Turn, message: GroupJoinRequest): void {
+export function joinGroupInSourceOrder(turn: Turn, message: GroupJoinRequest): void {
   const { position } = message.group;
   if (position === undefined) {
     joinGroup(turn, message);

@@ -9,8 +9,8 @@ import type {
   InvokedStatus,
 } from "#core/model/index";
 import { cancel } from "../commands/cancel-invocation.ts";
-import { isCancelled } from "../flow-control/ticket-plan.ts";
-import { resume, takesNotifications } from "../notifications.ts";
+import { hasCancelSignal } from "../flow-control/ticket-plan.ts";
+import { resumeStartedInvocation, takesNotifications } from "../notifications.ts";
 import type { Turn } from "../turn.ts";
 
 /** A replaced call may keep failing outside of its steps for this long before it is killed. */
@@ -38,8 +38,8 @@ export function cancelReplaced(turn: Turn, id: InvocationId, before: InvocationS
     if (status.kind === "invoked") turn.effects.push({ kind: "retry-now", invocationId: id });
   }
   // A second cancel signal would interrupt the call's compensations.
-  if (!isCancelled(turn.state, id)) cancel(turn, id);
-  else if (status.kind === "paused") resume(turn, id, status);
+  if (!hasCancelSignal(turn.state, id)) cancel(turn, id);
+  else if (status.kind === "paused") resumeStartedInvocation(turn, id, status);
 }
 
 /**

@@ -3,12 +3,12 @@ import {
   type Failure,
   type InvocationId,
   type InvocationResult,
+  invocationIdWithUuid,
   PRIORITIES,
   sha256,
-  withUuid,
 } from "#core/model/index";
-import { hasWaitRule } from "../flow-control/wait-rule.ts";
-import { send, sendLater, sendResultToSink } from "../messages.ts";
+import { hasWaitsFeature } from "../flow-control/wait-rule.ts";
+import { send, sendResultToSink, sendThroughOutbox } from "../messages.ts";
 import { respondToAllSinks } from "../sinks.ts";
 import type { Turn } from "../turn.ts";
 import {
@@ -27,9 +27,9 @@ const encoder = new TextEncoder();
  * Returns a fresh id for the row that tracks one run of a call group, in the group's partition. A
  * batch also uses it as its invocation id.
  */
-export function newRunId(turn: Turn, groupId: InvocationId): InvocationId {
+export function newGroupRunId(turn: Turn, groupId: InvocationId): InvocationId {
   const name = `run,${groupId},${turn.nowMs},${turn.state.nextSequence()}`;
-  return withUuid(groupId, sha256(encoder.encode(name)));
+  return invocationIdWithUuid(groupId, sha256(encoder.encode(name)));
 }
 
 /**
@@ -37,12 +37,15 @@ export function newRunId(turn: Turn, groupId: InvocationId): InvocationId {
  * singleton has queued its next run.
  */
 export function earlierRunRowId(groupId: InvocationId, { id, ticket }: GroupMember): InvocationId {
-  return withUuid(groupId, sha256(encoder.encode(`earlier,${groupId},${id},${ticket}`)));
+  return invocationIdWithUuid(
+    groupId,
+    sha256(encoder.encode(`earlier,${groupId},${id},${ticket}`)),
+  );
 }
 
 /** Returns the id of the row that restores the order of a call group's ingested records. */
 export function sourceOrderRowId(groupId: InvocationId): InvocationId {
-  return withUuid(groupId, sha256(encoder.encode(`order,${groupId}`)));
+  return invocationIdWithUuid(groupId, sha256(encoder.encode(`order,${groupId}`)));
 }
 
 export function emptyGroup(service: string): Group {
@@ -53,7 +56,7 @@ export function emptyGroup(service: string): Group {
  * Orders the newest of `calls` to run for all of them, and stores the group. Deletes the group if
  * `calls` is empty.
  */
-export function runNewest(
+export function runNewestMember(
   turn: Turn,
   groupId: InvocationId,
   { service, waiting }: Pick<Group, "service" | "waiting">,
@@ -82,9 +85,18 @@ export function runNewest(
  * Starts the next run of a singleton. If the singleton itself sent the first waiting call (a
  * sequel), that call runs alone. Otherwise one run serves all waiting calls.
  */
-export function runNext(turn: Turn, groupId: InvocationId, { service, waiting }: Group): void {
+export function startNextSingletonRun(
+  turn: Turn,
+  groupId: InvocationId,
+  { service, waiting }: Group,
+): void {
   const count = waiting[0]?.isSequel === true ? 1 : waiting.length;
-  runNewest(turn, groupId, { service, waiting: waiting.slice(count) }, waiting.slice(0, count));
+  runNewestMember(
+    turn,
+    groupId,
+    { service, waiting: waiting.slice(count) },
+    waiting.slice(0, count),
+  );
 }
 
 function priorityOf({ priority = PRIORITIES.usual }: GroupMember): number {
@@ -105,8 +117,8 @@ export function sendGroupInstruction(
   if (isOfKey === true && content.order === "run") applyGroupInstruction(turn, message);
   // Defer the cancellation: one log record may let thousands of ingested records join, each of
   // which cancels the one before.
-  else if (isRecord === true && content.order === "cancel" && hasWaitRule(turn.state))
-    sendLater(turn, message);
+  else if (isRecord === true && content.order === "cancel" && hasWaitsFeature(turn.state))
+    sendThroughOutbox(turn, message);
   else send(turn, message);
 }
 
@@ -123,13 +135,13 @@ export function refuseMember(turn: Turn, member: GroupMember, failure: Failure):
 /**
  * Sends the runner's result to all followers. Many followers get it in pages, over several records.
  */
-export function shareResult(
+export function sendResultToFollowers(
   turn: Turn,
   groupId: InvocationId,
   { runner, followers }: Pick<Group, "runner" | "followers">,
   { result, hasRun }: { readonly result: InvocationResult; readonly hasRun: boolean },
 ): void {
-  const runId = hasWaitRule(turn.state) ? runner?.id : undefined;
+  const runId = hasWaitsFeature(turn.state) ? runner?.id : undefined;
   const sinks = followers.map((member) =>
     groupMemberAsSink(member, hasRun ? SHARED_COMPLETION_ID : REFUSED_COMPLETION_ID, runId),
   );

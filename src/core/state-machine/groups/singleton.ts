@@ -1,9 +1,9 @@
 /** Singletons: groups that run at most one call at a time. */
 import { failureOf, GROUP_CALLS_MAX, type InvocationId } from "#core/model/index";
-import { hasWaitRule } from "../flow-control/wait-rule.ts";
+import { hasWaitsFeature } from "../flow-control/wait-rule.ts";
 import type { Turn } from "../turn.ts";
 import type { Group, GroupJoinRequest, GroupMember } from "./group-row.ts";
-import { refuseMember, runNewest, sendGroupInstruction } from "./runs.ts";
+import { refuseMember, runNewestMember, sendGroupInstruction } from "./runs.ts";
 
 const GROUP_FULL = failureOf(
   429,
@@ -28,10 +28,10 @@ export function joinSingleton(turn: Turn, known: Group, message: GroupJoinReques
   // An ingested record was acknowledged while the singleton was free, and can no longer be refused.
   // Give it a separate run instead.
   const isConfirmed =
-    mode === "refuse" && message.member.isRecord === true && hasWaitRule(turn.state);
+    mode === "refuse" && message.member.isRecord === true && hasWaitsFeature(turn.state);
   const member = isConfirmed ? { ...message.member, isSequel: true } : withSequel(message, runner);
   if (runner === undefined) {
-    runNewest(turn, groupId, known, [member]);
+    runNewestMember(turn, groupId, known, [member]);
     return;
   }
   let group = known;
@@ -42,7 +42,8 @@ export function joinSingleton(turn: Turn, known: Group, message: GroupJoinReques
   if (mode === "refuse" && member.isSequel !== true) {
     refuseMember(turn, member, failureOf(409, describeBusySingleton(runner.id)));
   } else if (mode === "replace") {
-    if (hasWaitRule(turn.state)) sendGroupInstruction(turn, groupId, runner, { order: "replace" });
+    if (hasWaitsFeature(turn.state))
+      sendGroupInstruction(turn, groupId, runner, { order: "replace" });
     // A second cancel signal would interrupt the runner's compensations.
     else if (known.isReplaced !== true)
       sendGroupInstruction(turn, groupId, runner, { order: "cancel" });

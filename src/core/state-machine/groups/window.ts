@@ -12,7 +12,7 @@ import {
 } from "./batch.ts";
 import type { Group, GroupJoinRequest, GroupMember } from "./group-row.ts";
 import { expireRecordOrderWaits } from "./record-order.ts";
-import { emptyGroup, newRunId, refuseMember, runNewest } from "./runs.ts";
+import { emptyGroup, newGroupRunId, refuseMember, runNewestMember } from "./runs.ts";
 
 export function joinWindow(turn: Turn, known: Group, message: GroupJoinRequest): void {
   const { targetId: groupId, member, group: policy, handler } = message;
@@ -57,7 +57,7 @@ export function joinWindow(turn: Turn, known: Group, message: GroupJoinRequest):
  * Handles a group's timer: runs the waiting calls, unless later calls have extended the window. For
  * a row that orders ingested records, it ends the overdue waits instead.
  */
-export function wakeGroup(
+export function fireGroupTimer(
   turn: Turn,
   { groupId, timeMs }: Timer & { readonly kind: "group" },
 ): void {
@@ -79,11 +79,11 @@ export function closeWindow(turn: Turn, groupId: InvocationId, group: Group): vo
   removeGroupTimer(turn, groupId, group);
   turn.state.groups.delete(groupId);
   if (waiting[0]?.call === undefined) {
-    runNewest(turn, newRunId(turn, groupId), emptyGroup(service), waiting);
+    runNewestMember(turn, newGroupRunId(turn, groupId), emptyGroup(service), waiting);
     return;
   }
   for (const calls of splitBatchByCostLimits(turn, waiting)) {
-    runBatch(turn, newRunId(turn, groupId), { service, waiting: calls });
+    runBatch(turn, newGroupRunId(turn, groupId), { service, waiting: calls });
   }
 }
 

@@ -6,7 +6,7 @@ import type { CallFlow, InvocationId, Retention } from "#core/model/index";
 import type { IndexValue } from "#core/model/services/object-settings";
 
 /** The expiry and index settings of one service, as a partition rule. */
-export interface ObjectRule {
+export interface ObjectCatalogueRule {
   readonly kind: "objects";
   readonly service: string;
   readonly expiresAfterMs: number | undefined;
@@ -56,7 +56,7 @@ export interface CatalogueScan {
  * indexing and expiring its objects.
  */
 export interface CataloguedService
-  extends Pick<ObjectRule, "expiresAfterMs" | "handler" | "marksUnreadable"> {
+  extends Pick<ObjectCatalogueRule, "expiresAfterMs" | "handler" | "marksUnreadable"> {
   /**
    * The time at which the service got its expiry. Earlier writes were not tracked, so idle time
    * counts from here.

@@ -6,13 +6,13 @@ import {
   type InvocationMetadata,
   type InvocationRequest,
   type InvocationResult,
-  instanceOf,
-  splitInstance,
+  serviceInstanceKeyOf,
+  splitServiceInstanceKey,
 } from "#core/model/index";
 import { acceptRequest } from "../accept-request.ts";
 import { completeUnstarted } from "../completion.ts";
-import { hasRun } from "../flow-control/admission.ts";
-import { hasWaitRule } from "../flow-control/wait-rule.ts";
+import { hasRunBefore } from "../flow-control/admission.ts";
+import { hasWaitsFeature } from "../flow-control/wait-rule.ts";
 import { appendFeedChange } from "../note-change.ts";
 import { signalKey } from "../notification-head.ts";
 import type { PartitionState } from "../partition-state.ts";
@@ -48,7 +48,10 @@ export function runningExpiryHandlers(
  * Processes due entries of the expiry queue: expires each object, calls its expiry handler, or
  * queues it again. The leader's list may be stale, so each object is checked again here.
  */
-export function applyExpire(turn: Turn, step: CatalogueStep & { readonly kind: "expire" }): void {
+export function applyDueExpiries(
+  turn: Turn,
+  step: CatalogueStep & { readonly kind: "expire" },
+): void {
   const { catalogue, objects } = turn.state;
   const { service: name, due, callee } = step;
   const service = catalogue.services().get(name);
@@ -91,7 +94,7 @@ function callHandler(
   { id, instance, flow }: Pick<InvocationRequest, "id" | "flow"> & { readonly instance: string },
   { handler, retention }: ExpiryCallee,
 ): void {
-  const { scope, service, key } = splitInstance(instance);
+  const { scope, service, key } = splitServiceInstanceKey(instance);
   const types = { serviceType: "virtual-object", handlerType: "exclusive" } as const;
   const request = {
     id,
@@ -115,14 +118,15 @@ function callHandler(
  * handler holds the object's lock, so it would delay a new call or state change, which keeps the
  * object alive anyway.
  */
-export function dropWaitingExpiry(turn: Turn, service: string, ownerId: InvocationId): void {
+export function cancelWaitingExpiryCall(turn: Turn, service: string, ownerId: InvocationId): void {
   const { running = [], handler } = turn.state.catalogue.services().get(service) ?? {};
   // Do not rely on `running` alone: a restore into different partitions loses that list of expiry
   // handlers.
-  const looksUp = handler !== undefined && hasWaitRule(turn.state);
+  const looksUp = handler !== undefined && hasWaitsFeature(turn.state);
   if (!looksUp && !running.includes(ownerId)) return;
   const status = turn.state.invocations.get(ownerId);
-  if (status?.kind !== "inboxed" || hasRun(status) || status.metadata.isExpiry !== true) return;
+  if (status?.kind !== "inboxed" || hasRunBefore(status) || status.metadata.isExpiry !== true)
+    return;
   // Expiry calls from data format 5 have no flow-control options. Do not cancel them, so that
   // replaying an old log gives the same state.
   if (!looksUp && status.metadata.flow === undefined) return;
@@ -146,13 +150,13 @@ export function succeededWithoutCancel(
  * Expires an object when its expiry handler ends, while the handler still holds the key. The object
  * stays if the handler has not done its work or has written state, or if another call is waiting.
  */
-export function finishExpiry(
+export function expireAfterHandler(
   turn: Turn,
   { target, createdAtMs }: InvocationMetadata,
   isDone: boolean,
 ): void {
   const { catalogue, objects } = turn.state;
-  const instance = instanceOf(target);
+  const instance = serviceInstanceKeyOf(target);
   turn.effects.push({ kind: "objects-due", service: target.service, timeMs: undefined });
   const service = catalogue.services().get(target.service);
   if (!isDone || service === undefined) return;

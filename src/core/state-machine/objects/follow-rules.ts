@@ -4,8 +4,8 @@
  */
 import type { PartitionState } from "../partition-state.ts";
 import type { Turn } from "../turn.ts";
-import type { CataloguedService, CatalogueStep, ObjectRule } from "./catalogue.ts";
-import { dropWaitingExpiry } from "./expiry.ts";
+import type { CataloguedService, CatalogueStep, ObjectCatalogueRule } from "./catalogue.ts";
+import { cancelWaitingExpiryCall } from "./expiry.ts";
 import { enqueueForExpiry, indexObject } from "./state-changes.ts";
 
 type Followed = Pick<PartitionState, "rules" | "catalogue">;
@@ -14,7 +14,7 @@ type Followed = Pick<PartitionState, "rules" | "catalogue">;
  * Returns the expiry and index rules that the partition has not applied yet, with an empty rule for
  * each service whose rule was removed.
  */
-export function findUnappliedRules(state: Followed): readonly ObjectRule[] {
+export function findUnappliedRules(state: Followed): readonly ObjectCatalogueRule[] {
   const services = state.catalogue.services();
   const rules = state.rules().filter((rule) => rule.kind === "objects");
   const named = new Set(rules.map(({ service }) => service));
@@ -26,7 +26,7 @@ export function findUnappliedRules(state: Followed): readonly ObjectRule[] {
   ];
 }
 
-function follows(service: CataloguedService | undefined, rule: ObjectRule): boolean {
+function follows(service: CataloguedService | undefined, rule: ObjectCatalogueRule): boolean {
   return (
     service !== undefined &&
     service.expiresAfterMs === rule.expiresAfterMs &&
@@ -41,14 +41,14 @@ export function applyObjectRules(turn: Turn): void {
   for (const rule of findUnappliedRules(turn.state)) {
     const before = turn.state.catalogue.services().get(rule.service);
     if (before?.expiresAfterMs !== rule.expiresAfterMs || before?.handler !== rule.handler) {
-      for (const id of before?.running ?? []) dropWaitingExpiry(turn, rule.service, id);
+      for (const id of before?.running ?? []) cancelWaitingExpiryCall(turn, rule.service, id);
     }
     turn.state.catalogue.putService(rule.service, follow(turn, rule));
     turn.effects.push({ kind: "objects-due", service: rule.service, timeMs: 0 });
   }
 }
 
-function follow({ state, nowMs }: Turn, rule: ObjectRule): CataloguedService | undefined {
+function follow({ state, nowMs }: Turn, rule: ObjectCatalogueRule): CataloguedService | undefined {
   const { catalogue } = state;
   const { service: name, expiresAfterMs, handler, sources, marksUnreadable } = rule;
   const before = catalogue.services().get(name);

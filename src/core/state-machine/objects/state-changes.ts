@@ -1,5 +1,5 @@
 /** Updates an object's index entries and write time in the same record that changes its state. */
-import { indexFieldReader, stateNameOf } from "#core/model/services/object-settings";
+import { indexFieldReader, stateKeyOfIndexField } from "#core/model/services/object-settings";
 import type { Turn } from "../turn.ts";
 import type { CataloguedService, IndexedValues, ObjectExpiryTimes } from "./catalogue.ts";
 
@@ -92,7 +92,7 @@ export function indexObject(
   let hasChanged = false;
   for (const { source, number: field } of service.fields) {
     const old = before?.find(([number]) => number === field)?.[1];
-    const name = stateNameOf(source);
+    const name = stateKeyOfIndexField(source);
     const isKnown = old !== undefined && (name === undefined || !isStale(name));
     const value = !hasState ? undefined : isKnown ? old : read(source);
     if (value !== undefined) after.push([field, value]);

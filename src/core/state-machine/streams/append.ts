@@ -21,7 +21,11 @@ import type { AppendDedupState, StreamHead } from "./stream-rows.ts";
 
 type Append = StreamWrite & { readonly kind: "append" };
 
-export function append(edit: StreamEdit, write: Append, bounds: StreamBounds): StreamOutcome {
+export function appendToStream(
+  edit: StreamEdit,
+  write: Append,
+  bounds: StreamBounds,
+): StreamOutcome {
   const { head } = edit;
   const { messages, producer, closes } = write;
   const draft = write.draft === undefined ? undefined : head.writer?.draft;

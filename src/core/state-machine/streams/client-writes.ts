@@ -10,9 +10,9 @@ import {
 import type { CommandOf } from "../command.ts";
 import { reply } from "../messages.ts";
 import type { Turn } from "../turn.ts";
-import { append, closeStream, contentTypeConflict } from "./append.ts";
+import { appendToStream, closeStream, contentTypeConflict } from "./append.ts";
 import { beginDraft } from "./drafts.ts";
-import { findStream, finishEdit, removeStream } from "./lifetime.ts";
+import { findStream, finishStreamEdit, removeStream } from "./lifetime.ts";
 import {
   appendChunk,
   changeStreamHead,
@@ -71,14 +71,14 @@ function applyWrite(
   const before = edit.head;
   if (write.kind === "delete") removeStream(edit);
   const outcome = applyToStream(edit, write, bounds);
-  if (edit.head !== before) finishEdit(edit);
+  if (edit.head !== before) finishStreamEdit(edit);
   return outcome;
 }
 
 function applyToStream(edit: StreamEdit, write: StreamWrite, bounds: StreamBounds): StreamOutcome {
   switch (write.kind) {
     case "append":
-      return append(edit, write, bounds);
+      return appendToStream(edit, write, bounds);
     case "begin":
       return beginDraft(edit, write);
     case "create":
@@ -104,7 +104,7 @@ function create(turn: Turn, { id, address, write }: AddressedStreamWrite, bounds
     if (messages !== undefined) appendChunk(edit, messages);
     if (closes) closeStream(edit);
   }
-  finishEdit(edit);
+  finishStreamEdit(edit);
   return streamSuccess(edit.head, true);
 }
 

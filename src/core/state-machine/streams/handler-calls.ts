@@ -11,9 +11,9 @@ import {
   type StreamRequest,
 } from "#core/model/index";
 import type { Turn } from "../turn.ts";
-import { append, closeStream, contentTypeConflict } from "./append.ts";
+import { appendToStream, closeStream, contentTypeConflict } from "./append.ts";
 import { commitDraft, endWriter, openWriter } from "./drafts.ts";
-import { findStream, finishEdit, removeStream } from "./lifetime.ts";
+import { findStream, finishStreamEdit, removeStream } from "./lifetime.ts";
 import {
   changeStreamHead,
   newStreamHead,
@@ -72,7 +72,7 @@ export function applyStreamMessage(turn: Turn, message: StreamMessage): void {
     if (isSameCaller(edit.head.writer?.caller, message.caller)) endWriter(edit);
     if (isSameCaller(edit.head.owner, message.caller)) closeStream(edit);
   }
-  finishEdit(edit);
+  finishStreamEdit(edit);
 }
 
 /**
@@ -113,7 +113,7 @@ function applyCall(
   if (action.kind !== "read") result = resultOf(act(edit, { action, caller, bounds }), request);
   else if (completionId !== undefined)
     result = readForHandler(edit, { ...caller, completionId }, action.from);
-  finishEdit(edit);
+  finishStreamEdit(edit);
   return result;
 }
 
@@ -135,7 +135,7 @@ const PLAIN_APPEND = {
 function act(edit: StreamEdit, { action, caller, bounds }: Act): StreamOutcome {
   switch (action.kind) {
     case "append":
-      return append(edit, { ...PLAIN_APPEND, messages: action.messages }, bounds);
+      return appendToStream(edit, { ...PLAIN_APPEND, messages: action.messages }, bounds);
     case "configure":
       return configure(edit, caller, action);
     case "open":

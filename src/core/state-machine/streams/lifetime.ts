@@ -4,12 +4,12 @@ import type { Timer } from "../command.ts";
 import type { Turn } from "../turn.ts";
 import {
   changeStreamHead,
-  removeTimer,
+  removeStreamTimer,
   type StreamEdit,
   storeStream,
   streamNotFoundRefusal,
 } from "./stream-edit.ts";
-import { expiryOf, isExpired } from "./stream-rows.ts";
+import { isStreamExpired, streamExpiresAtMs } from "./stream-rows.ts";
 import {
   endOldWaitingReads,
   refusalToFailure,
@@ -25,7 +25,7 @@ export function findStream(turn: Turn, id: InvocationId): StreamEdit | undefined
   const head = turn.state.streams.head(id);
   if (head === undefined) return undefined;
   const edit = { turn, id, head };
-  if (!isExpired(head, turn.nowMs)) return edit;
+  if (!isStreamExpired(head, turn.nowMs)) return edit;
   removeStream(edit);
   return undefined;
 }
@@ -33,7 +33,7 @@ export function findStream(turn: Turn, id: InvocationId): StreamEdit | undefined
 /**
  * Completes an edit: responds to the handlers that wait for new messages, and stores the stream.
  */
-export function finishEdit(edit: StreamEdit): void {
+export function finishStreamEdit(edit: StreamEdit): void {
   wakeWaitingReads(edit);
   storeStream(edit);
 }
@@ -42,7 +42,7 @@ export function removeStream(edit: StreamEdit): void {
   const { turn, id, head } = edit;
   for (const each of head.waiting)
     respondToCaller(turn, each, refusalToFailure(streamNotFoundRefusal(head)));
-  removeTimer(edit);
+  removeStreamTimer(edit);
   turn.state.streams.removeChunks(id, head.start.position, head.end.position);
   turn.state.streams.putHead(id, undefined);
 }
@@ -54,7 +54,7 @@ export function removeStream(edit: StreamEdit): void {
 export function fireStreamTimer(turn: Turn, timer: Timer & { readonly kind: "stream" }): void {
   const edit = findStream(turn, timer.streamId);
   if (edit?.head.timerMs !== timer.timeMs) return;
-  if (expiryOf(edit.head) <= turn.nowMs) {
+  if (streamExpiresAtMs(edit.head) <= turn.nowMs) {
     // The stream's retention has passed, but invocations still use it, so extend its life.
     endOldWaitingReads(edit, turn.nowMs);
     changeStreamHead(edit, { touchedAtMs: turn.nowMs });

@@ -11,7 +11,12 @@ import {
   type StreamSuccess,
 } from "#core/model/index";
 import type { Turn } from "../turn.ts";
-import { expiryOf, type StreamChunk, type StreamHead, type StreamPosition } from "./stream-rows.ts";
+import {
+  type StreamChunk,
+  type StreamHead,
+  type StreamPosition,
+  streamExpiresAtMs,
+} from "./stream-rows.ts";
 
 export interface StreamEdit {
   readonly turn: Turn;
@@ -137,10 +142,10 @@ export function findExceededBound(
 export function storeStream(edit: StreamEdit): void {
   trimFront(edit);
   const { turn, id, head } = edit;
-  const timeMs = expiryOf(head);
+  const timeMs = streamExpiresAtMs(head);
   // A timer that fires too early sets the next timer, so only an earlier expiry needs a new one.
   if (head.timerMs === 0 || timeMs < head.timerMs) {
-    removeTimer(edit);
+    removeStreamTimer(edit);
     const timer = { kind: "stream", timeMs: Math.max(1, timeMs), streamId: id } as const;
     turn.state.timers.add(timer);
     turn.effects.push({ kind: "set-timer", timer });
@@ -149,7 +154,7 @@ export function storeStream(edit: StreamEdit): void {
   turn.state.streams.putHead(id, edit.head);
 }
 
-export function removeTimer({ turn, id, head: { timerMs } }: StreamEdit): void {
+export function removeStreamTimer({ turn, id, head: { timerMs } }: StreamEdit): void {
   if (timerMs !== 0) turn.state.timers.remove({ kind: "stream", timeMs: timerMs, streamId: id });
 }
 

@@ -135,7 +135,7 @@ export interface StreamHead extends StreamAddress, StreamExpiry, AppendDedupStat
 }
 
 /** The last batch of stream writes that one node process has sent, kept to recognise a retry. */
-export interface SenderLastBatch {
+export interface LastStreamWriteBatch {
   readonly number: number;
   readonly timeMs: number;
   readonly outcomes: readonly StreamOutcome[];
@@ -166,8 +166,8 @@ export interface StreamTables {
   addChunk(id: InvocationId, position: number, chunk: StreamChunk): void;
   /** Removes the oldest appends. `from` must be the start of the stream. */
   removeChunks(id: InvocationId, from: number, to: number): void;
-  senders(): ReadonlyMap<string, SenderLastBatch>;
-  putSender(name: string, sender: SenderLastBatch | undefined): void;
+  senders(): ReadonlyMap<string, LastStreamWriteBatch>;
+  putSender(name: string, sender: LastStreamWriteBatch | undefined): void;
 }
 
 /** A read of a stream with a TTL is recorded at most once in this fraction of the TTL. */
@@ -180,7 +180,7 @@ export function stateOfStream({ isClosed, writer }: StreamHead): "open" | "writi
 }
 
 /** Returns when a stream expires unless it is used before then. */
-export function expiryOf(head: StreamHead): number {
+export function streamExpiresAtMs(head: StreamHead): number {
   const { expiresAtMs, ttlMs, touchedAtMs, retentionMs } = head;
   if (expiresAtMs !== undefined) return expiresAtMs;
   // The last read may be up to `TOUCH_SHARE` of the TTL later than the last recorded read.
@@ -191,8 +191,8 @@ export function expiryOf(head: StreamHead): number {
  * Returns whether a stream has expired. The default retention does not expire a stream that
  * invocations still use, but a TTL or an expiry time does.
  */
-export function isExpired(head: StreamHead, nowMs: number): boolean {
-  if (nowMs < expiryOf(head)) return false;
+export function isStreamExpired(head: StreamHead, nowMs: number): boolean {
+  if (nowMs < streamExpiresAtMs(head)) return false;
   if (head.expiresAtMs !== undefined || head.ttlMs !== undefined) return true;
   return head.owner === undefined && head.writer === undefined && head.waiting.length === 0;
 }

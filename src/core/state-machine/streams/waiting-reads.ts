@@ -8,11 +8,11 @@ import {
   formatOffset,
   type InvocationResult,
   NOTIFICATION_TYPES,
-  packParts,
+  packEncryptedParts,
   type StreamOffset,
   type StreamRefusal,
 } from "#core/model/index";
-import { send, sendLater } from "../messages.ts";
+import { send, sendThroughOutbox } from "../messages.ts";
 import type { Turn } from "../turn.ts";
 import { type ChunkPage, readPage } from "./read-page.ts";
 import { changeStreamHead, type StreamEdit, streamRefusal } from "./stream-edit.ts";
@@ -35,12 +35,12 @@ const encoder = new TextEncoder();
 const [PAGE_START, COMMA] = [encoder.encode('{"messages":['), encoder.encode(",")];
 
 /** A handler's call to a stream that awaits a response. */
-export type AwaitingCaller = StreamCaller & { readonly completionId: number };
+export type AwaitingStreamCaller = StreamCaller & { readonly completionId: number };
 
 /** Returns the next page for a handler, or undefined if the handler has to wait for messages. */
 export function readForHandler(
   edit: StreamEdit,
-  caller: AwaitingCaller,
+  caller: AwaitingStreamCaller,
   from: StreamOffset | undefined,
 ): InvocationResult | undefined {
   const { nowMs } = edit.turn;
@@ -80,7 +80,7 @@ export function wakeWaitingReads(edit: StreamEdit): void {
     return [];
   });
   changeStreamHead(edit, { waiting });
-  if (bytes > ANSWERED_BYTES_MAX) sendLater(turn, { kind: "wake-stream", targetId: id });
+  if (bytes > ANSWERED_BYTES_MAX) sendThroughOutbox(turn, { kind: "wake-stream", targetId: id });
 }
 
 /**
@@ -112,7 +112,7 @@ function resultOf(page: Pick<ChunkPage, "chunks" | "next" | "isAtEnd">): Invocat
     encoder.encode(`],"offset":"${formatOffset(next)}","closed":${isAtEnd}}`),
   ];
   const isPlain = chunks.every(({ data }) => encryptedKindOf(data) === undefined);
-  const value = isPlain ? concatBytes(parts) : packParts(ENCRYPTED_KINDS.spliced, parts);
+  const value = isPlain ? concatBytes(parts) : packEncryptedParts(ENCRYPTED_KINDS.spliced, parts);
   return { kind: "success", value };
 }
 
@@ -122,7 +122,7 @@ export function refusalToFailure({ code, message }: StreamRefusal): InvocationRe
 
 export function respondToCaller(
   turn: Turn,
-  caller: AwaitingCaller,
+  caller: AwaitingStreamCaller,
   result: InvocationResult,
 ): void {
   const { invocationId: targetId, completionId, incarnation } = caller;

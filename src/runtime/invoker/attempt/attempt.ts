@@ -15,13 +15,13 @@
 import type {
   AttemptEvent,
   AttemptFailure,
+  CostAmounts,
   DeploymentId,
   Failure,
   Future,
   InvocationTarget,
   JournalCommand,
   JournalEntry,
-  Units,
 } from "#core/model/index";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type {
@@ -55,7 +55,7 @@ export interface AttemptContext extends CallingHandler {
   readonly futureDepthMax: number;
   readonly resolveCommand: ResolveCommand;
   /** Reads from the invocation's result how many flow control units it used. */
-  readonly used?: ((result: Uint8Array) => Units) | undefined;
+  readonly used?: ((result: Uint8Array) => CostAmounts) | undefined;
 }
 
 /** The reason why a command cannot be carried out. */

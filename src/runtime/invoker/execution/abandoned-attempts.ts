@@ -1,4 +1,4 @@
-import { type InvocationId, instanceOf, isExclusive } from "#core/model/index";
+import { type InvocationId, isExclusive, serviceInstanceKeyOf } from "#core/model/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import type { AttemptStream } from "./attempt-stream.ts";
 
@@ -53,5 +53,5 @@ export class AbandonedAttempts {
 }
 
 function namesOf({ invocationId, target }: ActiveInvocation): readonly string[] {
-  return isExclusive(target) ? [invocationId, instanceOf(target)] : [invocationId];
+  return isExclusive(target) ? [invocationId, serviceInstanceKeyOf(target)] : [invocationId];
 }

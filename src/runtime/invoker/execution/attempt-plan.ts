@@ -3,16 +3,16 @@
 import {
   type AttemptFailure,
   COMMAND_TYPES,
-  divideList,
   INVOCATION_ID_BYTES,
   type InvocationId,
   isNotificationType,
   randomSeedOf,
+  splitJsonList,
   writeInvocationId,
 } from "#core/model/index";
 import type { ScopeRule } from "#core/model/services/calling-handler";
 import {
-  chooseVersion,
+  chooseProtocolVersion,
   encodeFrames,
   encodeStartFrame,
   isSupportedVersion,
@@ -102,7 +102,7 @@ export function planAttempt(
  * Splits the result of a batch by call, since each call has its own cost and reports its own usage.
  */
 function resultsOf({ group }: AttemptInput, result: Uint8Array): readonly Uint8Array[] {
-  return (group?.parts.length && divideList(result, group.parts)) || [result];
+  return (group?.parts.length && splitJsonList(result, group.parts)) || [result];
 }
 
 /** Returns a message that says which deployment or handler is missing, and how to fix that. */
@@ -136,7 +136,7 @@ function versionOf(
   const { id, minProtocolVersion: min, maxProtocolVersion: max } = deployment;
   if (pinned === undefined) {
     return (
-      chooseVersion({ min, max }, versionMax) ??
+      chooseProtocolVersion({ min, max }, versionMax) ??
       attemptFailureOf(
         "RT0013",
         `the deployment '${id}' supports the service protocol versions [${min}, ${max}], ` +

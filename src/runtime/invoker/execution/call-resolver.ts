@@ -6,7 +6,7 @@ import {
   failureOf,
   type InvocationId,
   type InvocationTarget,
-  isInvocationless,
+  isInvocationlessService,
   type JournalCommand,
   LIMITS_SERVICE,
   mintInvocationId,
@@ -157,7 +157,7 @@ export class CallResolver {
     const { service, handler } = command.request;
     const { schema, clock, builtIn } = this.#options;
     const isLater = command.kind === "one-way-call" && command.invokeTimeMs > clock.nowMs();
-    if (service !== LIMITS_SERVICE && isInvocationless(service) && builtIn !== undefined) {
+    if (service !== LIMITS_SERVICE && isInvocationlessService(service) && builtIn !== undefined) {
       if (!isLater) return this.#builtIn(command, builtIn, caller);
       return refused(precondition("RT0017", `a call of ${service} cannot be sent with a delay`));
     }

@@ -1,15 +1,15 @@
 /** Parses a handler's calls of the built-in service for permits. */
 import { asLimitComponent } from "#core/model/flow/call-template";
 import {
+  COST_UNITS_MAX,
   findCostUnitProblem,
   LIMIT_COMPONENTS_MAX,
   parsePriority,
-  UNITS_MAX,
 } from "#core/model/flow/flow-metadata";
 import { LIMIT_WAIT_MS_MAX } from "#core/model/flow/flow-settings";
 import { parseWholeMs } from "#core/model/flow/rate-text";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
-import { LIMITS_SERVICE, type PermitRequest, type Units } from "#core/model/index";
+import { type CostAmounts, LIMITS_SERVICE, type PermitRequest } from "#core/model/index";
 import type { CallRequest } from "#core/service-protocol/index";
 
 /** The kind of call: one that waits for the response, a send, or a delayed send. */
@@ -121,14 +121,14 @@ function roundedUp(amounts: Members): Members {
   return Object.fromEntries(Object.entries(amounts).map(([unit, amount]) => [unit, round(amount)]));
 }
 
-function readUnits(member: string, value: unknown): Units | string {
+function readUnits(member: string, value: unknown): CostAmounts | string {
   if (value === undefined || value === null) return [];
   const units = isObject(value) ? Object.entries(value) : undefined;
   if (units === undefined || !units.every(isAmount)) {
     const numbers = member === "cost" ? "whole numbers" : "numbers";
     return `"${member}" must give ${numbers} from 0 on, like {"tokens": 4000}`;
   }
-  if (units.length > UNITS_MAX) return `"${member}" can name at most ${UNITS_MAX} units`;
+  if (units.length > COST_UNITS_MAX) return `"${member}" can name at most ${COST_UNITS_MAX} units`;
   const problem = units
     .map(([unit]) => findCostUnitProblem(unit))
     .find((each) => each !== undefined);

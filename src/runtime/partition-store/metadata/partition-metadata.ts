@@ -13,7 +13,7 @@ import {
   repeated,
   uint,
 } from "#base/wire-codec";
-import { addedField } from "#core/records/model-codec";
+import { fieldWithDefault } from "#core/records/model-codec";
 import { ruleCodec, rulesCodec } from "#core/records/row-codec";
 import type { PartitionRule } from "#core/state-machine/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
@@ -66,8 +66,8 @@ export interface PartitionMetadata extends StoredFormat {
 }
 
 const format = {
-  formatVersion: addedField(6, uint, FIRST_FORMAT_VERSION),
-  minReaderVersion: addedField(7, uint, FIRST_FORMAT_VERSION),
+  formatVersion: fieldWithDefault(6, uint, FIRST_FORMAT_VERSION),
+  minReaderVersion: fieldWithDefault(7, uint, FIRST_FORMAT_VERSION),
 };
 
 /** Reads only the format fields of the row, which every version understands. */

@@ -1,5 +1,5 @@
-import { auditSegmentCodec, auditSourceCodec } from "#core/records/audit-codec";
-import type { AuditSegment, AuditSource, AuditTable } from "#core/state-machine/index";
+import { auditSegmentCodec, auditSenderStateCodec } from "#core/records/audit-codec";
+import type { AuditSegment, AuditSenderState, AuditTable } from "#core/state-machine/index";
 import { sequenceKey, TABLES, tablePrefix, textKey } from "../keys.ts";
 import { ResidentTable } from "../tables/resident-table.ts";
 import { rowAssertion } from "../tables/row-assertion.ts";
@@ -16,10 +16,10 @@ export const AUDIT_SEGMENT_LAYOUT: RowLayout<number, AuditSegment> = {
 };
 
 /** The table with the state of each node that sends audit entries, keyed by node id. */
-const AUDIT_SOURCES: RowLayout<number, AuditSource> = {
+const AUDIT_SOURCES: RowLayout<number, AuditSenderState> = {
   table: "auditSource",
   ...KEYED_BY_NUMBER,
-  ...valueFormOfCodec(auditSourceCodec),
+  ...valueFormOfCodec(auditSenderStateCodec),
 };
 
 /**
@@ -30,7 +30,7 @@ export class AuditRows implements AuditTable {
   readonly #entries: WriteOnlyTable;
   readonly #entryPrefix: Uint8Array;
   readonly #segments: ResidentTable<number, AuditSegment>;
-  readonly #sources: ResidentTable<number, AuditSource>;
+  readonly #sources: ResidentTable<number, AuditSenderState>;
   readonly #undo: UndoLog;
   /** The number of the first entry in the newest segment. */
   #newest = 0;
@@ -79,15 +79,15 @@ export class AuditRows implements AuditTable {
     this.#entries.add(`${number}`, key, () => textKey(line));
   }
 
-  source(nodeId: number): AuditSource | undefined {
+  source(nodeId: number): AuditSenderState | undefined {
     return this.#sources.get(nodeId);
   }
 
-  sources(): readonly AuditSource[] {
+  sources(): readonly AuditSenderState[] {
     return [...this.#sources.rows.values()].sort((left, right) => left.nodeId - right.nodeId);
   }
 
-  putSource(source: AuditSource): void {
+  putSource(source: AuditSenderState): void {
     this.#sources.set(source.nodeId, source);
   }
 }

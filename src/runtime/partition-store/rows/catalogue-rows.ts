@@ -1,5 +1,5 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
-import { splitInstance } from "#core/model/index";
+import { splitServiceInstanceKey } from "#core/model/index";
 import { cataloguedServiceCodec } from "#core/records/catalogue-codec";
 import type {
   CataloguedService,
@@ -137,7 +137,7 @@ export class ObjectCatalogueRows implements CatalogueTables {
   }
 
   #rowsOf({ field, value, instance }: IndexEntry) {
-    const { scope } = splitInstance(instance);
+    const { scope } = splitServiceInstanceKey(instance);
     const position = indexPositionOf(value, instance);
     return (scope === undefined ? [NO_SCOPE] : [scope, ALL_SCOPES]).map((space) => ({
       name: `${field}/${space}/${position}`,

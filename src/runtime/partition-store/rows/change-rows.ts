@@ -4,7 +4,7 @@ import {
   type ChangeLogHead,
   type ChangeRow,
   type ChangeTable,
-  endOfChanges,
+  changeLogEndPosition,
 } from "#core/state-machine/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
 import { prefixEnd, sequenceKey, TABLES, tablePrefix, timeOfKey } from "../keys.ts";
@@ -97,7 +97,7 @@ export class ChangeFeedRows implements ChangeTable, StoredTable {
 
   flushed(): void {
     if (this.#collected === undefined) return;
-    const { number } = endOfChanges(this.#collected);
+    const { number } = changeLogEndPosition(this.#collected);
     if (number === this.writtenUpTo) return;
     this.writtenUpTo = number;
     for (const listener of this.listeners) listener();

@@ -2,7 +2,7 @@
  * Keys of the index of objects. Their parts are strings with one character per byte, so they
  * compare like the keys and can be sent as JSON.
  */
-import { splitInstance } from "#core/model/index";
+import { splitServiceInstanceKey } from "#core/model/index";
 import { type IndexValue, UNREADABLE_INDEX_VALUE } from "#core/model/services/object-settings";
 import { concat, TABLES, tablePrefix, uint64Key } from "../keys.ts";
 
@@ -58,7 +58,7 @@ export function afterPrefix(start: string): string {
  * partition.
  */
 export function indexPositionOf(value: IndexValue, instance: string): string {
-  const { scope = "", key } = splitInstance(instance);
+  const { scope = "", key } = splitServiceInstanceKey(instance);
   return `${encodeValue(value)}${scope}\0${asBytes(key)}`;
 }
 

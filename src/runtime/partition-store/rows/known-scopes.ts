@@ -1,5 +1,5 @@
 import { decode, encode, message, repeated, string } from "#base/wire-codec";
-import { splitInstance } from "#core/model/index";
+import { splitServiceInstanceKey } from "#core/model/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
 import { scopesKey } from "../keys.ts";
 import type { RowWriteListener, WrittenRow } from "../tables/row-table.ts";
@@ -84,7 +84,7 @@ export class KnownScopes implements RowWriteListener<InstanceMetadata>, StoredTa
 
   #add(instance: string): void {
     if (instance.startsWith("/") || this.#scopes === undefined) return;
-    const { scope } = splitInstance(instance);
+    const { scope } = splitServiceInstanceKey(instance);
     if (scope === undefined || this.#scopes.has(scope) || this.#scopes.size > SCOPES_MAX) return;
     this.#scopes.add(scope);
     this.#isUnwritten = this.#isComplete;

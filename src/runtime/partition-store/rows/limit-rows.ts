@@ -9,7 +9,7 @@ import {
 } from "#core/records/ticket-codec";
 import { FairQueueIndex } from "#core/state-machine/flow-control/coordinator/fair-queue-index";
 import type { Meter } from "#core/state-machine/flow-control/coordinator/meter";
-import { upcomingRows } from "#core/state-machine/flow-control/coordinator/read-ahead";
+import { rowsForNextGrants } from "#core/state-machine/flow-control/coordinator/read-ahead";
 import type {
   CachedLimitRows,
   CoordinatorTicket,
@@ -159,7 +159,7 @@ export class LimitRows implements LimitTables {
    * again.
    */
   #readAhead(root: string): Load {
-    const { ticketNames: positions, paths } = upcomingRows(this, root, GRANTS_AHEAD);
+    const { ticketNames: positions, paths } = rowsForNextGrants(this, root, GRANTS_AHEAD);
     return async () => {
       const { table } = this.queued;
       await Promise.all([table.loadMissing(positions), this.meters.table.loadMissing(paths)]);

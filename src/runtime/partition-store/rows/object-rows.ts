@@ -1,5 +1,5 @@
 import type { InvocationId } from "#core/model/index";
-import type { GroupedCalls } from "#core/state-machine/groups/group-row";
+import type { GroupedCallsOfKey } from "#core/state-machine/groups/group-row";
 import type {
   InboxItem,
   ObjectTables,
@@ -81,11 +81,11 @@ export class ObjectRows implements ObjectTables {
     this.#instances.put(instance, { owner, hasRows, times, grouped, hasInbox });
   }
 
-  groupedCalls(instance: string): GroupedCalls | undefined {
+  groupedCalls(instance: string): GroupedCallsOfKey | undefined {
     return this.#instances.get(instance)?.grouped;
   }
 
-  setGroupedCalls(instance: string, grouped: GroupedCalls | undefined): void {
+  setGroupedCalls(instance: string, grouped: GroupedCallsOfKey | undefined): void {
     this.#putOrDelete(instance, { ...(this.#instances.get(instance) ?? UNUSED), grouped });
   }
 

@@ -2,11 +2,11 @@
 
 import { bool, decode, encodeToSharedChunk, field, message, optional } from "#base/wire-codec";
 import type { InvocationId, InvocationStatus, JournalEntry } from "#core/model/index";
-import { objectTimesCodec } from "#core/records/catalogue-codec";
+import { objectExpiryTimesCodec } from "#core/records/catalogue-codec";
 import { groupedCallsCodec } from "#core/records/group-codec";
 import { invocationIdCodec } from "#core/records/model-codec";
 import { inboxItemCodec, promiseCodec, statusCodec } from "#core/records/row-codec";
-import type { GroupedCalls } from "#core/state-machine/groups/group-row";
+import type { GroupedCallsOfKey } from "#core/state-machine/groups/group-row";
 import type { InboxItem, PromiseStatus } from "#core/state-machine/index";
 import type { ObjectExpiryTimes } from "#core/state-machine/objects/catalogue";
 import type { CacheBudgets } from "../cache/cache-budgets.ts";
@@ -27,7 +27,7 @@ export interface InstanceMetadata {
   /** True if the instance may have stored state or promises. */
   readonly hasRows: boolean;
   readonly times: ObjectExpiryTimes | undefined;
-  readonly grouped: GroupedCalls | undefined;
+  readonly grouped: GroupedCallsOfKey | undefined;
   /**
    * Whether the inbox may hold an invocation. Not stored; undefined if that takes a read of the
    * engine.
@@ -40,7 +40,7 @@ type StoredInstance = Omit<InstanceMetadata, "hasInbox">;
 const storedInstanceCodec = message<StoredInstance>({
   owner: optional(1, invocationIdCodec),
   hasRows: field(2, bool),
-  times: optional(3, objectTimesCodec),
+  times: optional(3, objectExpiryTimesCodec),
   grouped: optional(4, groupedCallsCodec),
 });
 

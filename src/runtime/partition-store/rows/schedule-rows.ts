@@ -1,4 +1,4 @@
-import { type InvocationId, type ScheduleStatus, wakeTimeOf } from "#core/model/index";
+import { type InvocationId, type ScheduleStatus, scheduleWakeTimeOf } from "#core/model/index";
 import { scheduleCodec } from "#core/records/schedule-codec";
 import type { ScheduleTable } from "#core/state-machine/index";
 import { CacheBudget } from "../cache/generational-cache.ts";
@@ -75,6 +75,6 @@ export class ScheduleRows implements ScheduleTable {
 
 /** True if the schedule has no running call and is not due soon, so it can leave the cache. */
 function isResting(status: ScheduleStatus): boolean {
-  const restMs = (wakeTimeOf(status) ?? Infinity) - status.modifiedAtMs;
+  const restMs = (scheduleWakeTimeOf(status) ?? Infinity) - status.modifiedAtMs;
   return restMs > RESTING_MS && status.running.length === 0;
 }

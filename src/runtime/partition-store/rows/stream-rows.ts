@@ -1,8 +1,8 @@
 import type { InvocationId } from "#core/model/index";
-import { streamHeadCodec, streamSenderCodec } from "#core/records/stream-codec";
+import { senderLastBatchCodec, streamHeadCodec } from "#core/records/stream-codec";
 import type {
   ChunkRange,
-  SenderLastBatch,
+  LastStreamWriteBatch,
   StreamChunk,
   StreamHead,
   StreamTables,
@@ -27,10 +27,10 @@ export const STREAM_HEAD_LAYOUT: RowLayout<InvocationId, StreamHead> = {
   ...valueFormOfCodec(streamHeadCodec),
 };
 
-const STREAM_SENDERS: RowLayout<string, SenderLastBatch> = {
+const STREAM_SENDERS: RowLayout<string, LastStreamWriteBatch> = {
   table: "streamSender",
   ...KEYED_BY_TEXT,
-  ...valueFormOfCodec(streamSenderCodec),
+  ...valueFormOfCodec(senderLastBatchCodec),
 };
 
 /**
@@ -49,7 +49,7 @@ export type StreamQuery<T> = (
 export class StreamRows implements StreamTables {
   readonly #heads: RowTable<StreamHead>;
   readonly #chunks: StreamChunks;
-  readonly #senders: ResidentTable<string, SenderLastBatch>;
+  readonly #senders: ResidentTable<string, LastStreamWriteBatch>;
   readonly #watchers = new Map<InvocationId, Set<() => void>>();
   readonly #assert: RowAssertion;
 
@@ -100,11 +100,11 @@ export class StreamRows implements StreamTables {
     this.#chunks.remove(id, from, to);
   }
 
-  senders(): ReadonlyMap<string, SenderLastBatch> {
+  senders(): ReadonlyMap<string, LastStreamWriteBatch> {
     return this.#senders.rows;
   }
 
-  putSender(name: string, sender: SenderLastBatch | undefined): void {
+  putSender(name: string, sender: LastStreamWriteBatch | undefined): void {
     this.#senders.set(name, sender);
   }
 

@@ -5,7 +5,7 @@ import { type InvocationId, isNotificationType, type JournalEntry } from "#core/
 import { journalChunkCodec } from "#core/records/row-codec";
 import {
   type JournalIndex,
-  type JournalView,
+  type LoadedJournal,
   type NotificationKey,
   type NotificationOutcome,
   readNotificationHead,
@@ -142,7 +142,7 @@ export class JournalTable {
     return { notifications, entry: (index) => this.#entry(journal, index) };
   }
 
-  view(id: InvocationId): JournalView {
+  view(id: InvocationId): LoadedJournal {
     const journal = this.#loaded(id);
     const { notifications, recent, recentFrom } = journal;
     if (recentFrom === 0) return { entries: recent, notifications };

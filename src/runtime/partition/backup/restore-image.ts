@@ -4,7 +4,7 @@ import { ByteWriter } from "#base/byte-writer";
 import type { CommittedEntry } from "#cluster";
 import { decodeRecord } from "#core/records/command-codec";
 import { NEWEST_FORMAT } from "#core/records/formats";
-import { apply, type LogRecord, type RecordPosition } from "#core/state-machine/index";
+import { apply, type LogRecord, type LogRecordPosition } from "#core/state-machine/index";
 import {
   createCacheBudgets,
   encodeImageBlock,
@@ -114,7 +114,7 @@ async function applyAll(store: PartitionStore, entries: readonly CommittedEntry[
 export async function applyRecord(
   store: PartitionStore,
   record: LogRecord,
-  { position, index }: { readonly position: RecordPosition; readonly index: number },
+  { position, index }: { readonly position: LogRecordPosition; readonly index: number },
 ): Promise<void> {
   for (;;) {
     try {

@@ -3,7 +3,11 @@ import { createHash } from "node:crypto";
 import { bool, field, message, optional, string, stringEnum, uint } from "#base/wire-codec";
 import type { InvocationId, InvocationResult } from "#core/model/index";
 import { invocationIdCodec } from "#core/records/model-codec";
-import { type AwaitedState, resultOfAwaited, stateOfAwaited } from "#core/state-machine/index";
+import {
+  type AwakeableOrPromiseState,
+  resultOfAwakeableOrPromise,
+  stateOfAwakeableOrPromise,
+} from "#core/state-machine/index";
 import { checkInvocationId } from "../routing/incoming-check.ts";
 import { type LeaderQuery, type PartitionQueryRequest, requireLeader } from "./leader-query.ts";
 import { findLinkWaitEndReason, type LinkWaitEndReason } from "./link-wait.ts";
@@ -33,7 +37,7 @@ export interface LinkRequest extends SignedLinkTarget {
  * `createdAtMs`.
  */
 export interface LinkStatus {
-  readonly state: AwaitedState;
+  readonly state: AwakeableOrPromiseState;
   /** Time at which the invocation was accepted; undefined if it does not exist. */
   readonly createdAtMs: number | undefined;
   /** `scope`, `service` and `key` describe the invocation's target. */
@@ -72,12 +76,12 @@ export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkRequest,
     const endedWait =
       madeAtMs === undefined ? undefined : await findLinkWaitEndReason(request, madeAtMs, context);
     const { state, metadata } = await processor.store.readStored((stored) => ({
-      state: stateOfAwaited(stored, request),
+      state: stateOfAwakeableOrPromise(stored, request),
       metadata: stored.invocations.get(invocationId)?.metadata,
     }));
     const mayRepeat = digest !== undefined && state !== "open";
     const result = mayRepeat
-      ? await processor.store.read((decrypted) => resultOfAwaited(decrypted, request))
+      ? await processor.store.read((decrypted) => resultOfAwakeableOrPromise(decrypted, request))
       : undefined;
     const { scope, service, key } = metadata?.target ?? {};
     const isRepeat = result && digestOfResult(result) === digest;

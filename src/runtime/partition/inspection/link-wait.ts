@@ -11,14 +11,14 @@ import {
   type Future,
   flattenFuture,
   type InvocationId,
-  instanceOf,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
 import {
   type AwakeableOrPromise,
   findSignalEntry,
-  isResolved,
+  isFutureResolved,
   type PartitionState,
-  stateOfAwaited,
+  stateOfAwakeableOrPromise,
 } from "#core/state-machine/index";
 import type { LeaderQueryContext, LeaderQueryNode } from "./leader-query.ts";
 
@@ -44,8 +44,8 @@ export async function findLinkWaitEndReason(
   const isPending = (future: Future) =>
     processor.store.readStored(
       (state) =>
-        stateOfAwaited(state, awaited) === "open" &&
-        !isResolved(future, state.journals.index(id).notifications),
+        stateOfAwakeableOrPromise(state, awaited) === "open" &&
+        !isFutureResolved(future, state.journals.index(id).notifications),
     );
   const attempt = node.attemptOf(id);
   const stored = await processor.store.readStored((state) => readWait(state, awaited));
@@ -70,10 +70,11 @@ export async function findLinkWaitEndReason(
 function readWait(state: PartitionState, awaited: AwakeableOrPromise) {
   const { invocationId: id, signal, promise } = awaited;
   const status = state.invocations.get(id);
-  if (status === undefined || stateOfAwaited(state, awaited) !== "open") return undefined;
+  if (status === undefined || stateOfAwakeableOrPromise(state, awaited) !== "open")
+    return undefined;
   const started = status.kind === "inboxed" ? status.resumed : status;
   if (started === undefined || !("journal" in started)) return undefined;
-  const instance = promise === undefined ? undefined : instanceOf(status.metadata.target);
+  const instance = promise === undefined ? undefined : serviceInstanceKeyOf(status.metadata.target);
   const { listeners = [], listenerPage } =
     (instance && state.objects.promise(instance, promise as string)) || {};
   // Other handlers of a workflow may wait for the same promise.

@@ -34,7 +34,7 @@ import {
   unknownOffsetRefusal,
 } from "#core/state-machine/streams/read-page";
 import { streamNotFoundRefusal } from "#core/state-machine/streams/stream-edit";
-import { isExpired } from "#core/state-machine/streams/stream-rows";
+import { isStreamExpired } from "#core/state-machine/streams/stream-rows";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import { requestAbortedError } from "../leadership/refusals.ts";
 import { checkInvocationId } from "../routing/incoming-check.ts";
@@ -178,7 +178,8 @@ async function waitFor(
 function readNow(store: PartitionStore, request: StreamReadRequest, clock: Clock) {
   const { id, address, offset, edge, view, bytesMax, position } = request;
   const query = store.streams.reader<StoredStreamPage | StreamRefusal>(id, (head, fetch) => {
-    if (head === undefined || isExpired(head, clock.nowMs())) return streamNotFoundRefusal(address);
+    if (head === undefined || isStreamExpired(head, clock.nowMs()))
+      return streamNotFoundRefusal(address);
     const { contentType, born, touchedAtMs, ttlMs, expiresAtMs } = head;
     if (born !== (request.born ?? born)) return unknownOffsetRefusal(head);
     const isKept =

@@ -5,8 +5,8 @@ import {
   encryptionScopeOf,
   type InvocationId,
   type InvocationTarget,
-  instanceOf,
   isEventService,
+  serviceInstanceKeyOf,
   shortenText,
 } from "#core/model/index";
 import {
@@ -122,7 +122,7 @@ function findRerunProblem(
   target: InvocationTarget,
 ): ServerError | undefined {
   const { entries } = state.journals.view(id);
-  const readState = () => state.objects.stateValues(instanceOf(target));
+  const readState = () => state.objects.stateValues(serviceInstanceKeyOf(target));
   const stale = findStaleState({ id, entries }, entries.length, readState);
   if (stale.length === 0) return undefined;
   // List only the state keys, not their values, because this message is stored unencrypted.

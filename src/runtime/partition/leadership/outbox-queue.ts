@@ -1,6 +1,6 @@
 import type { ByteBudget } from "#async/byte-budget";
 import type { ScheduledCall } from "#base/clock";
-import { messageBytesOf } from "#core/records/command-kinds";
+import { outboxPayloadBytesOf } from "#core/records/command-kinds";
 import type { DeliveredMessage } from "#core/state-machine/index";
 
 /**
@@ -23,7 +23,7 @@ const MESSAGE_BYTES = 512;
 const GAP_MAX = 1_024;
 
 function bytesOf({ message }: DeliveredMessage): number {
-  return MESSAGE_BYTES + messageBytesOf(message);
+  return MESSAGE_BYTES + outboxPayloadBytesOf(message);
 }
 
 /**
@@ -166,7 +166,7 @@ export class OutboxQueue {
     const from = this.#start + this.#inFlightCount;
     let to = from;
     for (let bytes = 0; to < this.#held.length && to - from < BATCH_MAX; to++) {
-      bytes += messageBytesOf((this.#held[to] as DeliveredMessage).message);
+      bytes += outboxPayloadBytesOf((this.#held[to] as DeliveredMessage).message);
       if (bytes > BATCH_BYTES_MAX && to > from) break;
     }
     this.#inFlightCount += to - from;

@@ -2,7 +2,7 @@ import { backoffMs } from "#async/backoff";
 import type { ByteBudget } from "#async/byte-budget";
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
-import { type DeliveredMessage, type OutboxMessage, receiverOf } from "#core/state-machine/index";
+import { type DeliveredMessage, type OutboxMessage, receiverIdOf } from "#core/state-machine/index";
 import { BATCH_MAX, OutboxQueue } from "./outbox-queue.ts";
 
 export interface OutboxShuffleOptions {
@@ -141,7 +141,7 @@ export class OutboxShuffle {
   }
 
   #queueOf(message: OutboxMessage): OutboxQueue {
-    const partitionId = this.#options.partitionOf(receiverOf(message));
+    const partitionId = this.#options.partitionOf(receiverIdOf(message));
     let queue = this.#queues.get(partitionId);
     if (queue === undefined) {
       queue = new OutboxQueue(partitionId, this.#options.memory);

@@ -8,8 +8,8 @@ import {
   failureOf,
   type InvocationId,
   type InvocationTarget,
-  instanceOf,
   type ScheduleProblem,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
 import { payloadBytesOf } from "#core/records/command-kinds";
 import type {
@@ -412,7 +412,7 @@ export class PartitionLeader implements InvokerHost {
 
   readState(target: InvocationTarget, selection: StateSelection): EagerState | Promise<EagerState> {
     return this.#options.store.read((state) =>
-      selectEagerState(state.objects.stateValues(instanceOf(target)), selection),
+      selectEagerState(state.objects.stateValues(serviceInstanceKeyOf(target)), selection),
     );
   }
 

@@ -4,10 +4,10 @@ import {
   type InvocationId,
   mayStartQueuedFiring,
   type ScheduleStatus,
-  wakeTimeOf,
+  scheduleWakeTimeOf,
 } from "#core/model/index";
 import { formatAllows } from "#core/records/formats";
-import { planWake } from "#core/schedules/index";
+import { computeWakeUpPlan } from "#core/schedules/index";
 import type { CommandOf, ScheduleWakeUp, Timer } from "#core/state-machine/index";
 import { type CalleeDependencies, resolveCallee } from "#runtime/calls/scheduled-call";
 import type { PartitionStore } from "#runtime/partition-store/index";
@@ -114,7 +114,7 @@ export class ScheduleRunner {
       // The clock may have jumped back since the timer fired, and the timer will not fire again.
       const nowMs = Math.max(clock.nowMs(), timeMs);
       const status = store.schedules.get(id);
-      const wakeMs = status && wakeTimeOf(status);
+      const wakeMs = status && scheduleWakeTimeOf(status);
       // A schedule that was changed meanwhile has set a new timer.
       if (status === undefined || wakeMs === undefined || wakeMs > nowMs) continue;
       turns.push({ scheduleId: id, wakeMs, ...planScheduleWakeUp(status, nowMs, sources) });
@@ -134,7 +134,7 @@ export function planScheduleWakeUp(
   const isStrict = formatAllows(sources.format, "strict-schedules") ? true : undefined;
   const revision = formatAllows(sources.format, "read-firings") ? status.revision : undefined;
   const startsWaiting = mayStartQueuedFiring(status) || undefined;
-  const plan = startsWaiting ? NO_PLAN : planWake(status, nowMs, isStrict);
+  const plan = startsWaiting ? NO_PLAN : computeWakeUpPlan(status, nowMs, isStrict);
   // A plan contains at most one due time at which the schedule makes its call.
   const [firing] = startsWaiting ? waiting : plan.firings;
   const callee = resolveCallee(sources, definition, firing?.dueMs);

@@ -5,10 +5,10 @@ import {
   type InvocationId,
   type InvocationStatus,
   type InvokedStatus,
-  instanceOf,
   type SuspendedStatus,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
-import { findPause } from "#core/state-machine/flow-control/paused-queues";
+import { findPausedQueuePath } from "#core/state-machine/flow-control/paused-queues";
 import { scopeAndLimitPaths } from "#core/state-machine/flow-control/ticket-plan";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
@@ -123,7 +123,7 @@ function queueEdges(
 ): Edges | undefined {
   const { queue, metadata } = status;
   if (queue.kind === "limit") {
-    const isPaused = findPause(state, id, metadata) !== undefined;
+    const isPaused = findPausedQueuePath(state, id, metadata) !== undefined;
     return isPaused ? undefined : { levels: neededLevels(state, id, status), next: [] };
   }
   const group = queue.kind === "group" ? metadata.flow?.group : undefined;
@@ -135,7 +135,8 @@ function queueEdges(
   // key lock.
   const levels = group === undefined ? [] : neededLevels(state, id, status);
   const { target } = metadata;
-  const owner = target.key === undefined ? undefined : state.objects.lock(instanceOf(target));
+  const owner =
+    target.key === undefined ? undefined : state.objects.lock(serviceInstanceKeyOf(target));
   return { levels, next: owner === undefined ? [] : [owner] };
 }
 

@@ -2,8 +2,8 @@
  * Finds the slot holders that have to suspend early. It queries other partitions outside the log.
  */
 import type { InvocationId } from "#core/model/index";
-import { blockName } from "#core/state-machine/flow-control/limit-tables";
-import { coordinatorOf, hasLevel, levelsOf } from "#core/state-machine/flow-control/tickets";
+import { blockRowName } from "#core/state-machine/flow-control/limit-tables";
+import { coordinatorIdOf, hasLevelBit, levelsOf } from "#core/state-machine/flow-control/tickets";
 import { limitPaths, matchingRule, type PartitionState } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { Inspector } from "../inspection/inspectors.ts";
@@ -31,7 +31,7 @@ type Wanted = readonly [level: string, waiting: number];
 const inspectWantedSlots: Inspector = ({ read }, levels) =>
   read(({ limits }): readonly Wanted[] => {
     return (levels as readonly string[])
-      .filter((level) => limits.blocks.get(blockName(level, "slots")) !== undefined)
+      .filter((level) => limits.blocks.get(blockRowName(level, "slots")) !== undefined)
       .map((level) => [level, limits.order.waitingAt(level)]);
   });
 
@@ -39,7 +39,7 @@ const inspectWantedSlots: Inspector = ({ read }, levels) =>
 const inspectSpentBudgets: Inspector = ({ read }, levels) =>
   read(({ limits: { blocks, order } }) =>
     (levels as readonly string[]).filter((level) =>
-      [blockName(level, "budget"), ...order.tagBlocksAt(level)].some(
+      [blockRowName(level, "budget"), ...order.tagBlocksAt(level)].some(
         (name) => blocks.get(name)?.cause === "budget",
       ),
     ),
@@ -105,7 +105,9 @@ function freedBySuspension(state: PartitionState, id: InvocationId): readonly st
   const claims = status.metadata.hasClaims === true ? state.limits.claims.get(id) : undefined;
   const direct = claims?.holdsSlots === false ? [] : limitPaths(status.metadata);
   const granted = (claims?.tickets ?? []).flatMap(({ purpose, ticket }) =>
-    levelsOf(ticket.path).filter((_, at) => purpose === "run" && hasLevel(ticket.slotLevels, at)),
+    levelsOf(ticket.path).filter(
+      (_, at) => purpose === "run" && hasLevelBit(ticket.slotLevels, at),
+    ),
   );
   return [...direct, ...granted];
 }
@@ -116,7 +118,7 @@ async function queryCoordinators<Item>(
   levels: readonly string[],
 ) {
   const byCoordinator = Map.groupBy(new Set(levels), (level) =>
-    services.partitionOf(coordinatorOf(level)),
+    services.partitionOf(coordinatorIdOf(level)),
   );
   const answers = Array.from(byCoordinator, ([partitionId, request]) =>
     queryLeaderForList<Item>(services, { partitionId, name, request }),

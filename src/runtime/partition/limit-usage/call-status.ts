@@ -1,14 +1,14 @@
 /** Describes what a call is doing, for the stall search and for lists of slot holders. */
-import { calledStream } from "#core/journal/called-stream";
+import { streamNameOfTarget } from "#core/journal/called-stream";
 import { cachedStepReaderOf, flattenFuture, type Step, type StepReader } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
   type Future,
-  formatTime,
+  formatRfc3339,
   type InvocationId,
   type InvocationStatus,
   type InvocationTarget,
-  isInvocationless,
+  isInvocationlessService,
 } from "#core/model/index";
 import type { Ticket } from "#core/state-machine/flow-control/tickets";
 import { type HeldSlots, type InvocationWait, waitOf } from "#core/state-machine/index";
@@ -128,7 +128,7 @@ function activityOf(call: Call): Activity {
   const { reason } = call.wait;
   switch (reason.kind) {
     case "delay":
-      return { doing: `starts at ${formatTime(reason.untilMs)}`, wakesAtMs: reason.untilMs };
+      return { doing: `starts at ${formatRfc3339(reason.untilMs)}`, wakesAtMs: reason.untilMs };
     case "key": {
       const { holder: id } = reason;
       if (id === undefined) return RUNS;
@@ -185,7 +185,7 @@ function awaiting(call: Call, future: Future): Activity {
 function activityOfStep({ wait, steps }: Call, step: Step): Activity {
   const { kind, untilMs, called } = step;
   if (kind === "sleep" && untilMs !== undefined) {
-    return { doing: `sleeps until ${formatTime(untilMs)}`, wakesAtMs: untilMs };
+    return { doing: `sleeps until ${formatRfc3339(untilMs)}`, wakesAtMs: untilMs };
   }
   const permit = wait.permits.find(({ completionId }) => steps.waitingFor(completionId) === step);
   if (permit !== undefined) {
@@ -193,9 +193,9 @@ function activityOfStep({ wait, steps }: Call, step: Step): Activity {
     return { doing: `waits for a permit of ${ticket.path}`, needs: [{ kind: "ticket", ticket }] };
   }
   const { id = null, target = null } = called ?? {};
-  if (target !== null && isInvocationless(target.service)) {
+  if (target !== null && isInvocationlessService(target.service)) {
     return {
-      doing: `waits for ${calledStream(target) === undefined ? target.service : "a stream"}`,
+      doing: `waits for ${streamNameOfTarget(target) === undefined ? target.service : "a stream"}`,
     };
   }
   if (id === null) return { doing: `waits for ${kind === "get-promise" ? "a promise" : "a call"}` };

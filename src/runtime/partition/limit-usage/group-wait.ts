@@ -1,5 +1,5 @@
 /** Reads what a call waits for in its group, from the group's coordinator partition. */
-import { type InvocationId, partitionKeyOf, withUuid } from "#core/model/index";
+import { type InvocationId, invocationIdWithUuid, partitionKeyOf } from "#core/model/index";
 import type { Group } from "#core/state-machine/index";
 import { CALL_GROUP_LAYOUT } from "#runtime/partition-store/rows/group-rows";
 import type { CoordinatorReader } from "./level-use.ts";
@@ -62,7 +62,7 @@ async function* rowsOf(
   const own = await coordinator.read(({ groups }) => groups.get(groupId));
   if (own !== undefined) yield own;
   let count = 0;
-  const first = withUuid(groupId, new Uint8Array(16));
+  const first = invocationIdWithUuid(groupId, new Uint8Array(16));
   for await (const [id, group] of (await coordinator.tables()).scan(CALL_GROUP_LAYOUT, first)) {
     if (count++ === RUNS_MAX || partitionKeyOf(id) !== partitionKeyOf(groupId)) return;
     yield group;

@@ -3,11 +3,11 @@
  * and then queries what those calls are doing.
  */
 import type { SlotHolder } from "#core/api-types/limit-usage";
-import { formatTarget, formatTime, type InvocationId } from "#core/model/index";
+import { formatRfc3339, formatTarget, type InvocationId } from "#core/model/index";
 import { type LimitLevel, limitLevelsWithRules } from "#core/state-machine/flow-control/levels";
-import { blockName } from "#core/state-machine/flow-control/limit-tables";
+import { blockRowName } from "#core/state-machine/flow-control/limit-tables";
 import { hasFairQueueing } from "#core/state-machine/flow-control/slots-and-rules";
-import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
+import { coordinatorIdOf } from "#core/state-machine/flow-control/tickets";
 import { askLeader, type Inspector, type PartitionInspection } from "../inspection/inspectors.ts";
 import {
   type CallStatus,
@@ -63,7 +63,7 @@ export function holderInspectors(context: CallStatusContext): Readonly<Record<st
     async [GRANTS](coordinator, query) {
       const { levels: requested, grantsMax, onlyFull } = query as GrantQuery;
       const levels = await coordinator.read(({ limits }) =>
-        requested.filter((level) => !onlyFull || limits.blocks.get(blockName(level, "slots"))),
+        requested.filter((level) => !onlyFull || limits.blocks.get(blockRowName(level, "slots"))),
       );
       const search = { grantsMax, rowsMax: Math.ceil(ROWS_MAX / levels.length) };
       const found: [string, LevelGrants][] = [];
@@ -116,7 +116,7 @@ export async function querySlotGrants(
 ): Promise<ReadonlyMap<string, LevelGrants>> {
   const requested = { name: GRANTS, items: query.levels };
   return new Map(
-    await queryEach(partitions, requested, coordinatorOf, (own) => ({ ...query, levels: own })),
+    await queryEach(partitions, requested, coordinatorIdOf, (own) => ({ ...query, levels: own })),
   );
 }
 
@@ -194,7 +194,7 @@ function holderOf({ number, sinceMs }: SlotGrant, { id, target, holds }: CallSta
     id,
     target: formatTarget(target),
     kind,
-    since: sinceMs === undefined ? null : formatTime(sinceMs),
-    lease_until: leaseUntilMs === undefined ? null : formatTime(leaseUntilMs),
+    since: sinceMs === undefined ? null : formatRfc3339(sinceMs),
+    lease_until: leaseUntilMs === undefined ? null : formatRfc3339(leaseUntilMs),
   };
 }

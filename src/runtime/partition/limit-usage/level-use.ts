@@ -1,19 +1,19 @@
 /** Reads the usage of the limit levels in one coordinator partition. */
 import type { LimitPathUsage, QuotaUsage } from "#core/api-types/limit-usage";
 import { printBudget, printRate } from "#core/model/flow/rate-text";
-import { formatTime, UNLIMITED_CONCURRENCY } from "#core/model/index";
+import { formatRfc3339, UNLIMITED_CONCURRENCY } from "#core/model/index";
 import {
   backOffOf,
   EMPTY_METER,
-  isIdle,
+  isMeterIdle,
   type Meter,
   type MeterReading,
   unitsUsedOfRate,
   useOfBudget,
 } from "#core/state-machine/flow-control/coordinator/meter";
-import { pathOfNode } from "#core/state-machine/flow-control/coordinator/queue-names";
+import { limitPathOfQueueNode } from "#core/state-machine/flow-control/coordinator/queue-names";
 import { type LimitLevel, limitLevelsWithRules } from "#core/state-machine/flow-control/levels";
-import { blockName, isTagBlock } from "#core/state-machine/flow-control/limit-tables";
+import { blockRowName, isTagBlock } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
 import { LIMIT_METER_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
@@ -74,7 +74,7 @@ export async function readLimitLevelUsage(
       const level = limitLevelsWithRules(state.rules(), path).at(-1) as LimitLevel;
       const reading = { meter: meters.get(path) ?? EMPTY_METER, limits: level.limits, nowMs };
       const use = levelUse(state, level, reading, oldest.get(path));
-      const isCounting = level.isMetered && !isIdle(reading.meter, nowMs);
+      const isCounting = level.isMetered && !isMeterIdle(reading.meter, nowMs);
       return use.running + use.waiting > 0 || isCounting ? [use] : [];
     });
     const next = (paths.length > pageRows ? paths[pageRows - 1] : end) ?? null;
@@ -98,7 +98,7 @@ export function oldestWaitByLevel({ limits }: PartitionState): ReadonlyMap<strin
   const oldest = new Map<string, number>();
   for (const [name, { lane: queue }] of limits.nodes.rows) {
     if (queue === undefined) continue;
-    for (const path of levelsOf(pathOfNode(name))) {
+    for (const path of levelsOf(limitPathOfQueueNode(name))) {
       oldest.set(path, Math.min(queue.sinceMs, oldest.get(path) ?? queue.sinceMs));
     }
   }
@@ -113,7 +113,7 @@ function levelUse(
 ): LimitPathUsage {
   const { concurrency = UNLIMITED_CONCURRENCY, pattern = null } = rule ?? {};
   const waiting = limits.order.waitingAt(path);
-  const blocks = ["budget", "units", "slots"].map((lack) => blockName(path, lack));
+  const blocks = ["budget", "units", "slots"].map((lack) => blockRowName(path, lack));
   const lacks =
     waiting === 0
       ? []
@@ -131,13 +131,13 @@ function levelUse(
     concurrency: concurrency === UNLIMITED_CONCURRENCY ? null : concurrency,
     running: flow.slotsInUse(path),
     waiting,
-    oldest_at: oldestMs === undefined || waiting === 0 ? null : formatTime(oldestMs),
+    oldest_at: oldestMs === undefined || waiting === 0 ? null : formatRfc3339(oldestMs),
     cause: block === undefined || block.cause === "work" ? null : block.cause,
-    resets_at: resets.length === 0 ? null : formatTime(Math.min(...resets)),
+    resets_at: resets.length === 0 ? null : formatRfc3339(Math.min(...resets)),
     amounts: amountsOf(reading),
     back_off:
       backOff?.width === 1
-        ? { since: formatTime(backOff.sinceMs), until: formatTime(backOff.closedUntilMs) }
+        ? { since: formatRfc3339(backOff.sinceMs), until: formatRfc3339(backOff.closedUntilMs) }
         : null,
   };
 }
@@ -150,7 +150,7 @@ function amountsOf(reading: MeterReading): readonly QuotaUsage[] {
   const budgets = reading.limits.budgets.map((budget): QuotaUsage => {
     const { spent: used, untilMs } = useOfBudget(reading, budget);
     const name = printBudget(budget);
-    return { kind: "budget", name, count: budget.count, used, resets_at: formatTime(untilMs) };
+    return { kind: "budget", name, count: budget.count, used, resets_at: formatRfc3339(untilMs) };
   });
   return [...rates, ...budgets];
 }

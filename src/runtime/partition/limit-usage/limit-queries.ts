@@ -10,7 +10,7 @@ import {
 } from "#core/state-machine/flow-control/limit-tables";
 import { hasFairQueueing } from "#core/state-machine/flow-control/slots-and-rules";
 import {
-  coordinatorOf,
+  coordinatorIdOf,
   levelsOf,
   limitRootOf,
   type Ticket,
@@ -126,7 +126,7 @@ export function coordinatorPartitions(coordinators: LimitCoordinators): readonly
   if (!hasFairQueueing(rules)) return [];
   const roots = rules.flatMap((rule) => (rule.kind === "limit" ? [limitRootOf(rule.pattern)] : []));
   if (roots.includes("*")) return coordinators.allPartitionIds;
-  return [...new Set(roots.map((root) => coordinators.partitionOf(coordinatorOf(root))))];
+  return [...new Set(roots.map((root) => coordinators.partitionOf(coordinatorIdOf(root))))];
 }
 
 export async function* queryPartitionPages<Row>(
@@ -176,7 +176,7 @@ export async function queryTicketPositions(
   tickets: readonly Ticket[],
 ): Promise<ReadonlyMap<string, LimitWaitRow>> {
   const byCoordinator = Map.groupBy(tickets, ({ path }) =>
-    coordinators.partitionOf(coordinatorOf(path)),
+    coordinators.partitionOf(coordinatorIdOf(path)),
   );
   const responses = Array.from(byCoordinator, async ([partitionId, members]) => {
     const query = { partitionId, name: POSITIONS, request: members.map(ticketName) };

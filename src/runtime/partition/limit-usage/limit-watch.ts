@@ -1,6 +1,10 @@
 /** Samples the limits whose coordinator partitions this node leads. */
 import type { Clock } from "#base/clock";
-import type { LimitPathUsage, LimitRuleUsage, RuleHistory } from "#core/api-types/limit-usage";
+import type {
+  LimitPathUsage,
+  LimitRuleUsage,
+  LimitRuleUsageHistory,
+} from "#core/api-types/limit-usage";
 import { askLeader, type Inspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
 import { readLimitLevelUsage, type UsagePage } from "./level-use.ts";
@@ -102,7 +106,7 @@ export class LimitWatch {
   }
 
   /** Merges the samples of all coordinator partitions. Omits partitions without a leader. */
-  async history(): Promise<readonly RuleHistory[]> {
+  async history(): Promise<readonly LimitRuleUsageHistory[]> {
     const first = Math.floor(this.#clock.nowMs() / HISTORY_STEP_MS) - HISTORY_STEPS + 1;
     const answers = await Promise.allSettled(
       coordinatorPartitions(this.#host).map((partitionId) =>
@@ -126,7 +130,7 @@ export class LimitWatch {
   }
 }
 
-interface Series extends RuleHistory {
+interface Series extends LimitRuleUsageHistory {
   readonly waiting: number[];
   readonly used: Record<string, number[]>;
 }

@@ -8,14 +8,14 @@ import {
   weightOfClass,
 } from "#core/state-machine/flow-control/coordinator/fair-queueing";
 import {
-  kindOfQueue,
+  limitPathOfQueueNode,
   PATH_END_MARK,
   parseQueueTag,
   parseTicketClass,
-  pathOfNode,
+  ticketKindOfQueue,
 } from "#core/state-machine/flow-control/coordinator/queue-names";
 import { limitLevelsWithRules } from "#core/state-machine/flow-control/levels";
-import { blockName, type QueuePosition } from "#core/state-machine/flow-control/limit-tables";
+import { blockRowName, type QueuePosition } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
 
@@ -116,7 +116,8 @@ export class QueueForecast {
     const names = levelsOf(queue);
     // A ticket that was deferred for lack of budget goes ahead of other tickets when the budget's
     // next period begins.
-    if (isDeferred(queue)) return levelsOf(pathOfNode(queue)).map(() => Math.round(position));
+    if (isDeferred(queue))
+      return levelsOf(limitPathOfQueueNode(queue)).map(() => Math.round(position));
     const positions: number[] = [];
     for (let depth = names.length - 1; depth > 1; depth--) {
       const [above, name] = names.slice(depth - 1) as [string, string];
@@ -172,16 +173,19 @@ export class QueueForecast {
     const components = name.split("/");
     if (components.length < 3 || components.includes(PATH_END_MARK)) return false;
     const blockOf = (lack: string) =>
-      this.#state.limits.blocks.get(blockName(pathOfNode(name), lack));
+      this.#state.limits.blocks.get(blockRowName(limitPathOfQueueNode(name), lack));
     return (blockOf("budget") ?? blockOf("units"))?.cause === "budget";
   }
 
   #weightOf(name: string): number {
     const components = name.split("/");
     if (components.length === 2) return weightOfClass(parseTicketClass(components[1] as string));
-    const kind = kindOfQueue(name);
+    const kind = ticketKindOfQueue(name);
     if (components.includes(PATH_END_MARK))
       return kind === "again" || kind === "yielded" ? RESUMED_CALL_WEIGHT : 1;
-    return limitLevelsWithRules(this.#state.rules(), pathOfNode(name)).at(-1)?.limits.weight ?? 1;
+    return (
+      limitLevelsWithRules(this.#state.rules(), limitPathOfQueueNode(name)).at(-1)?.limits.weight ??
+      1
+    );
   }
 }

@@ -1,7 +1,7 @@
 /** Finds the calls that hold the slots of a level, from the rows of its coordinator partition. */
 import { type InvocationId, partitionKeyOf } from "#core/model/index";
 import { type CoordinatorTicket, ticketName } from "#core/state-machine/flow-control/limit-tables";
-import { coordinatorOf, hasLevel, levelsOf } from "#core/state-machine/flow-control/tickets";
+import { coordinatorIdOf, hasLevelBit, levelsOf } from "#core/state-machine/flow-control/tickets";
 import { type PartitionState, waitOf } from "#core/state-machine/index";
 import { LIMIT_TICKET_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import type { CoordinatorReader, UsagePage } from "./level-use.ts";
@@ -69,8 +69,8 @@ export async function readSlotGrants(
   }
   // A scope's calls are stored in the partition that coordinates the scope's limit, and their ids
   // start with the same partition key.
-  const key = partitionKeyOf(coordinatorOf(level));
-  let after: InvocationId | undefined = coordinatorOf(level);
+  const key = partitionKeyOf(coordinatorIdOf(level));
+  let after: InvocationId | undefined = coordinatorIdOf(level);
   for (rows = 0; after !== undefined && !isDone() && rows < rowsMax; rows += PAGE_ROWS) {
     const page: InvocationId[] = await tables.invokedAfter(after, PAGE_ROWS);
     const ids = page.filter((id) => partitionKeyOf(id) === key);
@@ -136,7 +136,7 @@ function grantOf({
   sinceMs,
 }: CoordinatorTicket): SlotGrant | undefined {
   const { invocationId, path, number, slotLevels } = ticket;
-  const levels = levelsOf(path).filter((_, depth) => hasLevel(slotLevels, depth));
+  const levels = levelsOf(path).filter((_, depth) => hasLevelBit(slotLevels, depth));
   if (queuePosition !== undefined || ticket.isPlaceholder || levels.length === 0) return undefined;
   return { invocationId, path, levels, number, sinceMs };
 }

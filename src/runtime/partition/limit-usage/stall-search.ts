@@ -1,10 +1,10 @@
 /** Looks for stalled limits and groups in one partition that this node leads. */
 import { ServerError } from "#core/errors/index";
 import type { InvocationId, InvocationTarget } from "#core/model/index";
-import { headOf } from "#core/state-machine/flow-control/coordinator/fair-queueing";
-import { pathOfNode } from "#core/state-machine/flow-control/coordinator/queue-names";
+import { firstQueuedTicket } from "#core/state-machine/flow-control/coordinator/fair-queueing";
+import { limitPathOfQueueNode } from "#core/state-machine/flow-control/coordinator/queue-names";
 import { type LimitLevel, limitLevelsWithRules } from "#core/state-machine/flow-control/levels";
-import { shortageOf } from "#core/state-machine/flow-control/limit-tables";
+import { lackedResourceOf } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
 import { CALL_GROUP_LAYOUT } from "#runtime/partition-store/rows/group-rows";
@@ -209,7 +209,7 @@ export class StallSearch {
  */
 function longFullLevels(state: PartitionState, nowMs: number): ReadonlyMap<string, number> {
   const { blocks, order } = state.limits;
-  const full = [...blocks.rows.values()].filter((block) => shortageOf(block) === "slots");
+  const full = [...blocks.rows.values()].filter((block) => lackedResourceOf(block) === "slots");
   const oldest = full.length === 0 ? undefined : oldestWaitByLevel(state);
   const long = full.filter(({ path }) => {
     const sinceMs = oldest?.get(path);
@@ -227,7 +227,8 @@ function oldestAt(state: PartitionState, level: string) {
   let oldest: { readonly name: string; readonly sinceMs: number } | undefined;
   for (const [name, { lane: queue }] of state.limits.nodes.rows) {
     if (queue === undefined || queue.sinceMs >= (oldest?.sinceMs ?? Infinity)) continue;
-    if (levelsOf(pathOfNode(name)).includes(level)) oldest = { name, sinceMs: queue.sinceMs };
+    if (levelsOf(limitPathOfQueueNode(name)).includes(level))
+      oldest = { name, sinceMs: queue.sinceMs };
   }
-  return oldest && { ...oldest, id: headOf(state, oldest.name).ticket.invocationId };
+  return oldest && { ...oldest, id: firstQueuedTicket(state, oldest.name).ticket.invocationId };
 }

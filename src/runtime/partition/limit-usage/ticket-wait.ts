@@ -1,9 +1,9 @@
 /** Estimates why a ticket waits, and for how long. */
-import type { LimitCause, LimitQueuePosition } from "#core/api-types/limit-usage";
+import type { BlockingLimitKind, LimitQueuePosition } from "#core/api-types/limit-usage";
 import { printBudget, printRate } from "#core/model/flow/rate-text";
-import { type Budget, formatTime, type Rate } from "#core/model/index";
+import { type Budget, formatRfc3339, type Rate } from "#core/model/index";
 import { nextGrantTimeMs } from "#core/state-machine/flow-control/coordinator/back-off";
-import { periodEndMs } from "#core/state-machine/flow-control/coordinator/calendar";
+import { budgetPeriodEndMs } from "#core/state-machine/flow-control/coordinator/calendar";
 import {
   findCapacityBlock,
   meterReadingOf,
@@ -21,7 +21,7 @@ import { findObstacle } from "#core/state-machine/flow-control/coordinator/obsta
 import { parseQueueTag } from "#core/state-machine/flow-control/coordinator/queue-names";
 import { type LimitLevel, limitLevelsWithRules } from "#core/state-machine/flow-control/levels";
 import {
-  blockName,
+  blockRowName,
   isTagBlock,
   type QueuePosition,
 } from "#core/state-machine/flow-control/limit-tables";
@@ -39,7 +39,7 @@ export interface ForecastContext {
 /** One reason why a ticket cannot be granted now. */
 interface Delay {
   readonly level: LimitLevel;
-  readonly cause: LimitCause;
+  readonly cause: BlockingLimitKind;
   readonly allows: string | null;
   /** End of the delay; infinite if it cannot be predicted. */
   readonly untilMs: number;
@@ -79,8 +79,8 @@ export function estimateTicketWait(
     cause,
     allows,
     position: positions[level?.depth ?? 0] ?? 1,
-    expected_at: isKnown ? formatTime(Math.ceil(lastMs)) : null,
-    resets_at: resetsAtMs === undefined ? undefined : formatTime(resetsAtMs),
+    expected_at: isKnown ? formatRfc3339(Math.ceil(lastMs)) : null,
+    resets_at: resetsAtMs === undefined ? undefined : formatRfc3339(resetsAtMs),
   };
 }
 
@@ -128,7 +128,7 @@ function delaysAt(
   }
   // A budget with less than 1 % left blocks all calls until it resets, even those that would still
   // fit.
-  const spent = context.state.limits.blocks.get(blockName(level.path, "budget"));
+  const spent = context.state.limits.blocks.get(blockRowName(level.path, "budget"));
   for (const budget of ticket.mayOverspend === true ? [] : level.limits.budgets) {
     const fitsMs = budgetAllowsAtMs(
       reading,
@@ -189,6 +189,6 @@ function budgetAllowsAtMs(
   const periods = Math.ceil(later / Math.floor(budget.count / cost));
   if (periods > PERIODS_MAX || reading.limits.refusesWhenSpent === true) return UNKNOWN;
   let startMs = untilMs;
-  for (let period = 1; period < periods; period++) startMs = periodEndMs(budget, startMs);
+  for (let period = 1; period < periods; period++) startMs = budgetPeriodEndMs(budget, startMs);
   return startMs;
 }

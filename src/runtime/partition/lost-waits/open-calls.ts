@@ -4,7 +4,7 @@ import {
   decodeNotification,
   type Future,
   type InvocationId,
-  isInvocationless,
+  isInvocationlessService,
   isNotificationType,
   type JournalEntry,
   parseInvocationId,
@@ -69,7 +69,8 @@ function readCall(
   const command = decodeCommand(type, body);
   // This call goes to a built-in service for limits or streams, so the handler does not wait for
   // another invocation.
-  if (command?.kind === "call" && isInvocationless(command.request.service)) return undefined;
+  if (command?.kind === "call" && isInvocationlessService(command.request.service))
+    return undefined;
   let calleeId: InvocationId | undefined;
   if (command?.kind === "call") calleeId = idOf(calleeIds.get(command.invocationIdCompletionId));
   else if (command !== undefined && "target" in command) calleeId = idOfTarget(command.target);

@@ -23,7 +23,7 @@ import {
 import { hasCode, ServerError } from "#core/errors/index";
 import { auditBatchFields } from "#core/records/audit-codec";
 import { configureChangesFields, moveChangeSinkFields } from "#core/records/change-codec";
-import { deliverCodec, givenResultCodec } from "#core/records/command-codec";
+import { deliverCommandCodec, operatorStepResultCodec } from "#core/records/command-codec";
 import { importBatchFields } from "#core/records/import-codec";
 import {
   deploymentIdCodec,
@@ -138,14 +138,14 @@ const requestCodec: Codec<PartitionRequest> = union<PartitionRequest>({
   "resume-invocation": variant(8, {
     ...target,
     deployment: field(2, deploymentChoiceCodec),
-    given: optional(3, givenResultCodec),
+    given: optional(3, operatorStepResultCodec),
   }),
   "restart-invocation": variant(9, {
     ...target,
     from: field(2, uint),
     deployment: field(3, deploymentChoiceCodec),
     input: optional(4, bytes),
-    given: optional(5, givenResultCodec),
+    given: optional(5, operatorStepResultCodec),
     inputType: optional(6, string),
     checksState: optional(7, bool),
     tokenLimits: optional(8, message({ keys: repeated(1, string) })),
@@ -193,7 +193,7 @@ export const forwardedRequestCodec: Codec<ForwardedRequest> = message<ForwardedR
 
 export const outboxDeliveryCodec: Codec<OutboxDelivery> = message<OutboxDelivery>({
   partitionId: field(1, uint),
-  command: field(2, deliverCodec),
+  command: field(2, deliverCommandCodec),
 });
 
 export const outboxDeliveryResponseCodec: Codec<OutboxDeliveryResponse> =

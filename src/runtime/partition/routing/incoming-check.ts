@@ -5,7 +5,7 @@
  */
 import { WireFormatError } from "#base/byte-reader";
 import { type InvocationId, NOTIFICATION_TYPES, type ResponseSink } from "#core/model/index";
-import { type CommandOf, type OutboxMessage, receiverOf } from "#core/state-machine/index";
+import { type CommandOf, type OutboxMessage, receiverIdOf } from "#core/state-machine/index";
 import type { PartitionRequest } from "../client.ts";
 import { requestKindOf } from "../rpc/request-kinds.ts";
 
@@ -24,7 +24,7 @@ export function checkRequest(request: PartitionRequest): void {
 }
 
 function checkMessage(message: OutboxMessage): void {
-  checkInvocationId(receiverOf(message));
+  checkInvocationId(receiverIdOf(message));
   if (message.kind === "complete") checkCompletionType(message.notificationType);
   else if (message.kind === "invoke" || message.kind === "attach") checkSink(message.sink);
 }

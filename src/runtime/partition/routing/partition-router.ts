@@ -1,7 +1,7 @@
 import type { Clock, Scheduler } from "#base/clock";
 import { decode, encode } from "#base/wire-codec";
 import type { NodeCalls } from "#cluster";
-import type { ContentCaches } from "#core/model/index";
+import type { DecryptedContentCaches } from "#core/model/index";
 import { partitionReplyCodec } from "#core/records/reply-codec";
 import type { CommandOf } from "#core/state-machine/index";
 import type { ContentDecryptor, PartitionTables } from "#runtime/partition-store/index";
@@ -39,7 +39,7 @@ export interface PartitionPeers {
    * Lets the router clear its cached replies to other nodes when the encryption key of their
    * contents is destroyed.
    */
-  readonly caches?: ContentCaches;
+  readonly caches?: DecryptedContentCaches;
   readonly nodeId: number;
   readonly calls: NodeCalls;
   /**

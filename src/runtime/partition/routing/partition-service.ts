@@ -2,7 +2,7 @@ import type { Clock, Scheduler } from "#base/clock";
 import { type Codec, decode, encode } from "#base/wire-codec";
 import type { NodeCalls } from "#cluster";
 import { ServerError } from "#core/errors/index";
-import { type ContentCaches, deriveInvocationId } from "#core/model/index";
+import { type DecryptedContentCaches, deriveInvocationId } from "#core/model/index";
 import { partitionReplyCodec } from "#core/records/reply-codec";
 import type { Admission } from "../admission.ts";
 import type { Caller } from "../caller.ts";
@@ -40,7 +40,7 @@ export interface PartitionServiceOptions {
   readonly observer: RoutingObserver;
   readonly metrics: PartitionMetrics;
   readonly node: LeaderQueryNode;
-  readonly caches?: ContentCaches | undefined;
+  readonly caches?: DecryptedContentCaches | undefined;
   readonly admission?: Admission | undefined;
   processor(partitionId: number): PartitionProcessor | undefined;
   /**

@@ -6,13 +6,13 @@ import {
   type InvocationMetadata,
   type InvocationRequest,
   type InvocationStatus,
+  invocationIdWithUuid,
   type Retention,
   type ScheduleStatus,
   type StreamRequest,
   traceParentIn,
   ULID_RANDOM_BYTES,
   ulidFromParts,
-  withUuid,
 } from "#core/model/index";
 import { formatAllows } from "#core/records/formats";
 import type { Command, PartitionState, PinChange, RequestId } from "#core/state-machine/index";
@@ -176,7 +176,7 @@ function buildRestart(
       : resolvePinChange(deployment, schema, status.metadata);
   if (pinChange === undefined) return DEPLOYMENT_NOT_FOUND;
   const uuid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
-  const newInvocationId = withUuid(invocationId, uuid);
+  const newInvocationId = invocationIdWithUuid(invocationId, uuid);
   const retention = restartRetention(schema, status.metadata);
   // Only invocations created since the storage format `flow-control` can hold permits; they have
   // `hasClaims` set.

@@ -1,7 +1,7 @@
 import type { ScheduleStatus } from "#core/model/index";
 import { scheduleIdOf, unusedTriggerTime } from "#core/model/index";
 import { formatAllows } from "#core/records/formats";
-import { dueBetween, nextDueOf, planBackfill } from "#core/schedules/index";
+import { dueTimeRangeBetween, nextDueOf, planBackfill } from "#core/schedules/index";
 import type { ScheduleChange, ScheduleRefusal } from "#core/state-machine/index";
 import { resolveCallee } from "#runtime/calls/scheduled-call";
 import type { PartitionRequest } from "../client.ts";
@@ -74,7 +74,7 @@ function planResume({ definition, pause, next: left }: ScheduleStatus, nowMs: nu
   // Count the pending due time as missed too: failures may have paused the schedule while jitter
   // was delaying that call.
   const fromMs = Math.min(pause?.atMs ?? nowMs, (left?.dueMs ?? nowMs) - 1);
-  const missed = pause && dueBetween(definition, fromMs, nowMs);
+  const missed = pause && dueTimeRangeBetween(definition, fromMs, nowMs);
   return { kind: "resume", next: nextDueOf(definition, nowMs), missed } as const;
 }
 

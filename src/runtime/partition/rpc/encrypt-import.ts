@@ -1,4 +1,4 @@
-import { splitInstance } from "#core/model/index";
+import { splitServiceInstanceKey } from "#core/model/index";
 import type { ImportedRow } from "#core/state-machine/imported-rows";
 import type { Encryption } from "#security/encryption/index";
 import type { PartitionRequest } from "../client.ts";
@@ -16,7 +16,7 @@ export function encryptImport(batch: Batch, encryption: Encryption): Batch {
   };
   const encrypt = (row: ImportedRow): ImportedRow => {
     if ("instance" in row) {
-      const encryptor = encryptorOf(splitInstance(row.instance).scope);
+      const encryptor = encryptorOf(splitServiceInstanceKey(row.instance).scope);
       if (row.kind === "state") return { ...row, value: encryptor.value(row.value) };
       return { ...row, result: encryptor.result(row.result) };
     }

@@ -6,7 +6,7 @@ import {
   decodeInput,
   encryptionScopeOf,
   type InvocationRequest,
-  instanceOf,
+  serviceInstanceKeyOf,
   stateVersion,
 } from "#core/model/index";
 import { headersForNewInput } from "#core/state-machine/index";
@@ -133,7 +133,7 @@ export function encryptStatePatch(
   const state = request.state.map(([key, value]) => [key, encryptor.value(value)] as const);
   const encrypted = { ...request, state };
   if (expectedVersion === undefined) return encrypted;
-  const instance = instanceOf(request);
+  const instance = serviceInstanceKeyOf(request);
   const version = store.readStored((stored) => {
     const isExpected =
       stateVersion(encryption.decrypt(stored).objects.stateValues(instance)) === expectedVersion;

@@ -1,4 +1,4 @@
-import { instanceOf } from "#core/model/index";
+import { serviceInstanceKeyOf } from "#core/model/index";
 import { type PartitionState, storedResultReply } from "#core/state-machine/index";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
 
@@ -23,7 +23,7 @@ function peek(
   state: PartitionState,
   { invocationId, instance, promise }: ReadRequest & { readonly kind: "peek-promise" },
 ): PartitionReply {
-  const result = state.objects.promise(instanceOf(instance), promise)?.result;
+  const result = state.objects.promise(serviceInstanceKeyOf(instance), promise)?.result;
   if (result === undefined) return { kind: "not-completed" };
   return { kind: "result", invocationId, target: undefined, result, expiresAtMs: undefined };
 }

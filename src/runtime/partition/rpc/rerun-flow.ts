@@ -5,7 +5,7 @@
 import { ServerError } from "#core/errors/index";
 import { type CallFlow, decodeInput } from "#core/model/index";
 import { formatAllows } from "#core/records/formats";
-import { withInput } from "#core/state-machine/given-results";
+import { journalWithInput } from "#core/state-machine/given-results";
 import type { PartitionState } from "#core/state-machine/index";
 import { buildRetentionAndFlow } from "#runtime/calls/build-call";
 import { findHandler } from "#runtime/calls/handler-cache";
@@ -38,7 +38,7 @@ export function findRerunFlowControl(
   const { target, limitKey, flow: before } = status.metadata;
   if (request.input === undefined && before?.group === undefined) return undefined;
   const entry = findHandler(schema, target);
-  const [input] = withInput(state.journals.view(request.invocationId).entries, request);
+  const [input] = journalWithInput(state.journals.view(request.invocationId).entries, request);
   if (entry === undefined || input === undefined) return undefined;
   const contents = decodeInput((encryption?.decryptor.entry(input) ?? input).body);
   const call = { wayIn: "rerun", target, limitKey, tokenLimits, ...contents } as const;

@@ -1,6 +1,6 @@
 import { decode } from "#base/wire-codec";
 import type { Future } from "#core/model/index";
-import { isSuspended, statusCodec } from "#core/records/row-codec";
+import { isEncodedStatusSuspended, statusCodec } from "#core/records/row-codec";
 import {
   journalEntriesInRow,
   type PartitionTables,
@@ -85,7 +85,7 @@ async function complete(
     apart.set(id, appendInputToStatus(apart.get(id) as Uint8Array, input));
   }
   const awaits = new Map<Uint8Array, number>();
-  const suspended = rows.filter(({ status }) => isSuspended(status));
+  const suspended = rows.filter(({ status }) => isEncodedStatusSuspended(status));
   for (let start = 0; start < suspended.length; start += JOURNALS_AT_ONCE) {
     const reads = suspended.slice(start, start + JOURNALS_AT_ONCE).map(async (row) => {
       const status = decode(statusCodec, row.status);

@@ -5,7 +5,11 @@ import { encodeFeedEvent, type FeedEvent, toFeedEvent } from "#connectors/change
 import { findChangeSink } from "#connectors/change-feed/feed-partitions";
 import { DEFAULT_FEED_SETTINGS, FEED_DOCUMENT_NAME } from "#connectors/change-feed/settings";
 import { changeRowCodec } from "#core/records/change-codec";
-import { type ChangeLogHead, type ChangeSink, endOfChanges } from "#core/state-machine/index";
+import {
+  type ChangeLogHead,
+  type ChangeSink,
+  changeLogEndPosition,
+} from "#core/state-machine/index";
 import type { TestPartition } from "#fixtures/partition";
 import { SimRandom } from "../../../simulation/sim-random.ts";
 import { optionsFor, PlainCluster } from "./plain-cluster.ts";
@@ -30,7 +34,7 @@ async function withFeed(partitionCount: number) {
   const random = new SimRandom(partitionCount);
   for (const partition of cluster.partitions) {
     for (const name of [KAFKA, FILES]) {
-      const number = random.nextBelow(endOfChanges(headOf(partition)).number + 1);
+      const number = random.nextBelow(changeLogEndPosition(headOf(partition)).number + 1);
       await moveSink(partition, name, { position: { number, mark: 0 } });
     }
   }
@@ -64,7 +68,7 @@ async function eventsOf(cluster: PlainCluster, name = "a new destination"): Prom
     expect(rows.slice(1).map((row) => row.previousMark)).toEqual(
       rows.slice(0, -1).map((row) => row.mark),
     );
-    expect(position.number + rows.length).toBe(endOfChanges(head).number);
+    expect(position.number + rows.length).toBe(changeLogEndPosition(head).number);
     events.push(...rows.flatMap((row) => toFeedEvent(id, row, undefined) ?? []));
   }
   return events;

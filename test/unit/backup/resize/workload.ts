@@ -7,12 +7,12 @@ import { writePartitionKey } from "#core/model/ids/partition-key";
 import {
   type InvocationId,
   type InvocationTarget,
-  instanceOf,
   invocationIdFromBytes,
   type JournalCommand,
+  serviceInstanceKeyOf,
 } from "#core/model/index";
 import { areSameRules } from "#core/records/row-codec";
-import { type IngestBatch, type PartitionRule, receiverOf } from "#core/state-machine/index";
+import { type IngestBatch, type PartitionRule, receiverIdOf } from "#core/state-machine/index";
 import { repliesOf, type TestPartition } from "#fixtures/partition";
 import {
   bytes,
@@ -207,7 +207,7 @@ export class Workload {
     const sender = cluster.partitions[producer] as TestPartition;
     const waiting = await all((await sender.tables()).outbox());
     let isAcknowledged = happens();
-    for (const [to, items] of Map.groupBy(waiting, (m) => cluster.of(receiverOf(m.message)))) {
+    for (const [to, items] of Map.groupBy(waiting, (m) => cluster.of(receiverIdOf(m.message)))) {
       if (happens()) await to.apply({ kind: "deliver", producer, items });
       else isAcknowledged = false;
     }
@@ -222,7 +222,7 @@ export class Workload {
     const script = this.#scripts.get(self.handler);
     if (script === undefined) {
       const log = await partition.read((state) =>
-        state.objects.stateValue(instanceOf(self), "log"),
+        state.objects.stateValue(serviceInstanceKeyOf(self), "log"),
       );
       const value = bytes(`${Buffer.from(log ?? [])} ${self.handler}`);
       await partition.attempt(id, command({ kind: "set-state", key: "log", value }), output(), END);

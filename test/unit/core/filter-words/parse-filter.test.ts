@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import {
   type FilterTerm,
   parseFilter,
-  printWord,
+  printFilterWord,
   UNFINISHED_STATES,
 } from "#core/filter-words/index";
 
@@ -76,8 +76,10 @@ describe("filter words", () => {
     (value) => {
       const values = [{ parts: [value] }];
 
-      expect(termsOf(printWord("key", [value]))).toEqual([{ field: "key", values, isNot: false }]);
-      expect(termsOf(printWord(undefined, [value]))).toEqual([
+      expect(termsOf(printFilterWord("key", [value]))).toEqual([
+        { field: "key", values, isNot: false },
+      ]);
+      expect(termsOf(printFilterWord(undefined, [value]))).toEqual([
         { field: "text", values, isNot: false },
       ]);
     },

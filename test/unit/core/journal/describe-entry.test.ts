@@ -1,7 +1,7 @@
 /** What pages and clients are told of each command: none is shown without what it is about. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { describeEntry, type EntryDetails } from "#core/journal/index";
+import { decodeEntryDetails, type EntryDetails } from "#core/journal/index";
 import {
   COMMAND_TYPES,
   entryTypeName,
@@ -53,13 +53,13 @@ test.each(Object.entries(SAID))("a command says what it is about: %s", (name, sa
 test("the run of a workflow is named without a handler, as in the journal", () => {
   const body = Buffer.from("22090a04466c6f7712016b5807", "hex");
 
-  const { target } = describeEntry(ID, { type: COMMAND_TYPES.attachInvocation, body });
+  const { target } = decodeEntryDetails(ID, { type: COMMAND_TYPES.attachInvocation, body });
 
   expect(target).toEqual({ service: "Flow", key: "k", handler: undefined, scope: undefined });
 });
 
 test("a completion names what it belongs to, and what it brings", () => {
-  const { completionIds, ...details } = describeEntry(ID, recorded(NOTIFICATION_TYPES.call));
+  const { completionIds, ...details } = decodeEntryDetails(ID, recorded(NOTIFICATION_TYPES.call));
 
   expect(completionIds).toHaveLength(1);
   expect(print({ completionIds, ...details })).toBe('completion result={"hello":1}');
@@ -68,8 +68,8 @@ test("a completion names what it belongs to, and what it brings", () => {
 test("of an entry that cannot be read, the kind is left", () => {
   const body = Uint8Array.of(0xff);
 
-  expect(describeEntry(ID, { type: COMMAND_TYPES.call, body }).kind).toBe("call");
-  expect(describeEntry(ID, { type: 0x7abc, body }).kind).toBe("other");
+  expect(decodeEntryDetails(ID, { type: COMMAND_TYPES.call, body }).kind).toBe("call");
+  expect(decodeEntryDetails(ID, { type: 0x7abc, body }).kind).toBe("other");
 });
 
 function recorded(type: number): { readonly type: number; readonly body: Uint8Array } {
@@ -78,7 +78,7 @@ function recorded(type: number): { readonly type: number; readonly body: Uint8Ar
 }
 
 function printEntry(type: number): string {
-  return print(describeEntry(ID, recorded(type)));
+  return print(decodeEntryDetails(ID, recorded(type)));
 }
 
 function print({ kind, completionIds: _, target, ...rest }: EntryDetails): string {

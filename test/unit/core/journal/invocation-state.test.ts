@@ -1,9 +1,9 @@
 /** The word for users, and that of the original, for all that an invocation can be. */
 import { describe, expect, test } from "vitest";
-import { restateStatusOf, stateOf } from "#core/journal/index";
+import { displayStateOf, restateStatusOf } from "#core/journal/index";
 import { failureOf, type InvocationResult, type InvocationStatus } from "#core/model/index";
 
-type Attempt = Parameters<typeof stateOf>[1];
+type Attempt = Parameters<typeof displayStateOf>[1];
 
 const RUNS: Attempt = { phase: "running", retryCount: 1 };
 const NO_PIN = { pin: undefined };
@@ -27,7 +27,7 @@ describe("an invocation that is under way", () => {
     ["waiting", "suspended", { kind: "suspended" }],
     ["paused", "paused", { kind: "paused" }],
   ])("is %s, and %s in SQL", (state, original, facts, attempt = undefined, isIdle = false) => {
-    expect(stateOf(statusOf(facts), attempt, { isIdle })).toBe(state);
+    expect(displayStateOf(statusOf(facts), attempt, { isIdle })).toBe(state);
     expect(restateStatusOf(statusOf(facts), attempt)).toBe(original);
   });
 });
@@ -49,7 +49,7 @@ describe("an invocation that has ended", () => {
   ])("has %s: %o", (state, result, wasCancelled = undefined) => {
     const status = statusOf({ kind: "completed", result, wasCancelled });
 
-    expect(stateOf(status, undefined, { isIdle: false })).toBe(state);
+    expect(displayStateOf(status, undefined, { isIdle: false })).toBe(state);
     expect(restateStatusOf(status, undefined)).toBe("completed");
   });
 });

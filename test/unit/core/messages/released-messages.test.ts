@@ -14,9 +14,9 @@ import {
   string,
   uint,
 } from "#base/wire-codec";
-import { loadMessages, protoCodecOf } from "#core/messages/message";
+import { loadProtobufCodecs, protoCodecOf } from "#core/messages/message";
 
-beforeAll(loadMessages);
+beforeAll(loadProtobufCodecs);
 
 const header = message({ name: field(1, string), value: field(2, string) });
 const part = message({

@@ -4,9 +4,14 @@ import {
   type ScheduleBackfill,
   type ScheduleDefinition,
   type ScheduleStatus,
-  wakeTimeOf,
+  scheduleWakeTimeOf,
 } from "#core/model/index";
-import { dueBetween, nextDueOf, planBackfill, planWake } from "#core/schedules/index";
+import {
+  computeWakeUpPlan,
+  dueTimeRangeBetween,
+  nextDueOf,
+  planBackfill,
+} from "#core/schedules/index";
 import { schedule } from "#fixtures/partition-commands";
 
 const MINUTE_MS = 60_000;
@@ -27,7 +32,7 @@ function statusOf(change: Partial<ScheduleDefinition>): ScheduleStatus {
 
 /** What happens when nobody could act for some minutes: minutes of due times from the start on. */
 function planAfter(minutes: number, change: Partial<ScheduleDefinition>) {
-  const plan = planWake(statusOf(change), START_MS + minutes * MINUTE_MS, true);
+  const plan = computeWakeUpPlan(statusOf(change), START_MS + minutes * MINUTE_MS, true);
   const minuteOf = (timeMs: number | undefined) => timeMs && (timeMs - START_MS) / MINUTE_MS;
   return {
     fired: plan.firings.map(({ dueMs }) => minuteOf(dueMs)),
@@ -60,9 +65,9 @@ describe("a due time", () => {
     const [startMs, endMs] = [START_MS + 3 * MINUTE_MS, START_MS + 4 * MINUTE_MS];
     const status = statusOf({ startMs, endMs });
     expect(status.next?.dueMs).toBe(startMs);
-    const second = planWake(status, startMs, true).next;
+    const second = computeWakeUpPlan(status, startMs, true).next;
     expect(second?.dueMs).toBe(endMs);
-    expect(planWake({ ...status, next: second }, endMs, true).next).toBeUndefined();
+    expect(computeWakeUpPlan({ ...status, next: second }, endMs, true).next).toBeUndefined();
   });
 
   test("is delayed by a jitter that is its own, and the same each time", () => {
@@ -92,11 +97,11 @@ describe("with catch-up all, due times that were missed", () => {
     let status = { ...before, dueCallCount: 0, waiting: [] };
     const fired: number[] = [];
     while ((status.next?.wakeMs ?? nowMs) <= nowMs || status.backfill !== undefined) {
-      const wakeMs = wakeTimeOf(status as ScheduleStatus) ?? 0;
+      const wakeMs = scheduleWakeTimeOf(status as ScheduleStatus) ?? 0;
       nowMs = Math.max(nowMs, wakeMs);
-      const { firings, next, backfill } = planWake(status as ScheduleStatus, nowMs, true);
+      const { firings, next, backfill } = computeWakeUpPlan(status as ScheduleStatus, nowMs, true);
       // Else no other timer is set.
-      expect(wakeTimeOf({ ...status, next, backfill })).not.toBe(wakeMs);
+      expect(scheduleWakeTimeOf({ ...status, next, backfill })).not.toBe(wakeMs);
       expect(firings.length).toBeLessThanOrEqual(1);
       fired.push(...firings.map(({ dueMs }) => (dueMs - START_MS) / MINUTE_MS));
       const counted = firings.filter(({ cause }) => cause === "time").length;
@@ -124,7 +129,11 @@ describe("with catch-up all, due times that were missed", () => {
     const under = { ...backfill, everyMs: 10, later: [] };
     expect(catchUp(2.5, {}, under).fired).toEqual([-9, -8, 1, 2]);
     // Nodes of the build before know only one range.
-    const plan = planWake({ ...statusOf({ catchUp: "all" }), backfill: under }, LATE_MS, false);
+    const plan = computeWakeUpPlan(
+      { ...statusOf({ catchUp: "all" }), backfill: under },
+      LATE_MS,
+      false,
+    );
     expect(plan.backfill).toMatchObject({ endMs: START_MS + 2 * MINUTE_MS, later: [] });
   });
 
@@ -139,12 +148,16 @@ describe("with catch-up all, due times that were missed", () => {
       later: [],
     };
     const backfill = { ...range, timing: schedule("report").timing };
-    const plan = planWake({ ...status, backfill, dueCallCount: 0, waiting: [] }, LATE_MS, true);
+    const plan = computeWakeUpPlan(
+      { ...status, backfill, dueCallCount: 0, waiting: [] },
+      LATE_MS,
+      true,
+    );
     expect(plan.backfill).toMatchObject({ dueMs: START_MS + MINUTE_MS });
   });
 
   test("outlast a backfill that somebody asks for meanwhile", () => {
-    const { backfill } = planWake(statusOf({ catchUp: "all" }), LATE_MS, true);
+    const { backfill } = computeWakeUpPlan(statusOf({ catchUp: "all" }), LATE_MS, true);
     const range = { startMs: START_MS - MINUTE_MS, endMs: START_MS, everyMs: 1 };
     const asked = planBackfill({ ...statusOf({}), backfill }, range, LATE_MS, true);
     const missed = { dueMs: START_MS + MINUTE_MS, untilMs: START_MS + 2 * MINUTE_MS };
@@ -163,7 +176,7 @@ test("a backfill acts on each due time of a range, in order and at its pace", ()
   const fired: number[] = [];
   while (status.backfill !== undefined) {
     expect(status.backfill.wakeMs).toBe(nowMs);
-    const { firings, backfill } = planWake(status, nowMs, true);
+    const { firings, backfill } = computeWakeUpPlan(status, nowMs, true);
     fired.push(...firings.map(({ dueMs }) => (dueMs - START_MS) / MINUTE_MS));
     status = { ...status, backfill };
     nowMs += 500;
@@ -173,7 +186,7 @@ test("a backfill acts on each due time of a range, in order and at its pace", ()
 
 test("times between two moments are those that were due after the first", () => {
   const of = (fromMinute: number, toMinute: number) =>
-    dueBetween(
+    dueTimeRangeBetween(
       schedule("report", { endMs: START_MS + 9 * MINUTE_MS }),
       START_MS + fromMinute * MINUTE_MS,
       START_MS + toMinute * MINUTE_MS,

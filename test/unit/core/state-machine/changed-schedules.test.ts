@@ -4,7 +4,7 @@ import {
   SCHEDULE_RESULT_TYPE,
   type ScheduleDefinition,
   type ScheduleStatus,
-  wakeTimeOf,
+  scheduleWakeTimeOf,
 } from "#core/model/index";
 import { effectsOf, TestPartition } from "#fixtures/partition";
 import { KEPT, local, schedule, target } from "#fixtures/partition-commands";
@@ -59,7 +59,12 @@ class Scene {
     const { next, incarnation } = status;
     if (next === undefined) throw new Error("nothing is due");
     this.partition.nowMs = Math.max(this.partition.nowMs, next.wakeMs);
-    const turn = { scheduleId: ID, incarnation, wakeMs: wakeTimeOf(status) ?? 0, callee } as const;
+    const turn = {
+      scheduleId: ID,
+      incarnation,
+      wakeMs: scheduleWakeTimeOf(status) ?? 0,
+      callee,
+    } as const;
     const firings = [{ dueMs: next.dueMs, cause: "time" }] as const;
     const following = { dueMs: next.dueMs + HOUR_MS, wakeMs: next.dueMs + HOUR_MS };
     const rest = { missed: undefined, next: following, backfill: undefined, isStrict: true };

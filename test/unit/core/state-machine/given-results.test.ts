@@ -1,6 +1,6 @@
 // Inputs and results that an operator enters.
 import { describe, expect, test } from "vitest";
-import { describeEntry } from "#core/journal/index";
+import { decodeEntryDetails } from "#core/journal/index";
 import { decodeInput, type InvocationId } from "#core/model/index";
 import { repliesOf, TestPartition } from "#fixtures/partition";
 import {
@@ -36,7 +36,7 @@ async function atStep(): Promise<TestPartition> {
 
 async function payloadsOf(partition: TestPartition, of: InvocationId): Promise<readonly string[]> {
   const entries = await partition.store.read((state) => state.journals.view(of).entries);
-  const payloads = entries.flatMap((entry) => describeEntry(of, entry).result ?? []);
+  const payloads = entries.flatMap((entry) => decodeEntryDetails(of, entry).result ?? []);
   return payloads.map((payload) => Buffer.from(payload).toString());
 }
 

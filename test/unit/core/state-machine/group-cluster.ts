@@ -10,7 +10,7 @@ import {
   invocationIdFromBytes,
   sha256,
 } from "#core/model/index";
-import { type Command, type PartitionRule, receiverOf } from "#core/state-machine/index";
+import { type Command, type PartitionRule, receiverIdOf } from "#core/state-machine/index";
 import { groupedCall } from "#fixtures/grouped-calls";
 import { WAIT_RULE } from "#fixtures/limit-partitions";
 import { START_MS, type TestPartition } from "#fixtures/partition";
@@ -89,7 +89,7 @@ export class GroupCluster {
     if (outboxSequence === outboxTruncatedTo) return false;
     const items = (await all((await sender.tables()).outbox())).slice(0, countMax);
     for (const item of items) {
-      const receiver = this.plain.of(receiverOf(item.message));
+      const receiver = this.plain.of(receiverIdOf(item.message));
       await this.apply(receiver, { kind: "deliver", producer, items: [item] });
     }
     const upTo = items.at(-1)?.sequence;

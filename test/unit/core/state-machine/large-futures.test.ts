@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import type { Combinator, Future } from "#core/model/index";
 import type { NotificationKey, NotificationOutcome } from "#core/state-machine/index";
-import { isResolved } from "#core/state-machine/resolve-future";
+import { isFutureResolved } from "#core/state-machine/resolve-future";
 import { anyOf } from "#fixtures/partition-commands";
 
 const COMBINATORS: readonly Combinator[] = [
@@ -93,18 +93,18 @@ describe("a future that is looked at for each notification", () => {
         nested: [nested],
       };
       const notifications = new Map<NotificationKey, NotificationOutcome>();
-      expect(isResolved(future, notifications)).toBe(isResolvedByRule(future, notifications));
+      expect(isFutureResolved(future, notifications)).toBe(isResolvedByRule(future, notifications));
       for (const [index, [key, outcome]] of arriving.entries()) {
         notifications.set(key, outcome);
         const expected = isResolvedByRule(future, notifications);
-        expect(isResolved(future, notifications, key)).toBe(expected);
+        expect(isFutureResolved(future, notifications, key)).toBe(expected);
         if (index % 5 !== repeated % 5) continue;
         const last = arriving.slice(Math.max(0, index - (repeated % 3)), index + 1);
         for (const [undone] of last) notifications.delete(undone);
         for (const [again, result] of last) {
           notifications.set(again, result);
           const rule = isResolvedByRule(future, notifications);
-          expect(isResolved(future, notifications, again)).toBe(rule);
+          expect(isFutureResolved(future, notifications, again)).toBe(rule);
           if (rule) resolvedCount++;
         }
       }
@@ -124,11 +124,11 @@ describe("a future that is looked at for each notification", () => {
       const tree: Future = { ...anyOf([]), combinator: "all-completed", nested };
       for (const each of [future, tree]) {
         const notifications = new CountedNotifications();
-        isResolved(each, notifications);
+        isFutureResolved(each, notifications);
         // The last one comes first: the end of the list does not tell that more are missing.
         for (let i = 2 * count; i > 1; i--) {
           notifications.set(i, outcome);
-          if (isResolved(each, notifications, i)) break;
+          if (isFutureResolved(each, notifications, i)) break;
         }
         expect(notifications.lookups).toBeLessThan(6 * count);
       }

@@ -13,7 +13,7 @@ import {
   type ResolvedCall,
   type Retention,
 } from "#core/model/index";
-import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
+import { coordinatorIdOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionRule } from "#core/state-machine/index";
 import { limitRule } from "#fixtures/limit-partitions";
 import { effectsOf, TestPartition } from "#fixtures/partition";
@@ -368,7 +368,7 @@ test("many events for the sender's own partition cost no more reads than two", a
 });
 
 test("each refusal of a limit has its own events, since it leaves the key free", async () => {
-  const partition = await open((id) => id === ONE || id === coordinatorOf("model"));
+  const partition = await open((id) => id === ONE || id === coordinatorIdOf("model"));
   const limit = limitRule("model", { concurrency: 0, maxWaiting: 0 });
   await partition.apply({ kind: "update-rules", rules: [limit, ...RULES] });
   const flow = { limit: "model", cost: [] };

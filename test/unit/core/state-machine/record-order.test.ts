@@ -2,7 +2,7 @@
 import { expect, test } from "vitest";
 import type { FlowMetadataTexts } from "#core/model/flow/flow-metadata";
 import { GROUP_CALLS_MAX } from "#core/model/index";
-import { changeGroup } from "#core/state-machine/index";
+import { withGroupFields } from "#core/state-machine/index";
 import { groupedCall } from "#fixtures/grouped-calls";
 import type { TestPartition } from "#fixtures/partition";
 import { SimRandom } from "../../../simulation/sim-random.ts";
@@ -16,7 +16,7 @@ function recordOf(offset: number, texts: FlowMetadataTexts = BATCH, source = "s"
   const flow = { cost: [], refusable: "on-arrival" } as const;
   const call = groupedCall(idOf(`${source}${offset}`), texts, `[${offset}]`, { flow });
   const previous = offset > 1 ? offset - 1 : undefined;
-  return changeGroup(call, { position: { source, offset, sentMs: 1, chainMs: 1, previous } });
+  return withGroupFields(call, { position: { source, offset, sentMs: 1, chainMs: 1, previous } });
 }
 
 async function submit(
@@ -91,7 +91,7 @@ function inNewChain(
 ) {
   const previous = offset > first ? offset - 1 : undefined;
   const position = { source: "s", offset, sentMs: 2, chainMs: 2, previous };
-  return changeGroup({ ...recordOf(offset, texts), id: idOf(name) }, { position });
+  return withGroupFields({ ...recordOf(offset, texts), id: idOf(name) }, { position });
 }
 
 test.for([{ debounce: "quiet=1s" }, { singleton: "next" }, { singleton: "replace" }])(
@@ -128,7 +128,7 @@ test("of two producers with one name, the one with lower offsets may have the la
   await cluster.settle();
 
   const position = { source: "s", offset: 2, sentMs: 3, chainMs: 1, previous: 1 };
-  await cluster.submit(changeGroup(recordOf(2, texts), { position }));
+  await cluster.submit(withGroupFields(recordOf(2, texts), { position }));
   await cluster.settle();
   await cluster.advance(1_000);
 

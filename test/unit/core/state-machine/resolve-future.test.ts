@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import type { Combinator, Future } from "#core/model/index";
 import type { NotificationKey, NotificationOutcome } from "#core/state-machine/index";
-import { isResolved } from "#core/state-machine/resolve-future";
+import { isFutureResolved } from "#core/state-machine/resolve-future";
 import { anyOf } from "#fixtures/partition-commands";
 
 function node(combinator: Combinator, ...children: readonly (Future | number)[]): Future {
@@ -40,7 +40,7 @@ const leaves: [combinator: Combinator, notifications: string, resolved: boolean]
 
 describe("a future of two completions", () => {
   test.each(leaves)("%s with [%s] is resolved: %s", (combinator, notifications, resolved) => {
-    expect(isResolved(node(combinator, 1, 2), arrived(notifications))).toBe(resolved);
+    expect(isFutureResolved(node(combinator, 1, 2), arrived(notifications))).toBe(resolved);
   });
 });
 
@@ -94,13 +94,13 @@ const trees: [what: string, future: Future, notifications: string, resolved: boo
 
 describe("a tree of futures", () => {
   test.each(trees)("%s", (_what, future, notifications, resolved) => {
-    expect(isResolved(future, arrived(notifications))).toBe(resolved);
+    expect(isFutureResolved(future, arrived(notifications))).toBe(resolved);
   });
 
   test("finds signals by index and by name", () => {
     const future = anyOf([], [17], ["go"]);
-    expect(isResolved(future, new Map([[17, "success"]]))).toBe(false);
-    expect(isResolved(future, new Map([[-17, "success"]]))).toBe(true);
-    expect(isResolved(future, new Map([["go", "failure"]]))).toBe(true);
+    expect(isFutureResolved(future, new Map([[17, "success"]]))).toBe(false);
+    expect(isFutureResolved(future, new Map([[-17, "success"]]))).toBe(true);
+    expect(isFutureResolved(future, new Map([["go", "failure"]]))).toBe(true);
   });
 });

@@ -6,7 +6,7 @@ import {
   SCHEDULE_RESULT_TYPE,
   type ScheduleStatus,
   scheduleIdOf,
-  wakeTimeOf,
+  scheduleWakeTimeOf,
 } from "#core/model/index";
 import type { Command } from "#core/state-machine/index";
 import { effectsOf, TestPartition } from "#fixtures/partition";
@@ -72,7 +72,7 @@ class Scene {
   async #wake(context: CommandBuildContext): Promise<void> {
     for (;;) {
       const status = await this.read();
-      const [wakeMs, nowMs] = [wakeTimeOf(status) ?? Infinity, this.#partition.nowMs];
+      const [wakeMs, nowMs] = [scheduleWakeTimeOf(status) ?? Infinity, this.#partition.nowMs];
       if (wakeMs > nowMs) return;
       const turns = [{ scheduleId, wakeMs, ...planScheduleWakeUp(status, nowMs, context) }];
       await this.#apply({ kind: "fire-schedules", turns });

@@ -2,11 +2,11 @@
 import { describe, expect, test } from "vitest";
 import {
   type InvocationId,
-  type ResolvedCallee,
+  type ResolvedScheduleCallee,
   SCHEDULE_RESULT_TYPE,
   type ScheduleDefinition,
   type ScheduleStatus,
-  wakeTimeOf,
+  scheduleWakeTimeOf,
 } from "#core/model/index";
 import { effectsOf, repliesOf, TestPartition } from "#fixtures/partition";
 import {
@@ -48,7 +48,7 @@ async function read(partition: TestPartition): Promise<ScheduleStatus> {
 /** The next due time comes; another follows a minute later. */
 async function fire(
   partition: TestPartition,
-  change: { readonly callee?: ResolvedCallee | undefined } = {},
+  change: { readonly callee?: ResolvedScheduleCallee | undefined } = {},
 ) {
   const { next, incarnation } = await read(partition);
   if (next === undefined) throw new Error("nothing is due");
@@ -279,7 +279,7 @@ describe("calls for the past", () => {
   test("wait for each other, and none is left out", async () => {
     const partition = await beginPast();
     const { next } = await read(partition);
-    expect(wakeTimeOf(await read(partition))).toBe(next?.wakeMs);
+    expect(scheduleWakeTimeOf(await read(partition))).toBe(next?.wakeMs);
     partition.nowMs += 1_000;
     const effects = await finish(partition, 1);
     expect(effectsOf(effects, "set-timer")).toMatchObject([{ timer: { timeMs: FIRST_MS + 10 } }]);

@@ -3,7 +3,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { ListedObject } from "#core/api-types/object-lists";
-import { splitInstance } from "#core/model/index";
+import { splitServiceInstanceKey } from "#core/model/index";
 import { ANY_CHARACTER } from "#fixtures/any-character";
 import { listsOf, ObjectPartition, placeOf } from "#fixtures/object-partition";
 import { CRAMPED, TestPartition } from "#fixtures/partition";
@@ -116,7 +116,7 @@ test("pages from the index and from the state, in any mix, are what a naive scan
       await notes.patch(instance, { a, doc: { list: [0, b] } });
       if (i % 5 === 0) await notes.patch(`${scope}/Notes/${key}`, { a });
       const values = { a: plainOf(a), b: plainOf(b) };
-      model.set(instance, { scope: splitInstance(instance).scope ?? null, key, values });
+      model.set(instance, { scope: splitServiceInstanceKey(instance).scope ?? null, key, values });
     }
     const ways = [listsOf(partitions, INDEX), listsOf(partitions, `${INDEX}, unbuilt`)] as const;
     for (const { range, query, scans } of lists) {

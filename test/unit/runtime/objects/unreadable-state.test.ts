@@ -1,7 +1,7 @@
 // Lists of objects whose state is Python's JSON, or no JSON at all.
 import { expect, test } from "vitest";
 import { indexFieldReader } from "#core/model/services/object-settings";
-import type { ObjectRule } from "#core/state-machine/objects/catalogue";
+import type { ObjectCatalogueRule } from "#core/state-machine/objects/catalogue";
 import { listsOf, noteRule, ObjectPartition } from "#fixtures/object-partition";
 import { TestPartition } from "#fixtures/partition";
 import { assertPartitionInvariants } from "#fixtures/partition-invariants";
@@ -13,7 +13,7 @@ const RAW = { scope: "acme", key: "raw", field: "status" };
 
 const bytes = (text: string) => new TextEncoder().encode(text);
 
-async function startWith(...rules: readonly ObjectRule[]) {
+async function startWith(...rules: readonly ObjectCatalogueRule[]) {
   const notes = new ObjectPartition(await TestPartition.open());
   await notes.follow(...rules);
   await notes.walk();

@@ -1,6 +1,6 @@
 // Rows of all partitions, read at any node from whichever nodes lead.
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { type InvocationId, instanceOf } from "#core/model/index";
+import { type InvocationId, serviceInstanceKeyOf } from "#core/model/index";
 import { eventually } from "#fixtures/eventually";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { bytes, objectTarget, request, target } from "#fixtures/partition-commands";
@@ -106,7 +106,7 @@ describe("a scan", () => {
     const { host } = cluster.node(1);
     const lock = async (key: string, scope: string | undefined): Promise<InvocationId> => {
       const to = { ...objectTarget(key), handler: "hold", scope };
-      const partitionId = host.partitionOfKey(instancePartitionKey(instanceOf(to)));
+      const partitionId = host.partitionOfKey(instancePartitionKey(serviceInstanceKeyOf(to)));
       const id = idIn(partitionId, `${scope}/${key}`);
       const content = request(id, { target: to });
       const asked = { kind: "append-invocation", request: content, mode: "send" } as const;

@@ -1,8 +1,8 @@
 // The reason that Stet gives for a wait is the real one, also with leases and deferred calls.
 import { expect, test } from "vitest";
-import { formatTime, withUuid } from "#core/model/index";
+import { formatRfc3339, invocationIdWithUuid } from "#core/model/index";
 import { ticketName } from "#core/state-machine/flow-control/limit-tables";
-import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
+import { coordinatorIdOf } from "#core/state-machine/flow-control/tickets";
 import { waitOf } from "#core/state-machine/index";
 import { ASK, DAY_MS, daily, failed, STARTED, tokens } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
@@ -28,7 +28,7 @@ async function holdersOf(world: LimitPartitions, level: string): Promise<string[
   return grants.map(({ invocationId }) => world.nameOf(invocationId)).sort();
 }
 
-const midnight = ({ nowMs }: LimitPartitions) => formatTime(nowMs - (nowMs % DAY_MS) + DAY_MS);
+const midnight = ({ nowMs }: LimitPartitions) => formatRfc3339(nowMs - (nowMs % DAY_MS) + DAY_MS);
 const costing = (count: number) => ({ limit: "m", cost: tokens(count) });
 
 test("a slot is a lease, then a placeholder, and the calls behind it wait for the limit", async () => {
@@ -104,7 +104,7 @@ test("a call of a service that a restore still holds waits for its release", asy
 
 test("a call that began before the rule of its scope is among the holders", async () => {
   const world = await LimitPartitions.open([], { isApart: false });
-  const id = withUuid(coordinatorOf("s"), new Uint8Array(16).fill(1));
+  const id = invocationIdWithUuid(coordinatorIdOf("s"), new Uint8Array(16).fill(1));
   await world.apply(invoke(id, { target: target({ scope: "s" }) }));
   await world.setRules([limitRule("s", { concurrency: 2 })]);
   await world.call("later", undefined, { target: target({ scope: "s" }) });

@@ -1,7 +1,7 @@
 // What Stet says about metadata and rules: what is in force, and what has no effect.
 import { describe, expect, test } from "vitest";
 import { getService } from "#api/admin/routes/services";
-import { hashPattern } from "#core/model/flow/rule-pattern";
+import { toStoredRulePattern } from "#core/model/flow/rule-pattern";
 import type { ManifestOptions } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { findUnknownMetadata, unmatchedLimitFindings } from "#node/partition-rules";
@@ -34,7 +34,7 @@ function rule(
   flow: FlowRule["flow"] = undefined,
   more: Partial<FlowRule> = {},
 ): FlowRule {
-  const pattern = hashPattern(written);
+  const pattern = toStoredRulePattern(written);
   return { pattern, written, flow, disabled: false, version: 1, lastModifiedMs: 0, ...more };
 }
 

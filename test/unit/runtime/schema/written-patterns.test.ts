@@ -1,7 +1,7 @@
 // Patterns with texts that a path has as hashes, and durations in months.
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { findWrittenPatternProblem, hashPattern } from "#core/model/flow/rule-pattern";
+import { findRulePatternProblem, toStoredRulePattern } from "#core/model/flow/rule-pattern";
 import { parseRate } from "#core/model/index";
 import { parseExpiresAfter } from "#core/model/services/object-settings";
 import { RuleRegistry } from "#runtime/schema/index";
@@ -18,8 +18,8 @@ test.each(["ada@example.com", "auth0|64f1", "x".repeat(37), "Zoë Smith"])(
   (text) => {
     const pattern = `mail/${text}/*`;
 
-    expect(findWrittenPatternProblem(pattern)).toBeUndefined();
-    expect(hashPattern(pattern)).toBe(`mail/${hashOf(text)}/*`);
+    expect(findRulePatternProblem(pattern)).toBeUndefined();
+    expect(toStoredRulePattern(pattern)).toBe(`mail/${hashOf(text)}/*`);
   },
 );
 
@@ -33,7 +33,7 @@ test.each([
   ["mail/a\u200bda", "invisible"],
   ["x".repeat(1_001), "at most 1000"],
 ])("the pattern %j is refused, since its hash would match no call", (pattern, problem) => {
-  expect(findWrittenPatternProblem(pattern)).toContain(problem);
+  expect(findRulePatternProblem(pattern)).toContain(problem);
 });
 
 test.each([

@@ -1,7 +1,7 @@
 // Nodes learn of a destroyed key one after the other, and read from each other meanwhile.
 import { expect, test } from "vitest";
 import { type ConditionFinding, NOOP_CONDITIONS } from "#base/conditions";
-import { ContentCaches } from "#core/model/index";
+import { DecryptedContentCaches } from "#core/model/index";
 import { bytes, local, target } from "#fixtures/partition-commands";
 import { watchAttempts } from "#node/health/deployment-conditions";
 import type { FinishedAttempt } from "#runtime/invoker/index";
@@ -16,7 +16,7 @@ const newCache = () => new Set<string>();
 function cluster(nodeIds: readonly number[]) {
   const handlers = new Map<number, Handler>();
   const nodes = nodeIds.map((nodeId) => {
-    const caches = new ContentCaches();
+    const caches = new DecryptedContentCaches();
     const destroyed: { readonly scope: string }[] = [];
     const listeners: (() => void)[] = [];
     const keys = {
@@ -65,7 +65,7 @@ test("a destruction names the nodes that do not confirm it, and drops nothing tw
 test("conditions stop quoting handlers", () => {
   const details = new Map<string, string | undefined>();
   const report = (code: string, finding?: ConditionFinding) => details.set(code, finding?.detail);
-  const caches = new ContentCaches();
+  const caches = new DecryptedContentCaches();
   const observer = watchAttempts({ ...NOOP_CONDITIONS, report }, {}, () => true, caches);
   const cause = { documentedCode: "RT0016", failure: { message: "secret" } };
   const failed = { deploymentId: "dp_1", attempt: 20, isTransient: true, cause };

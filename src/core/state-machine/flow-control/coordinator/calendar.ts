@@ -6,7 +6,7 @@ const DAYS_BEFORE_1970 = 719_468;
 const LENGTHS_MS = { hour: 3_600_000, day: 86_400_000 } as const;
 
 /** Returns the end of the budget's calendar hour, day or month that contains `timeMs`. */
-export function periodEndMs({ per, offsets }: Budget, timeMs: number): number {
+export function budgetPeriodEndMs({ per, offsets }: Budget, timeMs: number): number {
   let at = Math.max(
     0,
     offsets.findLastIndex(({ fromMs }) => fromMs <= timeMs),

@@ -1,22 +1,27 @@
 /** Checks whether a ticket fits its levels, and takes and frees their slots and units. */
 import type { Turn } from "../../turn.ts";
 import { type LimitLevel, limitLevelsWithRules } from "../levels.ts";
-import { blockName, type CoordinatorTicket, type LevelBlock, ticketName } from "../limit-tables.ts";
-import { hasLevel, type Ticket, type TicketMessageOf } from "../tickets.ts";
-import { hasWaitRule } from "../wait-rule.ts";
+import {
+  blockRowName,
+  type CoordinatorTicket,
+  type LevelBlock,
+  ticketName,
+} from "../limit-tables.ts";
+import { hasLevelBit, type Ticket, type TicketMessageOf } from "../tickets.ts";
+import { hasWaitsFeature } from "../wait-rule.ts";
 import { backOffAfterError, backOffAfterProbe } from "./back-off.ts";
 import {
   backOffOf,
   EMPTY_METER,
-  findShortage,
-  isIdle,
+  findUnitShortage,
+  isMeterIdle,
   type Meter,
   type MeterReading,
-  withGrant,
-  withoutGrant,
-  withoutPacingDelay,
-  withSettlement,
-  withStart,
+  meterAfterGrant,
+  meterAfterRefund,
+  meterAfterSettlement,
+  meterAfterStart,
+  meterWithoutPacingDelay,
 } from "./meter.ts";
 import { placeholderTag } from "./queue-names.ts";
 
@@ -47,13 +52,14 @@ export function findCapacityBlock(
   for (const level of levels.toReversed()) {
     const { path, depth, rule } = level;
     const isCharged = level.isMetered && charge.length > 0;
-    const shortage = isCharged && findShortage(meterReadingOf(turn, level), charge, mayOverspend);
+    const shortage =
+      isCharged && findUnitShortage(meterReadingOf(turn, level), charge, mayOverspend);
     if (shortage) {
       const untilMs = shortage.untilMs && Math.ceil(shortage.untilMs / WAKE_MS) * WAKE_MS;
       return { ...shortage, path, untilMs };
     }
     const isFull = rule !== undefined && turn.state.flow.slotsInUse(path) >= rule.concurrency;
-    if (isFull && hasLevel(slotLevels, depth)) {
+    if (isFull && hasLevelBit(slotLevels, depth)) {
       return { path, cause: "concurrency", unit: undefined, untilMs: undefined };
     }
   }
@@ -76,7 +82,7 @@ export function takeCapacity(
     const { path, depth } = level;
     countSlot(turn, ticket, level, 1);
     if (!level.isMetered || ticket.charge.length === 0) continue;
-    const meter = withGrant(meterReadingOf(turn, level), ticket.charge);
+    const meter = meterAfterGrant(meterReadingOf(turn, level), ticket.charge);
     limits.meters.set(path, meter);
     pendingLevels |= 1 << depth;
     if (meter.backOff !== undefined) probeLevels |= 1 << depth;
@@ -95,9 +101,9 @@ function countSlot(
   count: 1 | -1,
 ): void {
   const { path, depth } = level;
-  if (!hasLevel(ticket.slotLevels, depth)) return;
+  if (!hasLevelBit(ticket.slotLevels, depth)) return;
   const tag = ticket.isPlaceholder && placeholderTag(depth, ticket, ticket.minCost);
-  const name = tag ? blockName(path, tag) : path;
+  const name = tag ? blockRowName(path, tag) : path;
   flow.setSlotsInUse(name, flow.slotsInUse(name) + count);
 }
 
@@ -107,7 +113,7 @@ function countSlot(
  *
  * @param granted undefined if the ticket has ended before, or was never granted
  */
-export function freeCapacity(
+export function applyReportToCapacity(
   turn: Turn,
   report: Report,
   granted: CoordinatorTicket | undefined,
@@ -116,18 +122,18 @@ export function freeCapacity(
   for (const level of limitLevelsWithRules(turn.state.rules(), report.path)) {
     const { path, depth } = level;
     if (report.ends && granted !== undefined) countSlot(turn, granted.ticket, level, -1);
-    if (!level.isMetered && !hasLevel(granted?.pendingLevels ?? 0, depth)) continue;
+    if (!level.isMetered && !hasLevelBit(granted?.pendingLevels ?? 0, depth)) continue;
     const before = meterReadingOf(turn, level);
     let { meter } = before;
-    if (hasLevel(granted?.pendingLevels ?? 0, depth)) {
+    if (hasLevelBit(granted?.pendingLevels ?? 0, depth)) {
       meter = afterStart(turn, before, report, granted as CoordinatorTicket);
     }
     for (const settlement of report.settlements) {
-      meter = withSettlement({ ...before, meter }, settlement);
+      meter = meterAfterSettlement({ ...before, meter }, settlement);
     }
     if (granted !== undefined) meter = afterOutcome({ ...before, meter }, report, granted, depth);
     if (meter !== before.meter)
-      limits.meters.set(path, isIdle(meter, turn.nowMs) ? undefined : meter);
+      limits.meters.set(path, isMeterIdle(meter, turn.nowMs) ? undefined : meter);
   }
   if (granted === undefined) return;
   const probeLevels = report.outcome === undefined ? granted.probeLevels : 0;
@@ -142,12 +148,12 @@ function afterStart(
   granted: CoordinatorTicket,
 ): Meter {
   const { charge } = granted.ticket;
-  if (report.hasStarted) return withStart(reading, charge);
-  const meter = withoutGrant(reading, charge, granted.sinceMs);
+  if (report.hasStarted) return meterAfterStart(reading, charge);
+  const meter = meterAfterRefund(reading, charge, granted.sinceMs);
   // Undo the pacing delay only if no attempt used the grant. An attempt that failed to reach its
   // deployment has an outcome, and keeps the delay.
-  const isUnused = report.outcome === undefined && hasWaitRule(turn.state);
-  return isUnused ? withoutPacingDelay({ ...reading, meter }, charge, granted.sinceMs) : meter;
+  const isUnused = report.outcome === undefined && hasWaitsFeature(turn.state);
+  return isUnused ? meterWithoutPacingDelay({ ...reading, meter }, charge, granted.sinceMs) : meter;
 }
 
 function afterOutcome(
@@ -163,7 +169,7 @@ function afterOutcome(
   if (outcome?.kind === "rejected" && limits.backOffOn.includes(outcome.word)) {
     return { ...meter, backOff: backOffAfterError(backOff, { ...outcome, grantedMs }, nowMs) };
   }
-  const isProbeOver = hasLevel(granted.probeLevels, depth) && (ends || outcome !== undefined);
+  const isProbeOver = hasLevelBit(granted.probeLevels, depth) && (ends || outcome !== undefined);
   if (backOff === undefined || !isProbeOver) return meter;
   return {
     ...meter,

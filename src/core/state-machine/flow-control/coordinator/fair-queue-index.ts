@@ -1,19 +1,19 @@
 import { IndexedHeap } from "#base/heap";
 import {
-  blockName,
+  blockRowName,
   type FairQueueNode,
   type FairQueueOrder,
   isTagBlock,
   type LevelBlock,
-  shortageOf,
+  lackedResourceOf,
 } from "../limit-tables.ts";
-import { hasLevel, levelsOf } from "../tickets.ts";
+import { hasLevelBit, levelsOf } from "../tickets.ts";
 import {
   isRefusableQueue,
+  limitPathOfQueueNode,
   PATH_END_MARK,
   parseQueueTag,
   parseTicketClass,
-  pathOfNode,
 } from "./queue-names.ts";
 
 interface Entry {
@@ -102,7 +102,7 @@ export class FairQueueIndex implements FairQueueOrder {
   }
 
   oldestDeferred(path: string): string | undefined {
-    return this.#byAge.get(blockName(path, DEFERRED))?.first?.name;
+    return this.#byAge.get(blockRowName(path, DEFERRED))?.first?.name;
   }
 
   tagBlocksAt(path: string): readonly string[] {
@@ -134,7 +134,7 @@ export class FairQueueIndex implements FairQueueOrder {
     else this.#blocked.add(name);
     this.#setDue(name, block?.untilMs);
     const changed = block === undefined || before === undefined ? (block ?? before) : undefined;
-    if (changed === undefined || shortageOf(changed) === "work") return;
+    if (changed === undefined || lackedResourceOf(changed) === "work") return;
     const hasTag = isTagBlock(changed);
     if (hasTag) setMember(this.#tagBlocks, changed.path, name, block !== undefined);
     const entries = hasTag ? this.#byTag.get(name) : this.#byPath.get(changed.path);
@@ -164,7 +164,9 @@ export class FairQueueIndex implements FairQueueOrder {
     const above = end < 0 ? undefined : this.#entryOf(name.slice(0, end));
     const components = name.split("/");
     const path =
-      above === undefined || components.includes(PATH_END_MARK) ? undefined : pathOfNode(name);
+      above === undefined || components.includes(PATH_END_MARK)
+        ? undefined
+        : limitPathOfQueueNode(name);
     const blockNames = path === undefined ? tagBlocksOf(name) : blockNamesOf(path, components);
     const entry = { name, above, path, blockNames, ...WITHOUT_ROW };
     if (path === undefined)
@@ -230,8 +232,8 @@ const DEFERRED = "deferred";
 function ageKeysOf(queue: string): readonly string[] {
   const tag = parseQueueTag(queue);
   return [
-    ...(isRefusableQueue(queue) ? levelsOf(pathOfNode(queue)) : []),
-    ...(tag?.unit === undefined ? [] : [blockName(tag.path, DEFERRED)]),
+    ...(isRefusableQueue(queue) ? levelsOf(limitPathOfQueueNode(queue)) : []),
+    ...(tag?.unit === undefined ? [] : [blockRowName(tag.path, DEFERRED)]),
   ];
 }
 
@@ -243,15 +245,15 @@ function setMember<T>(sets: Map<string, Set<T>>, key: string, item: T, isMember:
 
 function tagBlocksOf(name: string): readonly string[] {
   const tag = parseQueueTag(name);
-  return tag === undefined ? [] : [blockName(tag.path, tag.tag)];
+  return tag === undefined ? [] : [blockRowName(tag.path, tag.tag)];
 }
 
 function blockNamesOf(path: string, components: readonly string[]): readonly string[] {
   const { slotLevels, needsUnits, needsBudget } = parseTicketClass(components[1] ?? "");
   return [
-    ...(hasLevel(slotLevels, components.length - 2) ? [blockName(path, "slots")] : []),
-    ...(needsUnits ? [blockName(path, "units")] : []),
-    ...(needsBudget ? [blockName(path, "budget")] : []),
+    ...(hasLevelBit(slotLevels, components.length - 2) ? [blockRowName(path, "slots")] : []),
+    ...(needsUnits ? [blockRowName(path, "units")] : []),
+    ...(needsBudget ? [blockRowName(path, "budget")] : []),
   ];
 }
 

@@ -17,9 +17,14 @@ import {
   queuedTicketName,
   type TicketQueue,
 } from "../limit-tables.ts";
-import { ALL_LEVELS, levelsOf, type Ticket } from "../tickets.ts";
+import { ALL_LEVEL_BITS, levelsOf, type Ticket } from "../tickets.ts";
 import { unitCountOf } from "../units.ts";
-import { isRefusableQueue, pathOfNode, queueName, type TicketClass } from "./queue-names.ts";
+import {
+  isRefusableQueue,
+  limitPathOfQueueNode,
+  queueName,
+  type TicketClass,
+} from "./queue-names.ts";
 
 /** Each priority has this many times the weight of the next lower priority. */
 const PRIORITY_FACTOR = 10;
@@ -63,7 +68,10 @@ export function enqueue(turn: Turn, ticket: Ticket, sinceMs: number, tag?: strin
 }
 
 /** Returns the first ticket of a queue. */
-export function headOf({ limits }: PartitionState, queue: string): QueuePosition & QueuedTicket {
+export function firstQueuedTicket(
+  { limits }: PartitionState,
+  queue: string,
+): QueuePosition & QueuedTicket {
   const number = assertPresent(limits.nodes.get(queue)?.lane, "a lane has a row").first;
   return { lane: queue, number, ...queuedAt(limits, queue, number) };
 }
@@ -110,7 +118,7 @@ export function dequeue(turn: Turn, position: QueuePosition, how: "served" | "re
 export function resetVirtualTimes({ state }: Turn, before: readonly PartitionRule[]): void {
   const { nodes } = state.limits;
   const scaleOf = (rules: readonly PartitionRule[], name: string): string =>
-    limitLevelsWithRules(rules, pathOfNode(name))
+    limitLevelsWithRules(rules, limitPathOfQueueNode(name))
       .map(({ limits: { weight, rates } }) => {
         return [weight, ...rates.map(({ count, unit, periodMs }) => `${count}${unit}/${periodMs}`)];
       })
@@ -165,7 +173,7 @@ function newQueue(
 export function maxWaitDeadlineOf(turn: Turn, queue: string, sinceMs: number): number | undefined {
   if (!isRefusableQueue(queue)) return undefined;
   const waitMs = levelWithShortestMaxWait(
-    limitLevelsWithRules(turn.state.rules(), pathOfNode(queue)),
+    limitLevelsWithRules(turn.state.rules(), limitPathOfQueueNode(queue)),
   )?.limits.maxWaitMs;
   return waitMs === undefined ? undefined : sinceMs + waitMs;
 }
@@ -191,7 +199,7 @@ function needsUnits({ charge }: Ticket, levels: readonly LimitLevel[]): boolean 
 export function weightOfClass(each: Omit<TicketClass, "needsUnits">): number {
   // Tickets that are not ordinary starts get a higher weight, since their calls finish started work
   // or hold slots while they wait.
-  const isOrdinary = each.slotLevels === ALL_LEVELS && each.needsBudget;
+  const isOrdinary = each.slotLevels === ALL_LEVEL_BITS && each.needsBudget;
   return PRIORITY_FACTOR ** (PRIORITIES.max - each.priority + (isOrdinary ? 0 : 1));
 }
 

@@ -8,34 +8,39 @@
 
 import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "../../command.ts";
-import { send, sendLater } from "../../messages.ts";
+import { send, sendThroughOutbox } from "../../messages.ts";
 import type { Turn } from "../../turn.ts";
 import { type LimitLevel, limitLevelsWithRules } from "../levels.ts";
 import {
-  blockName,
+  blockRowName,
   type CoordinatorTicket,
   isTagBlock,
   type LevelBlock,
+  lackedResourceOf,
   type QueuedTicket,
   type QueuePosition,
-  shortageOf,
   ticketName,
 } from "../limit-tables.ts";
 import { levelsOf, limitRootOf, type Ticket, type TicketMessageOf } from "../tickets.ts";
-import { hasWaitRule } from "../wait-rule.ts";
-import { freeCapacity, takeCapacity } from "./capacity.ts";
+import { hasWaitsFeature } from "../wait-rule.ts";
+import { applyReportToCapacity, takeCapacity } from "./capacity.ts";
 import {
   dequeue,
   enqueue,
-  headOf,
+  firstQueuedTicket,
   levelWithShortestMaxWait,
   maxWaitDeadlineOf,
 } from "./fair-queueing.ts";
-import { isIdle } from "./meter.ts";
+import { isMeterIdle } from "./meter.ts";
 import { findDeferredQueueToServe, findObstacle, tagBlockStillApplies } from "./obstacles.ts";
-import { parseQueueTag, pathOfNode, placeholderTag, withTag } from "./queue-names.ts";
+import {
+  limitPathOfQueueNode,
+  parseQueueTag,
+  placeholderTag,
+  taggedQueueName,
+} from "./queue-names.ts";
 import { prefetchNextGrants } from "./read-ahead.ts";
-import { findRefusal, queueLimitRefusal, sendRefusal, type TicketRefusal } from "./refusals.ts";
+import { findCostRefusal, queueLimitRefusal, sendRefusal, type TicketRefusal } from "./refusals.ts";
 
 /** The most tickets or blocks that one pass processes. A later record processes the rest. */
 const MOVES_MAX = 256;
@@ -45,7 +50,7 @@ const MOVES_MAX = 256;
  */
 const CHAIN_MAX = 4 * MOVES_MAX;
 
-export function applyAskTicket(turn: Turn, request: TicketMessageOf<"ask-ticket">): void {
+export function applyTicketRequest(turn: Turn, request: TicketMessageOf<"ask-ticket">): void {
   const { ticket, isForced } = request;
   const { tickets, order } = turn.state.limits;
   const name = ticketName(ticket);
@@ -61,7 +66,7 @@ export function applyAskTicket(turn: Turn, request: TicketMessageOf<"ask-ticket"
   const isUnconfirmed =
     ticket.kind === "patient" && request.wantsReceipt && ticket.isYielded !== true;
   const kind = isUnconfirmed ? "new" : ticket.kind;
-  const refusal = findRefusal(turn, isUnconfirmed ? { ...ticket, kind } : ticket, levels);
+  const refusal = findCostRefusal(turn, isUnconfirmed ? { ...ticket, kind } : ticket, levels);
   if (refusal !== undefined) {
     sendRefusal(turn, ticket, refusal);
     return;
@@ -111,13 +116,13 @@ function enforceCap(turn: Turn, level: LimitLevel, newest: PositionedTicket): vo
   const { maxWaiting, dropsOldest } = level.limits;
   if (maxWaiting === undefined || order.waitingAt(level.path) <= maxWaiting) return;
   const queue = dropsOldest === true ? order.oldestQueue(level.path) : undefined;
-  const refused = queue === undefined ? newest : headOf(turn.state, queue);
+  const refused = queue === undefined ? newest : firstQueuedTicket(turn.state, queue);
   const isNewest = refused.lane === newest.lane && refused.number === newest.number;
   refuseWaiting(turn, refused, queueLimitRefusal(isNewest ? "max-waiting" : "dropped", level));
   unblockPath(turn, refused.ticket.path);
 }
 
-export function applyReportTicket(turn: Turn, report: TicketMessageOf<"report-ticket">): void {
+export function applyTicketReport(turn: Turn, report: TicketMessageOf<"report-ticket">): void {
   const { tickets } = turn.state.limits;
   const name = ticketName(report);
   const row = tickets.get(name);
@@ -125,7 +130,7 @@ export function applyReportTicket(turn: Turn, report: TicketMessageOf<"report-ti
     dequeue(turn, row.place, "removed");
     tickets.set(name, undefined);
   }
-  freeCapacity(turn, report, row?.place === undefined ? row : undefined);
+  applyReportToCapacity(turn, report, row?.place === undefined ? row : undefined);
   unblockPath(turn, report.path);
 }
 
@@ -139,7 +144,7 @@ export function unblockPath(turn: Turn, path: string): void {
   // this partition.
   if (blocks.rows.size === 0) return;
   for (const level of levelsOf(path)) {
-    for (const name of ["slots", "units", "budget"].map((lack) => blockName(level, lack))) {
+    for (const name of ["slots", "units", "budget"].map((lack) => blockRowName(level, lack))) {
       if (blocks.get(name) !== undefined) blocks.set(name, undefined);
     }
     for (const name of order.tagBlocksAt(level)) {
@@ -165,7 +170,7 @@ function grantWaiting(turn: Turn, root: string): number {
     const head = nextHead(turn, queue);
     const { ticket } = head;
     const levels = limitLevelsWithRules(state.rules(), ticket.path);
-    const refusal = findRefusal(turn, ticket, levels);
+    const refusal = findCostRefusal(turn, ticket, levels);
     if (refusal === undefined && holdBackIfBlocked(turn, head, levels)) continue;
     if (state.isLocal(ticket.invocationId)) local.push(ticket.invocationId);
     if (refusal !== undefined) {
@@ -185,10 +190,10 @@ function grantWaiting(turn: Turn, root: string): number {
 type Head = QueuePosition & QueuedTicket;
 
 function nextHead(turn: Turn, queue: string): Head {
-  const head = headOf(turn.state, queue);
+  const head = firstQueuedTicket(turn.state, queue);
   const levels = limitLevelsWithRules(turn.state.rules(), head.ticket.path);
   const deferred = findDeferredQueueToServe(turn, head.ticket, levels);
-  return deferred === undefined ? head : headOf(turn.state, deferred);
+  return deferred === undefined ? head : firstQueuedTicket(turn.state, deferred);
 }
 
 /**
@@ -216,7 +221,7 @@ function findEarlierTag(turn: Turn, { ticket, lane: queue }: Head, levels: reado
   if (ticket.nextLimit === undefined || parseQueueTag(queue) !== undefined) return undefined;
   return levels
     .map(({ depth }) => placeholderTag(depth, ticket))
-    .find((tag) => turn.state.limits.nodes.get(withTag(queue, tag)) !== undefined);
+    .find((tag) => turn.state.limits.nodes.get(taggedQueueName(queue, tag)) !== undefined);
 }
 
 /**
@@ -246,13 +251,13 @@ function moveAside(turn: Turn, head: Head, tag: string): void {
  */
 function endTagBlock({ state: { limits } }: Turn, queue: string): void {
   const tag = parseQueueTag(queue);
-  const name = tag && blockName(tag.path, tag.tag);
+  const name = tag && blockRowName(tag.path, tag.tag);
   if (name !== undefined && limits.blocks.get(name) !== undefined)
     limits.blocks.set(name, undefined);
 }
 
 function setBlock(turn: Turn, block: LevelBlock): void {
-  turn.state.limits.blocks.set(blockName(block.path, shortageOf(block)), block);
+  turn.state.limits.blocks.set(blockRowName(block.path, lackedResourceOf(block)), block);
 }
 
 function refuseWaiting(turn: Turn, positioned: PositionedTicket, refusal: TicketRefusal): void {
@@ -268,7 +273,8 @@ export function sendGrant(
 ): void {
   // Break long chains across log records: a call may give its grant back immediately, which grants
   // the next call, and so on through a whole backlog.
-  const deliver = turn.loopback.length < CHAIN_MAX || !hasWaitRule(turn.state) ? send : sendLater;
+  const deliver =
+    turn.loopback.length < CHAIN_MAX || !hasWaitsFeature(turn.state) ? send : sendThroughOutbox;
   deliver(turn, { kind: "grant-ticket", targetId: invocationId, number, path, grantedMs });
 }
 
@@ -299,17 +305,17 @@ export function applyWakeLimits(turn: Turn, { idle }: CommandOf<"wake-limits">):
   meters.expect(idle);
   for (const path of idle) {
     const meter = meters.get(path);
-    if (meter !== undefined && isIdle(meter, turn.nowMs)) meters.set(path, undefined);
+    if (meter !== undefined && isMeterIdle(meter, turn.nowMs)) meters.set(path, undefined);
   }
 }
 
 /** Refuses the first ticket of a queue because it has waited too long, and returns its path. */
 function expireHead(turn: Turn, queue: string): string {
-  const path = pathOfNode(queue);
+  const path = limitPathOfQueueNode(queue);
   const levels = limitLevelsWithRules(turn.state.rules(), path);
-  const head = headOf(turn.state, queue);
+  const head = firstQueuedTicket(turn.state, queue);
   const refusal = queueLimitRefusal("max-wait", levelWithShortestMaxWait(levels) as LimitLevel);
-  const block = hasWaitRule(turn.state) ? findObstacle(turn, head.ticket, levels) : undefined;
+  const block = hasWaitsFeature(turn.state) ? findObstacle(turn, head.ticket, levels) : undefined;
   const resetMs = block?.tag === "budget" ? block.untilMs : undefined;
   const retryAfterMs = resetMs === undefined ? refusal.retryAfterMs : resetMs - turn.nowMs;
   refuseWaiting(turn, head, { ...refusal, retryAfterMs });
@@ -320,7 +326,7 @@ function expireHead(turn: Turn, queue: string): string {
  * Applies new rules to all waiting tickets. It makes the next `wake-limits` record check every
  * blocked limit again, and recomputes the deadlines of the queues.
  */
-export function reviewQueues(turn: Turn): void {
+export function applyRulesToQueues(turn: Turn): void {
   const { blocks, nodes } = turn.state.limits;
   for (const [name, block] of blocks.rows) blocks.set(name, { ...block, untilMs: turn.nowMs });
   for (const [name, node] of nodes.rows) {

@@ -7,16 +7,22 @@
  * paced, so that they spread evenly over the period, apart from a burst. A budget is a plain sum
  * for each calendar period.
  */
-import { type Budget, CALLS_UNIT, type FlowLimits, type Rate, type Units } from "#core/model/index";
+import {
+  type Budget,
+  CALLS_UNIT,
+  type CostAmounts,
+  type FlowLimits,
+  type Rate,
+} from "#core/model/index";
 import type { LevelBlock } from "../limit-tables.ts";
 import type { UsageSettlement } from "../tickets.ts";
-import { addUnits, clampCount, unitCountOf } from "../units.ts";
+import { addUnits, clampUnitCount, unitCountOf } from "../units.ts";
 import { type BackOff, backOffAfterGrant, isBackOffOver, nextGrantTimeMs } from "./back-off.ts";
-import { periodEndMs } from "./calendar.ts";
+import { budgetPeriodEndMs } from "./calendar.ts";
 
 export interface Meter {
   /** Units that are granted but not yet reported as started. They count against every rate. */
-  readonly pending: Units;
+  readonly pending: CostAmounts;
   readonly rates: readonly RateUse[];
   readonly budgets: readonly BudgetUse[];
   readonly backOff: BackOff | undefined;
@@ -50,7 +56,7 @@ export interface MeterReading {
 }
 
 /** The reason why a limit path cannot grant a ticket's units, and until when. */
-export type Shortage = Omit<LevelBlock, "path">;
+export type UnitShortage = Omit<LevelBlock, "path">;
 
 export const EMPTY_METER: Meter = { pending: [], rates: [], budgets: [], backOff: undefined };
 
@@ -61,19 +67,19 @@ const BURST_SHARE = 10;
  * Returns the budget, rate or back-off that delays a ticket's units the longest, or undefined if
  * they can be granted now.
  */
-export function findShortage(
+export function findUnitShortage(
   reading: MeterReading,
-  charge: Units,
+  charge: CostAmounts,
   mayOverspend = false,
-): Shortage | undefined {
+): UnitShortage | undefined {
   const { limits, nowMs } = reading;
   const spent = mayOverspend ? undefined : findSpentBudget(reading, charge);
-  let worst: Shortage | undefined = spent && {
+  let worst: UnitShortage | undefined = spent && {
     cause: "budget",
     unit: spent.unit,
     untilMs: useOfBudget(reading, spent).untilMs,
   };
-  const note = (cause: Shortage["cause"], unit: string | undefined, untilMs: number): void => {
+  const note = (cause: UnitShortage["cause"], unit: string | undefined, untilMs: number): void => {
     if (untilMs > (worst === undefined ? nowMs : (worst.untilMs ?? Number.POSITIVE_INFINITY))) {
       worst = { cause, unit, untilMs: Number.isFinite(untilMs) ? Math.ceil(untilMs) : undefined };
     }
@@ -85,7 +91,7 @@ export function findShortage(
 }
 
 /** Returns the first budget that cannot cover a charge in the current period. */
-export function findSpentBudget(reading: MeterReading, charge: Units): Budget | undefined {
+export function findSpentBudget(reading: MeterReading, charge: CostAmounts): Budget | undefined {
   return reading.limits.budgets.find(
     (budget) => useOfBudget(reading, budget).spent + unitsNeededFor(charge, budget) > budget.count,
   );
@@ -96,7 +102,7 @@ export function findSpentBudget(reading: MeterReading, charge: Units): Budget | 
  * since a call that reserves nothing may report its usage later. It is at most the whole capacity,
  * so an oversized call that cannot be refused still runs, and overdraws.
  */
-export function unitsNeededFor(charge: Units, { unit, count }: Rate | Budget): number {
+export function unitsNeededFor(charge: CostAmounts, { unit, count }: Rate | Budget): number {
   return Math.min(Math.max(1, unitCountOf(charge, unit)), count);
 }
 
@@ -107,7 +113,7 @@ export function burstOf({ burst, count }: Rate): number {
 /**
  * Returns when a charge fits a rate, or infinity if it fits only after more starts are reported.
  */
-function fitsAtMs(reading: MeterReading, rate: Rate, charge: Units): number {
+function fitsAtMs(reading: MeterReading, rate: Rate, charge: CostAmounts): number {
   const { slices, paceMs } = useOfRate(reading, rate);
   const needed = unitsNeededFor(charge, rate);
   const burst = burstOf(rate);
@@ -140,7 +146,7 @@ export function useOfBudget({ meter, nowMs }: MeterReading, budget: Budget): Bud
   const { unit, per } = budget;
   const use = meter.budgets.find((each) => each.unit === unit && each.per === per);
   if (use !== undefined && nowMs < use.untilMs) return use;
-  return { unit, per, fromMs: nowMs, untilMs: periodEndMs(budget, nowMs), spent: 0 };
+  return { unit, per, fromMs: nowMs, untilMs: budgetPeriodEndMs(budget, nowMs), spent: 0 };
 }
 
 /** Returns the level's back-off, or undefined if it is not backing off. */
@@ -153,7 +159,7 @@ export function backOffOf({
   return isBackOffOver(backOff, nowMs) ? undefined : backOff;
 }
 
-export function withGrant(reading: MeterReading, charge: Units): Meter {
+export function meterAfterGrant(reading: MeterReading, charge: CostAmounts): Meter {
   const { meter, limits, nowMs } = reading;
   const backOff = backOffOf(reading);
   return {
@@ -163,7 +169,7 @@ export function withGrant(reading: MeterReading, charge: Units): Meter {
     ),
     budgets: limits.budgets.map((budget) => {
       const use = useOfBudget(reading, budget);
-      return { ...use, spent: clampCount(use.spent + unitCountOf(charge, budget.unit)) };
+      return { ...use, spent: clampUnitCount(use.spent + unitCountOf(charge, budget.unit)) };
     }),
     backOff: backOff && backOffAfterGrant(backOff, nowMs),
   };
@@ -186,7 +192,7 @@ interface Amount {
 /**
  * Records that a granted charge has started. It stops counting against rates one period from now.
  */
-export function withStart(reading: MeterReading, charge: Units): Meter {
+export function meterAfterStart(reading: MeterReading, charge: CostAmounts): Meter {
   const { meter, limits, nowMs } = reading;
   const rates = limits.rates.map((rate) =>
     taken(useOfRate(reading, rate), { count: unitCountOf(charge, rate.unit), nowMs }),
@@ -203,20 +209,28 @@ function taken(use: RateUse, { count, nowMs }: Amount): RateUse {
   // since a new leader's clock may be behind.
   const slices =
     last !== undefined && last[0] >= returnsAtMs
-      ? use.slices.with(-1, [last[0], clampCount(last[1] + count)])
+      ? use.slices.with(-1, [last[0], clampUnitCount(last[1] + count)])
       : [...use.slices, [returnsAtMs, count] as const];
   return { ...use, slices };
 }
 
 /** Refunds a granted charge that has never started. */
-export function withoutGrant(reading: MeterReading, charge: Units, grantedMs: number): Meter {
+export function meterAfterRefund(
+  reading: MeterReading,
+  charge: CostAmounts,
+  grantedMs: number,
+): Meter {
   const used = charge.map(([unit]) => [unit, 0] as const);
   const budgets = settledBudgets(reading, { grantedMs, reserved: charge, used });
   return { ...reading.meter, pending: addUnits(reading.meter.pending, charge, -1), budgets };
 }
 
 /** Reverts the pacing delay that a charge has caused, so that the next charge need not wait. */
-export function withoutPacingDelay(reading: MeterReading, charge: Units, grantedMs: number): Meter {
+export function meterWithoutPacingDelay(
+  reading: MeterReading,
+  charge: CostAmounts,
+  grantedMs: number,
+): Meter {
   const { meter, limits, nowMs } = reading;
   const rates = limits.rates.map((rate) => {
     const use = useOfRate(reading, rate);
@@ -226,7 +240,7 @@ export function withoutPacingDelay(reading: MeterReading, charge: Units, granted
   return { ...meter, rates };
 }
 
-export function withSettlement(reading: MeterReading, settlement: UsageSettlement): Meter {
+export function meterAfterSettlement(reading: MeterReading, settlement: UsageSettlement): Meter {
   const { meter, limits, nowMs } = reading;
   const rates = limits.rates.map((rate) => {
     const use = useOfRate(reading, rate);
@@ -266,7 +280,7 @@ function settledBudgets(
   return meter.budgets.map((use) =>
     settlement.grantedMs < use.fromMs
       ? use
-      : { ...use, spent: clampCount(use.spent + differenceOf(settlement, use.unit)) },
+      : { ...use, spent: clampUnitCount(use.spent + differenceOf(settlement, use.unit)) },
   );
 }
 
@@ -277,7 +291,7 @@ function differenceOf({ reserved, used }: UsageSettlement, unit: string): number
 }
 
 /** Returns whether a meter counts nothing any more, so that its row can be deleted. */
-export function isIdle({ pending, rates, budgets, backOff }: Meter, nowMs: number): boolean {
+export function isMeterIdle({ pending, rates, budgets, backOff }: Meter, nowMs: number): boolean {
   return (
     pending.length === 0 &&
     rates.every(({ paceMs, slices }) => Math.max(paceMs, slices.at(-1)?.[0] ?? 0) <= nowMs) &&

@@ -5,15 +5,15 @@
  *   *deferred*.
  * - Placeholders fill a scope for the new calls that would wait for the same limit next.
  */
-import type { Budget, Units } from "#core/model/index";
+import type { Budget, CostAmounts } from "#core/model/index";
 import type { Turn } from "../../turn.ts";
 import { type LimitLevel, limitLevelsWithRules } from "../levels.ts";
-import { blockName, type LevelBlock } from "../limit-tables.ts";
-import { hasLevel, levelsOf, type Ticket } from "../tickets.ts";
+import { blockRowName, type LevelBlock } from "../limit-tables.ts";
+import { hasLevelBit, levelsOf, type Ticket } from "../tickets.ts";
 import { unitCountOf } from "../units.ts";
-import { hasWaitRule } from "../wait-rule.ts";
+import { hasWaitsFeature } from "../wait-rule.ts";
 import { findCapacityBlock, meterReadingOf } from "./capacity.ts";
-import { headOf } from "./fair-queueing.ts";
+import { firstQueuedTicket } from "./fair-queueing.ts";
 import { findSpentBudget, type MeterReading, unitsNeededFor, useOfBudget } from "./meter.ts";
 import { deferralTag, parseQueueTag, placeholderTag, splitTagAndMinCost } from "./queue-names.ts";
 
@@ -34,7 +34,7 @@ export function findObstacle(
   ticket: Ticket,
   levels: readonly LimitLevel[],
 ): LevelBlock | undefined {
-  if (!hasWaitRule(turn.state)) return findCapacityBlock(turn, ticket, levels);
+  if (!hasWaitsFeature(turn.state)) return findCapacityBlock(turn, ticket, levels);
   return (
     findBudgetBlock(turn, ticket, levels) ??
     findCapacityBlock(turn, { ...ticket, mayOverspend: true }, levels) ??
@@ -75,9 +75,9 @@ function findPlaceholderBlock(
   if (ticket.nextLimit === undefined) return undefined;
   for (const level of levels.toReversed()) {
     const { path, depth } = level;
-    if (!hasLevel(ticket.slotLevels, depth)) continue;
+    if (!hasLevelBit(ticket.slotLevels, depth)) continue;
     const common = placeholderTag(depth, ticket);
-    const ofDeferred = minCostsAt(turn, blockName(path, common))
+    const ofDeferred = minCostsAt(turn, blockRowName(path, common))
       .filter(([unit, count]) => count <= unitCountOf(ticket.nextCost ?? ticket.charge, unit))
       .map((minCost) => placeholderTag(depth, ticket, minCost));
     const tag = [common, ...ofDeferred].find((each) => isFilled(turn, level, each));
@@ -92,11 +92,11 @@ function findPlaceholderBlock(
  * placeholder of a call that a budget has deferred counts only against tickets that cost at least
  * its threshold.
  */
-function minCostsAt({ state }: StateAtTime, name: string): readonly Units[number][] {
+function minCostsAt({ state }: StateAtTime, name: string): readonly CostAmounts[number][] {
   return state.flow
     .costedPlaceholders(name)
     .toSorted()
-    .map((each) => splitTagAndMinCost(each)[1] as Units[number])
+    .map((each) => splitTagAndMinCost(each)[1] as CostAmounts[number])
     .sort(([, left], [, right]) => left - right);
 }
 
@@ -109,10 +109,10 @@ function isFilled(
   { path, rule }: LimitLevel,
   tag: string,
 ): boolean {
-  const [common, [unit, cost] = ["", 0]] = splitTagAndMinCost(blockName(path, tag));
+  const [common, [unit, cost] = ["", 0]] = splitTagAndMinCost(blockRowName(path, tag));
   let taken = flow.slotsInUse(path) + flow.slotsInUse(common);
   for (const name of flow.costedPlaceholders(common)) {
-    const [ownUnit, minCost] = splitTagAndMinCost(name)[1] as Units[number];
+    const [ownUnit, minCost] = splitTagAndMinCost(name)[1] as CostAmounts[number];
     if (ownUnit === unit && minCost <= cost) taken += flow.slotsInUse(name);
   }
   return rule !== undefined && taken >= rule.concurrency;
@@ -152,7 +152,7 @@ export function findDeferredQueueToServe(
     const unit = parseQueueTag(queue)?.unit;
     if (!budgets.some((each) => each.unit === unit && leftOf(reading, each) === each.count))
       continue;
-    const first = headOf(state, queue).ticket;
+    const first = firstQueuedTicket(state, queue).ticket;
     const block = findObstacle(turn, first, limitLevelsWithRules(state.rules(), first.path));
     // A rate that both tickets share also blocks `ticket`, so the deferred ticket stays first. If
     // anything else blocks the deferred ticket, `ticket` may pass.

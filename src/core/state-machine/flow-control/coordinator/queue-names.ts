@@ -4,8 +4,8 @@
  * here, and the kind of ticket. A queue of tickets that were moved aside to let others pass has a
  * tag after the kind: `new~over.1.5000.tokens`.
  */
-import type { Units } from "#core/model/index";
-import { ALL_LEVELS, limitRootOf, type Ticket } from "../tickets.ts";
+import type { CostAmounts } from "#core/model/index";
+import { ALL_LEVEL_BITS, limitRootOf, type Ticket } from "../tickets.ts";
 
 /**
  * A marker in the names of fair-queueing nodes. No component of a limit path can contain it, or the
@@ -34,10 +34,11 @@ export function queueName(ticket: Ticket, needsUnits: boolean, tag?: string): st
   const { path, priority, slotLevels } = ticket;
   const root = limitRootOf(path);
   const units = !needsUnits ? NEEDS.nothing : ticket.mayOverspend ? NEEDS.rates : NEEDS.all;
-  const needs = slotLevels === ALL_LEVELS && units === NEEDS.all ? "" : `-${slotLevels}-${units}`;
+  const needs =
+    slotLevels === ALL_LEVEL_BITS && units === NEEDS.all ? "" : `-${slotLevels}-${units}`;
   const queue =
     `${root}/${priority}${needs}${path.slice(root.length)}/` + `${PATH_END_MARK}/${kindOf(ticket)}`;
-  return tag === undefined ? queue : withTag(queue, tag);
+  return tag === undefined ? queue : taggedQueueName(queue, tag);
 }
 
 /**
@@ -49,12 +50,12 @@ function kindOf({ kind, isYielded }: Ticket): string {
   return kind === "new" ? "yielded" : "again";
 }
 
-export function withTag(queue: string, tag: string): string {
+export function taggedQueueName(queue: string, tag: string): string {
   return `${queue.split(TAG_MARK)[0]}${TAG_MARK}${tag}`;
 }
 
 export function parseTicketClass(component: string): TicketClass {
-  const [priority = 0, slotLevels = ALL_LEVELS, units = NEEDS.all] = component
+  const [priority = 0, slotLevels = ALL_LEVEL_BITS, units = NEEDS.all] = component
     .split("-")
     .map(Number);
   const needsUnits = units !== NEEDS.nothing;
@@ -62,20 +63,20 @@ export function parseTicketClass(component: string): TicketClass {
 }
 
 /** Returns the limit path that a node of the fair queueing tree belongs to. */
-export function pathOfNode(name: string): string {
+export function limitPathOfQueueNode(name: string): string {
   const [root = "", , ...rest] = name.split("/");
   const own = rest.indexOf(PATH_END_MARK);
   return [root, ...(own < 0 ? rest : rest.slice(0, own))].join("/");
 }
 
 /** Returns the kind of the tickets in a queue, or undefined if the node is not a queue. */
-export function kindOfQueue(name: string): string | undefined {
+export function ticketKindOfQueue(name: string): string | undefined {
   return name.split(`/${PATH_END_MARK}/`)[1]?.split(TAG_MARK)[0];
 }
 
 /** Returns whether a node is a queue of tickets that may be refused. */
 export function isRefusableQueue(name: string): boolean {
-  const kind = kindOfQueue(name);
+  const kind = ticketKindOfQueue(name);
   return kind === "new" || kind === "yielded";
 }
 
@@ -93,7 +94,11 @@ export function deferralTag(depth: number, unit: string, count: number): string 
  *
  * @param minCost the deferred cost, for placeholders whose calls a budget has deferred
  */
-export function placeholderTag(depth: number, ticket: Ticket, minCost?: Units[number]): string {
+export function placeholderTag(
+  depth: number,
+  ticket: Ticket,
+  minCost?: CostAmounts[number],
+): string {
   // Tickets of ingested records get a separate tag. Their backlog is never refused, so its
   // placeholders would keep other calls from reaching the limit that would refuse them.
   const rank = ticket.kind === "patient" ? `${ticket.priority}p` : ticket.priority;
@@ -102,7 +107,9 @@ export function placeholderTag(depth: number, ticket: Ticket, minCost?: Units[nu
 }
 
 /** Splits a placeholder tag or counter name into its base and its optional minimum cost. */
-export function splitTagAndMinCost(name: string): readonly [base: string, minCost?: Units[number]] {
+export function splitTagAndMinCost(
+  name: string,
+): readonly [base: string, minCost?: CostAmounts[number]] {
   const [base = "", unit, count] = name.split(COST_MARK);
   return unit === undefined ? [base] : [base, [unit, Number(count)]];
 }
@@ -125,7 +132,7 @@ export function parseQueueTag(name: string): QueueTag | undefined {
   const tag = name.split(TAG_MARK)[1];
   if (tag === undefined) return undefined;
   const [kind, depth, count, unit] = tag.split(".");
-  const components = pathOfNode(name).split("/");
+  const components = limitPathOfQueueNode(name).split("/");
   const path = components.slice(0, Number(depth) + 1).join("/");
   return { tag, path, unit: kind === "over" ? unit : undefined, count: Number(count) };
 }

@@ -7,10 +7,10 @@ import type { PartitionState } from "../../partition-state.ts";
 import { limitLevelsWithRules } from "../levels.ts";
 import { type LimitTables, queuedTicketName, ticketName } from "../limit-tables.ts";
 import { levelsOf, limitRootOf } from "../tickets.ts";
-import { pathOfNode } from "./queue-names.ts";
+import { limitPathOfQueueNode } from "./queue-names.ts";
 
 /** Returns the names of the queued tickets and the meters that a limit's next grants will read. */
-export function upcomingRows(
+export function rowsForNextGrants(
   { order, nodes }: Pick<LimitTables, "order" | "nodes">,
   root: string,
   count: number,
@@ -23,7 +23,7 @@ export function upcomingRows(
     const length = Math.min(depth, last - first + 1);
     return Array.from({ length }, (_, ahead) => queuedTicketName(name, first + ahead));
   });
-  return { ticketNames, paths: queues.flatMap((name) => levelsOf(pathOfNode(name))) };
+  return { ticketNames, paths: queues.flatMap((name) => levelsOf(limitPathOfQueueNode(name))) };
 }
 
 /**
@@ -32,7 +32,7 @@ export function upcomingRows(
  */
 export function prefetchNextGrants({ limits }: PartitionState, roots: ReadonlySet<string>): void {
   if (roots.size < 2) return;
-  const upcoming = Array.from(roots, (root) => upcomingRows(limits, root, 1));
+  const upcoming = Array.from(roots, (root) => rowsForNextGrants(limits, root, 1));
   limits.queued.expect(upcoming.flatMap(({ ticketNames }) => ticketNames));
   limits.meters.expect(upcoming.flatMap(({ paths }) => paths));
 }

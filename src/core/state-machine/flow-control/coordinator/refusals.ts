@@ -1,7 +1,12 @@
 /** Decides when a coordinator refuses a ticket, and builds the error messages. */
-import { CALLS_UNIT, type InvocationRequest, UNREADABLE_COST, type Units } from "#core/model/index";
+import {
+  CALLS_UNIT,
+  type CostAmounts,
+  type InvocationRequest,
+  UNREADABLE_COST,
+} from "#core/model/index";
 import type { PartitionRule } from "../../command.ts";
-import { send, sendLater } from "../../messages.ts";
+import { send, sendThroughOutbox } from "../../messages.ts";
 import type { Turn } from "../../turn.ts";
 import { type LimitLevel, limitLevelsWithRules } from "../levels.ts";
 import { scopeAndLimitPaths } from "../ticket-plan.ts";
@@ -29,7 +34,7 @@ const CHAIN_MAX = 256;
  * Returns the refusal of a new ticket whose cost can never fit, or whose budget is spent and
  * refuses calls. Returns undefined if the ticket may wait.
  */
-export function findRefusal(
+export function findCostRefusal(
   turn: Turn,
   ticket: Ticket,
   levels: readonly LimitLevel[],
@@ -59,7 +64,7 @@ export function findExcessiveCost(
   return undefined;
 }
 
-function findExcess(charge: Units, level: LimitLevel): TicketRefusal | undefined {
+function findExcess(charge: CostAmounts, level: LimitLevel): TicketRefusal | undefined {
   const { rates, budgets } = level.limits;
   const small = [...rates, ...budgets].find(({ unit, count }) => unitCountOf(charge, unit) > count);
   if (small === undefined) return undefined;
@@ -122,6 +127,6 @@ export function sendRefusal(
   const { rule, ...answer } = refusal;
   const { cause, message } = answer;
   turn.effects.push({ kind: "limit-refused", refusedId: invocationId, rule, cause, message });
-  const deliver = turn.loopback.length < CHAIN_MAX ? send : sendLater;
+  const deliver = turn.loopback.length < CHAIN_MAX ? send : sendThroughOutbox;
   deliver(turn, { kind: "refuse-ticket", targetId: invocationId, number, ...answer });
 }

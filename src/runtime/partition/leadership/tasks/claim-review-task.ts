@@ -2,7 +2,7 @@ import { sleep } from "#async/sleep";
 import type { InvocationId } from "#core/model/index";
 import { claimsNeedReview } from "#core/state-machine/flow-control/claim-review";
 import type { Claims } from "#core/state-machine/flow-control/tickets";
-import { hasWaitRule } from "#core/state-machine/flow-control/wait-rule";
+import { hasWaitsFeature } from "#core/state-machine/flow-control/wait-rule";
 import { isTargetLimited } from "#core/state-machine/index";
 import { LIMIT_CLAIMS_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
@@ -63,7 +63,12 @@ export class LimitClaimReviewTask implements LeaderTask {
   async #walkWhileDue(): Promise<void> {
     const { store, services, paused, partitionId } = this.#context;
     this.#isWalking = true;
-    while (this.#isDue && !this.#isClosed && hasWaitRule(store) && paused()?.released.size !== 0) {
+    while (
+      this.#isDue &&
+      !this.#isClosed &&
+      hasWaitsFeature(store) &&
+      paused()?.released.size !== 0
+    ) {
       this.#isDue = false;
       await services.flush();
       await this.#walk((after) => this.#readClaims(after));

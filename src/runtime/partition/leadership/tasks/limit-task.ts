@@ -1,5 +1,5 @@
 import type { ScheduledCall } from "#base/clock";
-import { isIdle } from "#core/state-machine/flow-control/coordinator/meter";
+import { isMeterIdle } from "#core/state-machine/flow-control/coordinator/meter";
 import type { Effect } from "#core/state-machine/index";
 import { LIMIT_METER_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
@@ -91,7 +91,7 @@ export class LimitTimerTask implements LeaderTask {
     let idle: string[] = [];
     for await (const [path, meter] of services.tables(partitionId).scan(LIMIT_METER_LAYOUT)) {
       if (this.#isClosed) return;
-      if (!isIdle(meter, services.clock.nowMs()) || idle.push(path) < IDLE_MAX) continue;
+      if (!isMeterIdle(meter, services.clock.nowMs()) || idle.push(path) < IDLE_MAX) continue;
       if (!(await apply({ kind: "wake-limits", idle }))) return;
       idle = [];
     }

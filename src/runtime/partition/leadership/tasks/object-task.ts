@@ -1,7 +1,7 @@
 import { sleep } from "#async/sleep";
 import type { ScheduledCall } from "#base/clock";
 import { flowForCallWithoutInput } from "#core/model/flow/flow-metadata";
-import { splitInstance } from "#core/model/index";
+import { splitServiceInstanceKey } from "#core/model/index";
 import { formatAllows } from "#core/records/formats";
 import type { Effect } from "#core/state-machine/index";
 import type {
@@ -188,7 +188,7 @@ export class ObjectMaintenanceTask implements LeaderTask {
     const { walk } = tended;
     if (walk.names.length === 0) {
       const page = await services.tables(partitionId).instancePage(after, WALK_PAGE);
-      walk.names = page.filter((instance) => splitInstance(instance).service === service);
+      walk.names = page.filter((instance) => splitServiceInstanceKey(instance).service === service);
       walk.end = page.length < WALK_PAGE ? undefined : page.at(-1);
     }
     const instances = walk.names.slice(0, STEP_OBJECTS);
@@ -259,7 +259,7 @@ export class ObjectMaintenanceTask implements LeaderTask {
     instance: string,
   ): Pick<DueExpiryEntry, "callId" | "flow"> {
     const { services } = this.#context;
-    const { scope, key } = splitInstance(instance);
+    const { scope, key } = splitServiceInstanceKey(instance);
     if (entry === undefined || services.encryption?.()?.problemOf(scope)) {
       return { callId: undefined };
     }

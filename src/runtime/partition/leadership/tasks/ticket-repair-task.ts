@@ -1,6 +1,6 @@
 import type { ScheduledCall } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
-import { coordinatorOf } from "#core/state-machine/flow-control/tickets";
+import { coordinatorIdOf } from "#core/state-machine/flow-control/tickets";
 import { LIMIT_CLAIMS_LAYOUT, LIMIT_TICKET_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import type { RowLayout } from "#runtime/partition-store/tables/row-layout";
 import type { LeaderTask, TaskContext } from "../leader-task.ts";
@@ -65,7 +65,7 @@ export class TicketRepairTask implements LeaderTask {
     const { store, apply } = this.#context;
     const [claims, tickets] = [{ ...this.#claims }, { ...this.#tickets }];
     const claimants = await this.#readPage(LIMIT_CLAIMS_LAYOUT, claims, (row) =>
-      row.tickets.some(({ ticket }) => !store.isLocal(coordinatorOf(ticket.path)))
+      row.tickets.some(({ ticket }) => !store.isLocal(coordinatorIdOf(ticket.path)))
         ? row.tickets.length
         : 0,
     );

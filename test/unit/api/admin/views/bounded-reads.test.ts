@@ -9,7 +9,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { InvocationList } from "#core/api-types/lists";
 import type { InvocationView } from "#core/api-types/views";
 import type { InvocationId, InvocationTarget } from "#core/model/index";
-import { ContentCaches } from "#core/model/index";
+import { DecryptedContentCaches } from "#core/model/index";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { request, target } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
@@ -52,7 +52,7 @@ async function listOf(partitionIds: readonly number[], count: number, bytes?: nu
   const list = { as_of: "2026-01-01T00:00:00Z", invocations } as unknown as InvocationList;
   const services = {
     clock,
-    caches: new ContentCaches(),
+    caches: new DecryptedContentCaches(),
     inspection: cluster.node(1).host,
     registry: { view: () => SCHEMA },
     introspection: { ask: async () => encodeJson(list) },

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { FailureCauseTrends } from "#api/admin/views/cause-trends";
-import type { ProblemCause, Summary } from "#core/api-types/lists";
+import type { InvocationSummary, ProblemCause } from "#core/api-types/lists";
 
 const MINUTE_MS = 60_000;
 const START_MS = Date.parse("2026-01-01T12:00:00Z");
@@ -28,7 +28,7 @@ function judge(
   minute: number,
   ...causes: ProblemCause[]
 ): readonly ProblemCause[] {
-  const ended = { last_hour: { from: at(minute - 59) } } as Summary["ended"];
+  const ended = { last_hour: { from: at(minute - 59) } } as InvocationSummary["ended"];
   return trends.add({ causes, as_of: at(minute), ended });
 }
 

@@ -6,11 +6,11 @@ import type { LongPollQuery } from "#api/admin/views/live-responses";
 import { listPermittedObjects, type ObjectsQuery } from "#api/admin/views/object-list";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ObjectList } from "#core/api-types/views";
-import { instanceOf } from "#core/model/index";
+import { serviceInstanceKeyOf } from "#core/model/index";
 import type { PartitionInspection } from "#runtime/partition/index";
 
 const KEYS = ["a-other", "b-other", "c-own", "d-other", "e-other", "f-other", "g-own", "h-other"];
-const nameOf = (key: string) => instanceOf({ service: "Orders", key, scope: undefined });
+const nameOf = (key: string) => serviceInstanceKeyOf({ service: "Orders", key, scope: undefined });
 
 const leader = {
   async inspect({ request }) {

@@ -7,7 +7,7 @@ import { countScheduledCalls, findFailingSchedules } from "#api/admin/views/sche
 import type { AuditRow } from "#core/api-types/audit";
 import type { RecentChange } from "#core/api-types/overview";
 import type { ScheduleStatus } from "#core/model/index";
-import { ContentCaches } from "#core/model/index";
+import { DecryptedContentCaches } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { UNRESTRICTED_VIEW } from "#security/permissions/view";
 
@@ -109,7 +109,7 @@ test("a schedule that begins to fail is told within seconds, while the rest is k
     registry: { view: () => ({ document: { deployments: [], removed: [] } }) },
     rules: { view: () => ({ rules: [] }) },
     operations: { list: async () => [] },
-    caches: new ContentCaches(),
+    caches: new DecryptedContentCaches(),
     inspection: { allPartitionIds: [] },
     schedules: () => [[scheduleOf({ failuresInRow, createdAtMs: 0 })]],
   } as unknown as AdminServices;
@@ -150,7 +150,7 @@ test("reads in the audit log do not push changes out, and no entry is read twice
     registry: { view: () => ({ document: { deployments: [], removed: [] } }) },
     rules: { view: () => ({ rules: [] }) },
     operations: { list: async () => [] },
-    caches: new ContentCaches(),
+    caches: new DecryptedContentCaches(),
     inspection: { allPartitionIds: [] },
     schedules: () => [],
   } as unknown as AdminServices;

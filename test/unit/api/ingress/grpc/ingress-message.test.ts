@@ -1,8 +1,8 @@
 import { beforeAll, expect, test } from "vitest";
 import { ingressMessageCodec } from "#api/ingress/grpc/ingress-message";
-import { loadMessages } from "#core/messages/message";
+import { loadProtobufCodecs } from "#core/messages/message";
 
-beforeAll(loadMessages);
+beforeAll(loadProtobufCodecs);
 
 const target = ingressMessageCodec<{ service: string; key: string }>("Target");
 

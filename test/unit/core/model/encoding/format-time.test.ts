@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { formatTime, TIME_MS_MAX } from "#core/model/index";
+import { formatRfc3339, TIME_MS_MAX } from "#core/model/index";
 
 test("a time is printed as a calendar prints it", () => {
   const leapDays = ["2000-02-29", "2024-02-29", "2100-03-01", "1970-01-01"].map((day) => [
@@ -8,7 +8,7 @@ test("a time is printed as a calendar prints it", () => {
   ]);
   const time = fc.integer({ min: 0, max: TIME_MS_MAX });
   const asCalendar = (timeMs: number) => {
-    expect(formatTime(timeMs)).toBe(new Date(timeMs).toISOString());
+    expect(formatRfc3339(timeMs)).toBe(new Date(timeMs).toISOString());
   };
   fc.assert(fc.property(time, asCalendar), {
     examples: leapDays as [number][],

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import {
-  adjustKeyToBucket,
   deriveInvocationId,
   type InvocationTarget,
+  idempotencyKeyForBucket,
   invocationIdToBytes,
   keyedPartitionKey,
   mintInvocationId,
@@ -98,7 +98,7 @@ describe("partition keys", () => {
 
   test("other last digits bring a key into each bucket", () => {
     for (let bucket = 0; bucket < 512; bucket++) {
-      const key = adjustKeyToBucket("01JFZ3M8Q6T2V9X4B7N5K0WXYZ", bucket);
+      const key = idempotencyKeyForBucket("01JFZ3M8Q6T2V9X4B7N5K0WXYZ", bucket);
 
       expect(key).toMatch(/^01JFZ3M8Q6T2V9X4B7N5K0\d{4}$/);
       expect(serviceBucketOf(key)).toBe(bucket);

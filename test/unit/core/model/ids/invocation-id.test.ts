@@ -4,10 +4,10 @@ import {
   type InvocationId,
   invocationIdFromBytes,
   invocationIdToBytes,
+  invocationIdWithUuid,
   parseInvocationId,
   partitionKeyHigh32,
   partitionKeyOf,
-  withUuid,
 } from "#core/model/index";
 
 const RAW = new Uint8Array(Buffer.from("704c9cd894c415f6b7b3e0a1158ee48588a71975b51213ea", "hex"));
@@ -33,7 +33,7 @@ test("any 24 bytes survive the way through text", () => {
 });
 
 test("an id with another uuid keeps its partition key", () => {
-  const id = withUuid(TEXT as InvocationId, new Uint8Array(16).fill(1));
+  const id = invocationIdWithUuid(TEXT as InvocationId, new Uint8Array(16).fill(1));
 
   expect(partitionKeyOf(id)).toBe(partitionKeyOf(TEXT as InvocationId));
   expect(invocationIdToBytes(id).subarray(8)).toEqual(new Uint8Array(16).fill(1));

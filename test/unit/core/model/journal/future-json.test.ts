@@ -1,6 +1,6 @@
 /** Expected texts are those that the original printed for the same futures. */
 import { describe, expect, test } from "vitest";
-import { type Future, futureJson } from "#core/model/index";
+import { type Future, futureToJson } from "#core/model/index";
 
 function future(changes: Partial<Future>): Future {
   return {
@@ -35,6 +35,6 @@ describe("JSON of futures", () => {
         '{"AllCompleted":[{"Single":{"CompletionId":1}}]}]}',
     ],
   ])("%j", (tree, text) => {
-    expect(JSON.stringify(futureJson(tree))).toBe(text);
+    expect(JSON.stringify(futureToJson(tree))).toBe(text);
   });
 });

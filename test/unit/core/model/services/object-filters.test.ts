@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseConditions } from "#core/model/services/object-filters";
+import { parseObjectFilters } from "#core/model/services/object-filters";
 
 test.each([
   [["status=open"], { status: { eq: "open" } }],
@@ -9,12 +9,12 @@ test.each([
   [["a=1e999", "b=[1]", "c=x=y"], { a: { eq: "1e999" }, b: { eq: "[1]" }, c: { eq: "x=y" } }],
   [["title^=12"], { title: { prefix: "12" } }],
 ])("the conditions %j are read", (words, where) => {
-  expect(parseConditions(words)).toEqual(where);
+  expect(parseObjectFilters(words)).toEqual(where);
 });
 
 test.each([["open"], ["a!=1"], ["a==1"], ["a=>1"], ["a<>1"], ["a>==1"], ["a=1", "a=2"]])(
   "the condition %j is refused",
   (...words) => {
-    expect(parseConditions(words)).toBeTypeOf("string");
+    expect(parseObjectFilters(words)).toBeTypeOf("string");
   },
 );

@@ -1,12 +1,12 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { splitMessages } from "#core/model/streams/split-messages";
+import { splitJsonStreamMessages } from "#core/model/streams/split-messages";
 
 test("an append splits into the messages that it was made of", () => {
   const texts = fc.array(fc.json(), { minLength: 1 });
   fc.assert(
     fc.property(texts, fc.constantFrom(",", ", \t"), (messages, comma) => {
-      const parts = splitMessages(Buffer.from(messages.join(comma)));
+      const parts = splitJsonStreamMessages(Buffer.from(messages.join(comma)));
 
       expect(parts.map((part) => Buffer.from(part).toString())).toEqual(messages);
     }),

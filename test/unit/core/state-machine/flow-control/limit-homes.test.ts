@@ -1,7 +1,7 @@
 // Method: records are applied directly to the partition of the calls and to that of the home.
 import { describe, expect, test } from "vitest";
 import { type AttemptEvent, failureOf } from "#core/model/index";
-import { periodEndMs } from "#core/state-machine/flow-control/coordinator/calendar";
+import { budgetPeriodEndMs } from "#core/state-machine/flow-control/coordinator/calendar";
 import { ASK, acquire, DAY_MS, daily, failed, STARTED, tokens } from "#fixtures/limit-events";
 import { LimitPartitions, limitRule, permitCall } from "#fixtures/limit-partitions";
 
@@ -389,7 +389,7 @@ test.each([
     { fromMs: Date.parse("2026-03-29T01:00Z"), minutes: 120 },
     { fromMs: Date.parse("2026-10-25T01:00Z"), minutes: 60 },
   ];
-  expect(periodEndMs({ unit: "calls", count: 1, per, offsets }, Date.parse(time))).toBe(
+  expect(budgetPeriodEndMs({ unit: "calls", count: 1, per, offsets }, Date.parse(time))).toBe(
     Date.parse(end),
   );
 });
@@ -398,10 +398,10 @@ test("months in UTC end as the calendar says, in leap years too", () => {
   for (let month = 0; month < 12 * 140; month++) {
     const endMs = Date.UTC(1970, month + 1);
     const budget = { unit: "calls", count: 1, per: "month", offsets: [] } as const;
-    expect([periodEndMs(budget, Date.UTC(1970, month)), periodEndMs(budget, endMs - 1)]).toEqual([
-      endMs,
-      endMs,
-    ]);
+    expect([
+      budgetPeriodEndMs(budget, Date.UTC(1970, month)),
+      budgetPeriodEndMs(budget, endMs - 1),
+    ]).toEqual([endMs, endMs]);
   }
 });
 

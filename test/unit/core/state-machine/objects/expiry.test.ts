@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from "vitest";
 import type { FlowMetadataTexts } from "#core/model/flow/flow-metadata";
-import { failureOf, type InvocationId, splitInstance } from "#core/model/index";
+import { failureOf, type InvocationId, splitServiceInstanceKey } from "#core/model/index";
 import { EXPIRY_HANDLERS_MAX } from "#core/state-machine/objects/expiry";
 import { groupedCall } from "#fixtures/grouped-calls";
 import { limitRule, WAIT_RULE } from "#fixtures/limit-partitions";
@@ -53,7 +53,7 @@ test("an idle object leaves the state and the index, and is counted", async () =
 });
 
 async function callInGroup(texts: FlowMetadataTexts): Promise<void> {
-  const to = { ...objectTarget(), ...splitInstance(K) };
+  const to = { ...objectTarget(), ...splitServiceInstanceKey(K) };
   const { flow } = groupedCall(local("later"), texts, "1", { target: to });
   const group = flow?.group && { ...flow.group, id: local("home") };
   await notes.apply(invoke(local("later"), { target: to, flow: { cost: [], group } }));

@@ -1,8 +1,8 @@
 import { beforeAll, expect, test } from "vitest";
-import { loadMessages } from "#core/messages/message";
+import { loadProtobufCodecs } from "#core/messages/message";
 import { DialIns, dialInPartCodec } from "#runtime/invoker/index";
 
-beforeAll(loadMessages);
+beforeAll(loadProtobufCodecs);
 
 const BEAT = new Uint8Array(0);
 

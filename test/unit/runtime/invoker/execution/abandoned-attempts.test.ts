@@ -1,6 +1,6 @@
 /** No attempt starts while the one before it may still run. */
 import { describe, expect, test } from "vitest";
-import { type InvocationTarget, instanceOf } from "#core/model/index";
+import { type InvocationTarget, serviceInstanceKeyOf } from "#core/model/index";
 import type { TransportErrorCode } from "#runtime/invoker/transport/transport";
 import { FakeNode, OBJECT, SERVICE } from "../fake-node.ts";
 import { awaiting, error, proposal, run, sleep, suspension } from "../messages.ts";
@@ -79,7 +79,7 @@ describe("the next invocation of a key", () => {
     ["a shared handler", { ...OBJECT, handlerType: "shared" }],
   ])("%s does not wait", (_name, target) => {
     const { node, id } = running(OBJECT);
-    expect(instanceOf(OBJECT)).toContain("k/1");
+    expect(serviceInstanceKeyOf(OBJECT)).toContain("k/1");
     node.invoker.abort(id);
 
     node.invoke(target);
