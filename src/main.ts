@@ -12,7 +12,7 @@ import { processTerminal } from "#cli/operator/terminal";
 import type { ProgramOptions, ServerArguments } from "#cli/program";
 import { createProgram, runProgram } from "#cli/program";
 import type { TestServerArguments } from "#cli/test-server-command";
-import { BUILD } from "#platform/version";
+import { VERSION_WITH_REVISION } from "#platform/version";
 
 /**
  * The key under which a successful command caches its compiled code. Commands that call the node
@@ -32,7 +32,7 @@ const PLAIN_START = {
 let hasRunNode = false;
 
 const options: ProgramOptions = {
-  version: BUILD,
+  version: VERSION_WITH_REVISION,
   runServer,
   connect,
   develop,

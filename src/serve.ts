@@ -20,8 +20,8 @@ import type { ConfigurationSources, StetConfiguration } from "#platform/config/i
 import {
   ConfigurationError,
   dumpConfiguration,
+  fileMayExist,
   formerPresetPrecedencesOf,
-  hasFile,
   loadConfiguration,
 } from "#platform/config/index";
 import {
@@ -294,7 +294,7 @@ async function load(
     hostName: hostname(),
     autoThreads: countAutoThreads(readMachineSize()),
     production: request.production,
-    hasFile,
+    hasFile: fileMayExist,
     readFile: (path) => readFileSync(path),
   };
   try {

@@ -8,7 +8,7 @@ import type { RestoredDataCounts } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
 import { DecryptedContentCaches } from "#core/model/index";
 import { SECRET_DOCUMENTS } from "#platform/documents/document-table";
-import { urlOf } from "#platform/listener/port";
+import { urlOfHostAndPort } from "#platform/listener/port";
 import type { NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionHost } from "#runtime/partition/index";
 import { openLostWaits } from "#runtime/partition/lost-waits/lost-waits";
@@ -161,7 +161,7 @@ class StetNode {
     const { configuration, world, logger, conditions } = options;
     const { host, port } = configuration.ingress.listener;
     this.#options = options;
-    this.#ingressUrl = urlOf(host, port);
+    this.#ingressUrl = urlOfHostAndPort(host, port);
     this.#deployments = new Deployments(options, () => this.#partitions.schema(), {
       localBuckets: (service) => this.#partitions.host?.localBuckets(service),
       builtIn: (request, call) => this.#partitions.builtIn(request, call),

@@ -14,7 +14,7 @@ export const RESTATE_VERSION = "1.8.1";
 export const REVISION: string = readRevision();
 
 /** The version and revision, for display. */
-export const BUILD: string = REVISION === "" ? VERSION : `${VERSION} (${REVISION})`;
+export const VERSION_WITH_REVISION: string = REVISION === "" ? VERSION : `${VERSION} (${REVISION})`;
 
 /**
  * Reads the commit from the `revision` file that `make build` writes beside the bundle. Returns ""

@@ -1,6 +1,6 @@
 /** Parses JSON from clients, with a bound on the parsing cost. */
 import { DEFAULT_REQUEST_BYTES_MAX } from "#base/tool-requests";
-import { awaitTimeSlice } from "#platform/listener/body-throttle";
+import { awaitBodyTimeSlice } from "#platform/listener/body-throttle";
 import { bodyTooLargeError } from "./body-size.ts";
 
 /** The maximum nesting depth of a request body. No valid request needs more than a few levels. */
@@ -68,12 +68,12 @@ export async function parseJsonWithLongStrings(
       open = open === undefined ? [] : undefined;
       if (open !== undefined) outline += `"${strings.push(open) - 1}"`;
     }
-    await awaitTimeSlice();
+    await awaitBodyTimeSlice();
   }
   if (open !== undefined) throw new SyntaxError("EOF while parsing a string");
   const json = withStrings(parseBoundedJson(outline, valuesMax), strings);
   // Yield again, because joining a long string takes about as long as parsing a piece.
-  await awaitTimeSlice();
+  await awaitBodyTimeSlice();
   return json;
 }
 

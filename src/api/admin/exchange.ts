@@ -3,7 +3,7 @@ import { promisify } from "node:util";
 import { gzip } from "node:zlib";
 import { ByteGatherer } from "#base/byte-gatherer";
 import { printJson } from "#base/json-text";
-import { awaitTimeSlice } from "#platform/listener/body-throttle";
+import { awaitBodyTimeSlice } from "#platform/listener/body-throttle";
 import type { HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import { AdminError } from "./admin-error.ts";
 import { type BodyReservation, bodyTooLargeError } from "./body-size.ts";
@@ -57,7 +57,7 @@ export async function readBody(
       hold.growTo(byteCount);
       gathered.add(chunk);
       if (gathered.byteCount < BLOCK_BYTES) continue;
-      if (takesTurns) await awaitTimeSlice();
+      if (takesTurns) await awaitBodyTimeSlice();
       blocks.push(gathered.take());
     }
   } catch (cause) {
@@ -69,7 +69,7 @@ export async function readBody(
   const whole = new Uint8Array(byteCount);
   let at = 0;
   for (const block of [...blocks, gathered.take()]) {
-    if (takesTurns) await awaitTimeSlice();
+    if (takesTurns) await awaitBodyTimeSlice();
     whole.set(block, at);
     at += block.length;
   }

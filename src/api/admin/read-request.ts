@@ -1,7 +1,7 @@
 /** Reads a request's query and body, according to its route's declaration. */
 import { explainIgnoredDryRunFlag, findIgnoredDryRunFlag } from "#base/dry-run";
 import { isPublicOperation } from "#base/operation";
-import { enqueueBody, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-throttle";
+import { awaitFirstBodyTimeSlice, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-throttle";
 import type { HttpRequest } from "#platform/listener/http-server";
 import { AdminError } from "./admin-error.ts";
 import { BODY_SIZE_LIMITS, type BodyReservation, nodeBusyError } from "./body-size.ts";
@@ -50,7 +50,7 @@ export async function readRequest(
 }
 
 async function waitInLine({ operation }: Route): Promise<void> {
-  const turn = enqueueBody(isPublicOperation(operation));
+  const turn = awaitFirstBodyTimeSlice(isPublicOperation(operation));
   if (turn === undefined) throw nodeBusyError();
   await turn;
 }

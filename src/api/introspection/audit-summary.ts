@@ -3,7 +3,7 @@
  * secrets.
  */
 
-import { awaitTimeSlice, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-throttle";
+import { awaitBodyTimeSlice, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-throttle";
 import { TABLES } from "./catalogue.ts";
 
 /**
@@ -57,7 +57,7 @@ export async function summarizeForAudit(sql: string): Promise<StatementAuditSumm
   const words = new Set<string>();
   const names: string[] = [];
   for (let start = 0; start < sql.length; start += PIECE_LENGTH) {
-    if (sql.length > UNTHROTTLED_BODY_BYTES) await awaitTimeSlice();
+    if (sql.length > UNTHROTTLED_BODY_BYTES) await awaitBodyTimeSlice();
     // Include the preceding character, so that the tail of a word is not mistaken for a whole word.
     const before = Math.min(start, 1);
     const piece = sql.slice(start - before, start + PIECE_LENGTH + OVERLAP);

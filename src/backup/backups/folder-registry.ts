@@ -9,7 +9,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Metadata } from "#cluster";
 import { BACKUP_FOLDERS_DOCUMENT, type BackupFolderRegistry } from "#core/api-types/backups";
 import { hasCode } from "#core/errors/index";
-import { FolderStore } from "#platform/object-store/folder-store";
+import { PrefixedStore } from "#platform/object-store/folder-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
   CLUSTERS_FOLDER,
@@ -24,7 +24,7 @@ import { digestKeys } from "./newest-documents.ts";
 const EDIT_TRIES_MAX = 5;
 
 export function clusterBackupFolder(root: ObjectStore, fingerprint: string): ObjectStore {
-  return new FolderStore(root, `${CLUSTERS_FOLDER}/${fingerprint}`);
+  return new PrefixedStore(root, `${CLUSTERS_FOLDER}/${fingerprint}`);
 }
 
 /**

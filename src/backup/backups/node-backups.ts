@@ -8,7 +8,7 @@ import type { Cluster } from "#cluster";
 import type { BackupStatus } from "#core/api-types/backups";
 import type { CopyStatusByLocation } from "#platform/documents/document-copies";
 import type { LatestBackedUpDocumentName } from "#platform/documents/document-table";
-import { openStore } from "#platform/object-store/configured-store";
+import { openConfiguredStore } from "#platform/object-store/configured-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { PartitionHost } from "#runtime/partition/index";
 import {
@@ -31,7 +31,11 @@ export class NodeBackups {
   /** @throws ServerError `OBJECT_STORE_REFUSED`, `INVALID_ARGUMENT` */
   constructor(options: NodeBackupsOptions, destination: string) {
     this.#options = options;
-    this.#root = openStore(options, { destination, isReadOnly: false, section: "backup" });
+    this.#root = openConfiguredStore(options, {
+      destination,
+      isReadOnly: false,
+      section: "backup",
+    });
   }
 
   /**

@@ -12,8 +12,8 @@ import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
 import type { ClusterSeedData, PartitionSeedData, RestoreDataSource } from "#cluster";
 import { hasCode, ServerError } from "#core/errors/index";
 import type { KeyValueEngine } from "#engine";
-import { STORE_URLS } from "#platform/config/index";
-import { openStore } from "#platform/object-store/configured-store";
+import { STORE_URL_FORMS } from "#platform/config/index";
+import { openConfiguredStore } from "#platform/object-store/configured-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { restoreImage } from "#runtime/partition/backup/restore-image";
 import { verifyImage } from "#runtime/partition-store/index";
@@ -82,7 +82,11 @@ export class NodeRestore implements RestoreDataSource {
       ([key, value]) => key.startsWith("aws") && value,
     );
     const keysIn = configuration.snapshots.restoreFrom && !hasKeys ? "backup" : section;
-    const store = openStore(this.#options, { destination, section: keysIn, isReadOnly: true });
+    const store = openConfiguredStore(this.#options, {
+      destination,
+      section: keysIn,
+      isReadOnly: true,
+    });
     this.#stores.push(store);
     return store;
   }
@@ -185,6 +189,6 @@ function noSource(): ServerError {
   return new ServerError(
     "INVALID_ARGUMENT",
     "worker.snapshots.restore is set, and neither restore-from nor destination says from where",
-    { details: { field, expected: STORE_URLS } },
+    { details: { field, expected: STORE_URL_FORMS } },
   );
 }

@@ -2,7 +2,7 @@ import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { hasCode } from "#core/errors/index";
-import { FolderStore } from "#platform/object-store/folder-store";
+import { PrefixedStore } from "#platform/object-store/folder-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { requireConditionalWrites } from "#platform/object-store/probe-conditions";
 import { findLatestForExport } from "./read-snapshots.ts";
@@ -153,7 +153,7 @@ export class ClusterSnapshotFolder {
     const first = await ownerOf(root);
     const { version } = first;
     if (first.fingerprint === clusterFingerprint) return { store: root, isClaimed: true, version };
-    const folder = new FolderStore(root, clusterFolder(clusterFingerprint));
+    const folder = new PrefixedStore(root, clusterFolder(clusterFingerprint));
     const own = await ownerOf(folder);
     if (own.fingerprint === clusterFingerprint) return { store: folder, isClaimed: true, ...own };
     const isFree = first.fingerprint === undefined && !(await this.#hasOtherSnapshots(root));

@@ -1,6 +1,6 @@
 import type { Logger } from "#base/logger";
 import { hasCode, ServerError } from "#core/errors/index";
-import { FolderStore } from "#platform/object-store/folder-store";
+import { PrefixedStore } from "#platform/object-store/folder-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { findLatest } from "./read-snapshots.ts";
 import {
@@ -42,7 +42,9 @@ export async function findSnapshotsToRestore(
     logger.warn("Could not look for snapshots of other clusters at the same place", { error });
     return [];
   });
-  const below = fingerprints.map((name) => readSource(new FolderStore(root, clusterFolder(name))));
+  const below = fingerprints.map((name) =>
+    readSource(new PrefixedStore(root, clusterFolder(name))),
+  );
   const others = (await Promise.all(below)).filter((source) => source !== undefined);
   const all = first === undefined ? others : [first, ...others];
   const [only, ...rest] = all;

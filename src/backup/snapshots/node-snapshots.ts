@@ -13,7 +13,7 @@ import type { StetConfiguration } from "#platform/config/index";
 import type { CopyStatusByLocation } from "#platform/documents/document-copies";
 import {
   type ConfiguredStoreDependencies,
-  openStore,
+  openConfiguredStore,
 } from "#platform/object-store/configured-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { Metrics } from "#platform/telemetry/index";
@@ -77,7 +77,11 @@ export class NodeSnapshots {
   constructor(options: NodeSnapshotsOptions, destination: string) {
     this.#options = options;
     this.#metrics = options.metrics.snapshots;
-    this.#store = openStore(options, { destination, isReadOnly: false, section: "snapshots" });
+    this.#store = openConfiguredStore(options, {
+      destination,
+      isReadOnly: false,
+      section: "snapshots",
+    });
   }
 
   /**

@@ -19,7 +19,7 @@ import { systemClock, systemRandom } from "#cluster";
 import type { BackupStatus, RestoredBackup } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
 import type { LoadedConfiguration } from "#platform/config/index";
-import { openStore } from "#platform/object-store/configured-store";
+import { openConfiguredStore } from "#platform/object-store/configured-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import type { CommandRun } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
@@ -103,7 +103,7 @@ export async function withStore<T>(
   const warn = (message: string) => run.note(message);
   const logger: Logger = { debug: silent, info: silent, warn, error: warn, child: () => logger };
   const system = { clock: systemClock, scheduler: systemScheduler, random: systemRandom };
-  const root = openStore(
+  const root = openConfiguredStore(
     { ...system, configuration, environment: variables, mayAskInstance, logger, world: {} },
     { destination: location, isReadOnly: true, section: "backup" },
   );

@@ -3,7 +3,7 @@ import type { Ingress } from "#api/ingress/index";
 import type { NodePorts } from "#node/world";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
-import { urlOf } from "#platform/listener/port";
+import { urlOfHostAndPort } from "#platform/listener/port";
 import type { TestPortNumbers } from "./api.ts";
 import type { ResponseGate } from "./response-gate.ts";
 
@@ -25,7 +25,7 @@ export class TestPorts implements NodePorts {
   }
 
   async open(): Promise<string> {
-    return urlOf(LISTEN_OPTIONS.host, 1);
+    return urlOfHostAndPort(LISTEN_OPTIONS.host, 1);
   }
 
   use(): void {
@@ -52,7 +52,7 @@ export class TestPorts implements NodePorts {
   }
 
   async serveNode(): Promise<string> {
-    return urlOf(LISTEN_OPTIONS.host, 1);
+    return urlOfHostAndPort(LISTEN_OPTIONS.host, 1);
   }
 
   async close(): Promise<void> {
@@ -64,7 +64,7 @@ export class TestPorts implements NodePorts {
     const gate = this.#gate;
     const bound = await server.listen({ ...LISTEN_OPTIONS, port: gate === undefined ? port : 0 });
     const own = "port" in bound ? bound.port : 0;
-    return urlOf(
+    return urlOfHostAndPort(
       LISTEN_OPTIONS.host,
       (await gate?.proxyPort(own, { host: LISTEN_OPTIONS.host, port })) ?? own,
     );

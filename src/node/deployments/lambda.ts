@@ -1,9 +1,9 @@
 import {
   assumeRole,
+  awsEndpointOf,
   CredentialCache,
   type CredentialDependencies,
   type CredentialProvider,
-  endpointOf,
   findCredentials,
   readTextFile,
 } from "#platform/aws/index";
@@ -46,7 +46,7 @@ export class LambdaFunctions {
     const { compressionThresholdBytes } = configuration.invoker;
     return new LambdaTransport({
       ...{ arn, region, connect, clock: world.clock, scheduler: world.scheduler },
-      endpoint: endpointOf("lambda", region, this.#host.environment),
+      endpoint: awsEndpointOf("lambda", region, this.#host.environment),
       credentials: () => this.#credentials(region, assumeRoleArn?.reveal()),
       compressFromBytes: compression === undefined ? undefined : compressionThresholdBytes,
       jitter: () => world.random.nextBelow(JITTER_STEPS) / JITTER_STEPS,

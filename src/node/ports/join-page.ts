@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { DEFAULT_REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { ServerError } from "#core/errors/index";
-import { enqueueBody, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-throttle";
+import { awaitFirstBodyTimeSlice, UNTHROTTLED_BODY_BYTES } from "#platform/listener/body-throttle";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import type { NodePortsOptions } from "../world.ts";
@@ -31,7 +31,7 @@ export async function handleJoin(
 ): Promise<void> {
   const body = await readBody(request);
   if (body !== undefined && body.length > UNTHROTTLED_BODY_BYTES) {
-    const turn = enqueueBody(true);
+    const turn = awaitFirstBodyTimeSlice(true);
     // A joining node retries after status 503.
     if (turn === undefined) return end(response, 503, "This node is busy with other requests");
     await turn;

@@ -7,7 +7,7 @@ import type { PortServers } from "#platform/listener/connection-server";
 import { HttpServer } from "#platform/listener/http-server";
 import { pushBackReadBytes } from "#platform/listener/http2-connection";
 import { Listener } from "#platform/listener/listener";
-import { type Listenable, Port, type SocketFolder } from "#platform/listener/port";
+import { type Listenable, Port, type UnixSocketOptions } from "#platform/listener/port";
 import { StartupServer } from "#platform/listener/startup-server";
 import type { NodePorts, NodePortsOptions } from "../world.ts";
 import { createNodeEndpoint } from "./node-endpoint.ts";
@@ -111,7 +111,7 @@ export class SystemPorts implements NodePorts {
   }
 
   /** The folder for Unix sockets. Use it only after the cluster has locked the data directory. */
-  get #folder(): SocketFolder {
+  get #folder(): UnixSocketOptions {
     const { configuration, logger } = this.#options;
     const { baseFolder, folderName } = configuration.node;
     return { directory: resolve(baseFolder, folderName), logger };

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 import { operatingSystem } from "#async/operating-system";
 import type { StetConfiguration } from "#platform/config/index";
-import { urlOf } from "#platform/listener/port";
+import { urlOfHostAndPort } from "#platform/listener/port";
 
 /** The index and ports of one of the nodes that a machine runs, each in a separate process. */
 export interface WorkerAssignment {
@@ -78,7 +78,7 @@ export function configureWorker(
       // Further nodes join through the first node, and wait however long it restores or replays. If
       // the first node gives up, the machine stops.
       initializationTimeoutMs: Number.POSITIVE_INFINITY,
-      seedAddresses: [urlOf(node.listener.host, nodePort), ...node.seedAddresses],
+      seedAddresses: [urlOfHostAndPort(node.listener.host, nodePort), ...node.seedAddresses],
       listener: withoutSocket(portBehind(node.listener, index - 1)),
     },
     ingress: {

@@ -55,7 +55,7 @@ export function isTemporaryStatus(status: number): boolean {
  * @param name the variable that holds the URL, for the error message
  * @throws CredentialsError
  */
-export function serviceUrl(text: string, name: string): URL {
+export function parseServiceUrl(text: string, name: string): URL {
   const url = URL.parse(text);
   if (url !== null && /^https?:$/.test(url.protocol)) return url;
   throw new CredentialsError(`${name} is not an address that starts with http:// or https://`);

@@ -13,7 +13,7 @@ const PARTITION_DOMAINS = [
  * Returns the URL of a service: from `AWS_ENDPOINT_URL` variables if set, else the regional
  * endpoint.
  */
-export function endpointOf(
+export function awsEndpointOf(
   service: "lambda" | "s3" | "sts",
   region: string,
   environment: AwsEnvironment["environment"],

@@ -7,7 +7,11 @@ import {
   credentialsFromKeys,
 } from "./credentials.ts";
 import { containerRoleSource, instanceRoleSource } from "./machine-roles.ts";
-import { type CredentialSearch, environmentCredentials, profileSource } from "./profile-source.ts";
+import {
+  type CredentialSearchContext,
+  environmentCredentials,
+  profileSource,
+} from "./profile-source.ts";
 import { readProfiles } from "./profiles.ts";
 import { assumeRoleWithToken } from "./sts.ts";
 
@@ -80,7 +84,7 @@ function chooseSource(
   );
 }
 
-function webIdentity({ host, region }: CredentialSearch): CredentialSource | undefined {
+function webIdentity({ host, region }: CredentialSearchContext): CredentialSource | undefined {
   const { environment } = host;
   const tokenFile = environment["AWS_WEB_IDENTITY_TOKEN_FILE"];
   if (!tokenFile) return undefined;

@@ -10,10 +10,10 @@ export {
   type CredentialServiceRequest,
   callCredentialService,
   isTemporaryStatus,
-  serviceUrl,
+  parseServiceUrl,
 } from "./credential-service.ts";
 export { CredentialCache, type CredentialProvider, CredentialsError } from "./credentials.ts";
-export { endpointOf } from "./endpoints.ts";
+export { awsEndpointOf } from "./endpoints.ts";
 export { findCredentials, findRegion } from "./find-credentials.ts";
 export {
   type Credentials,
@@ -23,4 +23,4 @@ export {
   signRequest,
 } from "./sign-request.ts";
 export { assumeRole } from "./sts.ts";
-export { contentsOfElements, isRootClosed, textOfElement } from "./xml-text.ts";
+export { contentsOfElements, isXmlRootClosed, textOfElement } from "./xml-text.ts";

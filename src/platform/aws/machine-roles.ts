@@ -5,7 +5,7 @@ import {
   type CredentialServiceRequest,
   callCredentialService,
   isTemporaryStatus,
-  serviceUrl,
+  parseServiceUrl,
 } from "./credential-service.ts";
 import { type CredentialSource, CredentialsError, parseCredentialsJson } from "./credentials.ts";
 
@@ -23,7 +23,7 @@ export function containerCredentialsUrl({ environment }: AwsEnvironment): URL | 
   const address = path ? ECS_ADDRESS + path : environment["AWS_CONTAINER_CREDENTIALS_FULL_URI"];
   if (!address) return undefined;
   const name = `AWS_CONTAINER_CREDENTIALS_${path ? "RELATIVE" : "FULL"}_URI`;
-  const url = serviceUrl(address, name);
+  const url = parseServiceUrl(address, name);
   if (url.protocol === "https:" || AGENT_HOSTS.test(url.hostname)) return url;
   throw new CredentialsError(`${name} needs https:// for another machine, such as ${url.host}`);
 }
@@ -51,7 +51,7 @@ export function instanceMetadataUrl({
   if (environment["AWS_EC2_METADATA_DISABLED"]?.toLowerCase() === "true") return undefined;
   const name = "AWS_EC2_METADATA_SERVICE_ENDPOINT";
   const given = environment[name];
-  if (given) return serviceUrl(given, name);
+  if (given) return parseServiceUrl(given, name);
   if (mayAskInstance !== true) return undefined;
   const isIpv6 = environment[`${name}_MODE`]?.toLowerCase() === "ipv6";
   return new URL(INSTANCE_ADDRESSES[isIpv6 ? "ipv6" : "ipv4"]);

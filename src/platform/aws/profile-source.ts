@@ -7,7 +7,7 @@ import type { Profile, Profiles } from "./profiles.ts";
 import { assumeRole, assumeRoleWithToken } from "./sts.ts";
 
 /** The inputs of one search for credentials. */
-export interface CredentialSearch {
+export interface CredentialSearchContext {
   readonly host: CredentialDependencies;
   readonly profiles: Profiles;
   /** The region whose STS endpoint is used. */
@@ -39,7 +39,7 @@ const NAMED_SOURCES = new Map([
  */
 export function profileSource(
   name: string,
-  search: CredentialSearch,
+  search: CredentialSearchContext,
   users: readonly string[] = [],
 ): CredentialSource | undefined {
   const { host, profiles } = search;
@@ -82,7 +82,7 @@ function keysOf(name: string, profile: Profile): CredentialSource | undefined {
  */
 function roleSource(
   profile: Profile,
-  search: CredentialSearch,
+  search: CredentialSearchContext,
   chain: readonly string[],
 ): CredentialSource {
   const { host, region } = search;

@@ -1,9 +1,9 @@
 /** Temporary credentials of a role, from the AWS Security Token Service. */
 import { hash } from "node:crypto";
 import type { CredentialDependencies } from "./aws-host.ts";
-import { callCredentialService, isTemporaryStatus, serviceUrl } from "./credential-service.ts";
+import { callCredentialService, isTemporaryStatus, parseServiceUrl } from "./credential-service.ts";
 import { CredentialsError, type IssuedCredentials, readIssuedCredentials } from "./credentials.ts";
-import { endpointOf } from "./endpoints.ts";
+import { awsEndpointOf } from "./endpoints.ts";
 import { type Credentials, encodeQuery, signRequest } from "./sign-request.ts";
 import { textOfElement } from "./xml-text.ts";
 
@@ -59,7 +59,10 @@ async function callSts(
   host: CredentialDependencies,
 ): Promise<IssuedCredentials> {
   const nowMs = host.clock.nowMs();
-  const url = serviceUrl(endpointOf("sts", region, host.environment), "The endpoint of STS");
+  const url = parseServiceUrl(
+    awsEndpointOf("sts", region, host.environment),
+    "The endpoint of STS",
+  );
   const body = encodeQuery({
     ...fields,
     Version: "2011-06-15",

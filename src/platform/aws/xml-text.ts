@@ -37,7 +37,7 @@ export function contentsOfElements(xml: string, name: string): string[] {
 }
 
 /** Whether the root element is closed, which shows that the document is not truncated. */
-export function isRootClosed(xml: string, root: string): boolean {
+export function isXmlRootClosed(xml: string, root: string): boolean {
   return new RegExp(`</(\\w+:)?${root}\\s*>|<(\\w+:)?${root}\\b[^<>]*/>`).test(xml);
 }
 

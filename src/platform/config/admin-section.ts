@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { byteSize, duration, integer, list, text, toggle } from "./leaf.ts";
 import { listenerShape, requestsLimitSetting } from "./listener-section.ts";
-import { rolesByName } from "./roles-leaf.ts";
+import { rolesByNameSetting } from "./roles-leaf.ts";
 
 /** The `[admin]` section: the admin port, and SQL over live state. */
 export const adminSection = z
@@ -41,7 +41,7 @@ export const adminSection = z
         "Headers by which a gateway selects the deployment, such as x-version. Two deployments " +
           "at the same address are different ones if they differ in these headers.",
       ),
-    "certificate-roles": rolesByName()
+    "certificate-roles": rolesByNameSetting()
       .default({})
       .describe(
         "Roles of people and programs by the names in their certificates, such as " +

@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { byteSize, choice, duration, text, textList, toggle } from "./leaf.ts";
-import { rolesByName } from "./roles-leaf.ts";
+import { rolesByNameSetting } from "./roles-leaf.ts";
 
 /** `[networking]`: traffic between nodes; its message limit caps the limits of all components. */
 export const networkingSection = z
@@ -90,7 +90,7 @@ export const tlsSection = z
           "holds for certificates that are not for servers, whatever their name. Give a name in " +
           "full, without *, if it also fits tls.allowed-subject-names.",
       ),
-    "tool-roles": rolesByName()
+    "tool-roles": rolesByNameSetting()
       .default({})
       .describe(
         "Roles of tools on the node port, by the names in their certificates, such as " +

@@ -4,7 +4,7 @@
  */
 import { findIgnoredKey } from "./foreign-keys.ts";
 import type { Setting } from "./layers.ts";
-import { findKey } from "./schema.ts";
+import { findKnownKey } from "./schema.ts";
 
 interface FormerKeys {
   /** Keys separated by whitespace. Each also covers all keys below it. */
@@ -146,7 +146,7 @@ export function judgeFormerKey(
     const message = `"${key}" has no effect: Stet has one kind of log, also on a single node`;
     return { level: "warn", message };
   }
-  const former = findKey(key) === undefined ? findFormer(key) : undefined;
+  const former = findKnownKey(key) === undefined ? findFormer(key) : undefined;
   if (former === undefined) return undefined;
   const { successor, risk, stops } = former;
   const noEffect = `"${key}" has no effect`;
@@ -182,6 +182,6 @@ function findFormer(written: string): FormerKeys | undefined {
   const isIgnored = moved !== written && findIgnoredKey(moved) !== undefined;
   // The release notes of Restate 1.7 put experimental flags under `common`, which no version reads.
   const flag = /^common\.(experimental-.*)/.exec(key)?.[1];
-  const isFlag = flag !== undefined && (findKey(flag) ?? findIgnoredKey(flag)) !== undefined;
+  const isFlag = flag !== undefined && (findKnownKey(flag) ?? findIgnoredKey(flag)) !== undefined;
   return isIgnored || isFlag || STORAGE_KNOB.test(moved) ? { keys: key } : undefined;
 }

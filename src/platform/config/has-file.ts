@@ -6,7 +6,7 @@ import { dirname } from "node:path";
  * folder: a node whose certificate another user created must fail to read it, rather than start
  * without TLS.
  */
-export function hasFile(path: string): boolean {
+export function fileMayExist(path: string): boolean {
   try {
     statSync(path);
     return true;

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { isLoopback } from "#base/loopback";
 import { choice, duration, settingCodec, text, textList } from "./leaf.ts";
-import { roleRules } from "./role-rules-leaf.ts";
+import { roleRulesSetting } from "./role-rules-leaf.ts";
 import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
@@ -108,7 +108,7 @@ const identityProvider = z
           "another, such as realm_access.roles. It may hold one value, a list, or an object with " +
           "the values as its keys.",
       ),
-    roles: roleRules()
+    roles: roleRulesSetting()
       .optional()
       .describe(
         'The role for each value of that claim, such as { ops = "operator" }. * stands for any ' +

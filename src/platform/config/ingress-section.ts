@@ -1,5 +1,5 @@
 import { z } from "zod";
-import { kafkaClusters } from "./kafka-clusters-leaf.ts";
+import { kafkaClustersSetting } from "./kafka-clusters-leaf.ts";
 import { byteSize, choice, duration, integer, text, toggle } from "./leaf.ts";
 import { listenerShape, requestsLimitSetting, requireTlsSetting } from "./listener-section.ts";
 import { secret } from "./secret-leaf.ts";
@@ -73,7 +73,7 @@ export const ingressSection = z
           ),
       })
       .prefault({}),
-    "kafka-clusters": kafkaClusters()
+    "kafka-clusters": kafkaClustersSetting()
       .optional()
       .describe(
         "Kafka clusters for subscriptions and events; give all nodes the same. Those of " +

@@ -16,7 +16,7 @@ export interface ConfiguredKafkaCluster {
  * The codec of `[[ingress.kafka-clusters]]`. It prints only properties that are known not to be
  * secret.
  */
-export function kafkaClusters(): ReturnType<
+export function kafkaClustersSetting(): ReturnType<
   typeof settingCodec<readonly ConfiguredKafkaCluster[]>
 > {
   return settingCodec<readonly ConfiguredKafkaCluster[]>(

@@ -85,7 +85,7 @@ export function integerOrAuto(bounds: Bounds = {}): SettingCodec<number | "auto"
  * A name that is also used for a folder: it has no control characters, and its encoding by
  * `encodeFolderName` must be short enough.
  */
-export function folderName(): SettingCodec<string> {
+export function folderNameSetting(): SettingCodec<string> {
   const accepted = "a text without control characters, short enough for the name of a folder";
   return settingCodec(accepted, (value) => {
     const isName = typeof value === "string" && /^[^\p{C}]+$/u.test(value);

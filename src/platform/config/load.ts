@@ -8,12 +8,12 @@ import { judgeFormerKey } from "./former-keys.ts";
 import { inheritSettings, noticesOfClampedValues } from "./inherit.ts";
 import type { LeafKeyPredicate, Setting } from "./layers.ts";
 import { readEnvironmentLayer, readFileLayer, readFlagLayer } from "./layers.ts";
-import { METADATA_ADDRESSES } from "./metadata-addresses.ts";
+import { CLOUD_METADATA_ADDRESSES } from "./metadata-addresses.ts";
 import { type ConfigurationContext, findTlsProblems } from "./own-certificate.ts";
 import { type FormerPresetPrecedence, PRESET_PREFIX, withPresets } from "./presets.ts";
 import { isProxyForOtherPrograms } from "./proxy-leaf.ts";
 import type { FileValues } from "./schema.ts";
-import { fileSchema, findKey, KNOWN_KEYS } from "./schema.ts";
+import { fileSchema, findKnownKey, KNOWN_KEYS } from "./schema.ts";
 import { suggestKey } from "./suggestion.ts";
 import { hasNoEffect } from "./without-effect.ts";
 
@@ -66,7 +66,7 @@ export interface LoadedConfiguration {
 export function loadConfiguration(sources: ConfigurationSources): LoadedConfiguration {
   const { environment, formerRank } = sources;
   const path = findFile(sources);
-  const isLeaf: LeafKeyPredicate = (key) => findKey(key) !== undefined || isTableKey(key);
+  const isLeaf: LeafKeyPredicate = (key) => findKnownKey(key) !== undefined || isTableKey(key);
   const presets = readEnvironmentLayer(environment, isLeaf, [PRESET_PREFIX]);
   const variables = readEnvironmentLayer(environment, isLeaf);
   const flags = readFlagLayer(sources.flags ?? {});
@@ -169,7 +169,7 @@ function omit(settings: readonly Setting[], { omits }: ConfigurationSources) {
   const kept = settings.filter((setting) => {
     const { key } = rename(setting, new Map());
     if (omits?.(key) !== true) return true;
-    if (findKey(key) !== undefined || isTableKey(key)) omitted.add(key);
+    if (findKnownKey(key) !== undefined || isTableKey(key)) omitted.add(key);
     return false;
   });
   return { kept, omitted: [...omitted] };
@@ -236,7 +236,7 @@ function sortKeys(settings: readonly Setting[]): SortedKeys {
     } else if (isProxyForOtherPrograms(setting)) {
       const message = `${setting.origin} names no HTTP proxy and is ignored`;
       notices.set(key, { level: "warn", key, message });
-    } else if (findKey(key) !== undefined || isTableKey(key)) {
+    } else if (findKnownKey(key) !== undefined || isTableKey(key)) {
       used.set(key, setting);
     } else if (ignored !== undefined) {
       const level = ignored.loud ? "warn" : "info";
@@ -292,7 +292,7 @@ function* suggestions(): Iterable<string> {
  */
 function isTableKey(key: string): boolean {
   for (let end = key.lastIndexOf("."); end > 0; end = key.lastIndexOf(".", end - 1)) {
-    if (findKey(key.slice(0, end))?.isTable === true) return true;
+    if (findKnownKey(key.slice(0, end))?.isTable === true) return true;
   }
   return false;
 }
@@ -303,7 +303,7 @@ interface Table {
 
 const PRODUCTION_DEFAULTS: Table = {
   "auto-provision": false,
-  worker: { invoker: { "forbidden-addresses": METADATA_ADDRESSES } },
+  worker: { invoker: { "forbidden-addresses": CLOUD_METADATA_ADDRESSES } },
 };
 
 function nest(used: ReadonlyMap<string, Setting>, production: boolean): Table {

@@ -2,7 +2,7 @@
  * The addresses of cloud metadata services. They hand out secrets, which anyone who may register a
  * deployment could otherwise read.
  */
-export const METADATA_ADDRESSES: readonly string[] = [
+export const CLOUD_METADATA_ADDRESSES: readonly string[] = [
   // Link-local: AWS, Azure, Google, Oracle and most others.
   "169.254.0.0/16",
   "fe80::/10",

@@ -1,4 +1,4 @@
-import { duration, folderName, integer, list, settingCodec, text, toggle } from "./leaf.ts";
+import { duration, folderNameSetting, integer, list, settingCodec, text, toggle } from "./leaf.ts";
 import { listenerShape } from "./listener-section.ts";
 import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
@@ -89,7 +89,7 @@ export const nodeShape = {
       "What the node does. Without worker or log-server it holds no replicas and " +
         "only forwards calls to other nodes; its ports are open in any case.",
     ),
-  "node-name": folderName()
+  "node-name": folderNameSetting()
     .optional()
     .describe(
       "Permanent name of the node, unique in its cluster; the host name when unset. Its data is " +

@@ -13,7 +13,7 @@ const KINDS: readonly string[] = Object.values(RESTRICTION_KINDS);
 const PATTERNS_MAX = 100;
 
 /** The codec for a table that maps names to access roles, each with optional restrictions. */
-export function roleRules(): SettingCodec<RoleRules> {
+export function roleRulesSetting(): SettingCodec<RoleRules> {
   const accepted = `a table of names and roles (${ROLE_NAMES.join(", ")}), which may have limits`;
   return settingCodec(accepted, (value) => {
     if (!isTable(value)) throw new ValueError(accepted, value);

@@ -4,7 +4,7 @@ import { settingCodec } from "./leaf.ts";
 import { ValueError } from "./value-error.ts";
 
 /** A table that maps names to roles. Unlike header names, these names are case-sensitive. */
-export function rolesByName(): ReturnType<typeof settingCodec<RolesByName>> {
+export function rolesByNameSetting(): ReturnType<typeof settingCodec<RolesByName>> {
   const accepted = `a table of names and roles (${ROLE_NAMES.join(", ")})`;
   return settingCodec(accepted, (value) => {
     const isTable = typeof value === "object" && value !== null && !Array.isArray(value);

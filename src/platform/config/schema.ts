@@ -76,7 +76,7 @@ export const KNOWN_KEYS: ReadonlyMap<string, KnownKey> = new Map(
 );
 
 /** Looks up a key by its dotted name, including keys in sections whose names operators choose. */
-export function findKey(key: string): KnownKey | undefined {
+export function findKnownKey(key: string): KnownKey | undefined {
   return KNOWN_KEYS.get(key.replace(/^(identity-providers)\.[^.]+/, `$1.${EXAMPLE}`));
 }
 

@@ -5,7 +5,7 @@ import { secret } from "./secret-leaf.ts";
 import { ValueError } from "./value-error.ts";
 
 /** The accepted forms of a destination URL, for messages. */
-export const STORE_URLS =
+export const STORE_URL_FORMS =
   "s3://bucket/prefix, gs://bucket/prefix, az://container/prefix or file:///path";
 
 /**
@@ -162,14 +162,14 @@ function dateTime() {
 
 export function destinationUrlSetting() {
   return settingCodec(
-    STORE_URLS,
+    STORE_URL_FORMS,
     (value) => {
       const url = typeof value === "string" ? URL.parse(value) : null;
       const isBucket = url !== null && /^(s3|gs|az):$/.test(url.protocol) && url.hostname !== "";
       const isFolder = url?.protocol === "file:" && url.hostname === "" && url.pathname.length > 1;
       if (typeof value !== "string" || !(isBucket || isFolder)) {
         throw new ValueError(
-          STORE_URLS,
+          STORE_URL_FORMS,
           typeof value === "string" ? maskDestination(value) : value,
         );
       }

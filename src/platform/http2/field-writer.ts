@@ -3,8 +3,8 @@
  * wire are cheaper here than the bookkeeping that would save them.
  */
 
-import { CONNECTION_FIELDS, VALID_FIELD_NAME } from "./head-decoder.ts";
-import { STATIC_TABLE } from "./hpack-static-table.ts";
+import { HTTP1_CONNECTION_FIELDS, VALID_FIELD_NAME } from "./head-decoder.ts";
+import { HPACK_STATIC_TABLE } from "./hpack-static-table.ts";
 
 /** The maximum number of cached field names. Further names are encoded every time. */
 const CACHED_NAMES_MAX = 1024;
@@ -25,7 +25,7 @@ const SECRET_NAME = /^(authorization|proxy-authorization|cookie|set-cookie|x-res
 const VALID_VALUE = /^[\t\x20-\x7e\x80-\xff]*$/;
 
 const STATIC_NAME_INDEX: ReadonlyMap<string, number> = new Map(
-  STATIC_TABLE.map(([name], index) => [name, index] as const)
+  HPACK_STATIC_TABLE.map(([name], index) => [name, index] as const)
     .slice(1)
     .reverse(),
 );
@@ -36,7 +36,7 @@ export class InvalidHeadError extends Error {
 }
 
 /** Builds one header block at a time, in a buffer that is reused for the next block. */
-export class FieldWriter {
+export class HeaderBlockWriter {
   readonly #names = new Map<string, Buffer>();
   #scratch = Buffer.allocUnsafeSlow(4096);
   #length = 0;
@@ -89,7 +89,7 @@ export class FieldWriter {
   }
 
   #encodeName(name: string): Buffer {
-    if (!VALID_FIELD_NAME.test(name) || CONNECTION_FIELDS.has(name) || name === "host") {
+    if (!VALID_FIELD_NAME.test(name) || HTTP1_CONNECTION_FIELDS.has(name) || name === "host") {
       throw new InvalidHeadError(`Header "${name}" is not allowed in HTTP/2`);
     }
     const flags = SECRET_NAME.test(name) ? NEVER_INDEXED : 0;

@@ -36,7 +36,7 @@ export interface PeerSettings {
 }
 
 /** A DATA frame without its padding. */
-export interface ReceivedData {
+export interface ReceivedDataFrame {
   readonly streamId: number;
   /** Valid only during the call. */
   readonly chunk: Buffer;
@@ -55,7 +55,7 @@ export interface FrameEvents<Head> {
   onSettings(settings: PeerSettings): void;
   onSettingsAck(): void;
   onHead(streamId: number, head: Head, endStream: boolean): void;
-  onData(data: ReceivedData): void;
+  onData(data: ReceivedDataFrame): void;
   onReset(streamId: number, http2Code: number): void;
   onPing(payload: Buffer): void;
   onPingAck(payload: Buffer): void;

@@ -15,7 +15,7 @@ export const VALID_FIELD_NAME = /^[!#$%&'*+\-.^_`|~0-9a-z]+$/;
 /** Characters that no field value may have. */
 export const INVALID_FIELD_VALUE = /[\0\r\n]/;
 /** Fields that belong to HTTP/1.1 connections and are malformed in HTTP/2 (section 8.2.2). */
-export const CONNECTION_FIELDS: ReadonlySet<string> = new Set([
+export const HTTP1_CONNECTION_FIELDS: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",
   "proxy-connection",

@@ -8,7 +8,7 @@
  */
 
 import { decodeHuffman } from "./hpack-huffman.ts";
-import { STATIC_TABLE } from "./hpack-static-table.ts";
+import { HPACK_STATIC_TABLE } from "./hpack-static-table.ts";
 import { ConnectionFault, HTTP2_ERROR } from "./protocol.ts";
 
 /** The size that an entry takes in the dynamic table in addition to its text (section 4.1). */
@@ -153,7 +153,7 @@ export class HpackDecoder {
   #entryAt(index: number): TableEntry {
     const fixed = STATIC_ENTRIES[index];
     if (fixed !== undefined) return fixed;
-    const slot = this.#entries.length - 1 - (index - STATIC_TABLE.length);
+    const slot = this.#entries.length - 1 - (index - HPACK_STATIC_TABLE.length);
     const entry = slot < this.#evicted ? undefined : this.#entries[slot];
     if (index === 0 || entry === undefined) throw fault(`Index ${index} is not in the table`);
     return entry;
@@ -190,6 +190,7 @@ export class HpackDecoder {
 }
 
 /** HPACK's static table as entries. Index 0 is undefined, since it is not a valid reference. */
-const STATIC_ENTRIES: readonly (TableEntry | undefined)[] = STATIC_TABLE.map(([name, value], i) =>
-  i === 0 ? undefined : { name, value, bytes: name.length + value.length + ENTRY_OVERHEAD_BYTES },
+const STATIC_ENTRIES: readonly (TableEntry | undefined)[] = HPACK_STATIC_TABLE.map(
+  ([name, value], i) =>
+    i === 0 ? undefined : { name, value, bytes: name.length + value.length + ENTRY_OVERHEAD_BYTES },
 );

@@ -1,7 +1,7 @@
 /** The static table of HPACK (RFC 7541, appendix A). Index 0 is unused. */
 
 /** Names and values by index; an empty value means that only the name is defined. */
-export const STATIC_TABLE: readonly (readonly [name: string, value: string])[] = [
+export const HPACK_STATIC_TABLE: readonly (readonly [name: string, value: string])[] = [
   ["", ""],
   [":authority", ""],
   [":method", "GET"],

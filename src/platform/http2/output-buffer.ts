@@ -19,7 +19,7 @@ const REFERENCE_BYTES_MIN = 8 * 1024;
 const FREE_BLOCKS_MAX = 3;
 
 /** The position of a frame header in the output buffer, valid until the next `take`. */
-export interface FramePosition {
+export interface BufferedFramePosition {
   block: Buffer | undefined;
   offset: number;
   epoch: number;
@@ -75,7 +75,7 @@ export class OutputBuffer {
   }
 
   /** Writes a HEADERS frame, and CONTINUATION frames if the block is too large for one. */
-  writeHeaders(streamId: number, fields: Buffer, position: FramePosition): void {
+  writeHeaders(streamId: number, fields: Buffer, position: BufferedFramePosition): void {
     let end = Math.min(fields.length, FRAME_PAYLOAD_BYTES_MAX);
     let flags = end === fields.length ? FLAG.END_HEADERS : 0;
     const first = end === fields.length ? fields : fields.subarray(0, end);
@@ -94,7 +94,7 @@ export class OutputBuffer {
    * frame.
    * @param position is set to the position of the frame's header, for `endStream`
    */
-  writeData(streamId: number, range: ByteRange, position: FramePosition): void {
+  writeData(streamId: number, range: ByteRange, position: BufferedFramePosition): void {
     const { source, start, end } = range;
     const bytes = end - start;
     const payload = bytes === source.length ? source : source.subarray(start, end);
@@ -121,7 +121,7 @@ export class OutputBuffer {
    * Ends a stream: sets END_STREAM on its last frame if that is still buffered, or else writes an
    * empty frame.
    */
-  endStream(streamId: number, position: FramePosition): void {
+  endStream(streamId: number, position: BufferedFramePosition): void {
     const { block, offset, epoch } = position;
     if (block !== undefined && epoch === this.#epoch) {
       block[offset + 4] = (block[offset + 4] ?? 0) | FLAG.END_STREAM;
@@ -170,7 +170,7 @@ export class OutputBuffer {
     return true;
   }
 
-  #recordPosition(position: FramePosition, offset: number): void {
+  #recordPosition(position: BufferedFramePosition, offset: number): void {
     position.block = this.#block;
     position.offset = offset;
     position.epoch = this.#epoch;

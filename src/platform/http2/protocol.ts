@@ -65,7 +65,7 @@ export const CONNECTION_PREFACE = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
  * An HPACK instruction that sets the dynamic table's size to zero (RFC 7541, 6.3). Our encoder
  * keeps no table, whatever the peer allows.
  */
-export const NO_HEADER_TABLE = Buffer.from([0x20]);
+export const ZERO_TABLE_SIZE_UPDATE = Buffer.from([0x20]);
 
 export const FRAME_HEADER_BYTES = 9;
 

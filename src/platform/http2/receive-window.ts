@@ -57,7 +57,7 @@ export class ReceiveWindow {
   takeCredit(path: { readonly heardAtMs: number; readonly roundTripMs: number }): number {
     const dueBytes = this.#uncreditedBytes - Math.max(0, this.#heldBytes - this.#lentBytesMax);
     if (dueBytes * 2 < this.#windowBytes) return 0;
-    const grownBytes = grownWindow(this.#windowBytes, {
+    const grownBytes = nextReceiveWindowBytes(this.#windowBytes, {
       elapsedMs: path.heardAtMs - this.#creditedAtMs,
       roundTripMs: path.roundTripMs,
       bytesMax: this.#bytesMax,
@@ -75,7 +75,7 @@ export class ReceiveWindow {
  * Returns the new window size, given that half of the current window was used up in `elapsedMs`.
  * The window doubles if that took less than a round trip, since the peer then waits for credit.
  */
-export function grownWindow(
+export function nextReceiveWindowBytes(
   windowBytes: number,
   use: { readonly elapsedMs: number; readonly roundTripMs: number; readonly bytesMax: number },
 ): number {

@@ -22,11 +22,11 @@ let anonymousCount = 0;
  * Requests that need no authentication have a separate queue, which admits one at a time, so that
  * they cannot crowd out other requests.
  */
-export function enqueueBody(isAnonymous: boolean): Promise<unknown> | undefined {
-  if (!isAnonymous) return waitingCount < WAITING_MAX ? awaitTimeSlice() : undefined;
+export function awaitFirstBodyTimeSlice(isAnonymous: boolean): Promise<unknown> | undefined {
+  if (!isAnonymous) return waitingCount < WAITING_MAX ? awaitBodyTimeSlice() : undefined;
   if (anonymousCount >= ANONYMOUS_WAITING_MAX) return undefined;
   anonymousCount++;
-  lastAnonymous = lastAnonymous.then(awaitTimeSlice).then(() => anonymousCount--);
+  lastAnonymous = lastAnonymous.then(awaitBodyTimeSlice).then(() => anonymousCount--);
   return lastAnonymous;
 }
 
@@ -36,7 +36,7 @@ export function enqueueBody(isAnonymous: boolean): Promise<unknown> | undefined 
  * length, up to `PAUSE_MS_MAX`. However many bodies arrive concurrently, calls are thus delayed by
  * only one slice.
  */
-export function awaitTimeSlice(): Promise<unknown> {
+export function awaitBodyTimeSlice(): Promise<unknown> {
   const turn = last;
   waitingCount++;
   last = turn.then(async () => {

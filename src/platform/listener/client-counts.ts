@@ -8,7 +8,7 @@ import { unmapIpv4 } from "./connection-info.ts";
 const NETWORK_GROUPS = 4;
 
 /** Counts the open connections of each client, up to a limit. */
-export class ClientCounts {
+export class ClientConnectionCounts {
   readonly #max: number;
   readonly #counts = new Map<string, number>();
 

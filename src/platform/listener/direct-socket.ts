@@ -32,7 +32,7 @@ function plainHandleOf(socket: Socket): Handle | undefined {
  * Like `socket.on("data", receive)`, but bypasses the stream where possible. It sets the same
  * internals as the option `onread`, which Node offers only for outgoing connections.
  */
-export function readDirectly(socket: Socket, receive: (bytes: Buffer) => void): void {
+export function readSocketDirectly(socket: Socket, receive: (bytes: Buffer) => void): void {
   socket.on("data", receive);
   const handle = plainHandleOf(socket);
   const symbols = Object.getOwnPropertySymbols(socket);
@@ -53,7 +53,7 @@ export function readDirectly(socket: Socket, receive: (bytes: Buffer) => void): 
 }
 
 /** Like `socket.write`, but the caller may reuse the bytes as soon as it returns. */
-export function writeDirectly(socket: Socket, bytes: Uint8Array): boolean {
+export function writeSocketDirectly(socket: Socket, bytes: Uint8Array): boolean {
   const fd = plainHandleOf(socket)?.fd ?? -1;
   let written = 0;
   if (fd >= 0 && socket.writable && socket.writableLength === 0) {

@@ -15,13 +15,13 @@ import type { Socket } from "node:net";
 import type { ConnectionInfo } from "./connection-info.ts";
 import type { ConnectionAcceptor, PortServers } from "./connection-server.ts";
 import {
+  discardUnreadUpload,
   HTTP2_SESSION_LIMITS,
   onSessionIdle,
   pushBackReadBytes,
-  stopUpload,
 } from "./http2-connection.ts";
 import type { IdleConnection } from "./idle-connection.ts";
-import { originForm } from "./origin-form.ts";
+import { pathAndQueryOf } from "./origin-form.ts";
 
 /** A request of either version of HTTP. */
 export type HttpRequest = IncomingMessage | Http2ServerRequest;
@@ -89,7 +89,7 @@ export class HttpServer implements PortServers {
       (request, response) => {
         const { method = "", url = "" } = request;
         // Clients that use a proxy send an absolute URL (RFC 9112, section 3.2.2).
-        request.url = originForm(method, url) ?? url;
+        request.url = pathAndQueryOf(method, url) ?? url;
         const connection = this.#connections.get(request.socket);
         if (connection !== undefined) handle(request, response, connection.begin(response));
       },
@@ -140,7 +140,7 @@ export class HttpServer implements PortServers {
   #openHttp2(): Http2Server {
     return createHttp2Server(HTTP2_SESSION_LIMITS, (request, response) => {
       const { stream } = request;
-      stream.once("prefinish", () => stopUpload(stream));
+      stream.once("prefinish", () => discardUnreadUpload(stream));
       const session = request.stream.session as ServerHttp2Session | undefined;
       const connection = session && this.#connections.get(session);
       // A stream that was reset immediately has no session, and no client waits for its response.

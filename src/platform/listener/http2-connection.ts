@@ -77,7 +77,7 @@ const READING_MS = 500;
  * curl 7 and nginx drop a response that is immediately followed by a reset, and `node:http2` sends
  * such a reset unless the body is read.
  */
-export function stopUpload(stream: ServerHttp2Stream): void {
+export function discardUnreadUpload(stream: ServerHttp2Stream): void {
   if (stream.readableEnded || stream.endAfterHeaders) return;
   stream.resume();
   const reset = () => stream.close(constants.NGHTTP2_NO_ERROR);

@@ -2,7 +2,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { operatingSystem } from "#async/operating-system";
 import type { Conditions } from "#core/conditions/condition-table";
-import { ClientCounts, clientKeyOf } from "./client-counts.ts";
+import { ClientConnectionCounts, clientKeyOf } from "./client-counts.ts";
 import {
   type ClientCertificate,
   type ConnectionInfo,
@@ -109,7 +109,7 @@ export class Listener {
   readonly #connectionsMax: number;
   readonly #openFilesMax: number | undefined;
   readonly #accepting: Server[] = [];
-  readonly #clients: ClientCounts | undefined;
+  readonly #clients: ClientConnectionCounts | undefined;
   readonly #sockets = new Set<Socket>();
   /**
    * Connections whose protocol has not been detected from their first bytes yet, each with the time
@@ -131,7 +131,7 @@ export class Listener {
     this.#connectionsMax = connectionsMax ?? connectionsMaxOf(port, this.#openFilesMax);
     this.#servers = options.servers;
     const { connectionsPerClientMax: perClientMax } = options;
-    if (perClientMax !== undefined) this.#clients = new ClientCounts(perClientMax);
+    if (perClientMax !== undefined) this.#clients = new ClientConnectionCounts(perClientMax);
     options.tls?.onOpen((...opened) => this.#openSecured(...opened));
   }
 

@@ -9,7 +9,7 @@ import type { ListenAddress } from "./listener.ts";
 import { PORTS, type PortName } from "./ports.ts";
 
 /** The folder in which a port creates its Unix socket, and the logger for a failure to do so. */
-export interface SocketFolder {
+export interface UnixSocketOptions {
   /**
    * The data directory. This process has locked it, so leftover sockets belong to no other process.
    */
@@ -55,7 +55,7 @@ export class Port<Listeners extends Listenable> {
   get url(): string {
     const { listenMode, host, port } = this.#configuration;
     if (listenMode === "unix" && this.#socketUrl !== undefined) return this.#socketUrl;
-    return urlOf(host, this.#boundPort ?? port, this.#scheme);
+    return urlOfHostAndPort(host, this.#boundPort ?? port, this.#scheme);
   }
 
   /**
@@ -67,7 +67,7 @@ export class Port<Listeners extends Listenable> {
     if (advertisedAddress !== undefined) return advertisedAddress;
     const isAny = host === "::" || host === "0.0.0.0";
     const name = advertisedHost ?? (isAny ? ownAddress() : host);
-    return urlOf(name, this.#boundPort ?? 0, this.#scheme);
+    return urlOfHostAndPort(name, this.#boundPort ?? 0, this.#scheme);
   }
 
   /**
@@ -96,7 +96,7 @@ export class Port<Listeners extends Listenable> {
    *
    * With `listen-mode = "all"`, a failure is only logged, since TCP is still available.
    */
-  async openSocket({ directory, logger }: SocketFolder): Promise<void> {
+  async openSocket({ directory, logger }: UnixSocketOptions): Promise<void> {
     const { listenMode } = this.#configuration;
     if (listenMode === "tcp" || listenMode === "none") return;
     const path = join(directory, PORTS[this.#name].socketName);
@@ -125,7 +125,7 @@ export class Port<Listeners extends Listenable> {
 }
 
 /** Builds the URL of a host and port. A wildcard host such as 0.0.0.0 becomes 127.0.0.1. */
-export function urlOf(host: string, port: number, scheme: Scheme = "http"): string {
+export function urlOfHostAndPort(host: string, port: number, scheme: Scheme = "http"): string {
   const isAny = host === "::" || host === "0.0.0.0";
   const name = isAny ? "127.0.0.1" : host.includes(":") ? `[${host}]` : host;
   return `${scheme}://${name}:${port}/`;

@@ -7,19 +7,19 @@ import {
   type CredentialDependencies,
   type CredentialProvider,
   CredentialsError,
-  serviceUrl,
+  parseServiceUrl,
 } from "#platform/aws/index";
 import {
   type AccessToken,
   fetchAccessToken,
   firstSetEnvVariable,
   formPostRequest,
-  isVariableOn,
+  isEnvVariableTrue,
   mayQueryMetadataService,
   readTokenFile,
   requireTls,
   type TokenSource,
-  withAdviceOnError,
+  withMissingCredentialsAdvice,
 } from "./tokens.ts";
 
 export interface AzureAccess {
@@ -58,7 +58,7 @@ const NONE =
 export function findAzureAccess(host: CredentialDependencies, named?: string): AzureAccess {
   const given =
     named ?? firstSetEnvVariable(host, "AZURE_STORAGE_ACCOUNT_NAME", "AZURE_STORAGE_ACCOUNT");
-  const isForced = isVariableOn(host, "AZURE_STORAGE_USE_EMULATOR");
+  const isForced = isEnvVariableTrue(host, "AZURE_STORAGE_USE_EMULATOR");
   const connection: Connection = isForced ? EMULATOR : readConnection(host, given);
   const replacement = firstSetEnvVariable(host, "AZURE_STORAGE_ENDPOINT", "AZURE_ENDPOINT");
   const isEmulator = isForced || (connection === EMULATOR && replacement === undefined);
@@ -70,7 +70,7 @@ export function findAzureAccess(host: CredentialDependencies, named?: string): A
     : (replacement ??
       connection["blobendpoint"] ??
       `https://${checked(account)}.blob.${connection["endpointsuffix"] ?? "core.windows.net"}`);
-  const endpoint = serviceUrl(address, "The endpoint of the storage account");
+  const endpoint = parseServiceUrl(address, "The endpoint of the storage account");
   const reached = accountAt(endpoint.href) ?? named;
   if (named !== undefined && reached !== named) {
     throw new CredentialsError(
@@ -90,7 +90,7 @@ export function azureIdentityUrl(host: CredentialDependencies): URL | undefined 
     "AZURE_IDENTITY_ENDPOINT",
     "IDENTITY_ENDPOINT",
   );
-  if (given !== undefined) return serviceUrl(given, "The endpoint of the managed identity");
+  if (given !== undefined) return parseServiceUrl(given, "The endpoint of the managed identity");
   const wellKnown = "http://169.254.169.254/metadata/identity/oauth2/token";
   return mayQueryMetadataService(host) ? new URL(wellKnown) : undefined;
 }
@@ -167,7 +167,7 @@ function applicationSource(host: CredentialDependencies): TokenSource | undefine
   }
   const authority = setting(host, "AUTHORITY_HOST") ?? "https://login.microsoftonline.com";
   const address = `${authority.replace(/\/$/, "")}/${tenant}/oauth2/v2.0/token`;
-  const url = requireTls(serviceUrl(address, "AZURE_AUTHORITY_HOST"), ALLOW_HTTP, host);
+  const url = requireTls(parseServiceUrl(address, "AZURE_AUTHORITY_HOST"), ALLOW_HTTP, host);
   const form = {
     grant_type: "client_credentials",
     client_id: client,
@@ -195,7 +195,7 @@ function applicationSource(host: CredentialDependencies): TokenSource | undefine
 function managedIdentity(host: CredentialDependencies): TokenSource {
   // Refuse unsupported credential settings, rather than silently using the machine's identity
   // instead.
-  const other = isVariableOn(host, "AZURE_USE_AZURE_CLI") ? "AZURE_USE_AZURE_CLI" : undefined;
+  const other = isEnvVariableTrue(host, "AZURE_USE_AZURE_CLI") ? "AZURE_USE_AZURE_CLI" : undefined;
   const certificate = "AZURE_CLIENT_CERTIFICATE_PATH";
   const unknown = firstSetEnvVariable(host, certificate) === undefined ? other : certificate;
   if (unknown !== undefined) throw new CredentialsError(`Stet cannot use ${unknown}. ${NONE}`);
@@ -214,7 +214,7 @@ function managedIdentity(host: CredentialDependencies): TokenSource {
   const headers = { metadata: "true", ...(isAgent && { "x-identity-header": secret }) };
   const origin = "The endpoint of the managed identity";
   const ask = () => fetchAccessToken({ origin, method: "GET", url, headers, isLocal: true }, host);
-  return withAdviceOnError(ask, NONE);
+  return withMissingCredentialsAdvice(ask, NONE);
 }
 
 /** Reads an Entra ID variable. Its storage-specific `AZURE_STORAGE_` form takes precedence. */

@@ -3,7 +3,7 @@ import {
   contentsOfElements,
   encodePath,
   encodeQuery,
-  isRootClosed,
+  isXmlRootClosed,
   textOfElement,
 } from "#platform/aws/index";
 import type { AzureAccess } from "./azure-access.ts";
@@ -11,9 +11,9 @@ import {
   type BucketOptions,
   BucketStore,
   KEYS_PER_LISTING_PAGE,
+  LISTING_PAGE_BYTES_MAX,
   type ListingPage,
   type ListingPageRequest,
-  PAGE_BYTES_MAX,
 } from "./bucket-store.ts";
 import {
   type ObjectEntry,
@@ -23,7 +23,7 @@ import {
 } from "./object-store.ts";
 import {
   formatFailureReason,
-  isSuccess,
+  hasSuccessStatus,
   RETRYABLE_STATUSES,
   replyTextOf,
   type StoreFailure,
@@ -86,7 +86,7 @@ export class AzureStore extends BucketStore {
       accepts: (reply) => replaces !== undefined && CONFLICTS.includes(codeOf(reply)),
     };
     const reply = await this.client.send(request);
-    if (!isSuccess(reply)) throw objectChangedError(key);
+    if (!hasSuccessStatus(reply)) throw objectChangedError(key);
     return this.#versionOf(request, reply);
   }
 
@@ -94,7 +94,7 @@ export class AzureStore extends BucketStore {
     const object = { key: this.prefix + key, replyBytesMax, accepts: isMissing };
     const request: StoreRequest = { ...object, method: "GET" };
     const reply = await this.client.send(request);
-    if (!isSuccess(reply)) return undefined;
+    if (!hasSuccessStatus(reply)) return undefined;
     return { bytes: reply.body, version: this.#versionOf(request, reply) };
   }
 
@@ -117,10 +117,10 @@ export class AzureStore extends BucketStore {
         ...(prefix && { prefix }),
         ...(token && { marker: token }),
       },
-      replyBytesMax: PAGE_BYTES_MAX,
+      replyBytesMax: LISTING_PAGE_BYTES_MAX,
     };
     const xml = replyTextOf(await this.client.send(request));
-    if (!isRootClosed(xml, "EnumerationResults"))
+    if (!isXmlRootClosed(xml, "EnumerationResults"))
       throw this.strangeReply(request, "whole list of blobs");
     const nameOf = (entry: string) => textOfElement(entry, "Name") ?? "";
     return {

@@ -1,6 +1,6 @@
 import { ServerError } from "#core/errors/index";
 import {
-  asUrlPath,
+  escapeUrlPath,
   LISTED_OBJECTS_MAX,
   type ObjectEntry,
   type ObjectStore,
@@ -38,7 +38,7 @@ export interface ListingPage {
 
 export const KEYS_PER_LISTING_PAGE = 1_000;
 /** The size limit of a listing response. Each key has up to 1,024 bytes. */
-export const PAGE_BYTES_MAX = 8 * 1024 * 1024;
+export const LISTING_PAGE_BYTES_MAX = 8 * 1024 * 1024;
 /**
  * The most pages in one listing. Pages may be empty, so the limit on objects alone would not end
  * every listing.
@@ -58,7 +58,7 @@ export abstract class BucketStore implements ObjectStore {
   constructor(options: BucketOptions, protocol: StoreProtocol) {
     this.client = new StoreClient(options, protocol);
     this.prefix = options.prefix === "" ? "" : `${options.prefix}/`;
-    this.location = `${options.root}/${asUrlPath(options.prefix)}`;
+    this.location = `${options.root}/${escapeUrlPath(options.prefix)}`;
   }
 
   abstract put(key: string, bytes: Uint8Array, options?: PutOptions): Promise<string>;

@@ -3,12 +3,12 @@ import { readTextFile } from "#platform/aws/index";
 import type { StetConfiguration } from "#platform/config/index";
 import type { ObjectStore } from "./object-store.ts";
 import {
-  type ObjectStoreHost,
+  type ObjectStoreDependencies,
   type ObjectStoreSettings,
   openObjectStore,
 } from "./open-object-store.ts";
 
-export interface ConfiguredStoreDependencies extends Omit<ObjectStoreHost, "readFile"> {
+export interface ConfiguredStoreDependencies extends Omit<ObjectStoreDependencies, "readFile"> {
   readonly configuration: StetConfiguration;
   /** A simulation can replace the function that opens stores. */
   readonly world: { readonly openObjectStore?: (destination: string) => ObjectStore };
@@ -47,7 +47,10 @@ export function storeSettingsOf(
  * Opens the store at a destination, with the access settings of the target's configuration section.
  * @throws ServerError `OBJECT_STORE_REFUSED`, `INVALID_ARGUMENT`
  */
-export function openStore(host: ConfiguredStoreDependencies, target: StoreTarget): ObjectStore {
+export function openConfiguredStore(
+  host: ConfiguredStoreDependencies,
+  target: StoreTarget,
+): ObjectStore {
   const { openObjectStore: openOther } = host.world;
   if (openOther !== undefined) return openOther(target.destination);
   const settings = storeSettingsOf(host.configuration, target);

@@ -4,7 +4,7 @@ import { hasCode } from "#core/errors/index";
 import type { ObjectStore } from "./object-store.ts";
 import { LIST_PERMISSION } from "./s3-protocol.ts";
 
-export interface DenialCheckOptions {
+export interface AccessDeniedProbeOptions {
   readonly store: Pick<ObjectStore, "put" | "delete">;
   /** Whether an existing object can be read. */
   canRead(key: string): Promise<boolean>;
@@ -29,12 +29,12 @@ const FORBIDDEN =
  * to list, S3 responds the same for a missing object as for a forbidden one. So this writes a probe
  * object beside it: if the probe can be read, the denied object is missing.
  */
-export class DenialCheck {
-  readonly #options: DenialCheckOptions;
+export class AccessDeniedProbe {
+  readonly #options: AccessDeniedProbeOptions;
   #advice: Promise<string | undefined> | undefined;
   #untilMs = 0;
 
-  constructor(options: DenialCheckOptions) {
+  constructor(options: AccessDeniedProbeOptions) {
     this.#options = options;
   }
 

@@ -3,7 +3,7 @@ import { type FileHandle, mkdir, open, readdir, rename, rm, rmdir, stat } from "
 import { dirname, join } from "node:path";
 import { ServerError } from "#core/errors/index";
 import {
-  asUrlPath,
+  escapeUrlPath,
   LISTED_OBJECTS_MAX,
   type ObjectEntry,
   type ObjectStore,
@@ -30,7 +30,7 @@ export class DirectoryStore implements ObjectStore {
   /** @param root absolute path; created with the first write */
   constructor(root: string) {
     this.#root = root;
-    this.location = `file://${asUrlPath(root)}`;
+    this.location = `file://${escapeUrlPath(root)}`;
   }
 
   async put(key: string, bytes: Uint8Array, options: PutOptions = {}): Promise<string> {

@@ -3,7 +3,7 @@ import type { ObjectEntry, ObjectStore, PutOptions, StoredObject } from "./objec
 /**
  * A view of the objects below one folder of another store. Closing the view leaves that store open.
  */
-export class FolderStore implements ObjectStore {
+export class PrefixedStore implements ObjectStore {
   readonly location: string;
   readonly isSimulated: boolean;
   readonly #store: ObjectStore;

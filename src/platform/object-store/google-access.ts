@@ -6,12 +6,12 @@ import {
   type CredentialDependencies,
   type CredentialProvider,
   CredentialsError,
-  serviceUrl,
+  parseServiceUrl,
 } from "#platform/aws/index";
 import {
   type AccessToken,
   fetchAccessToken,
-  fetchText,
+  fetchCredentialText,
   firstSetEnvVariable,
   formPostRequest,
   type JsonFields,
@@ -20,7 +20,7 @@ import {
   readTokenFile,
   requireTls,
   type TokenSource,
-  withAdviceOnError,
+  withMissingCredentialsAdvice,
 } from "./tokens.ts";
 
 export interface GoogleAccess {
@@ -63,13 +63,13 @@ export function findGoogleAccess(host: CredentialDependencies): GoogleAccess {
   const emulator = firstSetEnvVariable(host, "STORAGE_EMULATOR_HOST");
   if (emulator !== undefined) {
     const address = emulator.includes("://") ? emulator : `http://${emulator}`;
-    const endpoint = new URL("/", serviceUrl(address, "STORAGE_EMULATOR_HOST"));
+    const endpoint = new URL("/", parseServiceUrl(address, "STORAGE_EMULATOR_HOST"));
     return { endpoint, tokens: undefined };
   }
   const { gcs_base_url: ofFile, disable_oauth: isOpen } = findKeyFile(host)?.fields ?? {};
   const address =
     firstSetEnvVariable(host, "GOOGLE_BASE_URL") ?? ofFile ?? "https://storage.googleapis.com";
-  const endpoint = serviceUrl(String(address), "GOOGLE_BASE_URL or gcs_base_url");
+  const endpoint = parseServiceUrl(String(address), "GOOGLE_BASE_URL or gcs_base_url");
   if (isOpen === true) return { endpoint, tokens: undefined };
   requireTls(endpoint, ALLOW_HTTP, host);
   chooseSource(host);
@@ -89,7 +89,7 @@ export function googleMetadataUrl(host: CredentialDependencies): URL | undefined
     "GCE_METADATA_IP",
   );
   if (given === undefined && !mayQueryMetadataService(host)) return undefined;
-  const base = serviceUrl(`http://${given ?? "169.254.169.254"}`, "GCE_METADATA_HOST");
+  const base = parseServiceUrl(`http://${given ?? "169.254.169.254"}`, "GCE_METADATA_HOST");
   return new URL("/computeMetadata/v1/instance/service-accounts/default/token", base);
 }
 
@@ -101,7 +101,7 @@ function chooseSource(host: CredentialDependencies): TokenSource {
   const headers = { "metadata-flavor": "Google" };
   const origin = "The metadata server";
   const ask = () => fetchAccessToken({ origin, method: "GET", url, headers, isLocal: true }, host);
-  return withAdviceOnError(ask, NONE);
+  return withMissingCredentialsAdvice(ask, NONE);
 }
 
 function findKeyFile(host: CredentialDependencies): KeyFile | undefined {
@@ -221,9 +221,9 @@ function subjectOf({ fields, name }: KeyFile, host: CredentialDependencies): () 
   const origin = "The credential_source";
   const read = () => {
     if (typeof file === "string") return readTokenFile(file, host);
-    const address = serviceUrl(url, origin);
+    const address = parseServiceUrl(url, origin);
     const isLocal = address.protocol === "http:";
-    return fetchText({ origin, method: "GET", url: address, headers, isLocal }, host);
+    return fetchCredentialText({ origin, method: "GET", url: address, headers, isLocal }, host);
   };
   return async () => {
     const text = await read();
@@ -258,5 +258,5 @@ function textIn({ fields, name }: KeyFile, field: string): string {
 
 function urlIn(file: KeyFile, field: string, host: CredentialDependencies): URL {
   const text = field === "token_uri" && !file.fields[field] ? TOKEN_URL : textIn(file, field);
-  return requireTls(serviceUrl(text, `The ${field} in ${file.name}`), ALLOW_HTTP, host);
+  return requireTls(parseServiceUrl(text, `The ${field} in ${file.name}`), ALLOW_HTTP, host);
 }

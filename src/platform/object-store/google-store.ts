@@ -6,15 +6,15 @@ import {
   type BucketOptions,
   BucketStore,
   KEYS_PER_LISTING_PAGE,
+  LISTING_PAGE_BYTES_MAX,
   type ListingPage,
   type ListingPageRequest,
-  PAGE_BYTES_MAX,
 } from "./bucket-store.ts";
 import type { GoogleAccess } from "./google-access.ts";
 import { objectChangedError, type PutOptions, type StoredObject } from "./object-store.ts";
 import {
   formatFailureReason,
-  isSuccess,
+  hasSuccessStatus,
   RETRYABLE_STATUSES,
   replyTextOf,
   type StoreProtocol,
@@ -69,7 +69,7 @@ export class GoogleStore extends BucketStore {
       accepts: (reply) => replaces !== undefined && isConflict(reply),
     };
     const reply = await this.client.send(request);
-    if (!isSuccess(reply)) throw objectChangedError(key);
+    if (!hasSuccessStatus(reply)) throw objectChangedError(key);
     return this.#versionOf(request, parseJsonFields(replyTextOf(reply))["generation"]);
   }
 
@@ -77,7 +77,7 @@ export class GoogleStore extends BucketStore {
     const object = { key: this.prefix + key, replyBytesMax, accepts: isMissing };
     const request: StoreRequest = { ...object, method: "GET", query: { alt: "media" } };
     const reply = await this.client.send(request);
-    if (!isSuccess(reply)) return undefined;
+    if (!hasSuccessStatus(reply)) return undefined;
     const version = this.#versionOf(request, reply.headers["x-goog-generation"]);
     return { bytes: reply.body, version };
   }
@@ -96,7 +96,7 @@ export class GoogleStore extends BucketStore {
         fields: "kind,items(name,size),prefixes,nextPageToken",
         ...(token && { pageToken: token }),
       },
-      replyBytesMax: PAGE_BYTES_MAX,
+      replyBytesMax: LISTING_PAGE_BYTES_MAX,
     };
     const page: {
       readonly kind?: string;

@@ -57,7 +57,7 @@ export interface ObjectStore {
 export const LISTED_OBJECTS_MAX = 200_000;
 
 /** Escapes a path for a `location`: it stays readable, but parses as a URL to the same path. */
-export function asUrlPath(path: string): string {
+export function escapeUrlPath(path: string): string {
   return path.replace(/[%#?\\]/g, encodeURIComponent);
 }
 

@@ -2,14 +2,14 @@ import type { Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
 import { ServerError } from "#core/errors/index";
 import {
+  awsEndpointOf,
   type CredentialDependencies,
   type CredentialProvider,
   CredentialsError,
-  endpointOf,
   findCredentials,
   findRegion,
 } from "#platform/aws/index";
-import { maskDestination, STORE_URLS } from "#platform/config/index";
+import { maskDestination, STORE_URL_FORMS } from "#platform/config/index";
 import { findAzureAccess } from "./azure-access.ts";
 import { AzureStore } from "./azure-store.ts";
 import type { BucketOptions } from "./bucket-store.ts";
@@ -23,7 +23,7 @@ import { S3Store } from "./s3-store.ts";
 /** The configured destination and access settings of an object store. */
 export interface ObjectStoreSettings {
   /**
-   * The store's URL, in one of the forms of `STORE_URLS`. As in Restate, Google and Azure read
+   * The store's URL, in one of the forms of `STORE_URL_FORMS`. As in Restate, Google and Azure read
    * their other settings from the environment.
    */
   readonly destination: string;
@@ -46,7 +46,7 @@ export interface ObjectStoreSettings {
 }
 
 /** The dependencies for opening an object store. */
-export interface ObjectStoreHost extends CredentialDependencies {
+export interface ObjectStoreDependencies extends CredentialDependencies {
   readonly scheduler: Scheduler;
   readonly random: Random;
 }
@@ -60,7 +60,10 @@ const SNAPSHOTS = "worker.snapshots";
  * Opens the store that the settings name, without sending any request yet.
  * @throws ServerError `OBJECT_STORE_REFUSED`, `INVALID_ARGUMENT`
  */
-export function openObjectStore(settings: ObjectStoreSettings, host: ObjectStoreHost): ObjectStore {
+export function openObjectStore(
+  settings: ObjectStoreSettings,
+  host: ObjectStoreDependencies,
+): ObjectStore {
   const url = URL.parse(settings.destination);
   if (url?.protocol === "file:") return new DirectoryStore(folderOf(url, settings));
   try {
@@ -71,7 +74,7 @@ export function openObjectStore(settings: ObjectStoreSettings, host: ObjectStore
     const details = { location: maskDestination(settings.destination), key: "" };
     throw new ServerError("OBJECT_STORE_REFUSED", cause.message, { details });
   }
-  throw unusable(keyOf(settings, "destination"), STORE_URLS);
+  throw unusable(keyOf(settings, "destination"), STORE_URL_FORMS);
 }
 
 /**
@@ -81,7 +84,7 @@ export function openObjectStore(settings: ObjectStoreSettings, host: ObjectStore
 function openBucket(
   url: URL,
   settings: ObjectStoreSettings,
-  host: ObjectStoreHost,
+  host: ObjectStoreDependencies,
 ): ObjectStore | undefined {
   const { environment, clock, scheduler, random, logger } = host;
   const common: CommonBucketOptions = {
@@ -131,11 +134,11 @@ function folderOf(url: URL, settings: ObjectStoreSettings): string {
 function openS3(
   common: CommonBucketOptions,
   settings: ObjectStoreSettings,
-  host: ObjectStoreHost,
+  host: ObjectStoreDependencies,
 ): ObjectStore {
   const region = settings.region || findRegion(settings.profile, host) || DEFAULT_REGION;
   const credentials = credentialsOf({ ...settings, region }, host);
-  const endpoint = URL.parse(settings.endpointUrl || endpointOf("s3", region, host.environment));
+  const endpoint = URL.parse(settings.endpointUrl || awsEndpointOf("s3", region, host.environment));
   if (endpoint === null || !/^https?:$/.test(endpoint.protocol) || endpoint.pathname !== "/") {
     throw unusable(keyOf(settings, "aws-endpoint-url"), "a URL without a path");
   }

@@ -76,7 +76,7 @@ export function s3FailureOf(reply: StoreReply, advice: string | undefined): Stor
  * Whether a denial may just mean that the object is missing. S3 then names no permission, or only
  * the permission to list. A message about encryption keys implies that the object exists.
  */
-export function isUnclearDenial(reply: StoreReply): boolean {
+export function isAmbiguousAccessDenied(reply: StoreReply): boolean {
   const message = messageOf(reply);
   const isUnclear = /^(access denied\.?)?$/i.test(message) || message.includes(LIST_PERMISSION);
   return reply.status === 403 && s3ErrorCodeOf(reply) === "AccessDenied" && isUnclear;
@@ -93,7 +93,9 @@ function adviceFor(request: StoreRequest, reply: StoreReply, section: string): s
     return `The bucket is in another region${region === undefined ? "" : `, "${region}"`}`;
   }
   if (code === "NoSuchBucket") return "There is no such bucket: create it";
-  const advice = isUnclearDenial(reply) ? [`This needs the permission ${rightFor(request)}`] : [];
+  const advice = isAmbiguousAccessDenied(reply)
+    ? [`This needs the permission ${rightFor(request)}`]
+    : [];
   if (request.method === "PUT" && code === "AccessDenied") {
     advice.push(
       `If the bucket's policy demands encryption, set ${section}.aws-server-side-encryption ` +

@@ -1,23 +1,28 @@
 import { createHash } from "node:crypto";
-import { contentsOfElements, isRootClosed, textOfElement } from "#platform/aws/index";
+import { contentsOfElements, isXmlRootClosed, textOfElement } from "#platform/aws/index";
 import {
   type BucketOptions,
   BucketStore,
+  LISTING_PAGE_BYTES_MAX,
   type ListingPage,
   type ListingPageRequest,
-  PAGE_BYTES_MAX,
 } from "./bucket-store.ts";
-import { DenialCheck } from "./denial-check.ts";
+import { AccessDeniedProbe } from "./denial-check.ts";
 import { objectChangedError, type PutOptions, type StoredObject } from "./object-store.ts";
 import {
   BODY_HASH_HEADER,
-  isUnclearDenial,
+  isAmbiguousAccessDenied,
   type S3Access,
   s3ErrorCodeOf,
   s3FailureOf,
   s3Protocol,
 } from "./s3-protocol.ts";
-import { isSuccess, replyTextOf, type StoreReply, type StoreRequest } from "./store-client.ts";
+import {
+  hasSuccessStatus,
+  replyTextOf,
+  type StoreReply,
+  type StoreRequest,
+} from "./store-client.ts";
 
 export interface S3StoreOptions extends BucketOptions, S3Access {
   /** If true, nothing may be written, not even to probe permissions. */
@@ -31,7 +36,7 @@ export interface S3StoreOptions extends BucketOptions, S3Access {
  * `If-Match` and `If-None-Match`.
  */
 export class S3Store extends BucketStore {
-  readonly #denials: DenialCheck;
+  readonly #denials: AccessDeniedProbe;
   readonly #encryptionHeaders: Readonly<Record<string, string>>;
   /**
    * The form in which the service accepts ETags in `If-Match`. Undefined until such a write has
@@ -41,8 +46,9 @@ export class S3Store extends BucketStore {
 
   constructor(options: S3StoreOptions) {
     super(options, s3Protocol(options));
-    const canRead = async (key: string) => isSuccess(await this.client.send(this.#reading(key)));
-    this.#denials = new DenialCheck({ ...options, store: this, canRead });
+    const canRead = async (key: string) =>
+      hasSuccessStatus(await this.client.send(this.#reading(key)));
+    this.#denials = new AccessDeniedProbe({ ...options, store: this, canRead });
     this.#encryptionHeaders = options.encryptionHeaders;
   }
 
@@ -68,7 +74,7 @@ export class S3Store extends BucketStore {
       replaces?.version === undefined
         ? await write(replaces === undefined ? {} : { "if-none-match": "*" })
         : await this.#replace(key, replaces.version, (tag) => write({ "if-match": tag }));
-    if (!isSuccess(reply)) throw objectChangedError(key);
+    if (!hasSuccessStatus(reply)) throw objectChangedError(key);
     // Tolerate a response without an ETag, unless it is an HTML page, which cannot come from the
     // object store.
     if (reply.headers.etag === undefined && /<html/i.test(replyTextOf(reply))) {
@@ -92,20 +98,20 @@ export class S3Store extends BucketStore {
     const form = this.#tagForm;
     const reply = await write(form === "unquoted" ? unquoted : version);
     if (form !== undefined) return reply;
-    if (isSuccess(reply)) this.#tagForm = "as-given";
+    if (hasSuccessStatus(reply)) this.#tagForm = "as-given";
     if (reply.status !== 412 || unquoted === version) return reply;
     const accepts = ({ status }: StoreReply) => status === 403 || status === 404;
     const present = await this.client.send({ method: "HEAD", key: this.prefix + key, accepts });
     if (present.headers.etag !== version) return reply;
     const second = await write(unquoted);
-    if (isSuccess(second)) this.#tagForm = "unquoted";
+    if (hasSuccessStatus(second)) this.#tagForm = "unquoted";
     return second;
   }
 
   async get(key: string, replyBytesMax: number): Promise<StoredObject | undefined> {
     const request = { ...this.#reading(key), replyBytesMax };
     const reply = await this.client.send(request);
-    if (isSuccess(reply)) return { bytes: reply.body, version: reply.headers.etag ?? "" };
+    if (hasSuccessStatus(reply)) return { bytes: reply.body, version: reply.headers.etag ?? "" };
     const advice = reply.status === 403 ? await this.#denials.adviceFor(key) : undefined;
     if (advice === undefined) return undefined;
     throw this.client.errorOf(request, s3FailureOf(reply, advice));
@@ -120,13 +126,14 @@ export class S3Store extends BucketStore {
       method: "GET",
       key: "",
       query: { "list-type": "2", ...query, ...(token && { "continuation-token": token }) },
-      replyBytesMax: PAGE_BYTES_MAX,
+      replyBytesMax: LISTING_PAGE_BYTES_MAX,
     };
     const xml = replyTextOf(await this.client.send(request));
     if (!/<(\w+:)?(ListBucket|IsTruncated|Contents)/.test(xml))
       throw this.strangeReply(request, "list of objects");
     const root = /<(?:\w+:)?(ListBucket\w*)/.exec(xml)?.[1];
-    if (root && !isRootClosed(xml, root)) throw this.strangeReply(request, "whole list of objects");
+    if (root && !isXmlRootClosed(xml, root))
+      throw this.strangeReply(request, "whole list of objects");
     const isCut = textOfElement(xml, "IsTruncated") === "true";
     const next = isCut ? textOfElement(xml, "NextContinuationToken") : undefined;
     if (isCut && !next) throw this.strangeReply(request, "token for its next page");
@@ -143,7 +150,7 @@ export class S3Store extends BucketStore {
   }
 
   #reading(key: string): StoreRequest {
-    const accepts = (reply: StoreReply) => isMissing(reply) || isUnclearDenial(reply);
+    const accepts = (reply: StoreReply) => isMissing(reply) || isAmbiguousAccessDenied(reply);
     return { method: "GET", key: this.prefix + key, accepts };
   }
 }

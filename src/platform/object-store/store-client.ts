@@ -61,7 +61,7 @@ export interface StoreFailure {
 }
 
 /** One attempt of a request, in the format of a specific service and with credentials. */
-export interface StoreAttempt {
+export interface SignedStoreRequest {
   /** The encoded path, including the query. */
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
@@ -74,7 +74,10 @@ export interface StoreAttempt {
  * @param nowMs returns the service's time, for signatures
  * @throws CredentialsError
  */
-export type StoreProtocol = (request: StoreRequest, nowMs: () => number) => Promise<StoreAttempt>;
+export type StoreProtocol = (
+  request: StoreRequest,
+  nowMs: () => number,
+) => Promise<SignedStoreRequest>;
 
 /** HTTP statuses that are retryable for every service. */
 export const RETRYABLE_STATUSES: ReadonlySet<number> = new Set([408, 429, 500, 502, 503, 504]);
@@ -157,7 +160,7 @@ export class StoreClient {
 
   async #attempt(request: StoreRequest): Promise<StoreReply | StoreFailure> {
     if (this.#isClosed) return STOPPING;
-    let attempt: StoreAttempt;
+    let attempt: SignedStoreRequest;
     let reply: StoreReply;
     try {
       attempt = await this.#protocol(request, () => this.#options.clock.nowMs() + this.#aheadMs);
@@ -169,7 +172,7 @@ export class StoreClient {
       const isRetryable = !(error instanceof CredentialsError) || error.isTemporary;
       return { reason: message || code, isRetryable };
     }
-    if (isSuccess(reply) || request.accepts?.(reply) === true) return reply;
+    if (hasSuccessStatus(reply) || request.accepts?.(reply) === true) return reply;
     const failure = attempt.explain(reply);
     return (failure.isSkewed === true ? this.#followClock(reply) : undefined) ?? failure;
   }
@@ -188,19 +191,22 @@ export class StoreClient {
     return { reason: `its clock is ${seconds} s ahead of this node's`, isRetryable: true };
   }
 
-  async #exchange(request: StoreRequest, { path, headers }: StoreAttempt): Promise<StoreReply> {
+  async #exchange(
+    request: StoreRequest,
+    { path, headers }: SignedStoreRequest,
+  ): Promise<StoreReply> {
     const { method, key, body, replyBytesMax = SMALL_REPLY_BYTES_MAX } = request;
     const url = new URL(this.#options.endpoint.origin);
     // Error responses have an explanatory body, even accepted ones such as 404, so they get a
     // separate limit.
     const answerBytesMax = (status: number) =>
-      isSuccess({ status }) ? replyBytesMax : SMALL_REPLY_BYTES_MAX;
+      hasSuccessStatus({ status }) ? replyBytesMax : SMALL_REPLY_BYTES_MAX;
     const bounds = { timeoutMs: SILENCE_MS_MAX, timesSilenceOnly: true, answerBytesMax };
     try {
       return await sendBoundedRequest({ method, url, path, headers, body, ...bounds }, this.#agent);
     } catch (error) {
       if (!(error instanceof IncompleteResponseError && error.isTooLarge)) throw error;
-      if (isSuccess(error.answer)) throw objectTooLargeError(key, replyBytesMax);
+      if (hasSuccessStatus(error.answer)) throw objectTooLargeError(key, replyBytesMax);
       return error.answer;
     }
   }
@@ -217,7 +223,7 @@ export class StoreClient {
   }
 }
 
-export function isSuccess({ status }: Pick<StoreReply, "status">): boolean {
+export function hasSuccessStatus({ status }: Pick<StoreReply, "status">): boolean {
   return status >= 200 && status < 300;
 }
 

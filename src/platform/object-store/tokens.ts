@@ -40,7 +40,7 @@ export function firstSetEnvVariable(
   return names.map((name) => environment[name]?.trim()).find(Boolean);
 }
 
-export function isVariableOn(world: AwsEnvironment, name: string): boolean {
+export function isEnvVariableTrue(world: AwsEnvironment, name: string): boolean {
   return /^(1|true|on|yes|y)$/i.test(firstSetEnvVariable(world, name) ?? "");
 }
 
@@ -56,7 +56,7 @@ export function mayQueryMetadataService(world: AwsEnvironment): boolean {
  * @throws CredentialsError
  */
 export function requireTls(url: URL, allowedBy: string, world: AwsEnvironment): URL {
-  if (url.protocol === "https:" || isVariableOn(world, allowedBy)) return url;
+  if (url.protocol === "https:" || isEnvVariableTrue(world, allowedBy)) return url;
   throw new CredentialsError(
     `The connection to ${url.origin} is not encrypted. ` +
       `Use https, or allow it with ${allowedBy}=true`,
@@ -74,7 +74,7 @@ export function formPostRequest(url: URL, form: Readonly<Record<string, string>>
  * Sends a request and resolves with the response body. Any status but 200 is an error.
  * @throws CredentialsError
  */
-export async function fetchText(
+export async function fetchCredentialText(
   request: CredentialServiceRequest,
   world: AwsEnvironment,
 ): Promise<string> {
@@ -97,7 +97,7 @@ export async function fetchAccessToken(
   host: CredentialDependencies,
 ): Promise<AccessToken> {
   const requestedAtMs = host.clock.nowMs();
-  const fields = parseJsonFields(await fetchText(request, host));
+  const fields = parseJsonFields(await fetchCredentialText(request, host));
   const value = fields["access_token"] ?? fields["accessToken"];
   if (typeof value !== "string" || value === "") {
     throw new CredentialsError(`${request.origin} answered without an access token`);
@@ -117,7 +117,7 @@ export async function fetchAccessToken(
  * advice in `none`. This machine may not be in that cloud at all, and most users who get here just
  * lack their keys.
  */
-export function withAdviceOnError(source: TokenSource, none: string): TokenSource {
+export function withMissingCredentialsAdvice(source: TokenSource, none: string): TokenSource {
   return () =>
     source().catch((error: CredentialsError) => {
       throw new CredentialsError(`${none}. ${error.message}`, error.isTemporary);

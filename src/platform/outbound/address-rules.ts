@@ -1,4 +1,9 @@
-import { type HostPattern, isInNetwork, normalizeHost, parseHostPattern } from "./host-pattern.ts";
+import {
+  type HostPattern,
+  networkPattern,
+  normalizeHost,
+  parseHostPattern,
+} from "./host-pattern.ts";
 
 /**
  * The hosts that a process may connect to. Each entry is a name, address or network, as
@@ -40,8 +45,8 @@ export class AddressRules {
 
 /** Connecting to 0.0.0.0 or :: reaches localhost. */
 const UNSPECIFIED: readonly (readonly [HostPattern, string])[] = [
-  [isInNetwork("0.0.0.0", 32), "127.0.0.1"],
-  [isInNetwork("::", 128), "::1"],
+  [networkPattern("0.0.0.0", 32), "127.0.0.1"],
+  [networkPattern("::", 128), "::1"],
 ];
 
 function reachedBy(host: string): readonly string[] {

@@ -25,11 +25,11 @@ export function parseHostPattern(text: string): HostPattern | undefined {
   }
   const bitsMax = family === 4 ? 32 : 128;
   const bits = prefix === undefined ? bitsMax : /^\d+$/.test(prefix) ? Number(prefix) : -1;
-  return bits < 0 || bits > bitsMax ? undefined : isInNetwork(address, bits);
+  return bits < 0 || bits > bitsMax ? undefined : networkPattern(address, bits);
 }
 
 /** Returns a pattern that matches the addresses of a network. It never matches a host name. */
-export function isInNetwork(address: string, bits: number): HostPattern {
+export function networkPattern(address: string, bits: number): HostPattern {
   const network = new BlockList();
   network.addSubnet(address, bits, isIP(address) === 4 ? "ipv4" : "ipv6");
   return (host) => {

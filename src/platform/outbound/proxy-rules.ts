@@ -1,4 +1,9 @@
-import { type HostPattern, isInNetwork, normalizeHost, parseHostPattern } from "./host-pattern.ts";
+import {
+  type HostPattern,
+  networkPattern,
+  normalizeHost,
+  parseHostPattern,
+} from "./host-pattern.ts";
 
 /** Proxy addresses by the target's scheme, as operators write them. */
 export interface ProxySettings {
@@ -91,10 +96,10 @@ function firstUsable(...texts: readonly (string | undefined)[]): URL | undefined
 }
 
 const OWN_ADDRESSES: readonly HostPattern[] = [
-  isInNetwork("127.0.0.0", 8),
-  isInNetwork("0.0.0.0", 32),
-  isInNetwork("::1", 128),
-  isInNetwork("::", 128),
+  networkPattern("127.0.0.0", 8),
+  networkPattern("0.0.0.0", 32),
+  networkPattern("::1", 128),
+  networkPattern("::", 128),
 ];
 
 function isThisMachine(name: string): boolean {

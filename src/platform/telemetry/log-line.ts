@@ -14,7 +14,7 @@ const COLOURS: Readonly<Record<string, number>> = { ERROR: 31, WARN: 33, INFO: 3
  * Formats a line for people: `12:30:01.250 INFO invoker: Message key=value`, with stack traces
  * below.
  */
-export function formatLine(line: LogLine, format: LogFormat, colours: boolean): string {
+export function formatLogLine(line: LogLine, format: LogFormat, colours: boolean): string {
   const paint = (code: number, text: string): string =>
     colours ? `\u001b[${code}m${text}\u001b[0m` : text;
   const { message, ...rest } = line.fields;

@@ -5,8 +5,8 @@ import { hideSignedTokens } from "#core/model/index";
 import type { LogFilter, LogLevel } from "./log-filter.ts";
 import { LOG_LEVELS, parseLogFilter } from "./log-filter.ts";
 import type { LogFormat, LogLine } from "./log-line.ts";
-import { formatLine } from "./log-line.ts";
-import { writeToProcess } from "./process-output.ts";
+import { formatLogLine } from "./log-line.ts";
+import { createProcessLogWriter } from "./process-output.ts";
 
 export interface LoggerOptions {
   readonly logFilter: string;
@@ -50,10 +50,10 @@ export function createLogger(options: LoggerOptions): Logger {
   const format = options.logFormat ?? (options.isTerminal ? "pretty" : "json");
   const colours = options.ansiCodes && options.isTerminal;
   const print = (json: string): string =>
-    format === "json" ? json : `${formatLine(JSON.parse(json), format, colours)}\n`;
+    format === "json" ? json : `${formatLogLine(JSON.parse(json), format, colours)}\n`;
   const { onDropped = () => {} } = options;
   const gapLine = (count: number): string => print(describeGap(count));
-  const write = options.write ?? writeToProcess({ gapLine, onDropped });
+  const write = options.write ?? createProcessLogWriter({ gapLine, onDropped });
   const names = format === "pretty" ? {} : PRINTED_NAMES;
   const destination: DestinationStream & { [key: symbol]: unknown; lastLevel?: number } = {
     // Makes pino store the level's number in `lastLevel` before each write.

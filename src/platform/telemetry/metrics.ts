@@ -1,10 +1,10 @@
 import { backupFamilies } from "./families/backups.ts";
 import { changeFeedFamilies } from "./families/change-feed.ts";
-import { eventFamilies } from "./families/events.ts";
+import { eventDeliveryFamilies } from "./families/events.ts";
 import { flowControlFamilies } from "./families/flow-control.ts";
 import { ingressFamilies } from "./families/ingress.ts";
 import { connectionFamilies, invokerFamilies } from "./families/invoker.ts";
-import { logFamilies, metadataFamilies, raftFamilies } from "./families/log.ts";
+import { metadataFamilies, raftFamilies, replicatedLogFamilies } from "./families/log.ts";
 import { nodeFamilies } from "./families/node.ts";
 import { partitionFamilies } from "./families/partition.ts";
 import { snapshotFamilies } from "./families/snapshots.ts";
@@ -52,8 +52,8 @@ export function createMetrics(options: MetricsOptions) {
     invoker: invokerFamilies(registry),
     limits: flowControlFamilies(registry),
     connections: connectionFamilies(registry),
-    events: eventFamilies(registry),
-    log: logFamilies(registry),
+    events: eventDeliveryFamilies(registry),
+    log: replicatedLogFamilies(registry),
     raft: raftFamilies(registry),
     metadata: metadataFamilies(registry),
     changeFeed: changeFeedFamilies(registry),

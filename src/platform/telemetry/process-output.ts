@@ -10,7 +10,7 @@ const STDOUT = 1;
 const STDERR = 2;
 
 /** Writes lines to the streams of the process: warnings and errors to stderr, others to stdout. */
-export function writeToProcess(
+export function createProcessLogWriter(
   options: Omit<LogOutputOptions, "write">,
 ): (level: LogLevel, line: string) => void {
   const output = openOutput(STDOUT, options);

@@ -4,7 +4,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { Http2Server } from "#api/ingress/http2/http2-server";
 import { ByteBudget } from "#async/byte-budget";
-import { FieldWriter } from "#platform/http2/field-writer";
+import { HeaderBlockWriter } from "#platform/http2/field-writer";
 import { FrameParser } from "#platform/http2/frame-parser";
 import {
   CONNECTION_PREFACE,
@@ -29,7 +29,7 @@ const ROOT = 4;
 const HTTP = 6;
 
 function headOf(method: number, ...fields: readonly string[]): Buffer {
-  const writer = new FieldWriter();
+  const writer = new HeaderBlockWriter();
   writer.start();
   for (const place of [method, HTTP, ROOT]) writer.writeIndexed(place);
   for (let i = 0; i + 1 < fields.length; i += 2) {

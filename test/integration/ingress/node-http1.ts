@@ -1,7 +1,7 @@
 /** HTTP/1 as Node reads it, in front of the same routes: the reference for our own server. */
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 
-import { originForm } from "#platform/listener/origin-form";
+import { pathAndQueryOf } from "#platform/listener/origin-form";
 import {
   type ExchangeHandler,
   type IngressResponse,
@@ -12,7 +12,7 @@ import { LOCAL_CLIENT } from "../../unit/api/ingress/support.ts";
 
 export function createNodeServer(onExchange: ExchangeHandler): Server {
   return createServer({ requireHostHeader: false }, (message, response) => {
-    const target = originForm(message.method ?? "", message.url ?? "");
+    const target = pathAndQueryOf(message.method ?? "", message.url ?? "");
     if (target === undefined) response.writeHead(400, { "content-length": "0" }).end();
     else onExchange(new NodeExchange(message, response, target));
   });

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { readDirectly, writeDirectly } from "#platform/listener/direct-socket";
+import { readSocketDirectly, writeSocketDirectly } from "#platform/listener/direct-socket";
 
 let client: Socket;
 let accepted: Socket;
@@ -23,7 +23,7 @@ afterEach(() => {
 
 test("the pinned Node lets both directions bypass its streams", async () => {
   const [push, write] = [vi.spyOn(accepted, "push"), vi.spyOn(accepted, "write")];
-  readDirectly(accepted, (bytes) => writeDirectly(accepted, bytes));
+  readSocketDirectly(accepted, (bytes) => writeSocketDirectly(accepted, bytes));
 
   client.write("ping");
 
@@ -37,7 +37,7 @@ test("reads keep their order and contents through pauses, after what was buffere
   await expect.poll(() => accepted.readableLength).toBe(100);
   const parts: Buffer[] = [];
 
-  readDirectly(accepted, (bytes) => {
+  readSocketDirectly(accepted, (bytes) => {
     parts.push(bytes);
     accepted.pause();
     setImmediate(() => accepted.resume());
@@ -56,7 +56,7 @@ test("writes keep their order and contents when the client reads slowly", async 
 
   for (let at = 0; at < sent.length; at += reused.length) {
     sent.copy(reused, 0, at);
-    if (writeDirectly(accepted, reused)) continue;
+    if (writeSocketDirectly(accepted, reused)) continue;
     fullCount++;
     await new Promise(setImmediate);
   }
@@ -68,11 +68,11 @@ test("writes keep their order and contents when the client reads slowly", async 
 
 test("a write to a connection that was reset is an error of its socket", async () => {
   const failed = once(accepted, "error");
-  readDirectly(accepted, () => undefined);
+  readSocketDirectly(accepted, () => undefined);
   accepted.pause();
   await once(client.resetAndDestroy(), "close");
 
-  writeDirectly(accepted, Buffer.from("late"));
+  writeSocketDirectly(accepted, Buffer.from("late"));
 
   expect(await failed).toMatchObject([{ code: expect.stringMatching(/EPIPE|ECONNRESET/) }]);
 });

@@ -1,10 +1,14 @@
 import { backupFamilies } from "#platform/telemetry/families/backups";
 import { changeFeedFamilies } from "#platform/telemetry/families/change-feed";
-import { eventFamilies } from "#platform/telemetry/families/events";
+import { eventDeliveryFamilies } from "#platform/telemetry/families/events";
 import { flowControlFamilies } from "#platform/telemetry/families/flow-control";
 import { ingressFamilies } from "#platform/telemetry/families/ingress";
 import { connectionFamilies, invokerFamilies } from "#platform/telemetry/families/invoker";
-import { logFamilies, metadataFamilies, raftFamilies } from "#platform/telemetry/families/log";
+import {
+  metadataFamilies,
+  raftFamilies,
+  replicatedLogFamilies,
+} from "#platform/telemetry/families/log";
 import { nodeFamilies } from "#platform/telemetry/families/node";
 import { partitionFamilies } from "#platform/telemetry/families/partition";
 import { snapshotFamilies } from "#platform/telemetry/families/snapshots";
@@ -50,12 +54,12 @@ const GROUPS: readonly (readonly [
   ["Handlers", invokerFamilies],
   ["Connections to deployments", connectionFamilies],
   ["Limits", flowControlFamilies],
-  ["Outgoing events", eventFamilies],
+  ["Outgoing events", eventDeliveryFamilies],
   ["Partitions", partitionFamilies],
   ["The node and its neighbours", nodeFamilies],
   ["The process", (registry) => addProcessMetrics(registry, "")],
   ["Replication", raftFamilies],
-  ["The log", logFamilies],
+  ["The log", replicatedLogFamilies],
   ["Documents of the cluster", metadataFamilies],
   ["Change feed", changeFeedFamilies],
   ["Streams", streamFamilies],

@@ -5,7 +5,7 @@ import type { FeedReader } from "#connectors/change-feed/feed-reader";
 import type { FeedUserSettings } from "#connectors/change-feed/settings";
 import type { FeedPageTrailer } from "#core/api-types/change-feed";
 import { ServerError } from "#core/errors/index";
-import { STORE_URLS } from "#platform/config/index";
+import { STORE_URL_FORMS } from "#platform/config/index";
 import { changeFeedAuditFields } from "#security/audit/audit-fields";
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
@@ -81,7 +81,7 @@ const settingsBody = z.strictObject({
         .max(1_000)
         .regex(
           /^((s3:\/\/|gs:\/\/|az:\/\/([\w-]+@)?)[^/@?#\s]+(\/[^?#]*)?|file:\/\/\/[^?#]+)$/,
-          `expected ${STORE_URLS}`,
+          `expected ${STORE_URL_FORMS}`,
         )
         .transform((url) => url.replace(/\/+$/, "")),
       at: z

@@ -15,7 +15,7 @@ import type { Socket } from "node:net";
 import type { ByteBudget } from "#async/byte-budget";
 import { ByteWriter } from "#base/byte-writer";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
-import { readDirectly, writeDirectly } from "#platform/listener/direct-socket";
+import { readSocketDirectly, writeSocketDirectly } from "#platform/listener/direct-socket";
 import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import type { BodyLimits } from "../transport/body-collector.ts";
@@ -126,7 +126,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     this.#host = host;
     this.#parser = new RequestParser(this);
     this.#since = host.now();
-    readDirectly(socket, (bytes) => this.receive(bytes));
+    readSocketDirectly(socket, (bytes) => this.receive(bytes));
     socket.on("end", () => this.#onEnd());
     // The client may have half-closed the socket while the node was starting. Defer handling that
     // until its request is parsed.
@@ -467,7 +467,9 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   #writeOutput(): void {
     const { written } = output;
     const early = this.#takeEarlyBytes();
-    this.#noteFlow(writeDirectly(this.#socket, early === 0 ? written : written.subarray(early)));
+    this.#noteFlow(
+      writeSocketDirectly(this.#socket, early === 0 ? written : written.subarray(early)),
+    );
     output.cutTo(0);
   }
 

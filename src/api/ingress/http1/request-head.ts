@@ -5,7 +5,7 @@
  * LF, folded headers, space before a colon, repeated or malformed Content-Length, Content-Length
  * with Transfer-Encoding, and any transfer coding but one `chunked` are refused.
  */
-import { originForm } from "#platform/listener/origin-form";
+import { pathAndQueryOf } from "#platform/listener/origin-form";
 import { FramingError, malformedRequestError } from "./framing-error.ts";
 
 /** Maximum number of headers in a request. A request with more is refused with 431. */
@@ -135,7 +135,7 @@ function parseRequestLine(line: string): Pick<RequestHead, "method" | "target" |
   if (targetEnd - methodEnd - 1 > TARGET_BYTES_MAX) {
     throw new FramingError("TARGET_TOO_LONG", "Request target is too long");
   }
-  const target = originForm(method, line.slice(methodEnd + 1, targetEnd));
+  const target = pathAndQueryOf(method, line.slice(methodEnd + 1, targetEnd));
   if (target === undefined || target.includes("\t"))
     throw malformedRequestError("Malformed request target");
   const version = line.slice(targetEnd + 1);

@@ -18,7 +18,7 @@ import {
   type FrameEvents,
   FrameReceiver,
   type PeerSettings,
-  type ReceivedData,
+  type ReceivedDataFrame,
 } from "#platform/http2/frame-receiver";
 import type { ByteRange } from "#platform/http2/output-buffer";
 import {
@@ -31,9 +31,9 @@ import {
   FRAME_PAYLOAD_BYTES_MAX,
   goawayPayload,
   HTTP2_ERROR,
-  NO_HEADER_TABLE,
   SETTING,
   UINT31_MAX,
+  ZERO_TABLE_SIZE_UPDATE,
 } from "#platform/http2/protocol";
 import { ReceiveWindow } from "#platform/http2/receive-window";
 import { SocketWriter, type SocketWriterOwner } from "#platform/http2/socket-writer";
@@ -312,7 +312,7 @@ export class Http2Connection
   }
 
   #sendFields(exchange: Http2Exchange, fields: Buffer): void {
-    const block = this.#hasSentFields ? fields : Buffer.concat([NO_HEADER_TABLE, fields]);
+    const block = this.#hasSentFields ? fields : Buffer.concat([ZERO_TABLE_SIZE_UPDATE, fields]);
     this.#hasSentFields = true;
     this.#writer.output.writeHeaders(exchange.id, block, exchange.lastFrame);
     this.#writer.schedule();
@@ -423,7 +423,7 @@ export class Http2Connection
     else this.#arrived.push(exchange);
   }
 
-  onData({ streamId, chunk, flowBytes, endStream }: ReceivedData): void {
+  onData({ streamId, chunk, flowBytes, endStream }: ReceivedDataFrame): void {
     if (!this.#receiveWindow.receive(flowBytes)) {
       const message = "DATA exceeds the connection's window";
       throw new ConnectionFault(HTTP2_ERROR.FLOW_CONTROL_ERROR, message);

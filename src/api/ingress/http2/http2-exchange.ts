@@ -1,5 +1,5 @@
 import { Abandonable } from "#base/abandonable";
-import type { FramePosition } from "#platform/http2/output-buffer";
+import type { BufferedFramePosition } from "#platform/http2/output-buffer";
 import { FRAME_PAYLOAD_BYTES_MAX, HTTP2_ERROR } from "#platform/http2/protocol";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import {
@@ -37,7 +37,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
    * The position of the latest HEADERS or DATA frame in the output, so that END_STREAM can be set
    * on it.
    */
-  readonly lastFrame: FramePosition = { block: undefined, offset: 0, epoch: -1 };
+  readonly lastFrame: BufferedFramePosition = { block: undefined, offset: 0, epoch: -1 };
 
   readonly #owner: Http2Connection;
   readonly #head: RequestHead;

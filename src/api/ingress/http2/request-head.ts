@@ -1,8 +1,8 @@
 /** Decodes and validates HTTP/2 request heads (RFC 9113, sections 8.2 and 8.3). */
 
 import {
-  CONNECTION_FIELDS,
   HeadDecoder,
+  HTTP1_CONNECTION_FIELDS,
   INVALID_FIELD_VALUE,
   VALID_FIELD_NAME,
 } from "#platform/http2/head-decoder";
@@ -95,7 +95,8 @@ function faultOf(headers: readonly string[]): string | undefined {
   for (let i = 0; i + 1 < headers.length; i += 2) {
     const name = headers[i] as string;
     const value = headers[i + 1] as string;
-    const isMisplaced = CONNECTION_FIELDS.has(name) || (name === "te" && value !== "trailers");
+    const isMisplaced =
+      HTTP1_CONNECTION_FIELDS.has(name) || (name === "te" && value !== "trailers");
     if (isMisplaced || !VALID_FIELD_NAME.test(name) || INVALID_FIELD_VALUE.test(value)) {
       return `Header "${name}" is not allowed`;
     }

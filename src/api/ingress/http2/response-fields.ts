@@ -1,4 +1,4 @@
-import { FieldWriter } from "#platform/http2/field-writer";
+import { HeaderBlockWriter } from "#platform/http2/field-writer";
 
 /** Indexes into the HPACK static table (RFC 7541, appendix A). */
 const STATUS_NAME = 8;
@@ -21,7 +21,7 @@ export interface ResponseFraming {
 
 /** Encodes the heads and trailers of responses. All connections share one instance. */
 export class ResponseFields {
-  readonly #writer = new FieldWriter();
+  readonly #writer = new HeaderBlockWriter();
 
   /**
    * Encodes a response's status and headers with HPACK. The buffer is valid until the next call.

@@ -12,10 +12,10 @@ import { assertPresent } from "#base/assert";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { ConnectionServer } from "#platform/listener/connection-server";
 import {
+  discardUnreadUpload,
   HTTP2_SESSION_LIMITS,
   onSessionIdle,
   pushBackReadBytes,
-  stopUpload,
 } from "#platform/listener/http2-connection";
 import {
   BodyError,
@@ -344,7 +344,7 @@ class Http2Exchange implements ServerExchange {
 
   /** A body that is not read would hold the connection's window: refuse the rest of it. */
   #stopUpload(): void {
-    if (!this.#isReadInParts) stopUpload(this.#stream);
+    if (!this.#isReadInParts) discardUnreadUpload(this.#stream);
   }
 }
 

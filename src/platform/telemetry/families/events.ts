@@ -1,7 +1,7 @@
 import type { MetricRegistry } from "../registry.ts";
 
 /** Metrics of the deliveries of outgoing events. */
-export function eventFamilies(registry: MetricRegistry) {
+export function eventDeliveryFamilies(registry: MetricRegistry) {
   return {
     attempts: registry.counter(
       "stet_event_attempts_total",

@@ -1,7 +1,7 @@
 import type { MetricRegistry } from "../registry.ts";
 
 /** Metrics of the node's replicated log, under the names that Restate uses for its log. */
-export function logFamilies(registry: MetricRegistry) {
+export function replicatedLogFamilies(registry: MetricRegistry) {
   const sequencer = "bifrost_sequencer";
   const loglet = "bifrost_replicatedloglet";
   return {

@@ -12,7 +12,7 @@ export interface EngineDistribution {
 }
 
 /** The statistics of the storage engine, under the engine's own names. */
-export interface EngineReport {
+export interface StorageEngineStatistics {
   readonly counters: ReadonlyMap<string, number>;
   readonly distributions: ReadonlyMap<string, EngineDistribution>;
   readonly properties: ReadonlyMap<string, number>;
@@ -98,9 +98,9 @@ export const ENGINE_PROPERTIES: readonly string[] = [
   ...new Set([...DATABASE_LEVELS, ...COLUMN_FAMILY_LEVELS].map(([, source]) => source)),
 ];
 
-/** Metrics of the key-value engine, all taken from its `EngineReport`. */
+/** Metrics of the key-value engine, all taken from its `StorageEngineStatistics`. */
 export function storageFamilies(registry: MetricRegistry) {
-  let report: EngineReport | undefined;
+  let report: StorageEngineStatistics | undefined;
   registry
     .readGauge("rocksdb_statistics_available", "1 if the engine reports about itself.")
     .fromValue(() => (report === undefined ? 0 : 1));
@@ -133,7 +133,7 @@ export function storageFamilies(registry: MetricRegistry) {
   }
   return {
     /** Stores the latest report, which scrapes print until the next report arrives. */
-    report: (latest: EngineReport): void => {
+    report: (latest: StorageEngineStatistics): void => {
       report = latest;
     },
   };

@@ -1,6 +1,6 @@
 // Which source counts, and how the files of the AWS tools are read; nothing here sends a request.
 import { expect, test } from "vitest";
-import { endpointOf, findCredentials, findRegion } from "#platform/aws/index";
+import { awsEndpointOf, findCredentials, findRegion } from "#platform/aws/index";
 import { containerCredentialsUrl, instanceMetadataUrl } from "#platform/aws/machine-roles";
 import { FakeClock, SILENT_LOGGER } from "../../../integration/admin/admin-harness.ts";
 
@@ -124,5 +124,5 @@ test.each([
   ["cn-north-1", { AWS_ENDPOINT_URL_S3: "s3" }, "https://lambda.cn-north-1.amazonaws.com.cn"],
   ["cn-north-1", { AWS_ENDPOINT_URL: "all", AWS_ENDPOINT_URL_LAMBDA: "own" }, "own"],
 ])("Lambda in %s with %j is at %s", (region, environment, endpoint) => {
-  expect(endpointOf("lambda", region, environment)).toBe(endpoint);
+  expect(awsEndpointOf("lambda", region, environment)).toBe(endpoint);
 });

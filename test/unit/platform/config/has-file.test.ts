@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import process from "node:process";
 import { expect, onTestFinished, test } from "vitest";
-import { hasFile } from "#platform/config/index";
+import { fileMayExist } from "#platform/config/index";
 
 const NOBODY = 65_534;
 
@@ -30,7 +30,7 @@ test("a certificate in a folder that the node may not enter is not missing", () 
   });
   const paths = ["node.crt", "closed.access/node.crt", "other.crt", "other.access/node.crt"];
 
-  const found = asUser(() => paths.map((path) => hasFile(join(base, path))));
+  const found = asUser(() => paths.map((path) => fileMayExist(join(base, path))));
 
   expect(found).toEqual([true, true, false, false]);
 });

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 
 import { FrameParser } from "#platform/http2/frame-parser";
-import { type FramePosition, OutputBuffer } from "#platform/http2/output-buffer";
+import { type BufferedFramePosition, OutputBuffer } from "#platform/http2/output-buffer";
 import { FLAG, FRAME } from "#platform/http2/protocol";
 
 type Action =
@@ -36,13 +36,13 @@ const anyAction: fc.Arbitrary<Action> = fc.oneof(
 );
 
 interface StreamModel {
-  readonly place: FramePosition;
+  readonly place: BufferedFramePosition;
   readonly written: Buffer[];
   ended: boolean;
   opened: boolean;
 }
 
-function newPlace(): FramePosition {
+function newPlace(): BufferedFramePosition {
   return { block: undefined, offset: 0, epoch: -1 };
 }
 

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { grownWindow, ReceiveWindow } from "#platform/http2/receive-window";
+import { nextReceiveWindowBytes, ReceiveWindow } from "#platform/http2/receive-window";
 
 const KIBIBYTE = 1024;
 const MEBIBYTE = 1024 * KIBIBYTE;
@@ -51,7 +51,11 @@ test.each([
   ["grows no further than allowed", 30, 40, 1.5, 1.5],
   ["that is larger from the start stays", 30, 40, 0.5, 1],
 ])("half a window that is %s", (_, elapsedMs, roundTripMs, max, grown) => {
-  const bytes = grownWindow(MEBIBYTE, { elapsedMs, roundTripMs, bytesMax: max * MEBIBYTE });
+  const bytes = nextReceiveWindowBytes(MEBIBYTE, {
+    elapsedMs,
+    roundTripMs,
+    bytesMax: max * MEBIBYTE,
+  });
 
   expect(bytes).toBe(grown * MEBIBYTE);
 });

@@ -20,7 +20,7 @@ import {
   type FrameEvents,
   FrameReceiver,
   type PeerSettings,
-  type ReceivedData,
+  type ReceivedDataFrame,
 } from "#platform/http2/frame-receiver";
 import type { ByteRange } from "#platform/http2/output-buffer";
 import {
@@ -34,9 +34,9 @@ import {
   goawayPayload,
   HTTP2_ERROR,
   http2ErrorName,
-  NO_HEADER_TABLE,
   SETTING,
   UINT31_MAX,
+  ZERO_TABLE_SIZE_UPDATE,
 } from "#platform/http2/protocol";
 import { ReceiveWindow } from "#platform/http2/receive-window";
 import {
@@ -219,7 +219,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     stream.id = id;
     stream.sendWindow = this.#peerWindowBytes;
     this.#measureStart(stream);
-    const block = id === 1 ? Buffer.concat([NO_HEADER_TABLE, fields]) : fields;
+    const block = id === 1 ? Buffer.concat([ZERO_TABLE_SIZE_UPDATE, fields]) : fields;
     this.#writer.output.writeHeaders(id, block, stream.lastFrame);
     this.#streams.set(id, stream);
     this.streamsOpened += 1;
@@ -359,7 +359,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
     stream.receiveHead(head, endStream);
   }
 
-  onData(data: ReceivedData): void {
+  onData(data: ReceivedDataFrame): void {
     if (!this.#receiveWindow.receive(data.flowBytes)) {
       const message = "DATA exceeds the connection's window";
       throw new ConnectionFault(HTTP2_ERROR.FLOW_CONTROL_ERROR, message);

@@ -3,7 +3,7 @@
  * and static fields) are encoded once, and then copied.
  */
 
-import { FieldWriter, InvalidHeadError } from "#platform/http2/field-writer";
+import { HeaderBlockWriter, InvalidHeadError } from "#platform/http2/field-writer";
 import type { OpenRequest } from "../transport.ts";
 
 /** Maximum of cached heads. When the cache is full, it is cleared. */
@@ -27,7 +27,7 @@ export class HpackEncoder {
   readonly #scheme: "http" | "https";
   readonly #authority: string;
   readonly #heads = new Map<string, CachedHead>();
-  readonly #fields = new FieldWriter();
+  readonly #fields = new HeaderBlockWriter();
 
   constructor(options: { readonly scheme: "http" | "https"; readonly authority: string }) {
     this.#scheme = options.scheme;

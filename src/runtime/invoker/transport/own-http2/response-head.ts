@@ -1,7 +1,7 @@
 /** Decodes and validates HTTP/2 response heads. */
 import {
-  CONNECTION_FIELDS,
   HeadDecoder,
+  HTTP1_CONNECTION_FIELDS,
   INVALID_FIELD_VALUE,
   VALID_FIELD_NAME,
 } from "#platform/http2/head-decoder";
@@ -48,7 +48,7 @@ function toHead(pairs: readonly string[] | undefined): ResponseHead {
     }
     if (
       !VALID_FIELD_NAME.test(name) ||
-      CONNECTION_FIELDS.has(name) ||
+      HTTP1_CONNECTION_FIELDS.has(name) ||
       INVALID_FIELD_VALUE.test(value)
     ) {
       return faulty(`Response header "${name}" is not allowed`);

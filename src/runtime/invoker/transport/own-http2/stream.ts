@@ -12,10 +12,10 @@
  * S3 received bytes return to both windows once, when the handler has had them or never will.
  */
 
-import type { ReceivedData } from "#platform/http2/frame-receiver";
-import type { FramePosition } from "#platform/http2/output-buffer";
+import type { ReceivedDataFrame } from "#platform/http2/frame-receiver";
+import type { BufferedFramePosition } from "#platform/http2/output-buffer";
 import { FRAME_PAYLOAD_BYTES_MAX, HTTP2_ERROR, http2ErrorName } from "#platform/http2/protocol";
-import { grownWindow } from "#platform/http2/receive-window";
+import { nextReceiveWindowBytes } from "#platform/http2/receive-window";
 import {
   type OpenRequest,
   type RequestStream,
@@ -56,7 +56,7 @@ export class Http2Stream implements RequestStream {
    * Position of the latest HEADERS or DATA frame in the output, so that END_STREAM can be set on
    * it.
    */
-  readonly lastFrame: FramePosition = { block: undefined, offset: 0, epoch: -1 };
+  readonly lastFrame: BufferedFramePosition = { block: undefined, offset: 0, epoch: -1 };
 
   readonly #handlers: StreamHandlers;
   readonly #queue: StreamQueue;
@@ -299,7 +299,7 @@ export class Http2Stream implements RequestStream {
    * Handles a received DATA frame.
    * @returns bytes that are buffered for later and must not return to the connection's window yet
    */
-  receiveData(data: ReceivedData): number {
+  receiveData(data: ReceivedDataFrame): number {
     if (!this.#headSeen || this.#remoteEnded) {
       this.#violate("DATA outside of the body", HTTP2_ERROR.STREAM_CLOSED);
       return 0;
@@ -329,7 +329,7 @@ export class Http2Stream implements RequestStream {
   }
 
   /** True if this frame is part of a large response that keeps the connection occupied. */
-  isReceivingBulk({ flowBytes, endStream }: ReceivedData): boolean {
+  isReceivingBulk({ flowBytes, endStream }: ReceivedDataFrame): boolean {
     return flowBytes >= BULK_FRAME_BYTES_MIN && !endStream && this.#receivedBytes >= BULK_BYTES_MIN;
   }
 
@@ -439,7 +439,7 @@ export class Http2Stream implements RequestStream {
     this.#creditBytes += bytes;
     if (this.#creditBytes * 2 < this.#windowBytes || this.#connection === undefined) return;
     const { heardAtMs, roundTripMs } = this.#connection.path;
-    const grownBytes = grownWindow(this.#windowBytes, {
+    const grownBytes = nextReceiveWindowBytes(this.#windowBytes, {
       elapsedMs: heardAtMs - this.#creditedAtMs,
       roundTripMs,
       bytesMax: this.#windowBytesMax,

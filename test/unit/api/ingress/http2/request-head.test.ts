@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { requestHeadDecoder } from "#api/ingress/http2/request-head";
-import { FieldWriter } from "#platform/http2/field-writer";
+import { HeaderBlockWriter } from "#platform/http2/field-writer";
 
 const METHOD_POST = 3;
 const SCHEME_HTTP = 6;
@@ -9,7 +9,7 @@ const STATUS_200 = 8;
 
 /** Encodes a head whose pseudo header fields are valid, and then has more. */
 function blockOf(fields: readonly string[], places = [METHOD_POST, SCHEME_HTTP], path = "/a/b") {
-  const writer = new FieldWriter();
+  const writer = new HeaderBlockWriter();
   writer.start();
   for (const place of places) writer.writeIndexed(place);
   if (path !== "") writer.writeValue(PATH, path);
