@@ -33,8 +33,8 @@ import {
 import { tuneV8, withDefaultV8Flags } from "#platform/v8-flags";
 import { REVISION, VERSION } from "#platform/version";
 import { AccessFolder } from "#security/ca/access-folder";
-import { readJoinToken } from "#security/ca/join-token";
-import type { Certificates, CertificatesOptions } from "#security/tls/certificates";
+import { parseJoinToken } from "#security/ca/join-token";
+import type { NodeCertificates, NodeCertificatesOptions } from "#security/tls/certificates";
 
 /** The time for which a start in progress may continue after the signal to stop. */
 const START_STOP_MS = 1_000;
@@ -162,7 +162,7 @@ export async function serve(
 /** Adds the address in the join token, if there is a token, to the node's seed addresses. */
 function withJoinAddress(configuration: StetConfiguration): StetConfiguration {
   const { node, tls } = configuration;
-  const token = readJoinToken(tls.joinToken?.reveal() ?? "");
+  const token = parseJoinToken(tls.joinToken?.reveal() ?? "");
   if (token === undefined) return configuration;
   const seedAddresses = [...node.seedAddresses, token.address];
   return { ...configuration, node: { ...node, seedAddresses } };
@@ -198,11 +198,11 @@ async function joinProtectedCluster(
  */
 async function openCertificates(
   { tls, node }: StetConfiguration,
-  environment: Pick<CertificatesOptions, "logger" | "conditions">,
-): Promise<Certificates | undefined> {
+  environment: Pick<NodeCertificatesOptions, "logger" | "conditions">,
+): Promise<NodeCertificates | undefined> {
   if (tls.mode === "off") return undefined;
-  const { Certificates } = await import("#security/tls/certificates");
-  const certificates = new Certificates({ ...environment, ...tls, files: tls });
+  const { Certificates: NodeCertificates } = await import("#security/tls/certificates");
+  const certificates = new NodeCertificates({ ...environment, ...tls, files: tls });
   // No self-check is needed: the cluster's own CA issues only certificates that its nodes accept.
   if (tls.certFile === new AccessFolder(tls.accessFolder).pathOf("certificate"))
     return certificates;

@@ -7,7 +7,7 @@ import type { StetConfiguration } from "#platform/config/index";
 import type { Metrics } from "#platform/telemetry/index";
 import type { InvokerLimits } from "#runtime/invoker/index";
 import type { PartitionHostOptions } from "#runtime/partition/index";
-import type { Certificates } from "#security/tls/certificates";
+import type { NodeCertificates } from "#security/tls/certificates";
 import type { NodeWorld } from "./world.ts";
 
 /** The dependencies and options with which a node starts. */
@@ -21,7 +21,7 @@ export interface NodeOptions {
   readonly conditions: Conditions;
   readonly version: string;
   /** The certificates with which the ports use TLS, and nodes authenticate each other. */
-  readonly certificates?: Certificates | undefined;
+  readonly certificates?: NodeCertificates | undefined;
   /** The admin port requires authentication from the first start on. */
   readonly isProduction?: boolean;
   /**

@@ -16,9 +16,9 @@ import type {
   PartitionScanner,
 } from "#runtime/partition/index";
 import type { RuleRegistry, SchemaRegistry, ServiceRevision } from "#runtime/schema/index";
-import type { Audit } from "#security/audit/no-audit";
+import type { AuditRecorder } from "#security/audit/no-audit";
 import type { Identity } from "#security/auth/identity";
-import type { ClientView } from "#security/permissions/view";
+import type { ClientVisibility } from "#security/permissions/view";
 import type { OperatorBoard } from "./board/board.ts";
 import type { OperationDirectory } from "./bulk/operation-directory.ts";
 import type { Discover, PostToDeployment } from "./discovery.ts";
@@ -77,7 +77,7 @@ export interface QueryClient {
   /** Identifies the client, so that query slots are shared evenly between clients. */
   readonly client?: string;
   /** Restricts the data that the result may show. Without it, the result may show everything. */
-  readonly view?: ClientView;
+  readonly view?: ClientVisibility;
   /** Cancels the query when the client disconnects. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -144,7 +144,7 @@ export type AllAdminServices = AdminServices &
   StreamViewServices &
   SubscriptionServices & {
     /** The audit log. Without it, the server records no requests. */
-    readonly audit?: Audit | undefined;
+    readonly audit?: AuditRecorder | undefined;
   };
 
 /**

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Operation } from "#base/operation";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { HttpHandler, HttpRequest, HttpResponse } from "#platform/listener/http-server";
-import { Authorizer, type RateOptions } from "#security/auth/authorizer";
+import { Authorizer, type RateLimitOptions } from "#security/auth/authorizer";
 import { tokenAuthenticator } from "#security/auth/known-tokens";
 import { UNIX_SOCKET_AUTHENTICATOR } from "#security/auth/local-socket";
 import { AdminError } from "./admin-error.ts";
@@ -62,7 +62,7 @@ export type AdminOptions = Omit<
     /** The maximum number of concurrent requests. Further requests get status 429. */
     readonly concurrentRequestsMax?: number | undefined;
     /** Enforces the rate limits of tokens. Without it, the admin API does not limit rates. */
-    readonly rates?: RateOptions | undefined;
+    readonly rates?: RateLimitOptions | undefined;
     /** Reaches the admin APIs of the other nodes. Without it, the node acts as a single node. */
     readonly peers?: OperationPeers;
     /** The folder of the built console. Without it, no console is served. */

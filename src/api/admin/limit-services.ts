@@ -14,7 +14,7 @@ import {
   mayAllowService,
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
-import { type ClientView, clientViewOf } from "#security/permissions/view";
+import { type ClientVisibility, clientVisibilityOf } from "#security/permissions/view";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices, AllAdminServices, QueryRunner } from "./admin-services.ts";
 import { FailureCauseTrends } from "./views/cause-trends.ts";
@@ -30,7 +30,7 @@ export function restrictAdminServices(
   services: AllAdminServices,
   identity: Identity,
 ): AllAdminServices {
-  const view = clientViewOf(identity);
+  const view = clientVisibilityOf(identity);
   const { limits } = view;
   const client = `${identity.proof} ${identity.name}`;
   const introspection =
@@ -71,7 +71,7 @@ export function restrictAdminServices(
   };
 }
 
-function limitQueries(runner: QueryRunner, client: string, view: ClientView): QueryRunner {
+function limitQueries(runner: QueryRunner, client: string, view: ClientVisibility): QueryRunner {
   const { limits } = view;
   return {
     query: (sql, format, { signal }) => runner.query(sql, format, { client, view, signal }),

@@ -22,11 +22,11 @@ import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/scope-check
 import type { Admission, PartitionClient } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { shuttingDown } from "#runtime/submit/routing-failure";
-import type { Audit } from "#security/audit/no-audit";
+import type { AuditRecorder } from "#security/audit/no-audit";
 import type { Authorizer } from "#security/auth/authorizer";
-import { RequestRates } from "#security/auth/request-rates";
+import { RequestRateLimiter } from "#security/auth/request-rates";
 import type { FindProviderToken } from "#security/auth/without-credentials";
-import { perSecond } from "#security/permissions/rate";
+import { ratePerSecond } from "#security/permissions/rate";
 import { answerRequest } from "./answer-request.ts";
 import { allowCrossOrigin } from "./cross-origin.ts";
 import { HEALTH_SERVICE } from "./grpc/health.ts";
@@ -106,9 +106,9 @@ export interface IngressOptions {
    * Records the requests that the authorizer lets in, except those for the change feed. Undefined
    * unless calls are audited.
    */
-  readonly audit?: Audit | undefined;
+  readonly audit?: AuditRecorder | undefined;
   /** Records readers of the change feed, with or without an authorizer. */
-  readonly feedAudit?: Audit | undefined;
+  readonly feedAudit?: AuditRecorder | undefined;
   /** Called on the first request for a stream. Without it, the ingress serves no streams. */
   readonly openStreams?: (() => StreamOptions) | undefined;
   /** Selects the HTTP/2 server: Stet's own, or Node's. */
@@ -324,8 +324,8 @@ function requestHandlerOf(
 ): RequestHandler {
   const { schema, partitions, random, clock, logger, limits, features, metrics } = options;
   const { requestsPerSecondPerClientMax: count } = limits;
-  const rate = count === undefined ? undefined : perSecond(count);
-  const rates = new RequestRates(clock);
+  const rate = count === undefined ? undefined : ratePerSecond(count);
+  const rates = new RequestRateLimiter(clock);
   return new RequestHandler({
     answers,
     readerShares,

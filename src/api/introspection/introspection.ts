@@ -8,7 +8,7 @@ import type { PartitionScanner, SqlIndexFeed } from "#runtime/partition/index";
 import { encodeInvocationIds, type LostWaits } from "#runtime/partition/lost-waits/lost-waits";
 import type { RuleDocument, SchemaSnapshot } from "#runtime/schema/index";
 import type { KeySecrets } from "#security/encryption/index";
-import { type ClientView, UNRESTRICTED_VIEW } from "#security/permissions/view";
+import { type ClientVisibility, UNRESTRICTED_VISIBILITY } from "#security/permissions/view";
 import { memoryBudgetOf } from "./process/memory-budget.ts";
 import { type Environment, QueryProcess } from "./process/query-process.ts";
 import {
@@ -165,7 +165,7 @@ export interface QueryCaller {
    */
   readonly client?: string;
   /** The data that the result may show. The default is everything. */
-  readonly view?: ClientView;
+  readonly view?: ClientVisibility;
   /** Ends the request when the client has gone. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -216,7 +216,7 @@ export function createIntrospection(options: IntrospectionOptions): Introspectio
 
 /** The data that a statement may show, and the sources from which it reads that data. */
 interface VisibleData {
-  readonly view: ClientView;
+  readonly view: ClientVisibility;
   readonly sources: TableSources;
 }
 
@@ -315,7 +315,7 @@ class WorkerIntrospection implements Introspection {
   }
 
   async query(sql: string, format: QueryFormat, caller: QueryCaller = {}): Promise<QueryAnswer> {
-    const { client = NODE, view = UNRESTRICTED_VIEW, signal } = caller;
+    const { client = NODE, view = UNRESTRICTED_VISIBILITY, signal } = caller;
     const sources = {
       ...restrictSources(this.#sources, view.limits),
       revealsSecrets: view.seesAudit,

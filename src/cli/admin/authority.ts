@@ -1,7 +1,7 @@
 /** `stet access authority`: renews the cluster's own certificate authority without downtime. */
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import { describePendingNodes, type RenewalStatus } from "#security/ca/renewal-status";
+import { type AuthorityRenewalStatus, describePendingNodes } from "#security/ca/renewal-status";
 import {
   type CommandRun,
   changingCommand,
@@ -50,7 +50,7 @@ export function authorityCommands(): Command {
 function statusCommand(): Command {
   const command = watchedCommand("status", "show the authority, and how far its renewal is");
   return withAction(withRequestTimeout(command, TIMEOUT), async (run) => {
-    const status = await run.client.call<RenewalStatus>(AUTHORITY);
+    const status = await run.client.call<AuthorityRenewalStatus>(AUTHORITY);
     run.report(status, () => render(run, status));
     if (status.step !== "none") run.note(whatIsNext(status));
   });
@@ -62,7 +62,10 @@ function stepCommand(step: keyof typeof STEPS): Command {
   return withAction<{ readonly force?: true }>(command, async (run) => {
     if (!(await run.agreeTo({ step }, () => plan, prompt))) return 0;
     const request = { method: "POST", body: { force: run.options.force } } as const;
-    const status = await run.client.call<RenewalStatus>(AUTHORITY + urlPath`/${step}`, request);
+    const status = await run.client.call<AuthorityRenewalStatus>(
+      AUTHORITY + urlPath`/${step}`,
+      request,
+    );
     const pending = describePendingNodes(status);
     if (pending !== "") {
       run.show(render(run, status));
@@ -76,7 +79,7 @@ function stepCommand(step: keyof typeof STEPS): Command {
 
 function render(
   run: CommandRun,
-  { authorities, nodes, tools_to_replace: tools }: RenewalStatus,
+  { authorities, nodes, tools_to_replace: tools }: AuthorityRenewalStatus,
 ): string {
   const authorityRows = authorities.map(({ name, expires_at: end }, index) => [
     name,
@@ -91,7 +94,7 @@ function render(
   ].join("\n\n");
 }
 
-function whatIsNext({ step, ca }: RenewalStatus): string {
+function whatIsNext({ step, ca }: AuthorityRenewalStatus): string {
   switch (step) {
     case "trusting":
       return (

@@ -2,13 +2,13 @@
 
 import { formatAllows } from "#core/records/formats";
 import { outboundOptions } from "#platform/config/outbound-options";
-import { Authorizer, type RateOptions } from "#security/auth/authorizer";
+import { Authorizer, type RateLimitOptions } from "#security/auth/authorizer";
 import { bootstrapAuthenticator } from "#security/auth/first-operator";
 import { certificateAuthenticator } from "#security/auth/known-certificates";
 import { tokenAuthenticator } from "#security/auth/known-tokens";
 import { TokenRegistry } from "#security/auth/token-registry";
 import type { Oidc } from "#security/oidc/oidc";
-import { perSecond } from "#security/permissions/rate";
+import { ratePerSecond } from "#security/permissions/rate";
 import type { NodeParts } from "../feature.ts";
 import type { NodeOptions } from "../options.ts";
 import { reportOpenIngress } from "../ports/open-ports.ts";
@@ -91,11 +91,11 @@ export function openAuthorizer(
 export function identityRateLimitsOf(
   { configuration, metrics }: NodeOptions,
   port: "ingress" | "admin",
-): RateOptions {
+): RateLimitOptions {
   const { requestsPerSecondPerIdentityMax: count } = configuration[port];
   const limited = metrics.ingress.identityRateLimited.with(port);
   return {
-    usual: count === undefined ? undefined : perSecond(count),
+    usual: count === undefined ? undefined : ratePerSecond(count),
     onLimited: () => limited.add(),
   };
 }

@@ -5,9 +5,9 @@ import type { Cluster } from "#cluster";
 import { AccessFolder } from "#security/ca/access-folder";
 import { watchAuthority } from "#security/ca/authority-watch";
 import { CertificateService } from "#security/ca/certificate-service";
-import { isFirstOnMachine, openAuthorityRenewal } from "#security/ca/cluster-renewal";
+import { isPrimaryNodeOfMachine, openAuthorityRenewal } from "#security/ca/cluster-renewal";
 import { watchAuthorityKey } from "#security/ca/key-watch";
-import { ownHosts } from "#security/ca/own-hosts";
+import { certificateHostsOf } from "#security/ca/own-hosts";
 import { CertificateRenewer } from "#security/ca/renewal";
 import { RevocationRegistry } from "#security/ca/revocation-registry";
 import type { NodeParts } from "../feature.ts";
@@ -43,7 +43,7 @@ export function createCertificateService({
     clock: world.clock,
     lifetimeMs: tls.lifetimeMs,
     nodeName: node.nodeName,
-    hosts: () => ownHosts(configuration),
+    hosts: () => certificateHostsOf(configuration),
     caFiles: tls.caFiles,
     hasForeignCertificate: tls.certFile !== "" && tls.certFile !== folder.pathOf("certificate"),
   });
@@ -91,7 +91,7 @@ async function watchCertificates(parts: NodeParts): Promise<() => void> {
   const { tls, node } = configuration;
   const folder = new AccessFolder(tls.accessFolder);
   // Nodes of one machine share a certificate, which the first of them renews.
-  const isOwner = tls.certFile === folder.pathOf("certificate") && isFirstOnMachine(node);
+  const isOwner = tls.certFile === folder.pathOf("certificate") && isPrimaryNodeOfMachine(node);
   const { clock, scheduler } = world;
   const renew = (certificate: string) => callAuthority(cluster, { certificate });
   const reload = () => {

@@ -6,7 +6,7 @@ import type { EarlyClusterComponents, Metadata } from "#cluster";
 import type { EncryptionKeysReport } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
 import { type EncryptRequest, encryptState } from "#runtime/partition/encrypt-state";
-import { CacheDropper } from "#security/encryption/cache-dropper";
+import { DecryptedCacheDropper } from "#security/encryption/cache-dropper";
 import type { ClusterKeys } from "#security/encryption/index";
 import type { Feature, NodeParts } from "../feature.ts";
 import { instrumentMetadataStore } from "../metrics/metrics.ts";
@@ -119,7 +119,7 @@ export async function openKeys(parts: NodeParts): Promise<Feature> {
 }
 
 function registerCommands({ cluster, host, keys, copies, caches, world }: NodeParts): void {
-  const dropper = keys && new CacheDropper(caches, keys, cluster);
+  const dropper = keys && new DecryptedCacheDropper(caches, keys, cluster);
   const register = (
     service: Extract<NodeRpcServiceName, `keys.${string}`>,
     answer: (keys: ClusterKeys, command: KeyCommand) => unknown,

@@ -2,7 +2,7 @@ import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { HttpRequest } from "#platform/listener/http-server";
 import type { Authorizer } from "#security/auth/authorizer";
-import { NODE_PAGES } from "#security/permissions/node-pages";
+import { NODE_PORT_PAGE_OPERATIONS } from "#security/permissions/node-pages";
 
 /** The response to a client that may not read the metrics. */
 export interface ScrapeRefusal {
@@ -21,7 +21,7 @@ export async function findScrapeRefusal(
 ): Promise<ScrapeRefusal | undefined> {
   if (authorizer === undefined) return { status: 503, text: "The node is starting\n" };
   try {
-    await authorizer.admit(NODE_PAGES["/metrics"], { headers, connection });
+    await authorizer.admit(NODE_PORT_PAGE_OPERATIONS["/metrics"], { headers, connection });
     return undefined;
   } catch (error) {
     if (!(error instanceof ServerError)) throw error;

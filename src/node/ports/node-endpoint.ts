@@ -3,7 +3,7 @@ import type { Operation } from "#base/operation";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import { type HttpRequest, type HttpResponse, HttpServer } from "#platform/listener/http-server";
 import { REVISION, VERSION } from "#platform/version";
-import { NODE_PAGES } from "#security/permissions/node-pages";
+import { NODE_PORT_PAGE_OPERATIONS } from "#security/permissions/node-pages";
 import { isNodeFit, type NodeHealth } from "../health/health.ts";
 import type { NodePortsOptions } from "../world.ts";
 import { handleJoin } from "./join-page.ts";
@@ -36,7 +36,7 @@ const NO_GUARD: EndpointGuard = {
   metricsAuthorizer: undefined,
 };
 
-type NodePath = keyof typeof NODE_PAGES;
+type NodePath = keyof typeof NODE_PORT_PAGE_OPERATIONS;
 
 /** Writes the response for one page. */
 type AnswerPage = (options: NodeEndpointOptions, response: HttpResponse) => Promise<void> | void;
@@ -99,14 +99,14 @@ async function answer(
       return end(response, refusal.status, refusal.text);
     }
   } else if (!isOpen) {
-    const reason = refuse(NODE_PAGES[path], request.socket);
+    const reason = refuse(NODE_PORT_PAGE_OPERATIONS[path], request.socket);
     if (reason !== undefined) return end(response, 403, `This node refuses you: ${reason}\n`);
   }
   await ANSWERS[path](options, response);
 }
 
 function isNodePath(path: string): path is NodePath {
-  return Object.hasOwn(NODE_PAGES, path);
+  return Object.hasOwn(NODE_PORT_PAGE_OPERATIONS, path);
 }
 
 function end(response: HttpResponse, status: number, body: string): void {

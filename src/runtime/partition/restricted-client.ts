@@ -1,7 +1,7 @@
 import { ServerError } from "#core/errors/index";
 import {
   allowedKeyPatterns,
-  describeRefusal,
+  describeRestrictionRefusal,
   isWithinRestrictions,
   type RestrictedTarget,
   type TokenRestrictions,
@@ -57,7 +57,7 @@ const GONE: PartitionReply = { kind: "not-found" };
 
 /** Returns the error for a request that is outside a token's restrictions. */
 export function outsideRestrictionsError(limits: TokenRestrictions): ServerError {
-  return new ServerError("ROLE_INSUFFICIENT", describeRefusal(limits));
+  return new ServerError("ROLE_INSUFFICIENT", describeRestrictionRefusal(limits));
 }
 
 /**

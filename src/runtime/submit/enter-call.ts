@@ -20,7 +20,7 @@ import type {
 } from "#runtime/partition/index";
 import { describeMissingScope } from "#runtime/schema/scope-rule";
 import {
-  describeRefusal,
+  describeRestrictionRefusal,
   isWithinRestrictions,
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
@@ -116,7 +116,7 @@ export function admitCall(
   const target = unwrapFlowCheck(resolveTarget(entry, { key, scope }, features));
   if (limits !== undefined && !isWithinRestrictions(limits, target)) {
     onOutside?.();
-    throw new IngressError("ROLE_INSUFFICIENT", describeRefusal(limits));
+    throw new IngressError("ROLE_INSUFFICIENT", describeRestrictionRefusal(limits));
   }
   if (scope === undefined && entry.resolved.scopeRule?.isRequired && entry.allowsFlow()) {
     const text = `${describeMissingScope(target.service)}, and the call has none`;

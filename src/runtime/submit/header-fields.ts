@@ -1,5 +1,5 @@
 import { type Header, hideSignedTokens, traceContextOf } from "#core/model/index";
-import { type KnownCredentials, withoutCredentials } from "#security/auth/without-credentials";
+import { type CredentialsToRemove, withoutCredentials } from "#security/auth/without-credentials";
 import { badHeader } from "./ingress-error.ts";
 
 const NOT_VISIBLE_ASCII = /[^\t\x20-\x7e]/;
@@ -46,7 +46,7 @@ const SINGLE = new Set(["content-length", "content-type", "traceparent"]);
 export function buildHandlerHeaders(
   sent: readonly string[],
   ingressPath: string,
-  credentials: KnownCredentials,
+  credentials: CredentialsToRemove,
 ): Header[] {
   const headers = withoutCredentials(sent, credentials);
   const recorded: Header[] = [["x-restate-ingress-path", hideSignedTokens(ingressPath)]];

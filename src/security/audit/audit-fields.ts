@@ -30,7 +30,7 @@ export interface PrintedAuditFields {
  * Most characters of a name or an address in an audit entry. Longer texts are truncated, since
  * clients choose them.
  */
-export const TEXT_LENGTH_MAX = 256;
+export const AUDIT_TEXT_LENGTH_MAX = 256;
 const DETAIL_LENGTH_MAX = 500;
 const DETAILS_MAX = 16;
 /** The most items of a list that are printed individually. */
@@ -41,7 +41,7 @@ const NAMED_MAX = 20;
  * primitive value nor a list of primitive values.
  */
 export function printAuditFields({ target = [], ...others }: AuditFields): PrintedAuditFields {
-  const parts = target.map((part) => printValue(part, TEXT_LENGTH_MAX)).filter(Boolean);
+  const parts = target.map((part) => printValue(part, AUDIT_TEXT_LENGTH_MAX)).filter(Boolean);
   const details = Object.entries(others)
     .map(([name, value]) => [name, printValue(value, DETAIL_LENGTH_MAX)] as const)
     .filter(([, text]) => text !== "")

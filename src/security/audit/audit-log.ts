@@ -1,10 +1,10 @@
 import type { ScheduledCall } from "#base/clock";
 import { findErrorDefinition } from "#core/errors/index";
 import type { AccessRefusal } from "#security/auth/authorizer";
-import { type PrintedAuditFields, TEXT_LENGTH_MAX } from "./audit-fields.ts";
+import { AUDIT_TEXT_LENGTH_MAX, type PrintedAuditFields } from "./audit-fields.ts";
 import { AuditQueue, type AuditQueueOptions } from "./audit-queue.ts";
 import { type AuditEvent, type AuditOutcome, auditEventJson, auditOutcomeJson } from "./entry.ts";
-import { RefusalBudget } from "./refusal-budget.ts";
+import { RefusalAuditBudget } from "./refusal-budget.ts";
 import { RepeatCoalescer } from "./repeats.ts";
 
 export interface AuditLogOptions extends AuditQueueOptions {
@@ -57,14 +57,14 @@ export class AuditLog {
    * Counts, by port, the refused requests that exceed the rate limit for individual audit entries.
    */
   readonly #others: RepeatCoalescer<Ended>;
-  readonly #budget: RefusalBudget;
+  readonly #budget: RefusalAuditBudget;
   #begunCount = 0;
   #maintenance: ScheduledCall | undefined;
 
   constructor(options: AuditLogOptions) {
     this.#options = options;
     this.#queue = new AuditQueue(options);
-    this.#budget = new RefusalBudget(options.clock);
+    this.#budget = new RefusalAuditBudget(options.clock);
     const { scheduler } = options;
     const report = (ended: Ended, count: number) => this.#add({ ...ended, count });
     this.#reads = new RepeatCoalescer(scheduler, { windowMs: READS_MS, report });
@@ -126,7 +126,7 @@ export class AuditLog {
   refuse({ operation, credentials, identity, code: error }: AccessRefusal): void {
     if (!this.isOn) return;
     const { connection, requestId } = credentials;
-    const target = credentials.target?.slice(0, TEXT_LENGTH_MAX);
+    const target = credentials.target?.slice(0, AUDIT_TEXT_LENGTH_MAX);
     const event = { operation, identity, address: connection.remoteAddress, target, requestId };
     const timeMs = this.#options.clock.nowMs();
     const refused = { ...event, result: "refused", error, timeMs } as const;

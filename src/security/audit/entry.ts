@@ -1,7 +1,7 @@
 import type { Operation } from "#base/operation";
 import { hideSignedTokens } from "#core/model/index";
 import type { Identity } from "#security/auth/identity";
-import { type PrintedAuditFields, TEXT_LENGTH_MAX } from "./audit-fields.ts";
+import { AUDIT_TEXT_LENGTH_MAX, type PrintedAuditFields } from "./audit-fields.ts";
 
 /** A request that the audit log records. */
 export interface AuditEvent extends PrintedAuditFields {
@@ -111,8 +111,8 @@ function membersOf(values: Readonly<Record<string, unknown>>): string {
   // Only strings are truncated here. Details have their own size limits.
   const members = Object.entries(values).map(([name, value]) => [
     name,
-    typeof value === "string" && value.length > TEXT_LENGTH_MAX
-      ? `${value.slice(0, TEXT_LENGTH_MAX)}…`
+    typeof value === "string" && value.length > AUDIT_TEXT_LENGTH_MAX
+      ? `${value.slice(0, AUDIT_TEXT_LENGTH_MAX)}…`
       : value,
   ]);
   const text = hideSignedTokens(JSON.stringify(Object.fromEntries(members)));

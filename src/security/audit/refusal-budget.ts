@@ -9,7 +9,7 @@ const MINUTE_MS = 60_000;
  * Limits the audit entries that refused requests can cause, which would otherwise push out
  * important entries. Ten entries a minute are about 6 MB a day.
  */
-export class RefusalBudget {
+export class RefusalAuditBudget {
   readonly #clock: Clock;
   #left = AT_ONCE_MAX;
   #countedAtMs: number;

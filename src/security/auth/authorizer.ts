@@ -4,10 +4,10 @@ import type { Logger } from "#base/logger";
 import { isPublicOperation, type Operation } from "#base/operation";
 import { ThrottledLog } from "#base/throttled-log";
 import { type ErrorCode, ServerError } from "#core/errors/index";
-import { rightsFor } from "#security/permissions/grants";
+import { rightsForOperation } from "#security/permissions/grants";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { formatRate, type Rate } from "#security/permissions/rate";
-import { mayUse, rolesFor } from "#security/permissions/roles";
+import { mayUseOperation, rolesAllowing } from "#security/permissions/roles";
 import { describeRestrictions } from "#security/permissions/token-restrictions";
 import {
   type Authenticator,
@@ -16,7 +16,7 @@ import {
   type RequestCredentials,
   type VerifiedIdentity,
 } from "./identity.ts";
-import { RequestRates } from "./request-rates.ts";
+import { RequestRateLimiter } from "./request-rates.ts";
 
 export interface AuthorizerOptions {
   /** While this returns false, everyone may do everything. */
@@ -28,11 +28,11 @@ export interface AuthorizerOptions {
   /** Called for every refused request. */
   readonly onRefused?: (refusal: AccessRefusal) => void;
   /** If omitted, requests are not rate limited. */
-  readonly rates?: RateOptions | undefined;
+  readonly rates?: RateLimitOptions | undefined;
 }
 
 /** Options for limiting each identity's request rate on a port. */
-export interface RateOptions {
+export interface RateLimitOptions {
   /** The default rate for identities that have no rate. Undefined means unlimited. */
   readonly usual: Rate | undefined;
   /** Called for every request that is refused for exceeding its rate. */
@@ -63,12 +63,12 @@ export class Authorizer {
   readonly #options: AuthorizerOptions;
   /** Logs refusals at a limited rate, since anyone can cause any number of them. */
   readonly #refusals: ThrottledLog;
-  readonly #rates: RequestRates;
+  readonly #rates: RequestRateLimiter;
 
   constructor(options: AuthorizerOptions) {
     this.#options = options;
     this.#refusals = new ThrottledLog(options.clock, options.logger);
-    this.#rates = new RequestRates(options.clock);
+    this.#rates = new RequestRateLimiter(options.clock);
   }
 
   /**
@@ -226,9 +226,9 @@ export class Authorizer {
     this.#options.onRefused?.({ operation, credentials, identity, code: "ROLE_INSUFFICIENT" });
     const fields = { operation: operation.name, token: name, roles: roles.join(" ") };
     this.#refusals.info(`${name} ${operation.name}`, "Refused a request", fields);
-    const reason = mayUse(roles, operation)
+    const reason = mayUseOperation(roles, operation)
       ? `a token without limits; "${name}" is limited to ${describeRestrictions(limits)}`
-      : `the role ${rolesFor(operation).join(" or ")}; "${name}" has ${roles.join(" and ")}`;
+      : `the role ${rolesAllowing(operation).join(" or ")}; "${name}" has ${roles.join(" and ")}`;
     throw new ServerError("ROLE_INSUFFICIENT", `"${operation.text}" needs ${reason}`);
   }
 
@@ -259,9 +259,11 @@ export class Authorizer {
 }
 
 function withRights(known: VerifiedIdentity, operation: Operation): VerifiedIdentity {
-  return known.grants === undefined ? known : { ...known, ...rightsFor(known, operation) };
+  return known.grants === undefined ? known : { ...known, ...rightsForOperation(known, operation) };
 }
 
 function isAllowed({ roles, limits }: Identity, operation: Operation): boolean {
-  return mayUse(roles, operation) && (limits === undefined || operation.keepsLimits === true);
+  return (
+    mayUseOperation(roles, operation) && (limits === undefined || operation.keepsLimits === true)
+  );
 }

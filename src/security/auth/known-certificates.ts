@@ -1,6 +1,6 @@
 import type { Clock } from "#base/clock";
 import type { RolesByName } from "#core/model/security/role-names";
-import { matchRights } from "#security/permissions/grants";
+import { rightsForNames } from "#security/permissions/grants";
 import type { Authenticator } from "./identity.ts";
 
 /** Authenticates users and programs by the names in their client certificates. */
@@ -10,7 +10,7 @@ export function certificateAuthenticator(rolesByName: RolesByName, clock: Clock)
       // Check the expiry on each request, since TLS checks the dates only when a connection begins.
       if (certificate === undefined || certificate.expiresAtMs <= clock.nowMs()) return undefined;
       const { names, expiresAtMs } = certificate;
-      const roles = matchRights(rolesByName, names).roles;
+      const roles = rightsForNames(rolesByName, names).roles;
       if (roles.length === 0) return undefined;
       return { name: names[0] ?? "", proof: "certificate", roles, expiresAtMs };
     },

@@ -9,7 +9,7 @@ const ROUNDING_MS = 1e-5;
 const CLIENTS_MAX = 100_000;
 
 /** Limits the request rate of each client with a token bucket. */
-export class RequestRates {
+export class RequestRateLimiter {
   readonly #clock: Clock;
   /**
    * For each client, the time at which its requests would end if they were spaced evenly. The most

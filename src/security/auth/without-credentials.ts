@@ -6,7 +6,7 @@ import { SESSION_SECRET_PATTERN } from "./token-list.ts";
 export type FindProviderToken = (authorization: string) => string | undefined;
 
 /** The information needed to recognize the credentials in a request. */
-export interface KnownCredentials {
+export interface CredentialsToRemove {
   /** The secret that the authorizer accepted, which is the identity's `secret`. */
   readonly accepted: Secret | undefined;
   /** Undefined if the node has no identity provider configured. */
@@ -30,7 +30,7 @@ const SECRET_LENGTH_MIN = 32;
  */
 export function withoutCredentials(
   headers: readonly string[],
-  { accepted, findProviderToken }: KnownCredentials,
+  { accepted, findProviderToken }: CredentialsToRemove,
 ): readonly string[] {
   const secrets = accepted === undefined ? [] : [accepted.reveal()];
   let mayHaveSome = accepted !== undefined;

@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { findKey, readAuthorities } from "./authorities.ts";
+import { findAuthorityKey, parseAuthorities } from "./authorities.ts";
 
 /** Files of a node's access folder. */
 export const ACCESS_FILES = {
@@ -75,15 +75,15 @@ export class AccessFolder {
 }
 
 /** Returns the certificate and key of the issuing authority, or undefined if either is missing. */
-export function readAuthority(
+export function readIssuingAuthority(
   folder: AccessFolder,
 ): { readonly cert: string; readonly key: string } | undefined {
-  const issuer = readAuthorities(folder.read("authority"))?.issuer;
-  const key = issuer && findKey(issuer, folder.read("authorityKey"));
+  const issuer = parseAuthorities(folder.read("authority"))?.issuer;
+  const key = issuer && findAuthorityKey(issuer, folder.read("authorityKey"));
   return key === undefined ? undefined : { cert: String(issuer), key };
 }
 
 /** Returns the cluster's authorities that this node trusts, with the issuing authority first. */
 export function readTrustedAuthorities(folder: AccessFolder): readonly X509Certificate[] {
-  return readAuthorities(folder.read("authority"))?.all ?? [];
+  return parseAuthorities(folder.read("authority"))?.all ?? [];
 }

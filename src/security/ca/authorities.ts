@@ -10,10 +10,10 @@ import { createPrivateKey, sign, verify, X509Certificate } from "node:crypto";
  * - `trusting`: nodes also trust a new authority, but the old one still issues certificates.
  * - `switching`: the new authority issues certificates, and the old one is still trusted.
  */
-export type RenewalStep = "none" | "trusting" | "switching";
+export type AuthorityRenewalStep = "none" | "trusting" | "switching";
 
 export interface Authorities {
-  readonly step: RenewalStep;
+  readonly step: AuthorityRenewalStep;
   /** The authority that issues certificates. */
   readonly issuer: X509Certificate;
   readonly oldest: X509Certificate;
@@ -38,7 +38,7 @@ const PEM_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]+-----END [A-Z ]*PRIVATE 
  * A prefix for the signed text, so that an announcement's signature is valid for no other purpose.
  */
 const PURPOSE = "The authorities of a Stet cluster\n";
-const STEPS: readonly RenewalStep[] = ["trusting", "switching", "none"];
+const STEPS: readonly AuthorityRenewalStep[] = ["trusting", "switching", "none"];
 
 /** Returns the name of the authority of a generation. */
 export function authorityName(generation: number): string {
@@ -49,7 +49,7 @@ export function authorityName(generation: number): string {
  * Returns an authority's generation, counted from 1, or undefined if Stet did not create the
  * authority.
  */
-export function generationOf({ subject }: X509Certificate): number | undefined {
+export function authorityGenerationOf({ subject }: X509Certificate): number | undefined {
   const found = SUBJECT.exec(subject);
   return found === null ? undefined : Number(found[1] ?? 1);
 }
@@ -63,7 +63,7 @@ export function splitCertificates(pem: string): X509Certificate[] {
 }
 
 /** Parses `ca.crt`. Returns undefined if the text has no certificate, or a damaged one. */
-export function readAuthorities(pem = ""): Authorities | undefined {
+export function parseAuthorities(pem = ""): Authorities | undefined {
   let certificates: readonly X509Certificate[];
   try {
     certificates = splitCertificates(pem);
@@ -72,7 +72,7 @@ export function readAuthorities(pem = ""): Authorities | undefined {
   }
   const [issuer, second, ...others] = certificates;
   if (issuer === undefined) return undefined;
-  const [own, other] = [generationOf(issuer), second && generationOf(second)];
+  const [own, other] = [authorityGenerationOf(issuer), second && authorityGenerationOf(second)];
   if (second === undefined || own === undefined || other === undefined || own === other) {
     const rest = certificates.slice(1);
     return { step: "none", issuer, oldest: issuer, newest: issuer, all: [issuer], others: rest };
@@ -84,7 +84,7 @@ export function readAuthorities(pem = ""): Authorities | undefined {
 }
 
 /** Finds an authority's private key in a PEM text. Returns undefined if it is missing. */
-export function findKey(authority: X509Certificate, keys = ""): string | undefined {
+export function findAuthorityKey(authority: X509Certificate, keys = ""): string | undefined {
   const key = keys.match(PEM_KEY)?.find((each) => {
     try {
       return authority.checkPrivateKey(createPrivateKey(each));
@@ -100,7 +100,10 @@ export function hasIssued(authority: X509Certificate, certificate: X509Certifica
   return certificate.checkIssued(authority) && certificate.verify(authority.publicKey);
 }
 
-export function announceAuthorities({ all }: Authorities, key: string): AuthorityAnnouncement {
+export function signAuthorityAnnouncement(
+  { all }: Authorities,
+  key: string,
+): AuthorityAnnouncement {
   const authorities = all.join("");
   const signature = sign("sha256", Buffer.from(PURPOSE + authorities), key).toString("base64");
   return { authorities, signature };
@@ -111,7 +114,7 @@ export function announceAuthorities({ all }: Authorities, key: string): Authorit
  * signed by a CA that this node trusts. A node's signature is not enough, since a stolen node could
  * then never be locked out.
  */
-export function readNewerAuthorities(
+export function verifyNewerAuthorities(
   present: Authorities,
   announced: AuthorityAnnouncement,
 ): Authorities | undefined {
@@ -120,10 +123,10 @@ export function readNewerAuthorities(
   const isSigned = present.all.some(({ publicKey }) =>
     verify("sha256", text, publicKey, signature),
   );
-  const next = isSigned ? readAuthorities(announced.authorities) : undefined;
+  const next = isSigned ? parseAuthorities(announced.authorities) : undefined;
   return next !== undefined && rankOf(next) > rankOf(present) ? next : undefined;
 }
 
 function rankOf({ newest, step }: Authorities): number {
-  return (generationOf(newest) ?? 0) * STEPS.length + STEPS.indexOf(step);
+  return (authorityGenerationOf(newest) ?? 0) * STEPS.length + STEPS.indexOf(step);
 }

@@ -7,16 +7,16 @@ import type { AccessFolder } from "./access-folder.ts";
 import {
   type Authorities,
   type AuthorityAnnouncement,
-  announceAuthorities,
-  findKey,
-  generationOf,
-  readAuthorities,
+  authorityGenerationOf,
+  findAuthorityKey,
+  parseAuthorities,
+  signAuthorityAnnouncement,
 } from "./authorities.ts";
 import {
+  type AuthorityRenewalStatus,
+  describeAuthorityRenewal,
   describePendingNodes,
-  describeRenewal,
   type NodeTrustResponse,
-  type RenewalStatus,
 } from "./renewal-status.ts";
 
 export interface AuthorityRenewalOptions {
@@ -59,7 +59,7 @@ export class AuthorityRenewal {
    *
    * @throws ServerError
    */
-  async status(): Promise<RenewalStatus> {
+  async status(): Promise<AuthorityRenewalStatus> {
     return this.#describe(this.#read(), await this.#options.askNodes(undefined));
   }
 
@@ -68,12 +68,12 @@ export class AuthorityRenewal {
    *
    * @throws ServerError
    */
-  begin(): Promise<RenewalStatus> {
+  begin(): Promise<AuthorityRenewalStatus> {
     return this.#inTurn(async (held) => {
       if (this.#keyOf(held.newest) === undefined) await this.#requireKeyLost(held);
       else if (held.step !== "none") return;
       const { createAuthority } = await import("./authority.ts");
-      const generation = (generationOf(held.newest) ?? 1) + 1;
+      const generation = (authorityGenerationOf(held.newest) ?? 1) + 1;
       const next = await createAuthority(generation, this.#options.clock);
       // Write the key first. A key without its certificate is harmless, and the next attempt
       // replaces it.
@@ -87,7 +87,7 @@ export class AuthorityRenewal {
    *
    * @throws ServerError
    */
-  switch(): Promise<RenewalStatus> {
+  switch(): Promise<AuthorityRenewalStatus> {
     return this.#inTurn(async (held) => {
       if (held.step === "switching") return;
       if (held.step === "none") throw outOfOrder("No renewal is under way", "renew");
@@ -106,7 +106,7 @@ export class AuthorityRenewal {
    * @param isForced proceeds even if tools still use certificates of the old authority
    * @throws ServerError
    */
-  retire(isForced: boolean): Promise<RenewalStatus> {
+  retire(isForced: boolean): Promise<AuthorityRenewalStatus> {
     return this.#inTurn(async (held) => {
       if (isFirstAlone(held)) throw outOfOrder("No renewal is under way", "renew");
       if (held.step === "trusting") throw outOfOrder("The old authority still issues", "switch");
@@ -125,22 +125,22 @@ export class AuthorityRenewal {
    * node may have missed a renewal step. Otherwise it sends nothing.
    */
   async catchUp(): Promise<void> {
-    const present = readAuthorities(this.#options.folder.read("authority"));
+    const present = parseAuthorities(this.#options.folder.read("authority"));
     if (present === undefined || isFirstAlone(present) || !this.#options.isAllowed()) return;
     const key = present.all.join("") === this.#followed ? undefined : this.#keyOf(present.issuer);
     if (key !== undefined) await this.#spread({ ...present, key });
   }
 
   /** Runs one step at a time, and then announces the result to all nodes. */
-  #inTurn(step: (held: Held) => Promise<void>): Promise<RenewalStatus> {
+  #inTurn(step: (held: Held) => Promise<void>): Promise<AuthorityRenewalStatus> {
     return this.#turns.run(async () => {
       await step(this.#hold());
       return await this.#spread(this.#hold());
     });
   }
 
-  async #spread(held: Held): Promise<RenewalStatus> {
-    const announcement = announceAuthorities(held, held.key);
+  async #spread(held: Held): Promise<AuthorityRenewalStatus> {
+    const announcement = signAuthorityAnnouncement(held, held.key);
     const status = this.#describe(held, await this.#options.askNodes(announcement));
     this.#followed = describePendingNodes(status) === "" ? announcement.authorities : "";
     return status;
@@ -151,7 +151,7 @@ export class AuthorityRenewal {
    * key, or a certificate issued with it.
    */
   async #requireKeyLost(held: Held): Promise<void> {
-    const answers = await this.#options.askNodes(announceAuthorities(held, held.key));
+    const answers = await this.#options.askNodes(signAuthorityAnnouncement(held, held.key));
     const findNode = (property: "hasKey" | "isIssuer") =>
       answers.find(
         ({ trust }) =>
@@ -184,28 +184,31 @@ export class AuthorityRenewal {
   }
 
   #read(): Authorities {
-    const present = readAuthorities(this.#options.folder.read("authority"));
+    const present = parseAuthorities(this.#options.folder.read("authority"));
     if (present !== undefined) return present;
     throw new ServerError("AUTHORITY_MISSING", 'This node has no certificate of "stet access"');
   }
 
   #keyOf(authority: X509Certificate): string | undefined {
-    return findKey(authority, this.#options.folder.read("authorityKey"));
+    return findAuthorityKey(authority, this.#options.folder.read("authorityKey"));
   }
 
   #write({ others }: Authorities, own: readonly (X509Certificate | string)[]): void {
     this.#options.folder.write("authority", [...own, ...others].join(""));
   }
 
-  #describe(authorities: Authorities, answers: readonly NodeTrustResponse[]): RenewalStatus {
+  #describe(
+    authorities: Authorities,
+    answers: readonly NodeTrustResponse[],
+  ): AuthorityRenewalStatus {
     const ca = resolve(this.#options.folder.pathOf("authority"));
-    return { ...describeRenewal(authorities, answers), ca };
+    return { ...describeAuthorityRenewal(authorities, answers), ca };
   }
 }
 
 /** Whether the cluster has never begun a renewal. */
 function isFirstAlone({ newest }: Authorities): boolean {
-  return (generationOf(newest) ?? 1) === 1;
+  return (authorityGenerationOf(newest) ?? 1) === 1;
 }
 
 function outOfOrder(reason: string, command: string): ServerError {
@@ -213,12 +216,12 @@ function outOfOrder(reason: string, command: string): ServerError {
   return new ServerError("RENEWAL_OUT_OF_ORDER", text);
 }
 
-function requireFollowed(status: RenewalStatus, reason: string): void {
+function requireFollowed(status: AuthorityRenewalStatus, reason: string): void {
   const pending = describePendingNodes(status);
   if (pending !== "") throw new ServerError("RENEWAL_PENDING", `${reason}: ${pending}`);
 }
 
-function requireReplaced({ tools_to_replace: tools }: RenewalStatus): void {
+function requireReplaced({ tools_to_replace: tools }: AuthorityRenewalStatus): void {
   if (tools.length === 0) return;
   const text = `Tools have used only certificates of the old authority: ${tools.join(", ")}`;
   throw new ServerError("TOOLS_NOT_RENEWED", text);

@@ -2,7 +2,7 @@ import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Conditions } from "#core/conditions/condition-table";
 import type { AccessFolder } from "./access-folder.ts";
-import { readAuthorities } from "./authorities.ts";
+import { parseAuthorities } from "./authorities.ts";
 
 export interface AuthorityWatchOptions {
   readonly folder: AccessFolder;
@@ -36,7 +36,7 @@ export function watchAuthority(options: AuthorityWatchOptions): () => void {
   const intervalMs = Math.min(INTERVAL_MS_MAX, options.intervalMs);
   let next: ScheduledCall | undefined = scheduler.after(0, () => void check());
   function report(): void {
-    const present = readAuthorities(folder.read("authority"));
+    const present = parseAuthorities(folder.read("authority"));
     if (present === undefined) return;
     const { step, issuer } = present;
     const endMs = Date.parse(issuer.validTo);

@@ -3,19 +3,23 @@ import { isIP } from "node:net";
 import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
 import type { Role } from "#core/model/security/role-names";
-import { type AccessFolder, readAuthority, readTrustedAuthorities } from "./access-folder.ts";
+import {
+  type AccessFolder,
+  readIssuingAuthority,
+  readTrustedAuthorities,
+} from "./access-folder.ts";
 import { authorityName, hasIssued } from "./authorities.ts";
 import {
   type CertificateRequest,
   type CertificateSubject,
   type CertificateValidity,
-  createKey,
-  createRequest,
-  createRoot,
+  createCertificateRequest,
+  createRootCertificate,
+  generatePrivateKeyPem,
   issueCertificate,
   type KeyedCertificate,
-  readRequest,
-  renew,
+  parseCertificateRequest,
+  reissueCertificate,
 } from "./x509.ts";
 
 export interface AuthorityOptions {
@@ -63,7 +67,7 @@ const HOST_NAME = /^[a-z0-9_]([a-z0-9_.-]{0,251}[a-z0-9_])?$/i;
 export function createAuthority(generation: number, clock: Clock): Promise<KeyedCertificate> {
   const nowMs = clock.nowMs();
   const validity = { fromMs: nowMs - SKEW_MS, untilMs: nowMs + ROOT_LIFETIME_MS };
-  return createRoot(authorityName(generation), validity);
+  return createRootCertificate(authorityName(generation), validity);
 }
 
 /** Issues the certificates of a cluster: a small authority whose key is on one node. */
@@ -78,7 +82,7 @@ export class CertificateAuthority {
 
   /** Returns the authority, or undefined if its key is not on this node. */
   static open(options: AuthorityOptions): CertificateAuthority | undefined {
-    const root = readAuthority(options.folder);
+    const root = readIssuingAuthority(options.folder);
     return root === undefined ? undefined : new CertificateAuthority(options, root);
   }
 
@@ -90,8 +94,8 @@ export class CertificateAuthority {
     const root = await createAuthority(1, clock);
     const authority = new CertificateAuthority(options, root);
     // Reuse the node's key, so that the node can start no matter where this is interrupted.
-    const key = folder.read("key") ?? createKey();
-    const request = await createRequest(key, node.name);
+    const key = folder.read("key") ?? generatePrivateKeyPem();
+    const request = await createCertificateRequest(key, node.name);
     const certificate = await authority.#issue(request, { ...node, kind: "node" });
     folder.write("key", key);
     folder.write("certificate", certificate);
@@ -187,7 +191,10 @@ export class CertificateAuthority {
     if ((revokedAtMs(name) ?? 0) >= Date.parse(present.validFrom)) {
       throw new ServerError("CERTIFICATE_REFUSED", `The certificate of "${name}" is revoked`);
     }
-    return (await renew(this.#root, present.toString(), this.#validityFor(name))) + this.#root.cert;
+    return (
+      (await reissueCertificate(this.#root, present.toString(), this.#validityFor(name))) +
+      this.#root.cert
+    );
   }
 
   async #issue(request: string, owner: CertificateSubject): Promise<string> {
@@ -223,7 +230,7 @@ export class CertificateAuthority {
 }
 
 async function requireRequest(pem: string): Promise<CertificateRequest> {
-  const request = await readRequest(pem);
+  const request = await parseCertificateRequest(pem);
   if (request !== undefined) return request;
   throw new ServerError("INVALID_ARGUMENT", "This is no certificate request (PKCS #10, PEM)");
 }

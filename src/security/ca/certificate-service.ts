@@ -3,7 +3,11 @@ import { resolve } from "node:path";
 import type { Clock } from "#base/clock";
 import { ServerError } from "#core/errors/index";
 import type { Role } from "#core/model/security/role-names";
-import { type AccessFolder, readAuthority, readTrustedAuthorities } from "./access-folder.ts";
+import {
+  type AccessFolder,
+  readIssuingAuthority,
+  readTrustedAuthorities,
+} from "./access-folder.ts";
 import { hasIssued } from "./authorities.ts";
 import type { AuthorityOptions, CertificateAuthority, NodeJoinRequest } from "./authority.ts";
 import type { AuthorityRenewal } from "./authority-renewal.ts";
@@ -108,7 +112,7 @@ export class CertificateService {
   /** Whether this node has the key to renew a certificate. Unlike `renew`, this is cheap. */
   canRenew(certificate: string): boolean {
     const { folder } = this.#options;
-    if (readAuthority(folder) === undefined) return false;
+    if (readIssuingAuthority(folder) === undefined) return false;
     const present = new X509Certificate(certificate);
     return readTrustedAuthorities(folder).some((root) => hasIssued(root, present));
   }

@@ -36,15 +36,15 @@ export function openAuthorityRenewal(
         Promise.all(some.map((node) => ask(cluster, node, { announcement })));
       // Query the primary node of each machine first, since it writes the certificate files that
       // the machine's other nodes read.
-      const firsts = await askAll(nodes.filter(isFirstOnMachine));
-      const others = await askAll(nodes.filter((node) => !isFirstOnMachine(node)));
+      const firsts = await askAll(nodes.filter(isPrimaryNodeOfMachine));
+      const others = await askAll(nodes.filter((node) => !isPrimaryNodeOfMachine(node)));
       return [...firsts, ...others].sort((a, b) => a.name.localeCompare(b.name));
     },
   });
 }
 
 /** Whether a node is the primary node of its machine, or the only node there. */
-export function isFirstOnMachine({
+export function isPrimaryNodeOfMachine({
   machine,
   nodeName,
 }: Pick<NodeInfo, "machine" | "nodeName">): boolean {

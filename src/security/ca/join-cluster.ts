@@ -5,11 +5,11 @@ import type { TLSSocket } from "node:tls";
 import type { Logger } from "#base/logger";
 import type { AccessFolder } from "./access-folder.ts";
 import { hasIssued, splitCertificates } from "./authorities.ts";
-import { type JoinToken, readJoinToken } from "./join-token.ts";
-import { createKey, createRequest } from "./x509.ts";
+import { type JoinToken, parseJoinToken } from "./join-token.ts";
+import { createCertificateRequest, generatePrivateKeyPem } from "./x509.ts";
 
 /** The options with which a new node gets its first certificate. */
-export interface JoinOptions {
+export interface JoinWithTokenOptions {
   /** The join token, as `stet access invite` printed it. */
   readonly token: string;
   readonly folder: AccessFolder;
@@ -43,16 +43,16 @@ class Refusal extends Error {}
  *
  * @throws Error that says why the node got no certificate
  */
-export async function joinWithToken(options: JoinOptions): Promise<void> {
+export async function joinWithToken(options: JoinWithTokenOptions): Promise<void> {
   const { token: text, folder, nodeName, hosts, logger, timeoutMs, signal } = options;
-  const token = readJoinToken(text.trim());
+  const token = parseJoinToken(text.trim());
   if (token === undefined) {
     throw new Error('join-token is not what "stet access invite" prints. Copy the whole line');
   }
   const hash = createHash("sha256").update(text.trim()).digest("hex");
   const before = JSON.parse(folder.read("join") ?? "{}") as Partial<JoinState>;
   if (before.token === hash && before.key === undefined) return;
-  const key = (before.token === hash ? before.key : undefined) ?? createKey();
+  const key = (before.token === hash ? before.key : undefined) ?? generatePrivateKeyPem();
   // Save the key first. The token will work only for this key, even if the node stops before it
   // gets the response.
   folder.write("join", JSON.stringify({ token: hash, key } satisfies JoinState));
@@ -60,7 +60,7 @@ export async function joinWithToken(options: JoinOptions): Promise<void> {
     secret: token.secret,
     name: nodeName,
     hosts,
-    request: await createRequest(key, nodeName),
+    request: await createCertificateRequest(key, nodeName),
   };
   const giveUpAtMs = performance.now() + timeoutMs;
   for (;;) {

@@ -18,7 +18,7 @@ export function printJoinToken({ address, authority, secret }: JoinToken): strin
 }
 
 /** Parses a join token. Returns undefined if the text is not a complete token. */
-export function readJoinToken(text: string): JoinToken | undefined {
+export function parseJoinToken(text: string): JoinToken | undefined {
   if (!text.startsWith(PREFIX)) return undefined;
   try {
     const content = Buffer.from(text.slice(PREFIX.length), "base64url").toString();

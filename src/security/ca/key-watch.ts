@@ -1,7 +1,7 @@
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { Conditions } from "#core/conditions/condition-table";
 
-export interface KeyWatchOptions {
+export interface AuthorityKeyWatchOptions {
   readonly scheduler: Scheduler;
   readonly conditions: Conditions;
   /** The time between checks while the key is available. */
@@ -17,7 +17,7 @@ export interface KeyWatchOptions {
 const SOON_MS = 5_000;
 
 /** Warns as soon as no node can issue certificates. Returns a function that stops the watch. */
-export function watchAuthorityKey(options: KeyWatchOptions): () => void {
+export function watchAuthorityKey(options: AuthorityKeyWatchOptions): () => void {
   const { scheduler, conditions, intervalMs, isKeyThere } = options;
   const soonMs = Math.min(SOON_MS, intervalMs);
   let next: ScheduledCall | undefined = scheduler.after(soonMs, () => void check());

@@ -7,12 +7,12 @@ import type { Logger } from "#base/logger";
 import type { AccessFolder } from "./access-folder.ts";
 import {
   type AuthorityAnnouncement,
-  findKey,
-  generationOf,
+  authorityGenerationOf,
+  findAuthorityKey,
   hasIssued,
-  readAuthorities,
-  readNewerAuthorities,
+  parseAuthorities,
   splitCertificates,
+  verifyNewerAuthorities,
 } from "./authorities.ts";
 
 /** An authority of `stet access` that a node trusts. */
@@ -65,13 +65,13 @@ export async function handleTrustRequest(
   const own = new X509Certificate(cert);
   const keys = options.folder.read("authorityKey");
   const trusted = splitCertificates(ca.join("")).flatMap((authority) => {
-    const generation = generationOf(authority);
+    const generation = authorityGenerationOf(authority);
     if (generation === undefined) return [];
     return {
       fingerprint: authority.fingerprint256,
       generation,
       isIssuer: hasIssued(authority, own),
-      hasKey: findKey(authority, keys) !== undefined,
+      hasKey: findAuthorityKey(authority, keys) !== undefined,
       tools: options.toolsOf(authority),
     };
   });
@@ -83,11 +83,11 @@ async function follow(
   announcement: AuthorityAnnouncement,
 ): Promise<void> {
   const { folder, logger } = options;
-  const before = readAuthorities(folder.read("authority"));
+  const before = parseAuthorities(folder.read("authority"));
   if (before === undefined) throw new Error(`Cannot read "${folder.pathOf("authority")}"`);
   const certificate = folder.read("certificate") ?? "";
   const own = new X509Certificate(certificate);
-  const later = readNewerAuthorities(before, announcement);
+  const later = verifyNewerAuthorities(before, announcement);
   if (later !== undefined) {
     // Refuse an announcement that drops the issuer of this node's certificate, since it would lock
     // the node out.

@@ -2,7 +2,7 @@ import { hostname, networkInterfaces } from "node:os";
 import type { StetConfiguration } from "#platform/config/index";
 
 /** Names and addresses under which clients may reach this node. */
-export function ownHosts({ node, ingress, admin }: StetConfiguration): readonly string[] {
+export function certificateHostsOf({ node, ingress, admin }: StetConfiguration): readonly string[] {
   const advertised = [node, ingress, admin].flatMap(({ listener }) => {
     const { advertisedAddress = "", advertisedHost = "" } = listener;
     const url = URL.canParse(advertisedAddress) ? new URL(advertisedAddress).hostname : "";

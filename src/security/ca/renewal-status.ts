@@ -1,5 +1,10 @@
 /** Computes the progress of an authority's renewal from the nodes' responses. */
-import { type Authorities, authorityName, generationOf, type RenewalStep } from "./authorities.ts";
+import {
+  type Authorities,
+  type AuthorityRenewalStep,
+  authorityGenerationOf,
+  authorityName,
+} from "./authorities.ts";
 import type { NodeTrust } from "./node-trust.ts";
 
 /** A node's response, or a string that says why it did not respond. */
@@ -9,8 +14,8 @@ export interface NodeTrustResponse {
 }
 
 /** The status of an authority's renewal, as the admin API returns it. */
-export interface RenewalStatus {
-  readonly step: RenewalStep;
+export interface AuthorityRenewalStatus {
+  readonly step: AuthorityRenewalStep;
   /** The path of the file that clients have to trust, on the machine of the responding node. */
   readonly ca: string;
   /** The issuing authority comes first. */
@@ -25,10 +30,10 @@ export interface RenewalStatus {
   readonly tools_to_replace: readonly string[];
 }
 
-export function describeRenewal(
+export function describeAuthorityRenewal(
   authorities: Authorities,
   answers: readonly NodeTrustResponse[],
-): Omit<RenewalStatus, "ca"> {
+): Omit<AuthorityRenewalStatus, "ca"> {
   const { step, all, oldest, newest } = authorities;
   const trusted = answers.flatMap(({ trust }) => (typeof trust === "string" ? [] : trust.trusted));
   const toolsOf = (wanted: string) =>
@@ -55,7 +60,7 @@ export function describeRenewal(
  * Lists the nodes that have not completed the step, each with the reason. Returns an empty string
  * if all have.
  */
-export function describePendingNodes({ nodes }: Pick<RenewalStatus, "nodes">): string {
+export function describePendingNodes({ nodes }: Pick<AuthorityRenewalStatus, "nodes">): string {
   return nodes.flatMap(({ name, pending }) => (pending ? `"${name}" ${pending}` : [])).join("; ");
 }
 
@@ -75,6 +80,8 @@ function findLack({ step, all, issuer, oldest, newest }: Authorities, { trusted 
   if (own !== undefined && !issuers.includes(own.fingerprint)) {
     return `has a certificate of ${authorityName(own.generation)}`;
   }
-  const retired = trusted.find(({ generation }) => generation < (generationOf(oldest) ?? 0));
+  const retired = trusted.find(
+    ({ generation }) => generation < (authorityGenerationOf(oldest) ?? 0),
+  );
   return retired && `still trusts ${authorityName(retired.generation)}`;
 }

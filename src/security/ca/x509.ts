@@ -58,17 +58,17 @@ const ALGORITHM = { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" } as con
 const SERIAL_BYTES = 16;
 
 /** Makes a private key. */
-export function createKey(): string {
+export function generatePrivateKeyPem(): string {
   const { privateKey } = generateKeyPairSync("ec", { namedCurve: ALGORITHM.namedCurve });
   return privateKey.export({ type: "pkcs8", format: "pem" }) as string;
 }
 
 /** Creates the self-signed certificate of an authority. */
-export async function createRoot(
+export async function createRootCertificate(
   name: string,
   { fromMs, untilMs }: CertificateValidity,
 ): Promise<KeyedCertificate> {
-  const key = createKey();
+  const key = generatePrivateKeyPem();
   const keys = await keyPairOf(key);
   const certificate = await X509CertificateGenerator.createSelfSigned({
     notBefore: new Date(fromMs),
@@ -88,7 +88,7 @@ export async function createRoot(
 }
 
 /** Creates a certificate request, which proves that the sender has the private key. */
-export async function createRequest(key: string, name: string): Promise<string> {
+export async function createCertificateRequest(key: string, name: string): Promise<string> {
   const request = await Pkcs10CertificateRequestGenerator.create({
     name: [{ CN: [name] }],
     signingAlgorithm: ALGORITHM,
@@ -100,7 +100,9 @@ export async function createRequest(key: string, name: string): Promise<string> 
 /**
  * Parses a certificate request. Returns undefined if it is malformed or its signature is invalid.
  */
-export async function readRequest(pem: string): Promise<CertificateRequest | undefined> {
+export async function parseCertificateRequest(
+  pem: string,
+): Promise<CertificateRequest | undefined> {
   try {
     const request = new Pkcs10CertificateRequest(pem);
     return (await request.verify()) ? request : undefined;
@@ -136,7 +138,7 @@ export async function issueCertificate(
 }
 
 /** Signs a certificate again: the same key and names, with other dates and maybe another issuer. */
-export async function renew(
+export async function reissueCertificate(
   root: KeyedCertificate,
   pem: string,
   validity: CertificateValidity,

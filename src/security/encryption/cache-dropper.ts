@@ -24,7 +24,7 @@ interface Followed {
 
 type Keys = Pick<ClusterKeys, "onChange" | "destroyedScopes" | "encryption">;
 
-export class CacheDropper {
+export class DecryptedCacheDropper {
   readonly #caches: DecryptedContentCaches;
   readonly #keys: Keys;
   readonly #cluster: Pick<Cluster, "calls" | "membership">;

@@ -15,12 +15,12 @@ import { type DocumentStore, VersionedDocument } from "#platform/documents/versi
 import { Encryption } from "./encryption.ts";
 import {
   activateKeys,
-  completeReceipt,
+  completeDestructionReceipt,
   createKeyDocument,
   decodeKeyDocument,
   destroyKey,
   encodeKeyDocument,
-  findDestruction,
+  findDestructionReceipt,
   KEY_DOCUMENT_BYTES_MAX,
   KEY_DOCUMENT_NAME,
   type KeyDestructionReceipt,
@@ -300,7 +300,7 @@ export class ClusterKeys {
     const nodes = pendingNodes.map((nodeId) => `node ${nodeId}, which has not confirmed it`);
     const notReached = [...copies.notReached, ...nodes];
     const signed = await this.#changeReceipt(name, (keyDocument) =>
-      completeReceipt(keyDocument, name, notReached),
+      completeDestructionReceipt(keyDocument, name, notReached),
     );
     return { ...signed, pendingNodes };
   }
@@ -308,7 +308,7 @@ export class ClusterKeys {
   #changeReceipt(scope: string, change: (keyDocument: KeyDocument) => KeyDocument) {
     return this.#document.change((stored) => {
       const keyDocument = change(active(stored));
-      const found = findDestruction(keyDocument, scope) as KeyDestructionReceipt;
+      const found = findDestructionReceipt(keyDocument, scope) as KeyDestructionReceipt;
       const result = { ...found, publicKey: keyDocument.publicKey };
       return { content: keyDocument === stored.keyDocument ? stored : { keyDocument }, result };
     });

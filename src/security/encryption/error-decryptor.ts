@@ -4,7 +4,7 @@ import { Encryptor } from "./encryptor.ts";
 import { KeyRing, type KeySecrets } from "./key-ring.ts";
 
 /** Returns a function that decrypts error texts, for a separate thread that was given the keys. */
-export function errorDecryptor(keys: KeySecrets): (failure: Failure) => Failure {
+export function createFailureDecryptor(keys: KeySecrets): (failure: Failure) => Failure {
   const decryptor = new ContentDecryptor(new Encryptor(new KeyRing(keys, new Map()), true));
   return (failure) => decryptor.failure(failure);
 }

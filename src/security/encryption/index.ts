@@ -4,7 +4,7 @@
  */
 export { ClusterKeys } from "./cluster-keys.ts";
 export type { Encryption } from "./encryption.ts";
-export { errorDecryptor } from "./error-decryptor.ts";
+export { createFailureDecryptor } from "./error-decryptor.ts";
 export { decodeKeyDocument } from "./key-document.ts";
 export type { KeySecrets } from "./key-ring.ts";
 export { openMasterKeys } from "./master-key.ts";

@@ -5,7 +5,7 @@ import { ServerError } from "#core/errors/index";
 import type { KeySecrets } from "./key-ring.ts";
 import { KeyRing } from "./key-ring.ts";
 import { KeyTree } from "./key-tree.ts";
-import { decrypt, encrypt, type MasterKey } from "./master-key.ts";
+import { decryptAesGcm, encryptAesGcm, type MasterKey } from "./master-key.ts";
 
 /** A signed receipt that proves that a key was destroyed. */
 export interface KeyDestructionReceipt extends SignedDestructionReceipt {
@@ -119,7 +119,7 @@ export async function encodeKeyDocument(
 ): Promise<Uint8Array> {
   const key = randomBytes(32);
   const wrappedKey = await masterOf(masters, fields.masterKey).wrap(key);
-  const locked = encrypt(key, Buffer.from(JSON.stringify(secrets))).toString("base64");
+  const locked = encryptAesGcm(key, Buffer.from(JSON.stringify(secrets))).toString("base64");
   return Buffer.from(JSON.stringify({ version: 1, ...fields, wrappedKey, secrets: locked }));
 }
 
@@ -131,7 +131,7 @@ export async function decodeKeyDocument(
   const text = Buffer.from(contents).toString();
   const { version, wrappedKey, secrets, ...fields } = documentSchema.parse(JSON.parse(text));
   const key = await masterOf(masters, fields.masterKey).unwrap(wrappedKey);
-  const decrypted = decrypt(key, Buffer.from(secrets, "base64"));
+  const decrypted = decryptAesGcm(key, Buffer.from(secrets, "base64"));
   return { ...fields, secrets: JSON.parse(decrypted.toString()) as KeySecrets };
 }
 
@@ -155,7 +155,7 @@ export function keyRingOf({ secrets, rotations }: KeyDocument): KeyRing {
  * @throws ServerError `KEY_DESTROYED`, `KEYS_NOT_CHANGED`
  */
 export function rotateKey(document: KeyDocument, scope: string): KeyDocument {
-  if (findDestruction(document, scope) !== undefined) {
+  if (findDestructionReceipt(document, scope) !== undefined) {
     throw new ServerError("KEY_DESTROYED", `The key of scope "${scope}" was destroyed`);
   }
   const before = document.rotations[scope];
@@ -169,7 +169,7 @@ export function rotateKey(document: KeyDocument, scope: string): KeyDocument {
 }
 
 /** The cluster that owns the keys, as receipts name it. */
-export interface KeyOwner {
+export interface KeyOwningCluster {
   readonly clusterName: string;
   readonly clusterFingerprint: bigint;
 }
@@ -182,10 +182,10 @@ export interface KeyOwner {
 export function destroyKey(
   document: KeyDocument,
   scope: string,
-  { clusterName, clusterFingerprint }: KeyOwner,
+  { clusterName, clusterFingerprint }: KeyOwningCluster,
   nowMs: number,
 ): KeyDocument {
-  if (findDestruction(document, scope) !== undefined) return document;
+  if (findDestructionReceipt(document, scope) !== undefined) return document;
   if (document.destroyed.length >= DESTROYED_MAX) {
     const text = `The keys of ${DESTROYED_MAX} scopes were destroyed, and there can be no more`;
     throw new ServerError("KEYS_NOT_CHANGED", text);
@@ -215,12 +215,12 @@ export function destroyKey(
  *
  * @param notReached the backups and nodes that may still have the key
  */
-export function completeReceipt(
+export function completeDestructionReceipt(
   document: KeyDocument,
   scope: string,
   notReached: readonly string[],
 ): KeyDocument {
-  const found = findDestruction(document, scope);
+  const found = findDestructionReceipt(document, scope);
   if (found?.isDraft !== true) return document;
   const fields = {
     ...JSON.parse(found.receipt),
@@ -244,7 +244,7 @@ function signed({ secrets }: KeyDocument, scope: string, receipt: string): KeyDe
   };
 }
 
-export function findDestruction(
+export function findDestructionReceipt(
   { destroyed }: KeyDocument,
   scope: string,
 ): KeyDestructionReceipt | undefined {

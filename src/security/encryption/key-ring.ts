@@ -1,9 +1,9 @@
 import { createHmac, createSecretKey, type KeyObject } from "node:crypto";
-import { KeyTree, type StoredTree } from "./key-tree.ts";
+import { KeyTree, type StoredKeyTree } from "./key-tree.ts";
 
 /** The secrets from which the keys of all scopes are derived. They are never stored unencrypted. */
 export interface KeySecrets {
-  readonly tree: StoredTree;
+  readonly tree: StoredKeyTree;
   /**
    * The HMAC key that maps scope names to leaves of the key tree, so that the key number in an
    * encrypted value does not reveal its scope.

@@ -5,7 +5,7 @@ const LEVELS = 64;
 const SIDES = [Buffer.of(0), Buffer.of(1)] as const;
 
 /** The stored form of the tree: each node's secret in base64, keyed by its path in bits. */
-export type StoredTree = Readonly<Record<string, string>>;
+export type StoredKeyTree = Readonly<Record<string, string>>;
 
 /**
  * Holds one secret for each of 2^64 leaves, and can erase single leaves for good.
@@ -27,12 +27,12 @@ export class KeyTree {
     return new KeyTree(new Map([["", root]]));
   }
 
-  static load(stored: StoredTree): KeyTree {
+  static load(stored: StoredKeyTree): KeyTree {
     const nodes = Object.entries(stored);
     return new KeyTree(new Map(nodes.map(([path, node]) => [path, Buffer.from(node, "base64")])));
   }
 
-  store(): StoredTree {
+  store(): StoredKeyTree {
     return Object.fromEntries(
       [...this.#nodes].map(([path, node]) => [path, node.toString("base64")]),
     );

@@ -53,8 +53,8 @@ function fileKey(setting: string, file: string): MasterKey {
   const mark = createHmac("sha256", key).update("stet master key").digest("hex");
   return {
     id: `file-${mark.slice(0, 16)}`,
-    wrap: async (plain) => encrypt(key, plain).toString("base64"),
-    unwrap: async (wrapped) => decrypt(key, Buffer.from(wrapped, "base64")),
+    wrap: async (plain) => encryptAesGcm(key, plain).toString("base64"),
+    unwrap: async (wrapped) => decryptAesGcm(key, Buffer.from(wrapped, "base64")),
   };
 }
 
@@ -111,14 +111,14 @@ function run(
 }
 
 /** Encrypts with AES-GCM, and returns the nonce, ciphertext and tag. */
-export function encrypt(key: Buffer, plain: Buffer): Buffer {
+export function encryptAesGcm(key: Buffer, plain: Buffer): Buffer {
   const nonce = randomBytes(NONCE_BYTES);
   const cipher = createCipheriv(CIPHER, key, nonce);
   return Buffer.concat([nonce, cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
 }
 
 /** Decrypts the output of `encrypt`. Throws if the key is wrong or the bytes were altered. */
-export function decrypt(key: Buffer, encrypted: Buffer): Buffer {
+export function decryptAesGcm(key: Buffer, encrypted: Buffer): Buffer {
   const tagStart = encrypted.length - TAG_BYTES;
   const cipher = createDecipheriv(CIPHER, key, encrypted.subarray(0, NONCE_BYTES));
   cipher.setAuthTag(encrypted.subarray(tagStart));

@@ -1,6 +1,6 @@
 /** Checks that a token comes from a given provider and is meant for this cluster. */
 import { ServerError } from "#core/errors/index";
-import { type Claims, claimValuesOf, describeClaim } from "./claims.ts";
+import { claimValuesOf, describeClaim, type OidcClaims } from "./claims.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 
 /** The audience settings that a token must match. */
@@ -19,14 +19,14 @@ export function issuerSpellingsOf(issuer: string): string[] {
   return [issuer, issuer.replace(/^https?:\/\//, "")];
 }
 
-export function isFromIssuer({ iss }: Claims, issuer: string): boolean {
+export function isFromIssuer({ iss }: OidcClaims, issuer: string): boolean {
   return (
     typeof iss === "string" &&
     issuerSpellingsOf(withoutTrailingSlash(issuer)).includes(withoutTrailingSlash(iss))
   );
 }
 
-export function isForAudience(claims: Claims, audience: AudienceSettings): boolean {
+export function isForAudience(claims: OidcClaims, audience: AudienceSettings): boolean {
   const path = audienceClaimOf(claims, audience);
   // Only strings count in `aud`, as the standard says.
   const given = path === "aud" ? [claims["aud"]].flat() : claimValuesOf(claims, path);
@@ -34,7 +34,7 @@ export function isForAudience(claims: Claims, audience: AudienceSettings): boole
 }
 
 export function wrongAudienceError(
-  claims: Claims,
+  claims: OidcClaims,
   audience: AudienceSettings,
   title: string,
 ): ServerError {
@@ -52,6 +52,6 @@ export function wrongAudienceError(
  * Returns the name of the claim that holds a token's audience: `aud` if the token has it, and
  * otherwise the configured `audienceClaim`.
  */
-function audienceClaimOf(claims: Claims, { audienceClaim = "aud" }: AudienceSettings): string {
+function audienceClaimOf(claims: OidcClaims, { audienceClaim = "aud" }: AudienceSettings): string {
   return claims["aud"] === undefined ? audienceClaim : "aud";
 }

@@ -1,7 +1,7 @@
 /** Reads claims in the shapes that providers give them. */
 
 /** The claims that a provider makes about a user or program. */
-export type Claims = Readonly<Record<string, unknown>>;
+export type OidcClaims = Readonly<Record<string, unknown>>;
 
 const SHOWN_MAX = 10;
 /**
@@ -16,14 +16,14 @@ const SPACED = new Set(["scope", "scp"]);
  * Returns the values of a claim as strings. A `path` like `realm_access.roles` may be a claim's
  * name, or a path into an object.
  */
-export function claimValuesOf(claims: Claims, path: string): readonly string[] {
+export function claimValuesOf(claims: OidcClaims, path: string): readonly string[] {
   const values = find(claims, path).flatMap(textsOf);
   const isSpaced = SPACED.has(path.split(".").at(-1) ?? "");
   return isSpaced ? values.flatMap((value) => value.match(/\S+/g) ?? []) : values;
 }
 
 /** Describes the values of a claim, to complete a refusal that begins "The provider says". */
-export function describeClaim(claims: Claims, path: string): string {
+export function describeClaim(claims: OidcClaims, path: string): string {
   const values = claimValuesOf(claims, path);
   const held = values.length > 0 ? values : find(claims, path);
   if (held.length === 0) return `nothing about ${path}`;
@@ -33,15 +33,15 @@ export function describeClaim(claims: Claims, path: string): string {
 }
 
 export function quoteClaimValue(value: unknown): string {
-  return shorten(JSON.stringify(value) ?? "nothing", SHOWN_LENGTH_MAX);
+  return truncateUntrustedText(JSON.stringify(value) ?? "nothing", SHOWN_LENGTH_MAX);
 }
 
 /** Truncates a text from an outside source, for use in a refusal or the log. */
-export function shorten(text: string, lengthMax: number): string {
+export function truncateUntrustedText(text: string, lengthMax: number): string {
   return text.length > lengthMax ? `${text.slice(0, lengthMax).toWellFormed()}…` : text;
 }
 
-function find(claims: Claims, path: string): readonly unknown[] {
+function find(claims: OidcClaims, path: string): readonly unknown[] {
   const whole = memberOf(claims, path);
   return whole === undefined ? follow(claims, path.split(".")) : [whole];
 }
@@ -66,7 +66,7 @@ function follow(value: unknown, parts: readonly string[]): readonly unknown[] {
 
 function memberOf(value: unknown, name: string): unknown {
   const isOwn = typeof value === "object" && value !== null && Object.hasOwn(value, name);
-  return isOwn ? ((value as Claims)[name] ?? undefined) : undefined;
+  return isOwn ? ((value as OidcClaims)[name] ?? undefined) : undefined;
 }
 
 function textsOf(claim: unknown): readonly string[] {

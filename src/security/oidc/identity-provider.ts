@@ -47,7 +47,7 @@ const KEPT_MS = 24 * 3_600_000;
  */
 const PAUSE_MS = 5_000;
 /** The tolerated clock skew between machines. */
-export const SKEW_SECONDS = 60;
+export const CLOCK_SKEW_SECONDS = 60;
 const UNREADABLE = "IDENTITY_PROVIDER_SILENT";
 /**
  * Matches `none` and the shared-secret algorithms, which do not prove that the provider signed a
@@ -120,7 +120,7 @@ export class IdentityProvider {
       issuer: issuerSpellingsOf(server.issuer),
       algorithms: [...keys.algorithms],
       requiredClaims: ["exp"],
-      clockTolerance: SKEW_SECONDS,
+      clockTolerance: CLOCK_SKEW_SECONDS,
       currentDate: new Date(this.#options.clock.nowMs()),
     });
     if (!isForAudience(payload, audience))

@@ -9,7 +9,7 @@ import type { DocumentStore } from "#platform/documents/versioned-document";
 import type { Authenticator } from "#security/auth/identity";
 import type { FindProviderToken } from "#security/auth/without-credentials";
 import { IdentityProvider } from "./identity-provider.ts";
-import { createFetch, type OutboundRules } from "./provider-fetch.ts";
+import { createProviderFetch, type OutboundRules } from "./provider-fetch.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 import { findProviderToken, providerTokenAuthenticator } from "./provider-tokens.ts";
 import { SessionRegistry } from "./session-registry.ts";
@@ -42,7 +42,7 @@ const CHECK_INTERVAL_MS = 60_000;
 
 export async function openOidc(options: OidcOptions): Promise<Oidc> {
   const { wayOut, clock, logger, documents, conditions, allowsGrants } = options;
-  const fetch = createFetch(wayOut);
+  const fetch = createProviderFetch(wayOut);
   const providers = options.providers.map(
     (settings) => new IdentityProvider({ settings, fetch, clock, conditions }),
   );

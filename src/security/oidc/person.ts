@@ -1,6 +1,6 @@
 import { ServerError } from "#core/errors/index";
-import { type AccessRights, allRoles, matchRights } from "#security/permissions/grants";
-import { type Claims, claimValuesOf, describeClaim, quoteClaimValue } from "./claims.ts";
+import { type AccessRights, allRoles, rightsForNames } from "#security/permissions/grants";
+import { claimValuesOf, describeClaim, type OidcClaims, quoteClaimValue } from "./claims.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 
 export interface Person extends AccessRights {
@@ -29,14 +29,14 @@ const ZITADEL_ROLES = "urn:zitadel:iam:org:project:roles";
  *
  * @throws ServerError `ROLE_MISSING`, or `TOKEN_INVALID` if the claims have no name
  */
-export function personOf(claims: Claims, settings: PersonSettings): Person {
+export function personOf(claims: OidcClaims, settings: PersonSettings): Person {
   const { roleClaim, title } = settings;
   const name = nameOf(claims, settings);
   const refusal = (said: string) =>
     new ServerError("ROLE_MISSING", `${name} has no role here. ${title} says ${said}`);
   const unmet = findUnmet(claims, settings);
   if (unmet !== undefined) throw refusal(unmet);
-  const rights = matchRights(settings.roles, trustedValues(claims, roleClaim, settings));
+  const rights = rightsForNames(settings.roles, trustedValues(claims, roleClaim, settings));
   const { length: count } = rights.grants ?? [];
   if (count > GRANTS_MAX) {
     const text = `${name} has ${count} roles with limits; a person can have ${GRANTS_MAX}`;
@@ -55,17 +55,17 @@ export function personOf(claims: Claims, settings: PersonSettings): Person {
 }
 
 /** Whether the claims give any role. */
-export function hasRole(claims: Claims, settings: PersonSettings): boolean {
+export function claimsGiveAnyRole(claims: OidcClaims, settings: PersonSettings): boolean {
   if (findUnmet(claims, settings) !== undefined) return false;
   const values = trustedValues(claims, settings.roleClaim, settings);
-  return allRoles(matchRights(settings.roles, values)).length > 0;
+  return allRoles(rightsForNames(settings.roles, values)).length > 0;
 }
 
 /**
  * Returns the name of the first needed claim (the role claim or a required claim) that has no
  * value, or undefined if all have values.
  */
-export function findMissingClaim(claims: Claims, settings: PersonSettings): string | undefined {
+export function findMissingClaim(claims: OidcClaims, settings: PersonSettings): string | undefined {
   const paths = [settings.roleClaim, ...Object.keys(settings.requiredClaims ?? {})];
   return paths.find((path) => claimValuesOf(claims, path).length === 0);
 }
@@ -74,7 +74,7 @@ export function findMissingClaim(claims: Claims, settings: PersonSettings): stri
  * Takes the name from the configured claim, then from `sub`, which is unique. Some tokens of
  * programs have only a client id.
  */
-function nameOf(claims: Claims, settings: PersonSettings): string {
+function nameOf(claims: OidcClaims, settings: PersonSettings): string {
   const paths = [...new Set([settings.nameClaim, "sub", ...CLIENT_CLAIMS])];
   const name = paths
     .flatMap((path) => trustedValues(claims, path, settings))
@@ -86,7 +86,7 @@ function nameOf(claims: Claims, settings: PersonSettings): string {
 }
 
 /** Describes the first claim that does not satisfy `required-claims`, if any. */
-function findUnmet(claims: Claims, settings: PersonSettings): string | undefined {
+function findUnmet(claims: OidcClaims, settings: PersonSettings): string | undefined {
   for (const [path, allowed] of Object.entries(settings.requiredClaims ?? {})) {
     if (trustedValues(claims, path, settings).some((value) => allowed.includes(value))) continue;
     const doubt = findDoubt(claims, path, settings);
@@ -96,12 +96,16 @@ function findUnmet(claims: Claims, settings: PersonSettings): string | undefined
   return undefined;
 }
 
-function trustedValues(claims: Claims, path: string, settings: PersonSettings): readonly string[] {
+function trustedValues(
+  claims: OidcClaims,
+  path: string,
+  settings: PersonSettings,
+): readonly string[] {
   return findDoubt(claims, path, settings) === undefined ? claimValuesOf(claims, path) : [];
 }
 
 /** Returns the reason not to trust the values of a claim, or undefined if they are trusted. */
-function findDoubt(claims: Claims, path: string, settings: PersonSettings): string | undefined {
+function findDoubt(claims: OidcClaims, path: string, settings: PersonSettings): string | undefined {
   // With some providers, users can enter any email address. Some providers send false as a string.
   if (path === "email" && claimValuesOf(claims, "email_verified").includes("false")) {
     return "email_verified is false";
@@ -118,7 +122,7 @@ function findDoubt(claims: Claims, path: string, settings: PersonSettings): stri
  * Whether the settings trust the OAuth client that requested the token: they require a client
  * claim, name that client, or name all of the token's audiences.
  */
-function isOfOwnClient(claims: Claims, settings: PersonSettings): boolean {
+function isOfOwnClient(claims: OidcClaims, settings: PersonSettings): boolean {
   if (CLIENT_CLAIMS.some((name) => settings.requiredClaims?.[name] !== undefined)) return true;
   const { audiences = [], clientId } = settings;
   const isOwn = (name: string) => name === clientId || audiences.includes(name);
@@ -133,7 +137,7 @@ function isOfOwnClient(claims: Claims, settings: PersonSettings): boolean {
  * Whether the provider omitted a claim from the token because it is too large. Entra ID does that
  * beyond 200 groups (OpenID Connect Core, section 5.6.2).
  */
-export function isClaimOmitted(claims: Claims, path: string): boolean {
+export function isClaimOmitted(claims: OidcClaims, path: string): boolean {
   if (claimValuesOf(claims, path).length > 0) return false;
   const isElsewhere = claimValuesOf(claims, `_claim_names.${path}`).length > 0;
   return isElsewhere || (path === "groups" && claimValuesOf(claims, "hasgroups").includes("true"));

@@ -20,7 +20,7 @@ const ANSWER_BYTES_MAX = 1024 * 1024;
  * Creates a `fetch` that uses this machine's proxies and certificates, and limits time and size. It
  * never follows redirects.
  */
-export function createFetch(way: OutboundRules, timeoutMs = ANSWER_MS_MAX): ProviderFetch {
+export function createProviderFetch(way: OutboundRules, timeoutMs = ANSWER_MS_MAX): ProviderFetch {
   return async (url, { method = "GET", headers = {}, body } = {}) => {
     const request = {
       method,

@@ -4,9 +4,9 @@ import { Secret } from "#base/secret";
 import { ServerError } from "#core/errors/index";
 import type { Authenticator, VerifiedIdentity } from "#security/auth/identity";
 import { isForAudience, isFromIssuer } from "./audience.ts";
-import { shorten } from "./claims.ts";
+import { truncateUntrustedText } from "./claims.ts";
 import type { IdentityProvider } from "./identity-provider.ts";
-import { hasRole, personOf } from "./person.ts";
+import { claimsGiveAnyRole, personOf } from "./person.ts";
 import type { ProviderSettings } from "./provider-settings.ts";
 
 /** The cached result of verifying a token, with the provider's keys at that time. */
@@ -84,7 +84,7 @@ export function findProviderToken(
     (settings) =>
       isFromIssuer(claims, settings.issuer) &&
       isForAudience(claims, settings) &&
-      hasRole(claims, settings),
+      claimsGiveAnyRole(claims, settings),
   );
   return isOwn ? token : undefined;
 }
@@ -97,10 +97,14 @@ function findProvider(providers: readonly IdentityProvider[], token: string): Id
   const claims = claimsOf(token);
   const named = providers.filter(({ settings }) => isFromIssuer(claims, settings.issuer));
   const meant = named.filter(({ settings }) => isForAudience(claims, settings));
-  const found = meant.find(({ settings }) => hasRole(claims, settings)) ?? meant[0] ?? named[0];
+  const found =
+    meant.find(({ settings }) => claimsGiveAnyRole(claims, settings)) ?? meant[0] ?? named[0];
   if (found !== undefined) return found;
   const known = providers.map(({ settings }) => settings.issuer).join(" and ");
-  const issuer = typeof claims.iss === "string" ? shorten(claims.iss, ISSUER_LENGTH_MAX) : "nobody";
+  const issuer =
+    typeof claims.iss === "string"
+      ? truncateUntrustedText(claims.iss, ISSUER_LENGTH_MAX)
+      : "nobody";
   const text = `This token is from ${issuer} (claim iss); this node knows ${known}`;
   throw new ServerError("ISSUER_UNKNOWN", text);
 }

@@ -29,9 +29,9 @@ import { decodeText } from "#base/decode-text";
 import type { Logger } from "#base/logger";
 import { ThrottledLog } from "#base/throttled-log";
 import { ServerError } from "#core/errors/index";
-import { shorten } from "./claims.ts";
+import { truncateUntrustedText } from "./claims.ts";
 import { chooseClientAuth, normalizeDeviceResponse } from "./dialects.ts";
-import { type IdentityProvider, SKEW_SECONDS } from "./identity-provider.ts";
+import { CLOCK_SKEW_SECONDS, type IdentityProvider } from "./identity-provider.ts";
 import { findMissingClaim, isClaimOmitted, personOf } from "./person.ts";
 import type { ProviderFetch } from "./provider-fetch.ts";
 import type { SessionRegistry, SignInSession } from "./session-registry.ts";
@@ -341,7 +341,7 @@ function encode(attempt: Attempt): string {
 }
 
 function clientOf({ settings }: IdentityProvider): Client {
-  return { client_id: settings.clientId ?? "", [clockTolerance]: SKEW_SECONDS };
+  return { client_id: settings.clientId ?? "", [clockTolerance]: CLOCK_SKEW_SECONDS };
 }
 
 function noDevices({ settings }: IdentityProvider, reason?: string): ServerError {
@@ -364,5 +364,5 @@ function reasonOf(error: Error): string {
   const parts = isRefusal
     ? [error.error, error.error_description]
     : [error.message, (error.cause as Error | undefined)?.message];
-  return shorten(parts.filter(Boolean).join(": "), REASON_LENGTH_MAX);
+  return truncateUntrustedText(parts.filter(Boolean).join(": "), REASON_LENGTH_MAX);
 }

@@ -14,7 +14,7 @@ import {
   type Role,
   type RoleRules,
 } from "#core/model/security/role-names";
-import { mayUse, seesEverything, seesPayloads } from "./roles.ts";
+import { mayUseOperation, seesEverything, seesPayloads } from "./roles.ts";
 import {
   describeRestrictions,
   type TokenRestrictions,
@@ -29,7 +29,7 @@ const PART_LENGTH_MAX = 200;
  * Returns the roles and restricted roles that the rules give to these names, such as a user's
  * groups. The pattern `*` matches even if there are no names.
  */
-export function matchRights(rules: RoleRules, names: readonly string[]): AccessRights {
+export function rightsForNames(rules: RoleRules, names: readonly string[]): AccessRights {
   const roles = new Set<Role>();
   const grants = new Map<string, RestrictedRole>();
   for (const [pattern, rule] of Object.entries(rules)) {
@@ -87,13 +87,13 @@ function grantOf(
  * Returns the roles and limits under which a caller uses an operation. If an unlimited role allows
  * it, there are no limits. Otherwise the limits are the union of all grants that allow it.
  */
-export function rightsFor(
+export function rightsForOperation(
   rights: AccessRights,
   operation: Operation,
 ): { readonly roles: readonly Role[]; readonly limits: TokenRestrictions | undefined } {
   const { roles, grants = [] } = rights;
-  if (mayUse(roles, operation)) return { roles, limits: undefined };
-  const allowing = grants.filter(({ role }) => mayUse([role], operation));
+  if (mayUseOperation(roles, operation)) return { roles, limits: undefined };
+  const allowing = grants.filter(({ role }) => mayUseOperation([role], operation));
   // The restrictions of these grants are merged under a single role, so choose the role that may
   // see the least.
   const [least] = allowing.map(({ role }) => role).sort((a, b) => rankOf(a) - rankOf(b));

@@ -3,7 +3,7 @@ import type { Operation } from "#base/operation";
 const page = { port: "node", access: "read", subject: "server" } as const;
 
 /** The HTTP/1 pages of the node port, by path. People, probes and scrapers read them. */
-export const NODE_PAGES = {
+export const NODE_PORT_PAGE_OPERATIONS = {
   "/metrics": {
     ...page,
     subject: "metrics",

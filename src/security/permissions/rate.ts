@@ -11,7 +11,7 @@ const RATE = /^([1-9]\d{0,6})\/([smh])$/;
 export const RATE_SYNTAX_HELP =
   "1 to 9999999 requests per second, minute or hour: 100/s, 30/m or 500/h";
 
-export function perSecond(count: number): Rate {
+export function ratePerSecond(count: number): Rate {
   return { count, periodMs: 1_000 };
 }
 

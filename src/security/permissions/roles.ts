@@ -44,7 +44,7 @@ export const ROLES = {
 } as const satisfies Readonly<Record<Role, RoleDefinition>>;
 
 /** Whether any of the roles may use an operation. */
-export function mayUse(roles: readonly Role[], operation: Operation): boolean {
+export function mayUseOperation(roles: readonly Role[], operation: Operation): boolean {
   const { port, access, subject, withholdsPayloads } = operation;
   return roles.some((role) => {
     const definition: RoleDefinition = ROLES[role];
@@ -75,6 +75,6 @@ export function seesEverything(roles: readonly Role[]): boolean {
 }
 
 /** Returns the roles that may use an operation, for the message of a refusal. */
-export function rolesFor(operation: Operation): readonly Role[] {
-  return ROLE_NAMES.filter((role) => mayUse([role], operation));
+export function rolesAllowing(operation: Operation): readonly Role[] {
+  return ROLE_NAMES.filter((role) => mayUseOperation([role], operation));
 }

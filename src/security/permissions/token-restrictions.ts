@@ -54,7 +54,7 @@ export function mayListObjects(
 
 /** Returns the message for a client that `mayListObjects` refuses. */
 export function describeListRefusal(limits: TokenRestrictions): string {
-  return `${describeRefusal(limits)}. To list objects, name a scope whose keys it may all use`;
+  return `${describeRestrictionRefusal(limits)}. To list objects, name a scope whose keys it may all use`;
 }
 
 /** Returns restrictions that allow exactly what at least one of the given restrictions allows. */
@@ -115,7 +115,7 @@ export function matchesEverything(patterns: readonly string[] | undefined): bool
 }
 
 /** Returns the error message for a request that a token's restrictions do not allow. */
-export function describeRefusal(limits: TokenRestrictions): string {
+export function describeRestrictionRefusal(limits: TokenRestrictions): string {
   return `This is outside the limits of the token: ${describeRestrictions(limits)}`;
 }
 

@@ -3,7 +3,7 @@ import { seesEverything, seesPayloads } from "./roles.ts";
 import type { TokenRestrictions } from "./token-restrictions.ts";
 
 /** The data that a client may see. */
-export interface ClientView {
+export interface ClientVisibility {
   /** Whether the client sees payloads: the inputs, state and results of handlers. */
   readonly seesPayloads: boolean;
   /** Whether the client sees the audit log. */
@@ -12,16 +12,16 @@ export interface ClientView {
   readonly limits: TokenRestrictions | undefined;
 }
 
-export const UNRESTRICTED_VIEW: ClientView = {
+export const UNRESTRICTED_VISIBILITY: ClientVisibility = {
   seesPayloads: true,
   seesAudit: true,
   limits: undefined,
 };
 
-export function clientViewOf(client: {
+export function clientVisibilityOf(client: {
   readonly roles: readonly Role[];
   readonly limits?: TokenRestrictions | undefined;
-}): ClientView {
+}): ClientVisibility {
   const { roles, limits } = client;
   const seesAudit = limits === undefined && seesEverything(roles);
   return { seesPayloads: seesPayloads(roles), seesAudit, limits };

@@ -32,7 +32,7 @@ const PKCS7 = /^30(?:80|82.{4}|83.{6})06092a864886f70d010702/;
  * @param warn called if some certificates are ignored
  * @throws Error that names the setting, the file and what is wrong with it
  */
-export function readCertificates(
+export function readCertificateFile(
   setting: string,
   file: string,
   warn?: (text: string) => void,
@@ -74,7 +74,7 @@ export function readCertificates(
  *
  * @throws Error that names the setting, the file and what is wrong with it
  */
-export function readKey(setting: string, file: string): KeyObject {
+export function readPrivateKeyFile(setting: string, file: string): KeyObject {
   const { blocks, binary } = readParts(setting, file);
   const block = blocks.find(({ label }) => /^(?!OPENSSH).*PRIVATE KEY$/.test(label));
   let isEncrypted = block?.isEncrypted === true;

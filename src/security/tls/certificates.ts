@@ -6,15 +6,15 @@ import { splitCertificates } from "#security/ca/authorities";
 import { findExpiringCertificate } from "./chain.ts";
 import {
   type CertificateFiles,
-  readCredentials,
+  readTlsCredentials,
   refreshTrustAnchors,
   type TlsCredentials,
 } from "./credentials.ts";
-import { Revocations } from "./revocations.ts";
+import { RevocationEnforcer } from "./revocations.ts";
 import { SeenToolCertificates } from "./seen-tools.ts";
 import { isForClientsOnly } from "./trust.ts";
 
-export interface CertificatesOptions {
+export interface NodeCertificatesOptions {
   readonly files: CertificateFiles;
   readonly refreshIntervalMs: number;
   readonly logger: Logger;
@@ -22,19 +22,19 @@ export interface CertificatesOptions {
 }
 
 /** Holds this node's certificates, and reloads them when their files change. */
-export class Certificates {
-  readonly #options: CertificatesOptions;
+export class NodeCertificates {
+  readonly #options: NodeCertificatesOptions;
   readonly #listeners = new Set<(credentials: TlsCredentials) => void>();
   readonly #timer: NodeJS.Timeout;
   /** The revoked certificates of peers. */
-  readonly revocations = new Revocations();
+  readonly revocations = new RevocationEnforcer();
   readonly tools: SeenToolCertificates;
   #credentials: TlsCredentials;
   /** The warnings already logged about the current files. */
   #warnings: readonly string[] = [];
 
   /** @throws Error that names the file and what is wrong with it */
-  constructor(options: CertificatesOptions) {
+  constructor(options: NodeCertificatesOptions) {
     this.#options = options;
     this.tools = new SeenToolCertificates(this.revocations, options.conditions);
     this.#credentials = this.#read();
@@ -78,7 +78,7 @@ export class Certificates {
   #read(): TlsCredentials {
     const { files, logger } = this.#options;
     const warnings: string[] = [];
-    const credentials = readCredentials(files, (text) => warnings.push(text));
+    const credentials = readTlsCredentials(files, (text) => warnings.push(text));
     for (const text of warnings) if (!this.#warnings.includes(text)) logger.warn(text);
     this.#warnings = warnings;
     return credentials;

@@ -16,7 +16,7 @@ const WARNING_SHARE = 1 / 5;
 /**
  * Returns a certificate followed by its known issuers. Trusted issuers are preferred, as in TLS.
  */
-export function chainOf(
+export function certificateChainOf(
   own: X509Certificate,
   intermediates: readonly X509Certificate[],
   authorities: readonly X509Certificate[] = [],
@@ -63,7 +63,7 @@ export function findExpiringCertificate(
   const others = authorities.filter(
     (each) => endOf(each) > nowMs && isNear(each) && !isRenewed(each),
   );
-  const ending = [...chainOf(own, intermediates, authorities).filter(isNear), ...others];
+  const ending = [...certificateChainOf(own, intermediates, authorities).filter(isNear), ...others];
   return ending.sort((a, b) => endOf(a) - endOf(b))[0];
 }
 

@@ -1,8 +1,8 @@
 import type { X509Certificate } from "node:crypto";
 import { createSecureContext } from "node:tls";
 import { hasIssued, splitCertificates } from "#security/ca/authorities";
-import { readCertificates, readKey } from "./certificate-files.ts";
-import { chainOf } from "./chain.ts";
+import { readCertificateFile, readPrivateKeyFile } from "./certificate-files.ts";
+import { certificateChainOf } from "./chain.ts";
 
 /** The files with this node's certificate and key, and with the authorities that it trusts. */
 export interface CertificateFiles {
@@ -39,23 +39,23 @@ const SEQUENCE = 0x30;
  * @param warn called for certificates in the files that are ignored
  * @throws Error that names the file and what is wrong with it
  */
-export function readCredentials(
+export function readTlsCredentials(
   { certFile, keyFile, caFiles }: CertificateFiles,
   warn?: (text: string) => void,
 ): TlsCredentials {
-  const issuers = caFiles.map((file) => readCertificates("tls.ca-files", file, warn));
+  const issuers = caFiles.map((file) => readCertificateFile("tls.ca-files", file, warn));
   const ca = issuers.length === 0 ? undefined : issuers.map((each) => each.join(""));
   const trusted =
     ca === undefined ? { ca } : { ca, anchors: anchorsOf(issuers.flat(), new Date()) };
   if (certFile === "") return { cert: undefined, key: undefined, ...trusted };
-  const certificates = readCertificates("tls.cert-file", certFile, warn);
-  const privateKey = readKey("tls.key-file", keyFile);
+  const certificates = readCertificateFile("tls.cert-file", certFile, warn);
+  const privateKey = readPrivateKeyFile("tls.key-file", keyFile);
   // Authorities hand out chains in any order, and TLS needs the node's own certificate first.
   const own = certificates.find((each) => each.checkPrivateKey(privateKey));
   if (own === undefined) {
     throw new Error(`The key in "${keyFile}" is not that of the certificate in "${certFile}"`);
   }
-  const cert = [...new Set([...chainOf(own, certificates), ...certificates])].join("");
+  const cert = [...new Set([...certificateChainOf(own, certificates), ...certificates])].join("");
   const key = privateKey.export({ type: "pkcs8", format: "pem" }) as string;
   try {
     createSecureContext({ cert, key });

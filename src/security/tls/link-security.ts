@@ -2,7 +2,7 @@ import { isIP, type Socket } from "node:net";
 import { checkServerIdentity, connect, TLSSocket } from "node:tls";
 import { isLoopback } from "#base/loopback";
 import type { LinkSecurity } from "#cluster";
-import type { Certificates } from "./certificates.ts";
+import type { NodeCertificates } from "./certificates.ts";
 import { tlsOptionsOf } from "./credentials.ts";
 import {
   createCertificateHolderFinder,
@@ -13,7 +13,8 @@ import { createPeerClassifier } from "./trust.ts";
 
 /** The options for authentication between nodes. */
 export interface LinkSecurityOptions extends ToolRolesOptions {
-  readonly certificates: Pick<Certificates, "current"> & Partial<Pick<Certificates, "revocations">>;
+  readonly certificates: Pick<NodeCertificates, "current"> &
+    Partial<Pick<NodeCertificates, "revocations">>;
   /** Whether every connection is encrypted, even to addresses without `https://`. */
   readonly isRequired: boolean;
   /** Whether peers must present a certificate with an allowed name. */

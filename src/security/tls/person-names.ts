@@ -2,8 +2,8 @@ import type { PeerCertificate, TLSSocket } from "node:tls";
 import type { ConnectionTrust } from "#cluster";
 import type { RolesByName } from "#core/model/security/role-names";
 import { rolesInCertificate } from "#security/permissions/certificate-roles";
-import { matchRights } from "#security/permissions/grants";
-import { certificateNamesOf, SERVER_PURPOSE } from "./trust.ts";
+import { rightsForNames } from "#security/permissions/grants";
+import { certificateNamesOf, SERVER_AUTH_OID } from "./trust.ts";
 
 /**
  * Returns a function that reads the names in the client certificate of a user or program. That
@@ -22,13 +22,13 @@ export function createClientNameReader(
     // certificate.
     if (certificate.raw === undefined) return undefined;
     const trust = trustIn(certificate);
-    const isForServers = certificate.ext_key_usage?.includes(SERVER_PURPOSE) === true;
+    const isForServers = certificate.ext_key_usage?.includes(SERVER_AUTH_OID) === true;
     const isPersons = trust === "tool" || (trust !== "node" && !isForServers);
     const names = certificateNamesOf(certificate);
     const carried = rolesInCertificate(certificate.subject?.OU) ?? ["admin"];
     const isWithin =
       carried.includes("admin") ||
-      matchRights(rolesByName, names).roles.every((role) => carried.includes(role));
+      rightsForNames(rolesByName, names).roles.every((role) => carried.includes(role));
     return isPersons && isWithin ? names : undefined;
   };
 }

@@ -9,7 +9,7 @@ export interface Revocation {
 }
 
 /** Immediately closes the TLS connections whose peer has a revoked certificate. */
-export class Revocations {
+export class RevocationEnforcer {
   readonly #open = new Map<TLSSocket, PeerCertificate>();
   #revoked: readonly Revocation[] = [];
 

@@ -1,7 +1,7 @@
 import type { X509Certificate } from "node:crypto";
 import type { PeerCertificate } from "node:tls";
 import type { Conditions } from "#core/conditions/condition-table";
-import type { Revocations } from "./revocations.ts";
+import type { RevocationEnforcer } from "./revocations.ts";
 import { certificateNamesOf, isForClientsOnly } from "./trust.ts";
 
 interface Seen {
@@ -18,12 +18,12 @@ const NAMED_MAX = 20;
  * replacing.
  */
 export class SeenToolCertificates {
-  readonly #revocations: Pick<Revocations, "isRevoked">;
+  readonly #revocations: Pick<RevocationEnforcer, "isRevoked">;
   readonly #conditions: Conditions;
   /** The client certificates seen so far, by fingerprint, oldest first. */
   readonly #seen = new Map<string, Seen>();
 
-  constructor(revocations: Pick<Revocations, "isRevoked">, conditions: Conditions) {
+  constructor(revocations: Pick<RevocationEnforcer, "isRevoked">, conditions: Conditions) {
     this.#revocations = revocations;
     this.#conditions = conditions;
   }

@@ -5,7 +5,7 @@ import { createServer, type TLSSocket } from "node:tls";
 import type { Logger } from "#base/logger";
 import type { Conditions } from "#core/conditions/condition-table";
 import { trustSystemCertificates } from "#platform/outbound/index";
-import type { Certificates } from "./certificates.ts";
+import type { NodeCertificates } from "./certificates.ts";
 import { type TlsCredentials, tlsOptionsOf } from "./credentials.ts";
 import { createLinkSecurity, type LinkSecurityOptions } from "./link-security.ts";
 
@@ -51,8 +51,8 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
  * Checks this node's certificate immediately, after each change of its files, and periodically
  * while the check fails.
  */
-export async function checkExternalCertificate(
-  certificates: Pick<Certificates, "current" | "follow">,
+export async function watchOwnCertificateAcceptance(
+  certificates: Pick<NodeCertificates, "current" | "follow">,
   options: SelfCheckOptions,
 ): Promise<void> {
   const { mode, requiresCertificate, logger, conditions } = options;

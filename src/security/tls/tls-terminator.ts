@@ -4,9 +4,9 @@ import { systemScheduler } from "#async/timers";
 import type { ClientCertificate } from "#platform/listener/connection-info";
 import { pushBackReadBytes } from "#platform/listener/http2-connection";
 import type { PortTls } from "#platform/listener/listener";
-import type { Certificates } from "./certificates.ts";
+import type { NodeCertificates } from "./certificates.ts";
 import { tlsOptionsOf } from "./credentials.ts";
-import type { Revocations } from "./revocations.ts";
+import type { RevocationEnforcer } from "./revocations.ts";
 
 const HANDSHAKE_MS_MAX = 10_000;
 
@@ -30,10 +30,10 @@ export class TlsTerminator implements PortTls {
   readonly #server: Server;
   readonly #readNames: TlsTerminatorOptions["readNames"];
   readonly #onCertified: TlsTerminatorOptions["onCertified"];
-  readonly #revocations: Revocations;
+  readonly #revocations: RevocationEnforcer;
 
   constructor(
-    certificates: Certificates,
+    certificates: NodeCertificates,
     { asksForCertificate, refuses, protocols, readNames, onCertified }: TlsTerminatorOptions,
   ) {
     this.refuses = refuses;

@@ -1,4 +1,4 @@
-import { readCredentials, type TlsCredentials } from "./credentials.ts";
+import { readTlsCredentials, type TlsCredentials } from "./credentials.ts";
 
 /**
  * Reads the certificate and the trusted authorities of a command's user. It uses the same
@@ -15,5 +15,9 @@ export function readToolCredentials(
     .split(",")
     .map((file) => file.trim())
     .filter((file) => file !== "");
-  return readCredentials({ certFile: setting("CERT_FILE"), keyFile: setting("KEY_FILE"), caFiles });
+  return readTlsCredentials({
+    certFile: setting("CERT_FILE"),
+    keyFile: setting("KEY_FILE"),
+    caFiles,
+  });
 }

@@ -8,9 +8,9 @@ import { matchesWildcard } from "#base/fits-pattern";
 import type { Operation } from "#base/operation";
 import type { Role, RolesByName } from "#core/model/security/role-names";
 import { rolesInCertificate } from "#security/permissions/certificate-roles";
-import { matchRights } from "#security/permissions/grants";
-import { mayUse, rolesFor } from "#security/permissions/roles";
-import { type AllowedNames, certificateNamesOf, createPeerClassifier } from "./trust.ts";
+import { rightsForNames } from "#security/permissions/grants";
+import { mayUseOperation, rolesAllowing } from "#security/permissions/roles";
+import { type AllowedCertificateNames, certificateNamesOf, createPeerClassifier } from "./trust.ts";
 
 /** The owner of a certificate. */
 export interface CertificateHolder {
@@ -24,7 +24,7 @@ export interface CertificateHolder {
 }
 
 export interface ToolRolesOptions {
-  readonly allowedNames: AllowedNames;
+  readonly allowedNames: AllowedCertificateNames;
   /** Assigns roles by name to certificates that carry no role. */
   readonly toolRoles?: RolesByName | undefined;
 }
@@ -59,7 +59,7 @@ export function createCertificateHolderFinder({
       // it.
       return { name, roles: ["admin"], lacksRole };
     }
-    const matched = matchRights(toolRoles, names).roles;
+    const matched = rightsForNames(toolRoles, names).roles;
     const roles =
       rolesInCertificate(certificate.subject?.OU) ?? (matched.length > 0 ? matched : undefined);
     return { name, roles: roles ?? ["admin"], lacksRole: roles === undefined && trust === "tool" };
@@ -88,8 +88,8 @@ export function findRoleRefusal(
   { name, roles }: CertificateHolder,
   operation: Operation,
 ): string | undefined {
-  if (mayUse(roles, operation)) return undefined;
-  const needed = rolesFor(operation).join(" or ");
+  if (mayUseOperation(roles, operation)) return undefined;
+  const needed = rolesAllowing(operation).join(" or ");
   const own = roles.join(" and ") || "no role that this node knows";
   return `"${operation.text}" needs the role ${needed}; the certificate of "${name}" has ${own}`;
 }

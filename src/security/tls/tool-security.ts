@@ -9,7 +9,7 @@ import { readToolCredentials } from "./tool-credentials.ts";
  * from the same environment variables as the server's (`STET_TLS__CERT_FILE` and so on).
  * @throws Error that names the file and what is wrong with it
  */
-export function toolSecurity(
+export function createToolLinkSecurity(
   environment: Readonly<Record<string, string | undefined>>,
 ): LinkSecurity {
   const current = readToolCredentials(environment);

@@ -4,7 +4,7 @@ import type { ConnectionTrust } from "#cluster";
 import { rolesInCertificate } from "#security/permissions/certificate-roles";
 
 /** Names that certificates may have; `*` stands for any text. */
-export interface AllowedNames {
+export interface AllowedCertificateNames {
   /** The allowed names of nodes. Tools may have these names too. */
   readonly nodes: readonly string[];
   readonly tools: readonly string[];
@@ -13,14 +13,14 @@ export interface AllowedNames {
 /**
  * The extended key usage of server certificates (serverAuth). Nodes are both servers and clients.
  */
-export const SERVER_PURPOSE = "1.3.6.1.5.5.7.3.1";
+export const SERVER_AUTH_OID = "1.3.6.1.5.5.7.3.1";
 
 /**
  * Returns a function that classifies a certificate from a trusted authority as a node's or a
  * tool's, or refuses it.
  */
 export function createPeerClassifier(
-  allowed: AllowedNames,
+  allowed: AllowedCertificateNames,
 ): (certificate: PeerCertificate) => ConnectionTrust {
   const { nodes, tools } = allowed;
   // A tool's exact name takes precedence over a node pattern that matches it.
@@ -44,7 +44,7 @@ export function createPeerClassifier(
  */
 export function isForClientsOnly({ ext_key_usage: purposes, subject }: PeerCertificate): boolean {
   return (
-    purposes?.includes(SERVER_PURPOSE) === false || rolesInCertificate(subject?.OU) !== undefined
+    purposes?.includes(SERVER_AUTH_OID) === false || rolesInCertificate(subject?.OU) !== undefined
   );
 }
 

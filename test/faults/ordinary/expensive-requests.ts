@@ -3,7 +3,7 @@ import { gzipSync } from "node:zlib";
 import { BODY_SIZE_LIMITS } from "#api/admin/body-size";
 import { ALL_ROUTES } from "#api/admin/index";
 import { GRPC_WEB } from "#fixtures/grpc-web-status";
-import { mayUse } from "#security/permissions/roles";
+import { mayUseOperation } from "#security/permissions/roles";
 import type { MuchData } from "./much-data.ts";
 
 export interface ExpensiveRequest {
@@ -152,7 +152,7 @@ function requestsOfRoutes({ waiting }: MuchData): readonly ExpensiveRequest[] {
   );
   return ALL_ROUTES.flatMap(({ operation, method, path: pattern, bodySize, body }) => {
     const isOpen = operation.access === "read" && operation.subject === "server";
-    if (!isOpen && !mayUse(["reader"], operation)) return [];
+    if (!isOpen && !mayUseOperation(["reader"], operation)) return [];
     const path = pattern.replaceAll(/\{(\w+)\}/g, (_, name: string) => named[name] ?? "x");
     const name = `${method} ${pattern}`;
     const request = { name, method, path, ...(isOpen && { as: "nobody" as const }) };

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { ALL_ROUTES, type QueryRunner } from "#api/admin/index";
 import { ROLE_NAMES, type Role } from "#core/model/security/role-names";
-import { mayUse } from "#security/permissions/roles";
+import { mayUseOperation } from "#security/permissions/roles";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 import { type AdminHarness, startAdmin } from "./admin-harness.ts";
 
@@ -78,7 +78,7 @@ describe("every operation of the admin API", () => {
   test.each(ROLE_NAMES)("is there for a token of the role %s, if that may use it", async (role) => {
     const isRefused = (index: number): boolean => {
       const operation = ALL_ROUTES[index]?.operation;
-      return operation !== undefined && !isOpen(index) && !mayUse([role], operation);
+      return operation !== undefined && !isOpen(index) && !mayUseOperation([role], operation);
     };
     expect(await refusalsFor(`the-${role}`)).toEqual(expected(403, isRefused));
   });
@@ -86,7 +86,7 @@ describe("every operation of the admin API", () => {
 
 test("roles differ in what they see and change", () => {
   const allowed = (role: Role) =>
-    ALL_ROUTES.filter(({ operation }) => mayUse([role], operation)).map(
+    ALL_ROUTES.filter(({ operation }) => mayUseOperation([role], operation)).map(
       ({ operation }) => operation.name,
     );
   expect(allowed("reader")).not.toContain("create_deployment");

@@ -24,7 +24,7 @@ import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
 import type { PartitionClient, PartitionReply, PartitionRequest } from "#runtime/partition/index";
 import { RuleRegistry, type SchemaDefaults, SchemaRegistry } from "#runtime/schema/index";
-import type { Audit } from "#security/audit/no-audit";
+import type { AuditRecorder } from "#security/audit/no-audit";
 import { TokenRegistry } from "#security/auth/token-registry";
 import { AccessFolder } from "#security/ca/access-folder";
 import { CertificateService } from "#security/ca/certificate-service";
@@ -201,7 +201,7 @@ export async function startAdmin(
     readonly rules?: { readonly format: number; readonly behind: readonly number[] };
     readonly discoverError?: () => Error | undefined;
     readonly concurrentRequestsMax?: number;
-    readonly audit?: Audit;
+    readonly audit?: AuditRecorder;
     readonly openOidc?: (documents: DocumentStore, clock: Clock) => Promise<Oidc>;
     /** What deployments answer when they are to convert a value; 404 if missing. */
     readonly converted?: DiscoverResponse;

@@ -15,7 +15,7 @@ import { tokenAuthenticator } from "#security/auth/known-tokens";
 import { createSecret, hashSecret, type StoredToken } from "#security/auth/token-list";
 import { TokenRegistry } from "#security/auth/token-registry";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { mayUse } from "#security/permissions/roles";
+import { mayUseOperation } from "#security/permissions/roles";
 import { FAKE_CLOCK, FakeLogger } from "../../unit/api/ingress/support.ts";
 import { MemoryDocuments } from "../admin/admin-harness.ts";
 import { TestIngress } from "./support.ts";
@@ -153,13 +153,15 @@ describe("every operation", () => {
   );
 
   test.each(ROLE_NAMES)("is there for the role %s, if that may use it", async (role) => {
-    const isRefused = (operation: Operation) => !mayUse([role], operation);
+    const isRefused = (operation: Operation) => !mayUseOperation([role], operation);
     expect(await refusalsFor(`the-${role}`, 403)).toEqual(expected(isRefused));
   });
 });
 
 test("callers may do everything but follow the change feed and serve handlers", () => {
-  const refused = Object.values(INGRESS_OPERATIONS).filter((each) => !mayUse(["caller"], each));
+  const refused = Object.values(INGRESS_OPERATIONS).filter(
+    (each) => !mayUseOperation(["caller"], each),
+  );
   expect(refused.map(({ name }) => name)).toEqual(["follow_changes", "serve"]);
 });
 

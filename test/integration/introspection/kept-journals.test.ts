@@ -5,7 +5,7 @@ import type { Introspection } from "#api/introspection/index";
 import type { InvocationId } from "#core/model/index";
 import { idIn } from "#fixtures/partition-cluster";
 import { PartitionTables } from "#runtime/partition-store/index";
-import { UNRESTRICTED_VIEW } from "#security/permissions/view";
+import { UNRESTRICTED_VISIBILITY } from "#security/permissions/view";
 import { IndexedCluster, idsFound } from "./indexed-cluster.ts";
 import { rowsOf } from "./introspection-harness.ts";
 
@@ -96,7 +96,7 @@ test("payloads are not kept, and many changes are read by a scan", async () => {
 
 test("a token with limits gets nothing of what is kept for all", async () => {
   await readFor(BY_ID);
-  const view = { ...UNRESTRICTED_VIEW, limits: { services: ["Elsewhere"] } };
+  const view = { ...UNRESTRICTED_VISIBILITY, limits: { services: ["Elsewhere"] } };
 
   const { chunks } = await keeping.query(BY_ID, "json", { view });
 

@@ -7,7 +7,7 @@ import { type KeyRange, type ScanOptions, WriteBatch } from "#engine";
 import { SlowEngine } from "#fixtures/partition-cluster";
 import { putTenantObject } from "#fixtures/tenant-rows";
 import type { InspectedPartition } from "#runtime/partition/index";
-import { UNRESTRICTED_VIEW } from "#security/permissions/view";
+import { UNRESTRICTED_VISIBILITY } from "#security/permissions/view";
 import { IndexedCluster } from "./indexed-cluster.ts";
 
 const OTHERS = Array.from({ length: 40 }, (_, number) => `other-${number}`);
@@ -58,7 +58,7 @@ beforeEach(() => {
 afterAll(() => life.close());
 
 async function ask(node: Introspection, sql: string, scopes?: readonly string[]) {
-  const view = { ...UNRESTRICTED_VIEW, limits: scopes && { scopes } };
+  const view = { ...UNRESTRICTED_VISIBILITY, limits: scopes && { scopes } };
   const pieces: Uint8Array[] = [];
   for await (const piece of (await node.query(sql, "json", { view })).chunks) pieces.push(piece);
   return (JSON.parse(Buffer.concat(pieces).toString()) as { rows: object[] }).rows;

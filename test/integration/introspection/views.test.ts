@@ -5,14 +5,20 @@ import type { Introspection } from "#api/introspection/index";
 import type { InvocationList } from "#core/api-types/lists";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 import { isWithinRestrictions } from "#security/permissions/token-restrictions";
-import { type ClientView, UNRESTRICTED_VIEW } from "#security/permissions/view";
+import { type ClientVisibility, UNRESTRICTED_VISIBILITY } from "#security/permissions/view";
 import { IndexedCluster } from "./indexed-cluster.ts";
 import { FakeScanner, idOf, invocationRow, startIntrospection } from "./introspection-harness.ts";
 
 type Rows = readonly Readonly<Record<string, unknown>>[];
 
-async function rowsOf(introspection: Introspection, sql: string, view?: ClientView): Promise<Rows> {
-  const { chunks } = await introspection.query(sql, "json", { view: view ?? UNRESTRICTED_VIEW });
+async function rowsOf(
+  introspection: Introspection,
+  sql: string,
+  view?: ClientVisibility,
+): Promise<Rows> {
+  const { chunks } = await introspection.query(sql, "json", {
+    view: view ?? UNRESTRICTED_VISIBILITY,
+  });
   let text = "";
   for await (const chunk of chunks) text += Buffer.from(chunk).toString();
   return (JSON.parse(text) as { readonly rows: Rows }).rows;
@@ -24,7 +30,7 @@ const owner = { partitionKey, service: "Shop", serviceKey: "ada", scope: undefin
 
 describe("without payloads", () => {
   let introspection: Introspection;
-  const view: ClientView = { seesPayloads: false, seesAudit: false, limits: undefined };
+  const view: ClientVisibility = { seesPayloads: false, seesAudit: false, limits: undefined };
 
   beforeAll(() => {
     const scanner = new FakeScanner();
@@ -115,7 +121,10 @@ describe.each([true, false])("within limits, with a mirror: %s", (hasSqlIndex) =
 
   afterAll(() => life.close());
 
-  const viewOf = (limits: TokenRestrictions): ClientView => ({ ...UNRESTRICTED_VIEW, limits });
+  const viewOf = (limits: TokenRestrictions): ClientVisibility => ({
+    ...UNRESTRICTED_VISIBILITY,
+    limits,
+  });
 
   async function limitsOf(): Promise<readonly TokenRestrictions[]> {
     const sql =
@@ -193,7 +202,9 @@ describe.each([true, false])("within limits, with a mirror: %s", (hasSqlIndex) =
         after: undefined,
         limit: 500,
       } as const;
-      const answer = await introspection.ask(question, { view: { ...UNRESTRICTED_VIEW, limits } });
+      const answer = await introspection.ask(question, {
+        view: { ...UNRESTRICTED_VISIBILITY, limits },
+      });
       return JSON.parse(Buffer.from(answer).toString()) as InvocationList;
     };
     while ((await ask()).indexing !== null);

@@ -14,7 +14,7 @@ import { findServerPorts } from "#fixtures/free-ports";
 import { EMPTY_MESSAGE, GRPC_WEB, grpcStatusOf } from "#fixtures/grpc-web-status";
 import { NodeProcess } from "#fixtures/node-process";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { mayUse } from "#security/permissions/roles";
+import { mayUseOperation } from "#security/permissions/roles";
 
 const STET = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
 /** A bound for hangs, not for speed. */
@@ -124,7 +124,7 @@ const METHODS = [...BUILT_IN_METHODS].filter(([path]) => !path.endsWith("/Watch"
 async function wrongOverGrpc(as: string, roles: readonly Role[], refusal: string) {
   const wrong: string[] = [];
   for (const [path, { operation }] of METHODS) {
-    const isRefused = !isOpen(operation) && !mayUse(roles, operation);
+    const isRefused = !isOpen(operation) && !mayUseOperation(roles, operation);
     const answer = await fetch(`${nodes[asked++ % nodes.length]?.ingress}${path}`, {
       method: "POST",
       headers: {
@@ -143,7 +143,7 @@ async function wrongOverGrpc(as: string, roles: readonly Role[], refusal: string
 async function wrongFor(as: string, roles: readonly Role[], refusal: number): Promise<string[]> {
   const wrong: string[] = [];
   for (const [operation, method, path] of REQUESTS) {
-    const isRefused = !isOpen(operation) && !mayUse(roles, operation);
+    const isRefused = !isOpen(operation) && !mayUseOperation(roles, operation);
     if (!isRefused && operation.access === "change") continue;
     if (path === "/stet/changes") continue;
     const port = operation.port === "ingress" ? "ingress" : "admin";

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { afterEach, expect, test } from "vitest";
 import { askedFor, startHttpProxy } from "#fixtures/http-proxy";
 import { ProxyRules } from "#platform/outbound/index";
-import { createFetch } from "#security/oidc/provider-fetch";
+import { createProviderFetch } from "#security/oidc/provider-fetch";
 import { DIRECT } from "./support.ts";
 
 let server: Server | undefined;
@@ -25,7 +25,7 @@ test("a provider whose firewall refuses nameless programs answers", async () => 
     response.writeHead(headers["user-agent"] === undefined ? 403 : 200).end();
   });
 
-  expect((await createFetch(DIRECT)(url)).status).toBe(200);
+  expect((await createProviderFetch(DIRECT)(url)).status).toBe(200);
 });
 
 test("an answer without an end is given up", async () => {
@@ -34,7 +34,7 @@ test("an answer without an end is given up", async () => {
     response.on("close", () => clearInterval(timer));
   });
 
-  await expect(createFetch(DIRECT)(url)).rejects.toThrow("more than 1048576 bytes");
+  await expect(createProviderFetch(DIRECT)(url)).rejects.toThrow("more than 1048576 bytes");
 });
 
 test.each([
@@ -43,14 +43,16 @@ test.each([
 ] as readonly [string, RequestListener][])("a provider that %s is given up", async (_, answer) => {
   const url = await serve(answer);
 
-  await expect(createFetch(DIRECT, 100)(url)).rejects.toThrow("has not answered within 0.1 s");
+  await expect(createProviderFetch(DIRECT, 100)(url)).rejects.toThrow(
+    "has not answered within 0.1 s",
+  );
 });
 
 test("a provider is reached through the proxy of this machine", async () => {
   const url = await serve((request, response) => void request.pipe(response));
   const proxy = await startHttpProxy(() => Number(new URL(url).port));
   const proxies = new ProxyRules({ http: proxy.url });
-  const fetch = createFetch({ ...DIRECT, proxies });
+  const fetch = createProviderFetch({ ...DIRECT, proxies });
 
   const answer = await fetch("http://login.test/token", { method: "POST", body: "a=b" });
 

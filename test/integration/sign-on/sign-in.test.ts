@@ -10,7 +10,7 @@ import {
   type LocalIdentityProvider,
   startIdentityProvider,
 } from "#fixtures/identity-provider";
-import { type Audit, NO_AUDIT } from "#security/audit/no-audit";
+import { type AuditRecorder, NO_AUDIT } from "#security/audit/no-audit";
 import { openOidc } from "#security/oidc/oidc";
 import { type AdminHarness, MemoryDocuments, startAdmin } from "../admin/admin-harness.ts";
 import { QUIETLY, settingsOf } from "./support.ts";
@@ -26,7 +26,7 @@ let second: AdminHarness;
 
 /** What the nodes have told the audit log about who has signed in or out, or has failed to. */
 const recorded: string[] = [];
-const audit: Audit = {
+const audit: AuditRecorder = {
   ...NO_AUDIT,
   isOn: true,
   async record({ operation }, work, describe) {

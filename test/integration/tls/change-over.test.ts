@@ -17,7 +17,7 @@ import { Pace } from "#fixtures/pace";
 import { runBuilt } from "#fixtures/run-built";
 import { startGreeter } from "#fixtures/sample/greeter";
 import { registerSample } from "#fixtures/sample/registration";
-import { readCredentials } from "#security/tls/credentials";
+import { readTlsCredentials } from "#security/tls/credentials";
 import { createLinkSecurity } from "#security/tls/link-security";
 import { GrpcNodeTransport } from "#transport";
 import { NodesClient } from "../../faults/upgrade/nodes-client.ts";
@@ -175,7 +175,7 @@ async function writeAsNode(address: string): Promise<string> {
     defer: setImmediate,
     logger: silentLogger,
     security: createLinkSecurity({
-      certificates: { current: readCredentials({ ...files, caFiles }) },
+      certificates: { current: readTlsCredentials({ ...files, caFiles }) },
       isRequired: true,
       requiresCertificate: false,
       allowedNames: { nodes: [], tools: [] },

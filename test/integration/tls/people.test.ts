@@ -15,7 +15,7 @@ import type { StetConfiguration } from "#platform/config/index";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
 import { certificateAuthenticator } from "#security/auth/known-certificates";
-import { Certificates } from "#security/tls/certificates";
+import { NodeCertificates } from "#security/tls/certificates";
 import { FakeLogger } from "../../unit/api/ingress/support.ts";
 
 const FOLDER = join(import.meta.dirname, "..", "..", "fixtures", "certificates");
@@ -27,14 +27,14 @@ const configuration = {
   ingress: {},
 } as unknown as StetConfiguration;
 
-let certificates: Certificates;
+let certificates: NodeCertificates;
 let listener: Listener;
 let port: number;
 let nowMs: number;
 const expiresAtMs = Date.parse(new X509Certificate(read("operator.crt")).validTo);
 
 beforeEach(async () => {
-  certificates = new Certificates({
+  certificates = new NodeCertificates({
     files: {
       certFile: join(FOLDER, "node.crt"),
       keyFile: join(FOLDER, "node.key"),

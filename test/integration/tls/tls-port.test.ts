@@ -12,7 +12,7 @@ import { portTls } from "#node/ports/port-tls";
 import type { StetConfiguration } from "#platform/config/index";
 import { HttpServer } from "#platform/listener/http-server";
 import { Listener } from "#platform/listener/listener";
-import { Certificates } from "#security/tls/certificates";
+import { NodeCertificates } from "#security/tls/certificates";
 import { defaultReply, FakeLogger } from "../../unit/api/ingress/support.ts";
 import { TestIngress } from "../ingress/support.ts";
 
@@ -27,12 +27,12 @@ const configuration = {
 } as StetConfiguration;
 
 let server: TestIngress;
-let certificates: Certificates;
+let certificates: NodeCertificates;
 let nowMs: number;
 
 beforeEach(async () => {
   nowMs = 1_000_000;
-  certificates = new Certificates({
+  certificates = new NodeCertificates({
     files: {
       certFile: join(FOLDER, "node.crt"),
       keyFile: join(FOLDER, "node.key"),

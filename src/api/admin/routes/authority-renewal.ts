@@ -1,7 +1,7 @@
 /** Routes that renew the certificate authority of a running cluster, step by step. */
 
 import { z } from "zod";
-import { describePendingNodes, type RenewalStatus } from "#security/ca/renewal-status";
+import { type AuthorityRenewalStatus, describePendingNodes } from "#security/ca/renewal-status";
 import { createRouteBuilder, type RouteReply } from "../route.ts";
 import { refuseUnauthenticatedRemote } from "./access.ts";
 import type { CertificateServices } from "./certificates.ts";
@@ -79,7 +79,7 @@ const retireAuthority = route({
   },
 });
 
-function reply(status: RenewalStatus): RouteReply {
+function reply(status: AuthorityRenewalStatus): RouteReply {
   const details = {
     issuer: status.authorities[0]?.fingerprint,
     also_trusted: status.authorities[1]?.fingerprint,

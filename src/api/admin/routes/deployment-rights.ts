@@ -4,7 +4,7 @@
  */
 import type { OperationSubject } from "#base/operation";
 import type { DeploymentPermissions } from "#core/api-types/overview";
-import { mayUse } from "#security/permissions/roles";
+import { mayUseOperation } from "#security/permissions/roles";
 import { route } from "../route.ts";
 
 export const getDeploymentRights = route({
@@ -23,7 +23,7 @@ export const getDeploymentRights = route({
     const isUnlimited = limits === undefined;
     const changes = (subject: OperationSubject) =>
       isUnlimited &&
-      mayUse(roles, { port: "admin", access: "change", subject, name: "", text: "" });
+      mayUseOperation(roles, { port: "admin", access: "change", subject, name: "", text: "" });
     const json: DeploymentPermissions = {
       may_read_releases: isUnlimited,
       may_change: changes("deployments"),

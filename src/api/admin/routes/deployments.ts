@@ -2,7 +2,7 @@ import { z } from "zod";
 import type { DeploymentList } from "#core/api-types/registry";
 import { parseDeploymentId } from "#core/model/index";
 import type { Identity } from "#security/auth/identity";
-import { mayUse } from "#security/permissions/roles";
+import { mayUseOperation } from "#security/permissions/roles";
 import { deploymentNotFound, forceRequiredError } from "../admin-error.ts";
 import { batchSchema, checkBatchSize } from "../batch.ts";
 import { findDeploymentDependents, requireDrained } from "../code-needs.ts";
@@ -154,5 +154,5 @@ export const bulkDeleteDeployments = route({
  * change deployments see them, since those could change the address and receive the headers anyway.
  */
 function hidesHeadersFrom({ roles, limits }: Identity): boolean {
-  return limits !== undefined || !mayUse(roles, deleteDeployment.operation);
+  return limits !== undefined || !mayUseOperation(roles, deleteDeployment.operation);
 }

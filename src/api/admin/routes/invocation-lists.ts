@@ -5,7 +5,7 @@ import type { ServiceTraffic } from "#core/api-types/overview";
 import { ServerError } from "#core/errors/index";
 import { INVOCATION_SORT_ORDERS, type IndexQuery, parseFilter } from "#core/filter-words/index";
 import type { Identity } from "#security/auth/identity";
-import { clientViewOf } from "#security/permissions/view";
+import { clientVisibilityOf } from "#security/permissions/view";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { queryNumber } from "../request-body.ts";
@@ -78,9 +78,9 @@ const getOutlook = createRouteBuilder<AdminServices & LimitUsageServices>()({
   records: "nothing",
 
   async handle({ identity }, services) {
-    const outlook = await services.outlook.answer(services, clientViewOf(identity));
+    const outlook = await services.outlook.answer(services, clientVisibilityOf(identity));
     const failing_schedules = await withNotes(outlook.failing_schedules, identity, services);
-    const { limits } = clientViewOf(identity);
+    const { limits } = clientVisibilityOf(identity);
     const found = causesOfStalls(
       await services.limitUsage.stalls(),
       limits,
@@ -154,7 +154,7 @@ const listInvocations = route({
     const filter = parseFilter(show);
     if (!filter.ok) throw invalidField("show", filter.problem);
     const indexQuery = { kind: "list", terms: filter.terms, sort, after, limit } as const;
-    const mayRead = clientViewOf(request.identity).seesPayloads;
+    const mayRead = clientVisibilityOf(request.identity).seesPayloads;
     const notice = filter.terms.some(({ field }) => field === "contains") && ROLE_NOTICE;
     const hasAbout = mayRead && request.query.about === "true";
     const answer = async (isRenewal: boolean, signal: AbortSignal) => {

@@ -17,7 +17,7 @@ import {
 } from "#runtime/partition/index";
 import { seesLimit } from "#security/permissions/rule-visibility";
 import { isWithinRestrictions } from "#security/permissions/token-restrictions";
-import { clientViewOf } from "#security/permissions/view";
+import { clientVisibilityOf } from "#security/permissions/view";
 import type { AdminServices } from "../admin-services.ts";
 import { createRouteBuilder } from "../route.ts";
 import { unlessUnavailable } from "../views/limit-waits.ts";
@@ -73,7 +73,7 @@ export const viewLimitUsage = createRouteBuilder<AdminServices & LimitUsageServi
   records: "nothing",
 
   async handle({ query, identity, signal }, { limitUsage, registry, rules, clock }) {
-    const { limits } = clientViewOf(identity);
+    const { limits } = clientVisibilityOf(identity);
     const isShared = limits && findSharedLimits(registry.view());
     const isSeen = (path: string) => isShared === undefined || seesLimit(limits, path, isShared);
     const requestedPattern = query.rule && toStoredRulePattern(query.rule);

@@ -6,7 +6,7 @@ import type {
 } from "#core/api-types/schedules";
 import { parseInvocationId, type ScheduleStatus, scheduleIdOf } from "#core/model/index";
 import type { Identity } from "#security/auth/identity";
-import { mayUse, seesPayloads } from "#security/permissions/roles";
+import { mayUseOperation, seesPayloads } from "#security/permissions/roles";
 import { invalidField } from "../admin-error.ts";
 import { queryBoolean, queryNumber } from "../request-body.ts";
 import { route } from "../route.ts";
@@ -90,7 +90,7 @@ const getSchedule = route({
  * change schedules.
  */
 function shownTo({ roles }: Identity, status: ScheduleStatus): ScheduleStatus {
-  if (seesPayloads(roles) || mayUse(roles, createSchedule.operation)) return status;
+  if (seesPayloads(roles) || mayUseOperation(roles, createSchedule.operation)) return status;
   const { definition } = status;
   const call = { ...definition.call, payload: new Uint8Array(0), headers: [] };
   return { ...status, definition: { ...definition, call } };

@@ -10,7 +10,7 @@ import {
 import { PERSISTENT_SETTINGS } from "#core/model/services/object-settings";
 import { cachedServiceReports, type SchemaSnapshot, ServiceReports } from "#runtime/schema/index";
 import type { Identity } from "#security/auth/identity";
-import { clientViewOf } from "#security/permissions/view";
+import { clientVisibilityOf } from "#security/permissions/view";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { awaitDeclaredLimits } from "../declared-limits.ts";
@@ -39,7 +39,7 @@ const about = {
  * and services.
  */
 function reportsFor(identity: Identity, { rules }: AdminServices, snapshot: SchemaSnapshot) {
-  const seesAll = clientViewOf(identity).limits === undefined;
+  const seesAll = clientVisibilityOf(identity).limits === undefined;
   return seesAll
     ? cachedServiceReports(snapshot, rules.view())
     : new ServiceReports(snapshot, undefined);

@@ -29,7 +29,7 @@ import { parseTokenLifetimeMs } from "#runtime/streams/parameters";
 import type { StreamService } from "#runtime/streams/stream-service";
 import type { VerifiedIdentity } from "#security/auth/identity";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { mayUse } from "#security/permissions/roles";
+import { mayUseOperation } from "#security/permissions/roles";
 import { isKeyPrefixAllowed, isWithinRestrictions } from "#security/permissions/token-restrictions";
 import type { SignedGrant } from "#security/signing/grant";
 import type { SigningKeys } from "#security/signing/signing-keys";
@@ -87,7 +87,7 @@ const createStreamToken = route({
     const owner = { service: STREAMS_SERVICE, scope: address.scope, key: address.name };
     const fits = prefix === undefined ? isWithinRestrictions : isKeyPrefixAllowed;
     if (limits !== undefined && !fits(limits, owner)) throw outsideRestrictionsError(limits);
-    if (kind === "append" && !mayUse(roles, INGRESS_OPERATIONS.call)) {
+    if (kind === "append" && !mayUseOperation(roles, INGRESS_OPERATIONS.call)) {
       const text = "A token that appends needs the role admin, or operator together with caller";
       throw new AdminError("ROLE_INSUFFICIENT", text);
     }

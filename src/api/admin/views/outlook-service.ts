@@ -10,7 +10,7 @@ import type { AuditRow } from "#core/api-types/audit";
 import type { FailingSchedule, RecentChange, StartPageOutlook } from "#core/api-types/overview";
 import { formatRfc3339, type ScheduleStatus } from "#core/model/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
-import type { ClientView } from "#security/permissions/view";
+import type { ClientVisibility } from "#security/permissions/view";
 import type { AdminServices } from "../admin-services.ts";
 import { findAuditEntries } from "../routes/audit-search.ts";
 import type { TimersQuery, UpcomingTimerCounts } from "./coming-timers.ts";
@@ -114,7 +114,7 @@ export class ActivityOverviewService {
    */
   async answer(
     services: AdminServices,
-    { limits, seesAudit }: ClientView,
+    { limits, seesAudit }: ClientVisibility,
   ): Promise<StartPageOutlook> {
     if (limits !== undefined) return (await this.#gather(services, true)).outlook;
     const [{ outlook: kept, entries }, failing] = await Promise.all([

@@ -14,7 +14,7 @@ import type { ObjectLists } from "#runtime/objects/object-lists";
 import type { Admission, PartitionClient } from "#runtime/partition/index";
 import type { LinkRequest, LinkStatus } from "#runtime/partition/inspection/link-query";
 import type { RecordGatePartitions } from "#runtime/submit/record-gate";
-import type { Audit } from "#security/audit/no-audit";
+import type { AuditRecorder } from "#security/audit/no-audit";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { FindProviderToken } from "#security/auth/without-credentials";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
@@ -69,7 +69,7 @@ export type ContractSource = Pick<ContractRegistry, "find" | "all">;
 export interface SignedLinkServices {
   readonly keys: Pick<SigningKeys, "verify">;
   /** Records refused links, even if calls are not audited. */
-  readonly audit: Pick<Audit, "refuse">;
+  readonly audit: Pick<AuditRecorder, "refuse">;
   inspect(request: LinkRequest): Promise<LinkStatus>;
   pause(durationMs: number): Promise<void>;
 }
@@ -141,9 +141,9 @@ export interface RouteEnvironment {
    * Records authorized requests, except those for the change feed (see `feedAudit`). If it is
    * undefined, only their refusals are recorded.
    */
-  readonly audit: Audit | undefined;
+  readonly audit: AuditRecorder | undefined;
   /** Records readers of the change feed, with or without an authorizer. */
-  readonly feedAudit?: Audit | undefined;
+  readonly feedAudit?: AuditRecorder | undefined;
 }
 
 /** A response that is either complete or streamed. */

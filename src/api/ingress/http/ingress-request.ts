@@ -4,7 +4,7 @@ import { BodyError } from "#platform/listener/server-exchange";
 import { IngressError, unreadableBody } from "#runtime/submit/ingress-error";
 import { overloaded } from "#runtime/submit/routing-failure";
 import type { Identity } from "#security/auth/identity";
-import type { KnownCredentials } from "#security/auth/without-credentials";
+import type { CredentialsToRemove } from "#security/auth/without-credentials";
 import type { RequestPath } from "./request-path.ts";
 
 /**
@@ -37,8 +37,8 @@ export interface AuthorizedCaller {
  */
 export function credentialsToRedact(
   { pass }: IngressRequest,
-  { findProviderToken }: Partial<Pick<KnownCredentials, "findProviderToken">>,
-): KnownCredentials {
+  { findProviderToken }: Partial<Pick<CredentialsToRemove, "findProviderToken">>,
+): CredentialsToRemove {
   return { accepted: pass?.identity.secret, findProviderToken };
 }
 

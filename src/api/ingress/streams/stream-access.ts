@@ -8,7 +8,10 @@ import { IngressError } from "#runtime/submit/ingress-error";
 import type { Identity } from "#security/auth/identity";
 import { STREAM_OPERATIONS } from "#security/permissions/ingress-operations";
 import { seesStream } from "#security/permissions/stream-visibility";
-import { allowedScopes, describeRefusal } from "#security/permissions/token-restrictions";
+import {
+  allowedScopes,
+  describeRestrictionRefusal,
+} from "#security/permissions/token-restrictions";
 import { SIGNED_TOKEN_PREFIX, type SignedGrant } from "#security/signing/grant";
 import { admitRequest, auditOutcomeOf, credentialsOf } from "../admit-request.ts";
 import type { RouteAnswer, RouteEnvironment } from "../http/environment.ts";
@@ -132,7 +135,7 @@ export class StreamAccess {
         if (limits === undefined || seesStream(limits, address))
           return answer({ isStillValid, caller: request.pass?.identity });
         onOutside?.();
-        throw new IngressError("ROLE_INSUFFICIENT", describeRefusal(limits));
+        throw new IngressError("ROLE_INSUFFICIENT", describeRestrictionRefusal(limits));
       },
     });
   }

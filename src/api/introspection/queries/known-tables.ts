@@ -1,4 +1,4 @@
-import type { ClientView } from "#security/permissions/view";
+import type { ClientVisibility } from "#security/permissions/view";
 import { CATALOG_NAME, SCHEMA_NAME, SQL_TYPES, TABLES } from "../catalogue.ts";
 import { type KnownTable, parseArrowType } from "../dialect/index.ts";
 import { planningError, QueryError } from "../query-error.ts";
@@ -13,7 +13,7 @@ const INFORMATION_SCHEMA = "information_schema";
  */
 export function findKnownTable(
   names: readonly string[],
-  { seesPayloads, seesAudit }: ClientView,
+  { seesPayloads, seesAudit }: ClientVisibility,
 ): KnownTable {
   const name = names.at(-1) ?? "";
   const schema = names.at(-2) ?? SCHEMA_NAME;

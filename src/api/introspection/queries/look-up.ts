@@ -1,5 +1,5 @@
 import type { StoredJournalRun } from "#runtime/partition/stored-runs";
-import type { ClientView } from "#security/permissions/view";
+import type { ClientVisibility } from "#security/permissions/view";
 import { callTargetsOf } from "../call-targets.ts";
 import { TABLES } from "../catalogue.ts";
 import {
@@ -28,7 +28,7 @@ export interface PointQueryOptions {
    * The permissions of the caller's token, against which the statement is checked. Rows are
    * filtered by `sources`.
    */
-  readonly view: ClientView;
+  readonly view: ClientVisibility;
 }
 
 /** The result of trying to answer a statement on the node's event loop. */

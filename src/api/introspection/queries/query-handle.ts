@@ -1,5 +1,5 @@
 import type { StoredJournalRun } from "#runtime/partition/stored-runs";
-import type { ClientView } from "#security/permissions/view";
+import type { ClientVisibility } from "#security/permissions/view";
 import { callTargetsOf } from "../call-targets.ts";
 import type { SupervisedRequest } from "../process/supervisor.ts";
 import { QueryError, sqlError, toQueryFailure } from "../query-error.ts";
@@ -38,7 +38,7 @@ export interface QueryHandleOptions {
   readonly format: QueryFormat;
   /** The sources of table rows, already filtered to what `view` allows. */
   readonly sources: TableSources;
-  readonly view: ClientView;
+  readonly view: ClientVisibility;
   readonly tableContext: TableContext;
   /** The most rows that the query may read from one table. */
   readonly rowsMax: number;

@@ -1,6 +1,6 @@
 import type { DuckDBResult } from "@duckdb/node-api";
 import { allowedScopes, isWithinRestrictions } from "#security/permissions/token-restrictions";
-import type { ClientView } from "#security/permissions/view";
+import type { ClientVisibility } from "#security/permissions/view";
 import type { ResultColumn } from "../dialect/index.ts";
 import { JournalDecoder, type JournalRow } from "../journal-decoder.ts";
 import { isMemoryFull, queryMemoryError } from "../process/refusals.ts";
@@ -50,7 +50,7 @@ export interface QuerySessionOptions {
   /**
    * The permissions of the caller's token: which rows, payloads and tables the response may show.
    */
-  readonly view: ClientView;
+  readonly view: ClientVisibility;
   readonly settings: QueryProcessSettings;
   readonly databases: QueryDatabases;
   /** Without an index, all tables are filled with rows that the node reads. */
@@ -75,7 +75,7 @@ type ScanMessage = Exclude<QuerySessionMessage, { readonly kind: "chunk-taken" }
 export class QuerySession {
   readonly #queryId: number;
   readonly #settings: QueryProcessSettings;
-  readonly #view: ClientView;
+  readonly #view: ClientVisibility;
   readonly #databases: QueryDatabases;
   readonly #sqlIndex: SqlIndex | undefined;
   readonly #send: (message: FromQueryProcess) => void;
@@ -388,7 +388,7 @@ function isIndexed(scan: TableScan): boolean {
  * scopes are read, so that the row count shows the real cost. Returns undefined if there is no such
  * list of scopes.
  */
-function scopeFiltersOf(scan: TableScan, limits: ClientView["limits"]) {
+function scopeFiltersOf(scan: TableScan, limits: ClientVisibility["limits"]) {
   const { filters } = scan;
   // Give up if other conditions apply: rows that fail them would be read without counting towards
   // the row limit.

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import process from "node:process";
 import { createContext, Script } from "node:vm";
 import { Worker } from "node:worker_threads";
-import type { ClientView } from "#security/permissions/view";
+import type { ClientVisibility } from "#security/permissions/view";
 import { QueryError, type QueryFailure } from "../query-error.ts";
 import { type PreparedStatement, prepareStatement } from "./statement.ts";
 
@@ -20,7 +20,7 @@ const context = createContext();
  */
 export async function readStatement(
   text: string,
-  view: ClientView,
+  view: ClientVisibility,
   signal: AbortSignal,
 ): Promise<PreparedStatement> {
   const given = [text, Date.now(), view] as const;

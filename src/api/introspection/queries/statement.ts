@@ -1,4 +1,4 @@
-import { type ClientView, UNRESTRICTED_VIEW } from "#security/permissions/view";
+import { type ClientVisibility, UNRESTRICTED_VISIBILITY } from "#security/permissions/view";
 import {
   parseArrowType,
   type ResultColumn,
@@ -51,7 +51,7 @@ const REFUSED: readonly (readonly [pattern: RegExp, why: string])[] = [
 export function prepareStatement(
   text: string,
   nowMs: number,
-  view: ClientView = UNRESTRICTED_VIEW,
+  view: ClientVisibility = UNRESTRICTED_VISIBILITY,
 ): PreparedStatement {
   const sql = stripComments(text)
     .trim()
@@ -124,7 +124,7 @@ function describeStatement(sql: string): string | undefined {
  */
 function columnsOf(name: string): string {
   const names = name.toLowerCase().split(".");
-  findKnownTable(names, UNRESTRICTED_VIEW);
+  findKnownTable(names, UNRESTRICTED_VISIBILITY);
   return (
     `FROM information_schema.columns WHERE table_name = '${names.at(-1)}' ` +
     "ORDER BY ordinal_position"

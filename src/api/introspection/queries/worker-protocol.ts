@@ -1,7 +1,7 @@
 import process from "node:process";
 import type { IndexQuery } from "#core/filter-words/index";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
-import type { ClientView } from "#security/permissions/view";
+import type { ClientVisibility } from "#security/permissions/view";
 import type { CallTargets } from "../call-targets.ts";
 import type { MemoryBudget } from "../process/memory-budget.ts";
 import type { IndexingProgress } from "../process/refusals.ts";
@@ -67,7 +67,7 @@ export type ToQueryProcess =
        * The permissions of the caller's token: which rows, payloads and tables the response may
        * show.
        */
-      readonly view: ClientView;
+      readonly view: ClientVisibility;
       readonly format: QueryFormat;
     }
   /** A page of a scan, by column. */

@@ -1,14 +1,14 @@
 import process from "node:process";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { readStatement } from "#api/introspection/queries/read-statement";
-import { UNRESTRICTED_VIEW } from "#security/permissions/view";
+import { UNRESTRICTED_VISIBILITY } from "#security/permissions/view";
 
 test("a statement whose turn passes without the processor needs no thread", async () => {
   const usage = vi.spyOn(process, "cpuUsage").mockReturnValue({ user: 0, system: 0 });
   onTestFinished(() => usage.mockRestore());
   let looks = 0;
   // The first look waits until the turn is over. No thread could be given a proxy.
-  const view = new Proxy(UNRESTRICTED_VIEW, {
+  const view = new Proxy(UNRESTRICTED_VISIBILITY, {
     get(target, name) {
       if (looks++ === 0) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0);
       return Reflect.get(target, name);

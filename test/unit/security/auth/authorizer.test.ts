@@ -13,7 +13,7 @@ import { tokenAuthenticator } from "#security/auth/known-tokens";
 import { UNIX_SOCKET_AUTHENTICATOR } from "#security/auth/local-socket";
 import { type StoredToken, TOKEN_DOCUMENT_FORMAT } from "#security/auth/token-list";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { parseRate, perSecond } from "#security/permissions/rate";
+import { parseRate, ratePerSecond } from "#security/permissions/rate";
 import { FAKE_CLOCK, FakeLogger } from "../../api/ingress/support.ts";
 
 const SECRET = "stet_known";
@@ -112,7 +112,7 @@ function createRatedAuthorizer(
   options: Partial<AuthorizerOptions> = {},
 ) {
   const clock = { timeMs: 0, nowMs: () => 0, monotonicMs: () => clock.timeMs };
-  const rates = { usual: perSecond(2), onLimited: () => undefined };
+  const rates = { usual: ratePerSecond(2), onLimited: () => undefined };
   const { authorizer } = createAuthorizer(token, { clock, rates, ...options });
   const countAdmitted = async (asked: Operation, credentials: RequestCredentials = withSecret) => {
     const tries = Array.from({ length: 10 }, async () => authorizer.admit(asked, credentials));

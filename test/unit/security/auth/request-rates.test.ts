@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import { clientKeyOf } from "#platform/listener/client-counts";
-import { RequestRates } from "#security/auth/request-rates";
-import { perSecond } from "#security/permissions/rate";
+import { RequestRateLimiter } from "#security/auth/request-rates";
+import { ratePerSecond } from "#security/permissions/rate";
 
 function at(allowed: number) {
   const clock = { timeMs: 5_000, nowMs: () => clock.timeMs, monotonicMs: () => clock.timeMs };
-  const all = new RequestRates(clock);
-  const rates = { waitMsOf: (client: string) => all.waitMsOf(client, perSecond(allowed)) };
+  const all = new RequestRateLimiter(clock);
+  const rates = { waitMsOf: (client: string) => all.waitMsOf(client, ratePerSecond(allowed)) };
   const count = (client: string, tries: number): number =>
     Array.from({ length: tries }, () => rates.waitMsOf(client)).filter((waitMs) => waitMs === 0)
       .length;

@@ -3,8 +3,8 @@ import { X509Certificate } from "node:crypto";
 import { beforeEach, expect, test } from "vitest";
 import {
   type AuthorityAnnouncement,
-  announceAuthorities,
-  readAuthorities,
+  parseAuthorities,
+  signAuthorityAnnouncement,
   splitCertificates,
 } from "#security/ca/authorities";
 import { CertificateAuthority, createAuthority } from "#security/ca/authority";
@@ -12,7 +12,7 @@ import { AuthorityRenewal } from "#security/ca/authority-renewal";
 import { watchAuthority } from "#security/ca/authority-watch";
 import { handleTrustRequest } from "#security/ca/node-trust";
 import { describePendingNodes } from "#security/ca/renewal-status";
-import { createKey, createRequest } from "#security/ca/x509";
+import { createCertificateRequest, generatePrivateKeyPem } from "#security/ca/x509";
 import { FakeLogger } from "../../api/ingress/support.ts";
 
 const DAY_MS = 86_400_000;
@@ -101,7 +101,7 @@ function issuer(): CertificateAuthority {
 async function join(name: string): Promise<TestNode> {
   const node = new TestNode(name);
   const { secret } = issuer().invite(name, DAY_MS);
-  const request = await createRequest(createKey(), name);
+  const request = await createCertificateRequest(generatePrivateKeyPem(), name);
   const answer = await issuer().admit({ secret, name, hosts: [`${name}.test`], request });
   const [own, ...authorities] = splitCertificates(answer);
   node.files.set("certificate", String(own)).set("authority", authorities.join(""));
@@ -225,13 +225,16 @@ test("a node that joins in the middle trusts both authorities", async () => {
 
 test("a node follows neither a stranger's announcement nor an earlier one", async () => {
   const stranger = await createAuthority(2, clock);
-  const forged = readAuthorities(`${first.files.get("authority")}${stranger.cert}`);
-  await second.answer(announceAuthorities(forged as never, stranger.key));
+  const forged = parseAuthorities(`${first.files.get("authority")}${stranger.cert}`);
+  await second.answer(signAuthorityAnnouncement(forged as never, stranger.key));
   expect(second.trusted).toEqual([OLD]);
 
   const key = first.files.get("authorityKey") ?? "";
   await first.renewal.begin();
-  const earlier = announceAuthorities(readAuthorities(first.files.get("authority")) as never, key);
+  const earlier = signAuthorityAnnouncement(
+    parseAuthorities(first.files.get("authority")) as never,
+    key,
+  );
   await first.renewal.switch();
   await second.answer(earlier);
   expect(second.trusted).toEqual([NEW, OLD]);

@@ -2,7 +2,7 @@ import { X509Certificate } from "node:crypto";
 import { beforeEach, expect, test } from "vitest";
 import type { AccessFolder } from "#security/ca/access-folder";
 import { CertificateAuthority } from "#security/ca/authority";
-import { createKey, createRequest } from "#security/ca/x509";
+import { createCertificateRequest, generatePrivateKeyPem } from "#security/ca/x509";
 
 const DAY_MS = 86_400_000;
 const HOUR_MS = 3_600_000;
@@ -37,7 +37,7 @@ beforeEach(async () => {
 
 /** What a new node says, with a key of its own. */
 async function introduce(secret: string, name = "node-2") {
-  const request = await createRequest(createKey(), name);
+  const request = await createCertificateRequest(generatePrivateKeyPem(), name);
   return { secret, name, hosts: ["node-2.test"], request };
 }
 
@@ -52,7 +52,7 @@ test("its node gets a certificate for its names, as server and client", () => {
 });
 
 test("a tool gets one that is for clients only", async () => {
-  const request = await createRequest(createKey(), "node-1");
+  const request = await createCertificateRequest(generatePrivateKeyPem(), "node-1");
   const certificate = new X509Certificate(await authority.certifyTool("ada", request));
   expect([certificate.subject, certificate.keyUsage]).toEqual(["CN=ada", ["1.3.6.1.5.5.7.3.2"]]);
 });

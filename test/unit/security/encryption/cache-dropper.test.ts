@@ -6,9 +6,9 @@ import { bytes, local, target } from "#fixtures/partition-commands";
 import { watchAttempts } from "#node/health/deployment-conditions";
 import type { FinishedAttempt } from "#runtime/invoker/index";
 import { ReplyCache } from "#runtime/partition/routing/reply-cache";
-import { CacheDropper } from "#security/encryption/cache-dropper";
+import { DecryptedCacheDropper } from "#security/encryption/cache-dropper";
 
-type Parts = ConstructorParameters<typeof CacheDropper>;
+type Parts = ConstructorParameters<typeof DecryptedCacheDropper>;
 type Handler = (payload: Uint8Array) => Promise<Uint8Array>;
 
 const newCache = () => new Set<string>();
@@ -36,7 +36,11 @@ function cluster(nodeIds: readonly number[]) {
       destroyed.push({ scope });
       for (const listener of listeners) listener();
     };
-    return { dropper: new CacheDropper(...parts), learn, cache: () => caches.of(keys, newCache) };
+    return {
+      dropper: new DecryptedCacheDropper(...parts),
+      learn,
+      cache: () => caches.of(keys, newCache),
+    };
   });
   return { nodes, handlers };
 }

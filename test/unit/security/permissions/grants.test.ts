@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { Operation } from "#base/operation";
 import type { RoleRules } from "#core/model/security/role-names";
-import { describeRights, matchRights, rightsFor } from "#security/permissions/grants";
-import { mayUse } from "#security/permissions/roles";
+import { describeRights, rightsForNames, rightsForOperation } from "#security/permissions/grants";
+import { mayUseOperation } from "#security/permissions/roles";
 import { isWithinRestrictions } from "#security/permissions/token-restrictions";
 
 const RULES: RoleRules = {
@@ -27,33 +27,36 @@ test.each([
   [["staff", "stet-a-reader"], ["reader"]],
   [["platform", "stet-a-operator"], ["admin"]],
 ])("the groups %j give %j", (groups, rights) => {
-  expect(describeRights(matchRights(RULES, groups))).toEqual(rights);
+  expect(describeRights(rightsForNames(RULES, groups))).toEqual(rights);
 });
 
 test("a rule for everyone needs a group only if its limits name it", () => {
-  const of = (scope: string) => matchRights({ "*": { role: "reader", scopes: [scope] } }, []);
+  const of = (scope: string) => rightsForNames({ "*": { role: "reader", scopes: [scope] } }, []);
   expect([of("demo"), of("{1}")].map(describeRights)).toEqual([["reader (scope demo)"], []]);
 });
 
 test("groups add up, and the services of one do not reach the scope of another", () => {
-  const rights = matchRights(RULES, ["stet-a-operator", "stet-b-operator", "stet-c-reader"]);
+  const rights = rightsForNames(RULES, ["stet-a-operator", "stet-b-operator", "stet-c-reader"]);
   const reached = (operation: Operation) =>
     ["a.Cart a", "b.Cart b", "a.Cart b", "c.Cart c", "d.Cart d"].filter((each) => {
       const [service = "", scope] = each.split(" ");
-      return isWithinRestrictions(rightsFor(rights, operation).limits, { service, scope });
+      return isWithinRestrictions(rightsForOperation(rights, operation).limits, { service, scope });
     });
 
   expect(reached(KILL)).toEqual(["a.Cart a", "b.Cart b"]);
   expect(reached(LIST)).toEqual(["a.Cart a", "b.Cart b", "c.Cart c"]);
   // An operator would see the payloads of c.
-  expect(rightsFor(rights, LIST).roles).toEqual(["reader"]);
+  expect(rightsForOperation(rights, LIST).roles).toEqual(["reader"]);
 });
 
 test("a role without limits does not lift those of another", () => {
-  const rights = matchRights(RULES, ["staff", "stet-a-operator"]);
+  const rights = rightsForNames(RULES, ["staff", "stet-a-operator"]);
 
-  expect(rightsFor(rights, LIST)).toEqual({ roles: ["reader"], limits: undefined });
-  expect(rightsFor(rights, KILL)).toMatchObject({ roles: ["operator"], limits: { scopes: ["a"] } });
+  expect(rightsForOperation(rights, LIST)).toEqual({ roles: ["reader"], limits: undefined });
+  expect(rightsForOperation(rights, KILL)).toMatchObject({
+    roles: ["operator"],
+    limits: { scopes: ["a"] },
+  });
   const deploy: Operation = { ...KILL, subject: "deployments" };
-  expect(mayUse(rightsFor(rights, deploy).roles, deploy)).toBe(false);
+  expect(mayUseOperation(rightsForOperation(rights, deploy).roles, deploy)).toBe(false);
 });

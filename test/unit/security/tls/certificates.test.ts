@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { NOOP_CONDITIONS } from "#base/conditions";
 import type { Logger } from "#base/logger";
-import { Certificates } from "#security/tls/certificates";
-import { readCredentials } from "#security/tls/credentials";
+import { NodeCertificates } from "#security/tls/certificates";
+import { readTlsCredentials } from "#security/tls/credentials";
 
 const FIXTURES = join(import.meta.dirname, "../../../fixtures/certificates");
 const quiet = () => undefined;
@@ -46,22 +46,22 @@ describe("the files of a certificate", () => {
     ["with lines of Windows", (pem: string) => Buffer.from(pem.replaceAll("\n", "\r\n"))],
     ["with text before it", (pem: string) => Buffer.from(`Issuer: Stet test\n${pem}`)],
   ])("are read %s", (_, save) => {
-    const expected = readCredentials(files);
+    const expected = readTlsCredentials(files);
     for (const file of [files.certFile, files.keyFile, files.caFiles[0] ?? ""]) {
       writeFileSync(file, save(readFileSync(file, "utf8")));
     }
-    expect(readCredentials(files)).toEqual(expected);
+    expect(readTlsCredentials(files)).toEqual(expected);
   });
 
   test("may hold a single certificate in its binary form", () => {
-    const expected = readCredentials(files);
+    const expected = readTlsCredentials(files);
     writeFileSync(files.certFile, new X509Certificate(readFileSync(files.certFile)).raw);
-    expect(readCredentials(files)).toEqual(expected);
+    expect(readTlsCredentials(files)).toEqual(expected);
   });
 
   test("are refused with what is wrong with them", () => {
     copyFileSync(join(FIXTURES, "operator.key"), files.keyFile);
-    expect(() => readCredentials(files)).toThrow("is not that of the certificate");
+    expect(() => readTlsCredentials(files)).toThrow("is not that of the certificate");
 
     const key = createPrivateKey(readFileSync(files.keyFile));
     const secret = {
@@ -71,18 +71,20 @@ describe("the files of a certificate", () => {
       passphrase: "x",
     } as const;
     writeFileSync(files.keyFile, key.export(secret));
-    expect(() => readCredentials(files)).toThrow("Save it without a passphrase");
+    expect(() => readTlsCredentials(files)).toThrow("Save it without a passphrase");
 
     writeFileSync(files.certFile, "");
-    expect(() => readCredentials(files)).toThrow(/"tls\.cert-file" has no certificate.*node\.crt/);
+    expect(() => readTlsCredentials(files)).toThrow(
+      /"tls\.cert-file" has no certificate.*node\.crt/,
+    );
     rmSync(files.certFile);
-    expect(() => readCredentials(files)).toThrow(/Cannot read "tls\.cert-file".*ENOENT/);
+    expect(() => readTlsCredentials(files)).toThrow(/Cannot read "tls\.cert-file".*ENOENT/);
   });
 });
 
 test("a new certificate is used while the node runs, and a broken one is not", async () => {
   const conditions: string[] = [];
-  const certificates = new Certificates({
+  const certificates = new NodeCertificates({
     files,
     refreshIntervalMs: 5,
     logger,

@@ -8,9 +8,9 @@ import { NOOP_CONDITIONS } from "#base/conditions";
 import type { Logger } from "#base/logger";
 import type { Conditions } from "#core/conditions/condition-table";
 import { type Issued, issueCertificate, type Order } from "#fixtures/company-certificates";
-import { Certificates } from "#security/tls/certificates";
-import { readCredentials } from "#security/tls/credentials";
-import { checkExternalCertificate, type SelfCheckOptions } from "#security/tls/self-check";
+import { NodeCertificates } from "#security/tls/certificates";
+import { readTlsCredentials } from "#security/tls/credentials";
+import { type SelfCheckOptions, watchOwnCertificateAcceptance } from "#security/tls/self-check";
 
 const folder = mkdtempSync(join(tmpdir(), "company-certificates-"));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -58,9 +58,9 @@ async function start(files: ReturnType<typeof save>, changes: Partial<SelfCheckO
   const warn = (text: string) => void warnings.push(text);
   const logger: Logger = { error: quiet, warn, info: quiet, debug: quiet, child: () => logger };
   const options = { files, refreshIntervalMs: 3_600_000, logger, conditions };
-  const certificates = new Certificates(options);
+  const certificates = new NodeCertificates(options);
   onTestFinished(() => certificates.close());
-  await checkExternalCertificate(certificates, {
+  await watchOwnCertificateAcceptance(certificates, {
     ...options,
     mode: "require",
     requiresCertificate: true,
@@ -95,8 +95,8 @@ describe("files", () => {
     ["line breaks as in JSON", { cert: JSON.stringify(chain), key: JSON.stringify(keyOf(node)) }],
     ["indented lines", { ca: root.cert.replace(/^/gm, "  ") }],
   ])("may have %s", (_, contents) => {
-    const expected = readCredentials(save(node, { cert: chain }));
-    expect(readCredentials(save(node, { cert: chain, ...contents }))).toEqual(expected);
+    const expected = readTlsCredentials(save(node, { cert: chain }));
+    expect(readTlsCredentials(save(node, { cert: chain, ...contents }))).toEqual(expected);
   });
 
   const secret = { type: "pkcs8", format: "der", cipher: "aes-256-cbc", passphrase: "x" } as const;
@@ -108,7 +108,7 @@ describe("files", () => {
     [{ cert: Buffer.from("308204000201033082", "hex") }, /PKCS #12. Convert it: openssl pkcs12/],
     [{ ca: root.cert.replaceAll("CERTIFICATE", "PKCS7") }, /PKCS #7. Convert it: openssl pkcs7/],
   ])("that cannot be used are named with their form: %#", (contents, refusal) => {
-    expect(() => readCredentials(save(node, contents))).toThrow(refusal);
+    expect(() => readTlsCredentials(save(node, contents))).toThrow(refusal);
   });
 
   test.each([

@@ -10,7 +10,7 @@ import {
 } from "node:tls";
 import { expect, onTestFinished, test } from "vitest";
 import { createLinkSecurity } from "#security/tls/link-security";
-import { Revocations } from "#security/tls/revocations";
+import { RevocationEnforcer } from "#security/tls/revocations";
 import { createPeerClassifier } from "#security/tls/trust";
 
 const FOLDER = join(import.meta.dirname, "../../../fixtures/certificates");
@@ -108,7 +108,7 @@ test("only addresses that say so are encrypted, unless all have to be", () => {
 });
 
 test("an open connection ends when the certificate of its client is revoked", async () => {
-  const revocations = new Revocations();
+  const revocations = new RevocationEnforcer();
   const [operator, node] = [await connectionOf("operator"), await connectionOf("node")];
   const issuedMs = Date.parse(operator.getPeerCertificate().valid_from);
   expect([operator, node].map((each) => revocations.admit(each))).toEqual([true, true]);

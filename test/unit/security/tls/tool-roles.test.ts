@@ -4,11 +4,11 @@ import { expect, onTestFinished, test } from "vitest";
 import { ALL_ROUTES } from "#api/admin/index";
 import { NODE_RPC_SERVICES } from "#base/service-table";
 import { ROLE_NAMES } from "#core/model/security/role-names";
-import { NODE_PAGES } from "#security/permissions/node-pages";
-import { mayUse } from "#security/permissions/roles";
+import { NODE_PORT_PAGE_OPERATIONS } from "#security/permissions/node-pages";
+import { mayUseOperation } from "#security/permissions/roles";
 import { createClientNameReader } from "#security/tls/person-names";
 import { createCertificateHolderFinder } from "#security/tls/tool-roles";
-import { createPeerClassifier, SERVER_PURPOSE } from "#security/tls/trust";
+import { createPeerClassifier, SERVER_AUTH_OID } from "#security/tls/trust";
 
 const allowedNames = { nodes: ["*"], tools: [] };
 
@@ -31,11 +31,11 @@ test.each([
     false,
   ],
   [{ CN: "ada", OU: "stet-role:auditor" }, [], [], false],
-  [{ CN: "ada", OU: "stet-role:reader" }, [SERVER_PURPOSE], ["reader"], false],
+  [{ CN: "ada", OU: "stet-role:reader" }, [SERVER_AUTH_OID], ["reader"], false],
   [{ CN: "prometheus" }, [], ["metrics"], false],
   [{ CN: "prometheus", OU: "stet-role:reader" }, [], ["reader"], false],
-  [{ CN: "prometheus" }, [SERVER_PURPOSE], ["admin"], true],
-  [{ CN: "stet-1" }, [SERVER_PURPOSE], ["admin"], false],
+  [{ CN: "prometheus" }, [SERVER_AUTH_OID], ["admin"], true],
+  [{ CN: "stet-1" }, [SERVER_AUTH_OID], ["admin"], false],
   [undefined, [], [], false],
 ])("the certificate of %j for %j has the roles %j", (subject, purposes, roles, lacksRole) => {
   const findHolder = createCertificateHolderFinder({
@@ -56,7 +56,7 @@ test.each([
     allowedNames: { nodes: ["*.internal"], tools },
     toolRoles: { "prometheus.*": "metrics", "*.internal": "metrics" },
   });
-  expect(findHolder(showing({ CN }, [SERVER_PURPOSE]))).toMatchObject({ roles, lacksRole });
+  expect(findHolder(showing({ CN }, [SERVER_AUTH_OID]))).toMatchObject({ roles, lacksRole });
 });
 
 test("each role may call the same services on the node port as on the admin port", () => {
@@ -67,10 +67,10 @@ test("each role may call the same services on the node port as on the admin port
   expect(pairs.length).toBeGreaterThan(30);
   for (const role of ROLE_NAMES) {
     const allowed = (side: 0 | 1) =>
-      pairs.filter((pair) => mayUse([role], pair[side])).map(([{ name }]) => name);
+      pairs.filter((pair) => mayUseOperation([role], pair[side])).map(([{ name }]) => name);
     expect(allowed(0), role).toEqual(allowed(1));
   }
-  expect(mayUse(["metrics"], NODE_PAGES["/metrics"])).toBe(true);
+  expect(mayUseOperation(["metrics"], NODE_PORT_PAGE_OPERATIONS["/metrics"])).toBe(true);
 });
 
 test("on the admin port, a name gives no role that its certificate does not carry", () => {

@@ -9,7 +9,7 @@ import type { RecentChange } from "#core/api-types/overview";
 import type { ScheduleStatus } from "#core/model/index";
 import { DecryptedContentCaches } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
-import { UNRESTRICTED_VIEW } from "#security/permissions/view";
+import { UNRESTRICTED_VISIBILITY } from "#security/permissions/view";
 
 const MINUTE_MS = 60_000;
 const SPAN = { fromMs: 100 * MINUTE_MS, minutes: 3 };
@@ -115,7 +115,7 @@ test("a schedule that begins to fail is told within seconds, while the rest is k
   } as unknown as AdminServices;
   const service = new ActivityOverviewService(services.registry.view());
   const failing = async () =>
-    (await service.answer(services, UNRESTRICTED_VIEW)).failing_schedules.length;
+    (await service.answer(services, UNRESTRICTED_VISIBILITY)).failing_schedules.length;
 
   expect(await failing()).toBe(0);
   failuresInRow = 1;
@@ -157,7 +157,9 @@ test("reads in the audit log do not push changes out, and no entry is read twice
   const service = new ActivityOverviewService(services.registry.view());
   const changes = async () => {
     service.noteRegistry(services.registry.view(), 0);
-    return (await service.answer(services, UNRESTRICTED_VIEW)).changes.map(({ text }) => text);
+    return (await service.answer(services, UNRESTRICTED_VISIBILITY)).changes.map(
+      ({ text }) => text,
+    );
   };
   add("kill_invocation", "change");
   for (let count = 0; count < 300; count++) add("list_invocations", "read-payloads");
