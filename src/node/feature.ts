@@ -3,8 +3,8 @@
 import type { Cluster, Metadata } from "#cluster";
 import type { DocumentCopyWaiter } from "#platform/documents/document-copies";
 import type { SecretEncryptor } from "#platform/documents/secret-encryptor";
-import type { Admission, Inspector, PartitionHost } from "#runtime/partition/index";
-import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
+import type { AdmissionControl, Inspector, PartitionHost } from "#runtime/partition/index";
+import type { LostWaitsCache } from "#runtime/partition/lost-waits/lost-waits";
 import type { SchemaRegistry } from "#runtime/schema/index";
 import type { CertificateService } from "#security/ca/certificate-service";
 import type { ClusterKeys } from "#security/encryption/index";
@@ -20,7 +20,7 @@ export interface NodeParts extends NodeOptionsWithCaches {
   readonly documents: Metadata;
   readonly host: PartitionHost;
   /** The admission control that paces new invocations. */
-  readonly admission: Admission;
+  readonly admission: AdmissionControl;
   readonly registry: SchemaRegistry;
   readonly deployments: Deployments;
   /** Undefined if the node has no master key. */
@@ -30,7 +30,7 @@ export interface NodeParts extends NodeOptionsWithCaches {
   readonly issuer: CertificateService;
   readonly stores: NodeObjectStores;
   readonly copies: DocumentCopyWaiter;
-  readonly lostWaits: LostWaits;
+  readonly lostWaits: LostWaitsCache;
   /**
    * Returns the services that run although the cluster is paused, or undefined if it is not paused.
    */

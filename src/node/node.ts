@@ -11,7 +11,7 @@ import { SECRET_DOCUMENTS } from "#platform/documents/document-table";
 import { urlOfHostAndPort } from "#platform/listener/port";
 import type { NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionHost } from "#runtime/partition/index";
-import { openLostWaits } from "#runtime/partition/lost-waits/lost-waits";
+import { openLostWaitsCache } from "#runtime/partition/lost-waits/lost-waits";
 import { auditNodeJoin } from "#security/audit/record-join";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { CertificateService } from "#security/ca/certificate-service";
@@ -321,7 +321,7 @@ class StetNode {
       deployments: this.#deployments,
       issuer: this.#certificateService,
       copies: openDocumentCopies(world.scheduler, cluster, destinations),
-      lostWaits: openLostWaits(joined.host, world.clock),
+      lostWaits: openLostWaitsCache(joined.host, world.clock),
       released: () => this.#partitions.released,
     };
   }

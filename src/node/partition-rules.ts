@@ -11,10 +11,10 @@ import { type LimitRule, type PartitionRule, pauseRuleOfQueue } from "#core/stat
 import type { ObjectCatalogueRule } from "#core/state-machine/objects/catalogue";
 import { findContractMismatches } from "#runtime/schema/contract-templates";
 import {
-  cachedServiceReports,
+  cachedServiceMetadataReports,
   constantHandlerLimits,
   type FlowRule,
-  findFlowProblems,
+  findServiceMetadataProblems,
   impliedRules,
   type RuleDocument,
   type SchemaSnapshot,
@@ -92,7 +92,9 @@ export function objectRules(
 export function findInvalidFlowMetadata(
   schema: SchemaSnapshot,
 ): readonly { readonly detail: string }[] {
-  const problems = schema.latestRevisions().flatMap(({ service }) => findFlowProblems(service));
+  const problems = schema
+    .latestRevisions()
+    .flatMap(({ service }) => findServiceMetadataProblems(service));
   return problems.slice(0, 1).map((detail) => ({ detail }));
 }
 
@@ -114,7 +116,7 @@ export function unmatchedLimitFindings(
   schema: SchemaSnapshot,
 ): readonly ConditionFinding[] {
   if (schema.allowsFlow?.() === false) return [];
-  const { unmatched } = cachedServiceReports(schema, document);
+  const { unmatched } = cachedServiceMetadataReports(schema, document);
   return byService(unmatched.map(({ services: [service], text }) => ({ service, text })));
 }
 

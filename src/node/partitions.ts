@@ -8,11 +8,11 @@ import {
 } from "#cluster";
 import { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { HandlerCache } from "#runtime/calls/handler-cache";
-import type { BuiltInCalls, NodeInvoker } from "#runtime/invoker/index";
-import { Admission, PartitionHost } from "#runtime/partition/index";
+import type { BuiltInCallParser, NodeInvoker } from "#runtime/invoker/index";
+import { AdmissionControl, PartitionHost } from "#runtime/partition/index";
 import { SchemaRegistry, type SchemaSnapshot } from "#runtime/schema/index";
 import { scopeRuleOf } from "#runtime/schema/scope-rule";
-import { builtInCalls } from "#runtime/streams/built-in-calls";
+import { createBuiltInCallParser } from "#runtime/streams/built-in-calls";
 import type { ClusterKeys } from "#security/encryption/index";
 import { SigningKeys } from "#security/signing/signing-keys";
 import { readEncryptionKeys } from "./features/keys.ts";
@@ -44,7 +44,7 @@ export interface NodePartitionsOptions {
 export class NodePartitions {
   readonly #node: NodeOptionsWithCaches;
   readonly #options: NodePartitionsOptions;
-  readonly #admission: Admission;
+  readonly #admission: AdmissionControl;
   readonly #notices: CallNotices;
   #host: PartitionHost | undefined;
   #opening: Promise<SchemaRegistry> | undefined;
@@ -62,7 +62,7 @@ export class NodePartitions {
   #openingSigningKeys: Promise<SigningKeys> | undefined;
   #signingKeys: SigningKeys | undefined;
   /** Decodes the calls that handlers make to the built-in services for streams and links. */
-  readonly builtIn: BuiltInCalls;
+  readonly builtIn: BuiltInCallParser;
   #started: Pick<EarlyClusterComponents, "format"> | undefined;
   /** The cluster's fingerprint. It is set when the node joins, and so before any request. */
   #fingerprint: string | undefined;
@@ -75,7 +75,7 @@ export class NodePartitions {
     const { world, metrics, conditions } = node;
     this.#notices = new CallNotices(conditions, node.logger, () => this.schema());
     const handlers = new HandlerCache(() => this.schema());
-    this.builtIn = builtInCalls({
+    this.builtIn = createBuiltInCallParser({
       isWorkflow: (name) => handlers.service(name)?.type === "workflow",
       scopeRuleOf: (name) => scopeRuleOf(this.schema(), name),
       ...node.configuration.streams,
@@ -84,7 +84,7 @@ export class NodePartitions {
       format: () => assertPresent(this.#started, "no handler runs before the host is made").format,
       signingKeys: () => this.#signingKeys,
     });
-    this.#admission = new Admission({
+    this.#admission = new AdmissionControl({
       clock: world.clock,
       scheduler: world.scheduler,
       defer: world.cluster.platform?.defer ?? deferToNextLoopTurn,

@@ -10,9 +10,9 @@ import type { DocumentCopyWaiter } from "#platform/documents/document-copies";
 import type { NamedCall, PayloadRules } from "#runtime/calls/named-call";
 import type {
   AuditStore,
-  ClusterChanges,
+  ClusterInvocationChanges,
+  InspectorClient,
   PartitionClient,
-  PartitionInspection,
   PartitionScanner,
 } from "#runtime/partition/index";
 import type { RuleRegistry, SchemaRegistry, ServiceRevision } from "#runtime/schema/index";
@@ -163,8 +163,8 @@ export interface AdminServices {
   readonly partitions: PartitionClient;
   readonly sendCall: SendCall;
   readonly payloadRules: PayloadRules;
-  readonly inspection: PartitionInspection;
-  readonly changes: Pick<ClusterChanges, "subscribe">;
+  readonly inspection: InspectorClient;
+  readonly changes: Pick<ClusterInvocationChanges, "subscribe">;
   /** Caches for data that was read from invocations and objects. */
   readonly caches: DecryptedContentCaches;
   readonly streams: EventStreamLimiter;

@@ -5,7 +5,7 @@ import {
   type FlowRule,
   revealUri,
   type SchemaSnapshot,
-  ServiceReports,
+  ServiceMetadataReports,
   type StoredDeployment,
 } from "#runtime/schema/index";
 import { lastReleaseChange } from "#runtime/schema/release";
@@ -113,6 +113,6 @@ export function deploymentServiceBodies(
   rules: readonly FlowRule[] | undefined,
 ): readonly ServiceReply[] {
   const revisions = deployment.services.map((service) => ({ deployment, service }));
-  const reports = new ServiceReports(snapshot, rules, revisions);
+  const reports = new ServiceMetadataReports(snapshot, rules, revisions);
   return revisions.map((revision) => serviceBody(revision, snapshot, reports));
 }

@@ -1,10 +1,10 @@
 import { z } from "zod";
 import { Secret } from "#base/secret";
 import {
+  checkDeploymentAddress,
+  checkFunctionArn,
   type DeploymentConnection,
   maskUriSecrets,
-  readDeploymentAddress,
-  readFunctionArn,
   revealUri,
 } from "#runtime/schema/index";
 import { AdminError, invalidField } from "./admin-error.ts";
@@ -88,7 +88,7 @@ export function parseDeploymentConnection(
 }
 
 function storedAddress(field: "uri" | "arn", text: string): string {
-  const read = field === "uri" ? readDeploymentAddress(text) : readFunctionArn(text);
+  const read = field === "uri" ? checkDeploymentAddress(text) : checkFunctionArn(text);
   if (read.ok) return read.address.uri;
   throw invalidField(field, read.problem);
 }

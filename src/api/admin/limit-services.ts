@@ -1,13 +1,13 @@
 import { type IndexQuery, isPayloadField } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 import {
-  type ChangeReader,
+  type InspectorClient,
+  type InvocationChangeReader,
   outsideRestrictionsError,
   type PartitionClient,
-  type PartitionInspection,
   restrictClient,
 } from "#runtime/partition/index";
-import { filterSnapshot, type SchemaRegistry } from "#runtime/schema/index";
+import { filterSchemaSnapshot, type SchemaRegistry } from "#runtime/schema/index";
 import type { Identity } from "#security/auth/identity";
 import {
   isWithinRestrictions,
@@ -41,7 +41,8 @@ export function restrictAdminServices(
   const partitions = restrictClient(services.partitions, limits);
   const name = JSON.stringify(limits);
   const limitedRegistry: Pick<SchemaRegistry, "view"> = {
-    view: () => filterSnapshot(registry.view(), (service) => mayAllowService(limits, service)),
+    view: () =>
+      filterSchemaSnapshot(registry.view(), (service) => mayAllowService(limits, service)),
   };
   return {
     ...services,
@@ -103,7 +104,7 @@ function withoutPayloads(query: IndexQuery): IndexQuery {
 }
 
 /** Wraps a change reader so that it reports that something has changed, but no invocation ids. */
-function withoutIds(reader: ChangeReader): ChangeReader {
+function withoutIds(reader: InvocationChangeReader): InvocationChangeReader {
   return {
     get hasChanges() {
       return reader.hasChanges;
@@ -125,10 +126,10 @@ interface Named {
 }
 
 function limitInspection(
-  inspection: PartitionInspection,
+  inspection: InspectorClient,
   limits: TokenRestrictions,
   partitions: PartitionClient,
-): PartitionInspection {
+): InspectorClient {
   return {
     allPartitionIds: inspection.allPartitionIds,
     partitionIds: inspection.partitionIds,

@@ -3,7 +3,7 @@
  * service's settings have changed.
  */
 import type { ServiceMetadataReport } from "#core/api-types/registry";
-import { findFlowChanges, type SchemaSnapshot } from "#runtime/schema/index";
+import { findFlowControlChanges, type SchemaSnapshot } from "#runtime/schema/index";
 import type { AdminServices } from "./admin-services.ts";
 import { createRowQuery } from "./ask-rows.ts";
 
@@ -29,7 +29,7 @@ export async function withCallsOnOldLimits<
   bodies: readonly Body[],
   { before, after }: Readonly<Record<"before" | "after", SchemaSnapshot>>,
 ): Promise<readonly Body[]> {
-  const changes = Map.groupBy(findFlowChanges(before, after), ({ service }) => service);
+  const changes = Map.groupBy(findFlowControlChanges(before, after), ({ service }) => service);
   const names = bodies.map(({ name }) => name).filter((name) => changes.has(name));
   if (names.length === 0) return bodies;
   const counts = await countUnfinished(services, names);

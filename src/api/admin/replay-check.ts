@@ -6,7 +6,7 @@ import { revealHeaders } from "#base/secret";
 import type { ReplayReport } from "#core/api-types/replay-check";
 import { formatDependentCount, hasSkippedAllJournals } from "#core/api-types/replay-check";
 import type { InvocationId } from "#core/model/index";
-import type { CallSelection, ReplayRequest } from "#runtime/replay-check/index";
+import type { ReplayCallSelection, ReplayRequest } from "#runtime/replay-check/index";
 import {
   type DeploymentConnection,
   type DiscoveredDeployment,
@@ -20,7 +20,7 @@ import { createRowQuery } from "./ask-rows.ts";
 import { findDeploymentDependents, type RequestCaller } from "./code-needs.ts";
 
 /** The deployment with the new code, and the selection of calls to replay against it. */
-export interface ReplayCheck extends DeploymentConnection, Partial<CallSelection> {
+export interface ReplayCheck extends DeploymentConnection, Partial<ReplayCallSelection> {
   readonly ids?: readonly InvocationId[] | undefined;
   readonly discovered: DiscoveredDeployment;
   readonly onReplayed?: ReplayRequest["onReplayed"];

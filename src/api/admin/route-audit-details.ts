@@ -2,7 +2,7 @@
 
 import { SECRET_MASK } from "#base/secret";
 import { type FilterTerm, parseFilter, printFilterWord } from "#core/filter-words/index";
-import { readDeploymentAddress, readFunctionArn } from "#runtime/schema/index";
+import { checkDeploymentAddress, checkFunctionArn } from "#runtime/schema/index";
 import { type AuditFields, urlOriginOf } from "#security/audit/audit-fields";
 import type { ConnectionFields } from "./deployment-request.ts";
 
@@ -14,7 +14,7 @@ export function connectionAuditDetails(fields: ConnectionFields): AuditFields {
   const { uri, arn } = fields;
   // Parse the address as the request does, so that the audit entry names the real destination
   // however it is spelled.
-  const read = typeof uri === "string" ? readDeploymentAddress(uri) : readFunctionArn(arn ?? "");
+  const read = typeof uri === "string" ? checkDeploymentAddress(uri) : checkFunctionArn(arn ?? "");
   return {
     to: read.ok ? addressWithoutQuery(read.address.uri) : undefined,
     assume_role_arn: fields.assume_role_arn?.trim() ? SECRET_MASK : undefined,

@@ -11,11 +11,11 @@ import {
   type SettingValue,
 } from "#core/model/index";
 import {
-  capAtMaximum,
+  capSettingAtMaximum,
   resolveServiceOptions,
   type SchemaMaxima,
   type SchemaSnapshot,
-  type ServiceReports,
+  type ServiceMetadataReports,
   type ServiceRevision,
   type StoredHandler,
   statePreloadOf,
@@ -33,7 +33,7 @@ const ON_MAX_ATTEMPTS = { pause: "Pause", kill: "Kill" } as const;
 export function serviceBody(
   revision: ServiceRevision,
   snapshot: SchemaSnapshot,
-  reports: ServiceReports,
+  reports: ServiceMetadataReports,
 ): ServiceReply {
   const { service, deployment } = revision;
   const options = resolveServiceOptions(deployment, service, snapshot.defaults);
@@ -86,7 +86,9 @@ export function handlerBody(
     metadata: unlessEmpty(handler.metadata),
     ...settingsBody(({ key, isForWorkflows }) => {
       const isUnused = key === "inactivityTimeoutMs" && isRequestResponse;
-      return isUnused || isForWorkflows ? undefined : capAtMaximum(options[key], key, maxima);
+      return isUnused || isForWorkflows
+        ? undefined
+        : capSettingAtMaximum(options[key], key, maxima);
     }),
     enable_lazy_state: options.lazyState,
     state_preload_policy: preloadBody(statePreloadOf(options)),
@@ -144,7 +146,7 @@ function infoOf(
     });
   }
   for (const { key, name } of SERVICE_SETTINGS) {
-    if (capAtMaximum(options[key], key, maxima) === options[key]) continue;
+    if (capSettingAtMaximum(options[key], key, maxima) === options[key]) continue;
     info.push({
       code: "RT0022",
       message: `The configured ${name} is clamped to the maximum server limit.`,

@@ -5,7 +5,7 @@
 import type { Clock } from "#base/clock";
 import type { ContractMethodReport, ContractReport } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
-import { checkContract, type SchemaSnapshot } from "#runtime/schema/index";
+import { findContractWarnings, type SchemaSnapshot } from "#runtime/schema/index";
 import type { ContractsDocument, StoredContract } from "./contract-document.ts";
 import { Contract, type ContractRegistry, loadProtobufLibrary } from "./contract-registry.ts";
 import { findHandlerName } from "./handler-name.ts";
@@ -98,7 +98,7 @@ export class ContractService {
     const isKeyed = this.#schema().serviceType(service) !== "service";
     const remarks = [
       ...remarksOn({ service, isKeyed, handlers }, methods),
-      ...checkContract(this.#schema(), service, contract),
+      ...findContractWarnings(this.#schema(), service, contract),
     ];
     return { service, protobufService, revision, updatedAtMs, methods, remarks };
   }

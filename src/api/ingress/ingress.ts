@@ -19,9 +19,9 @@ import type { ExchangeHandler } from "#platform/listener/server-exchange";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import { ALL_FLOW_FEATURES, type FlowFeatures } from "#runtime/calls/scope-checks";
-import type { Admission, PartitionClient } from "#runtime/partition/index";
+import type { AdmissionControl, PartitionClient } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
-import { shuttingDown } from "#runtime/submit/routing-failure";
+import { shuttingDownError } from "#runtime/submit/routing-failure";
 import type { AuditRecorder } from "#security/audit/no-audit";
 import type { Authorizer } from "#security/auth/authorizer";
 import { RequestRateLimiter } from "#security/auth/request-rates";
@@ -73,7 +73,7 @@ export interface IngressOptions {
   readonly partitions: PartitionClient;
   readonly leaders: RouteEnvironment["leaders"];
   /** Paces new calls. Without it, every call starts immediately. */
-  readonly admission?: Admission | undefined;
+  readonly admission?: AdmissionControl | undefined;
   readonly random: Random;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -301,7 +301,7 @@ export class Ingress {
     await withTimeout(systemScheduler, SILENT_MS, drained);
     await Promise.all(this.#listeners.map((listener) => listener.dropSilent()));
     await withTimeout(systemScheduler, drainMs, drained);
-    const refusal = allowCrossOrigin(ingressErrorResponse(shuttingDown()), []);
+    const refusal = allowCrossOrigin(ingressErrorResponse(shuttingDownError()), []);
     for (const server of this.#servers) server.abandon(refusal);
     await withTimeout(systemScheduler, ABANDON_MS, drained);
     for (const listener of this.#listeners) listener.destroyConnections();

@@ -1,6 +1,6 @@
 /** OpenAPI 3.1 paths that list the objects of a service that has an index. */
 import { OBJECTS_SERVICE } from "#core/model/index";
-import { PAGE_SIZES } from "#runtime/objects/read-query";
+import { LIST_PAGE_SIZES } from "#runtime/objects/read-query";
 import { componentRef } from "./openapi-components.ts";
 
 type JsonObject = Readonly<Record<string, unknown>>;
@@ -23,7 +23,12 @@ function operationsOf(fields: readonly string[], isScoped: boolean): JsonObject 
   const byField = (schema: JsonObject) => Object.fromEntries(fields.map((name) => [name, schema]));
   const options = {
     sort: { ...TEXT, enum: ["key", ...fields].flatMap((name) => [name, `-${name}`]) },
-    limit: { type: "integer", minimum: 1, maximum: PAGE_SIZES.max, default: PAGE_SIZES.usual },
+    limit: {
+      type: "integer",
+      minimum: 1,
+      maximum: LIST_PAGE_SIZES.max,
+      default: LIST_PAGE_SIZES.usual,
+    },
     cursor: { ...TEXT, description: "From the page before" },
   };
   const filters = fields.flatMap((field) =>

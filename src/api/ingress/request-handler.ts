@@ -7,7 +7,7 @@ import type { IngressResponse, ServerExchange } from "#platform/listener/server-
 import type { StreamedResponse } from "#platform/listener/streamed-response";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
-import { overloaded, shuttingDown } from "#runtime/submit/routing-failure";
+import { overloadedError, shuttingDownError } from "#runtime/submit/routing-failure";
 import { refuseRequest } from "./answer-request.ts";
 import { allowCrossOrigin, preflightResponse, withCrossOrigin } from "./cross-origin.ts";
 import { isDialInPath } from "./grpc/dial-in.ts";
@@ -93,7 +93,9 @@ export class RequestHandler {
       exchange.respond(preflightResponse(exchange.headers));
     } else if (answers.isExceeded) {
       metrics.onRequestRateLimited();
-      exchange.respond(allowCrossOrigin(refuseRequest(exchange, overloaded()), exchange.headers));
+      exchange.respond(
+        allowCrossOrigin(refuseRequest(exchange, overloadedError()), exchange.headers),
+      );
     } else if (!this.#isInRate(exchange)) {
       metrics.onRequestRateLimited();
     } else {
@@ -111,7 +113,7 @@ export class RequestHandler {
     if (method === "OPTIONS") exchange.respond(preflightResponse(headers));
     else if (isProbe && !this.#options.isStopping()) exchange.respond(emptyResponse(200));
     else {
-      const error = isProbe ? shuttingDown() : new IngressError("NOT_FOUND", ONLY_STREAMS);
+      const error = isProbe ? shuttingDownError() : new IngressError("NOT_FOUND", ONLY_STREAMS);
       exchange.respond(allowCrossOrigin(refuseRequest(exchange, error), headers));
     }
   }
@@ -125,10 +127,10 @@ export class RequestHandler {
     } else if (exchange.method === "OPTIONS") {
       exchange.respond(preflightResponse(headers));
     } else if (exchange.target === HEALTH_PATH && this.#options.isStopping()) {
-      exchange.respond(allowCrossOrigin(refuseRequest(exchange, shuttingDown()), headers));
+      exchange.respond(allowCrossOrigin(refuseRequest(exchange, shuttingDownError()), headers));
     } else if (this.#isFull(isOfCaller) && exchange.target !== HEALTH_PATH) {
       metrics.onRequestRateLimited();
-      exchange.respond(allowCrossOrigin(refuseRequest(exchange, overloaded()), headers));
+      exchange.respond(allowCrossOrigin(refuseRequest(exchange, overloadedError()), headers));
     } else if (!this.#isInRate(exchange)) {
       metrics.onRequestRateLimited();
     } else {

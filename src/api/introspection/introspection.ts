@@ -5,7 +5,7 @@ import { backgroundScheduler } from "#async/timers";
 import type { Logger } from "#base/logger";
 import type { IndexQuery } from "#core/filter-words/index";
 import type { PartitionScanner, SqlIndexFeed } from "#runtime/partition/index";
-import { encodeInvocationIds, type LostWaits } from "#runtime/partition/lost-waits/lost-waits";
+import { encodeInvocationIds, type LostWaitsCache } from "#runtime/partition/lost-waits/lost-waits";
 import type { RuleDocument, SchemaSnapshot } from "#runtime/schema/index";
 import type { KeySecrets } from "#security/encryption/index";
 import { type ClientVisibility, UNRESTRICTED_VISIBILITY } from "#security/permissions/view";
@@ -134,7 +134,7 @@ export interface IntrospectionOptions {
    * Finds invocations that are stuck because a restore from backup has lost what they wait for. If
    * unset, queries find no such invocations.
    */
-  readonly lostWaits?: LostWaits;
+  readonly lostWaits?: LostWaitsCache;
   /** The query process's module; a bundle puts it elsewhere. */
   readonly workerUrl?: URL;
   /** The node's environment. The query process gets only the few variables that it needs. */

@@ -4,7 +4,7 @@ import {
   type JournalEntry,
   partitionKeyOf,
 } from "#core/model/index";
-import { entriesOfRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
+import { decodeJournalRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
 import type { CallTargets } from "./call-targets.ts";
 import { isCallOrSendType } from "./journal-entry-json.ts";
 import { sqlError } from "./query-error.ts";
@@ -137,7 +137,7 @@ export class JournalDecoder {
     const isSame = run.first > 0 && known?.idBytes.every((byte, at) => byte === run.id[at]);
     const journal = known && isSame ? known : new Journal(run, this.#callTargets, this.writer);
     this.#journal = journal;
-    const entries = entriesOfRun(run);
+    const entries = decodeJournalRun(run);
     const before = this.#rows.at(-1);
     if (before?.journal === journal && before.index === run.first - 1) before.next = entries[0];
     for (let at = 0; at < entries.length; at++) {

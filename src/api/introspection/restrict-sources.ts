@@ -4,9 +4,9 @@
  */
 
 import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
-import { findSharedLimits } from "#runtime/calls/shared-limits";
+import { sharedLimitMatcher } from "#runtime/calls/shared-limits";
 import type { PartitionScanner, ScanFilter, ScheduleFilter } from "#runtime/partition/index";
-import { filterSnapshot, type RuleDocument } from "#runtime/schema/index";
+import { filterSchemaSnapshot, type RuleDocument } from "#runtime/schema/index";
 import { type IsSharedLimit, seesLimit, seesRule } from "#security/permissions/rule-visibility";
 import { seesStream } from "#security/permissions/stream-visibility";
 import {
@@ -26,10 +26,10 @@ export function restrictSources(
   limits: TokenRestrictions | undefined,
 ): TableSources {
   if (limits === undefined) return sources;
-  const shared = () => findSharedLimits(sources.schema());
+  const shared = () => sharedLimitMatcher(sources.schema());
   return {
     scanner: limitScanner(inScopes(sources.scanner, allowedScopes(limits)), limits, shared),
-    schema: () => filterSnapshot(sources.schema(), (name) => mayAllowService(limits, name)),
+    schema: () => filterSchemaSnapshot(sources.schema(), (name) => mayAllowService(limits, name)),
     rules: () => limitRules(sources.rules(), limits, shared()),
   };
 }

@@ -2,7 +2,7 @@
 import { type Step, StepReader } from "#core/journal/index";
 import { type Failure, type InvocationId, invocationIdFromBytes } from "#core/model/index";
 import type { PartitionScanner, ScanFilter } from "#runtime/partition/index";
-import { entriesOfRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
+import { decodeJournalRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
 import { sqlError } from "./query-error.ts";
 
 /** A row of `sys_step`: one step of an invocation's journal, without its payloads. */
@@ -89,7 +89,7 @@ class JournalSteps {
    * `rows`.
    */
   add(run: StoredJournalRun, rows: StepRow[]): void {
-    for (const entry of entriesOfRun(run)) {
+    for (const entry of decodeJournalRun(run)) {
       const step = this.#reader.add(entry);
       if (step === undefined) continue;
       // Drop the payloads: they are views that would keep the whole read buffer alive.

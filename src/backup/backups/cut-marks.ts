@@ -5,8 +5,8 @@
  */
 
 import { decodeRecord } from "#core/records/command-codec";
-import { readEntries } from "#runtime/partition/backup/log-blocks";
-import { readBlocks } from "#runtime/partition-store/index";
+import { decodeLogEntries } from "#runtime/partition/backup/log-blocks";
+import { readImageBlocks } from "#runtime/partition-store/index";
 
 /** A cut in the log of one partition. */
 export interface CutMark {
@@ -24,8 +24,8 @@ export async function recordsContinueFromCut(
   { number, index }: CutMark,
   blocks: Uint8Array,
 ): Promise<boolean | undefined> {
-  for await (const block of readBlocks([blocks])) {
-    const entry = readEntries(block).find((each) => each.index > index);
+  for await (const block of readImageBlocks([blocks])) {
+    const entry = decodeLogEntries(block).find((each) => each.index > index);
     if (entry === undefined) continue;
     const { command } = decodeRecord(entry.data);
     return entry.index === index + 1 && "cut" in command && command.cut === number;

@@ -1,5 +1,5 @@
 import { hasCode, ServerError } from "#core/errors/index";
-import { askLeader } from "#runtime/partition/inspection/inspectors";
+import { queryInspector } from "#runtime/partition/inspection/inspectors";
 import { notLeaderError } from "#runtime/partition/inspection/leader-query";
 import type { PartitionProcessor } from "#runtime/partition/processor";
 import type { BackupHost } from "./backup-host.ts";
@@ -37,11 +37,14 @@ export class LeaderCall<Request, Answer> {
     partitionId: number,
     request: Request,
   ): Promise<Answer> {
-    const { value, error } = await askLeader<{ value: Answer; error?: ServerError }>(partitions, {
-      partitionId,
-      name: this.#name,
-      request,
-    });
+    const { value, error } = await queryInspector<{ value: Answer; error?: ServerError }>(
+      partitions,
+      {
+        partitionId,
+        name: this.#name,
+        request,
+      },
+    );
     if (error !== undefined) throw new ServerError(error.code, error.message);
     return value;
   }

@@ -6,7 +6,7 @@
 import { sleep } from "#async/sleep";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { ServerError } from "#core/errors/index";
-import { readLog } from "#runtime/partition/backup/read-log";
+import { readLogBlocks } from "#runtime/partition/backup/read-log";
 import { notLeaderError } from "#runtime/partition/inspection/leader-query";
 import type { PartitionProcessor } from "#runtime/partition/processor";
 import type { PartitionImage } from "#runtime/partition-store/index";
@@ -182,7 +182,7 @@ export class PartitionBackupWorker {
     let mark =
       request.cut === undefined ? undefined : { number: request.cut, index: request.after };
     let isFirst = true;
-    for (const block of readLog(processor, request)) {
+    for (const block of readLogBlocks(processor, request)) {
       if (block === undefined) return { term };
       const continues = mark && (await recordsContinueFromCut(mark, block));
       if (continues === false) break;

@@ -1,7 +1,7 @@
 import { WireFormatError } from "#base/byte-reader";
 import { decodeRecord } from "#core/records/command-codec";
-import { readEntries } from "#runtime/partition/backup/log-blocks";
-import { countRows, readBlocks } from "#runtime/partition-store/index";
+import { decodeLogEntries } from "#runtime/partition/backup/log-blocks";
+import { countImageRows, readImageBlocks } from "#runtime/partition-store/index";
 import { backupDamagedError, manifestKey } from "./backup-format.ts";
 import { totalPartBytes } from "./parts.ts";
 import { type ArchivedPart, readArchivedLogParts, walkArchive } from "./point-reader.ts";
@@ -41,8 +41,8 @@ export async function verifyRestorePoint(
     }
   };
   const readRecords = async (parts: readonly ArchivedPart[]) => {
-    for await (const block of readBlocks(read(parts))) {
-      for (const { data } of readEntries(block)) {
+    for await (const block of readImageBlocks(read(parts))) {
+      for (const { data } of decodeLogEntries(block)) {
         decodeRecord(data);
         counts.records++;
       }
@@ -50,7 +50,7 @@ export async function verifyRestorePoint(
   };
   try {
     for (const { index, image, records } of manifest.partitions) {
-      counts.rows += await countRows(read(image), index);
+      counts.rows += await countImageRows(read(image), index);
       await readRecords(records);
     }
     await walkArchive(point, (records) => {

@@ -7,7 +7,7 @@
 import { outboxPayloadBytesOf } from "#core/records/command-kinds";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import { type LogRecordPosition, receiverIdOf } from "#core/state-machine/index";
-import { applyRecord } from "#runtime/partition/backup/restore-image";
+import { applyRecordOffline } from "#runtime/partition/backup/restore-image";
 import {
   createCacheBudgets,
   PartitionStore,
@@ -65,7 +65,7 @@ export async function deliverMessages(
       signal?.throwIfAborted();
       const receiver = stores[partitionOf(side, receiverIdOf(item.message))] as PartitionStore;
       const command = { kind: "deliver", producer, items: [item] } as const;
-      await applyRecord(
+      await applyRecordOffline(
         receiver,
         { timeMs, command },
         { position, index: receiver.appliedIndex + 1 },

@@ -2,7 +2,7 @@
 import type { CataloguedService } from "#core/state-machine/objects/catalogue";
 import { PartitionTables } from "#runtime/partition-store/index";
 import { CATALOGUED_SERVICE_LAYOUT } from "#runtime/partition-store/rows/catalogue-rows";
-import { prefixOf } from "#runtime/partition-store/tables/row-layout";
+import { prefixOfLayout } from "#runtime/partition-store/tables/row-layout";
 import type { RowTransfer } from "./transfer.ts";
 
 /**
@@ -32,7 +32,10 @@ export async function mergeCatalogue(transfer: RowTransfer, target: number): Pro
       pass: { number: 0, after: undefined, enqueues: true },
       running: [],
     };
-    const key = CATALOGUED_SERVICE_LAYOUT.key(prefixOf(CATALOGUED_SERVICE_LAYOUT, target), name);
+    const key = CATALOGUED_SERVICE_LAYOUT.key(
+      prefixOfLayout(CATALOGUED_SERVICE_LAYOUT, target),
+      name,
+    );
     await transfer.put(key, CATALOGUED_SERVICE_LAYOUT.encode(merged));
   }
 }

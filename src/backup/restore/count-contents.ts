@@ -1,5 +1,5 @@
 import type { RestoredDataCounts } from "#core/api-types/backups";
-import { createScanner, type PartitionHost } from "#runtime/partition/index";
+import { createPartitionScanner, type PartitionHost } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 
 /**
@@ -11,7 +11,7 @@ export async function countContents(
   schema: SchemaSnapshot,
 ): Promise<RestoredDataCounts> {
   await host.whenReady();
-  const scanner = createScanner(host);
+  const scanner = createPartitionScanner(host);
   const invocations: Record<string, number> = {};
   for await (const page of scanner.invocations({})) {
     for (const { status } of page) invocations[status] = (invocations[status] ?? 0) + 1;

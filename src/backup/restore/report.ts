@@ -4,7 +4,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
 import { RESTORED_BACKUP_DOCUMENT, type RestoredBackup } from "#core/api-types/backups";
 import type { RestoreLossReport } from "#core/api-types/operators";
-import type { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
+import type { LostWaitsCache } from "#runtime/partition/lost-waits/lost-waits";
 
 const REPORT_SERVICE = "cluster.restored";
 /**
@@ -23,7 +23,7 @@ const NAMED_MAX = 10;
  */
 export function registerRestoreReport(
   { calls, metadata }: Pick<Cluster, "calls" | "metadata">,
-  lostWaits: LostWaits,
+  lostWaits: LostWaitsCache,
   readNotes: () => Promise<readonly string[]>,
 ): void {
   calls.register(REPORT_SERVICE, async () => {

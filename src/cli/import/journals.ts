@@ -15,7 +15,7 @@ import {
 } from "#core/model/index";
 import { decodeCommand } from "#core/service-protocol/index";
 import type { ImportedWaitRow } from "#core/state-machine/imported-rows";
-import { invocationIdOf } from "#runtime/calls/call-subject";
+import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import { sqlOneOf } from "../admin/sql-text.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { ColumnReader } from "./columns.ts";
@@ -133,7 +133,8 @@ export function* pendingTimersAndWaits(
       yield { kind: "await-promise", ...open, name: command.key };
     } else if ("target" in command) {
       const { target } = command;
-      const targetId = target.kind === "invocation" ? target.invocationId : invocationIdOf(target);
+      const targetId =
+        target.kind === "invocation" ? target.invocationId : invocationIdOfLookupKey(target);
       yield { ...awaiting, targetId: targetId as InvocationId };
     } else {
       // The only other command that can lack a result is a call. Restate completes the rest, and

@@ -8,7 +8,7 @@ import type {
   InvokedBy,
 } from "#core/model/index";
 import type { ImportedInvocation } from "#core/state-machine/imported-rows";
-import { invocationIdOf } from "#runtime/calls/call-subject";
+import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import { ColumnReader } from "./columns.ts";
 import type { ImportFile } from "./import-file.ts";
 
@@ -117,7 +117,8 @@ function targetOf(row: StatusRow, file: ImportFile, needsLock?: boolean): Invoca
   const named = { service, handler: columns.get("target_handler_name"), key };
   const isRun =
     type === "workflow" &&
-    row.id === invocationIdOf({ kind: "workflow", workflow: service, key: key as string, scope });
+    row.id ===
+      invocationIdOfLookupKey({ kind: "workflow", workflow: service, key: key as string, scope });
   const isExclusive = type === "virtual_object" && (needsLock ?? !isShared(named, file));
   return {
     ...{ ...named, scope },

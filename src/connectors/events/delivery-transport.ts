@@ -24,7 +24,12 @@ import {
   FrameDecoder,
   invocationContentType,
 } from "#core/service-protocol/index";
-import type { OpenRequest, RequestStream, StreamHandlers, Transport } from "#runtime/invoker/index";
+import type {
+  RequestStream,
+  StreamHandlers,
+  Transport,
+  TransportRequest,
+} from "#runtime/invoker/index";
 import { EVENTS_PROTOCOL_VERSION } from "./built-in-deployment.ts";
 import { type OutgoingEvent, toOutgoingEvent } from "./outgoing-event.ts";
 import type { RetryProgress } from "./retry.ts";
@@ -66,7 +71,7 @@ export function deliveryTransport(deliver: AttemptDelivery): Transport {
 }
 
 interface StreamParts {
-  readonly request: OpenRequest;
+  readonly request: TransportRequest;
   readonly handlers: StreamHandlers;
   readonly deliver: AttemptDelivery;
   readonly running: Set<AbortController>;

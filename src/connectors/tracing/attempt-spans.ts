@@ -13,7 +13,7 @@ import {
   type JournalEntry,
   NOTIFICATION_TYPES,
 } from "#core/model/index";
-import type { AttemptResult, AttemptTrace, BegunAttempt } from "#runtime/invoker/index";
+import type { AttemptResult, AttemptTrace, AttemptTraceStart } from "#runtime/invoker/index";
 import { deriveSpanId, randomSpanId, randomTraceId } from "./ids.ts";
 import { type SpanRecorder, spanFailureMessage } from "./recorder.ts";
 import {
@@ -41,7 +41,7 @@ interface OpenStep {
   readonly startMs: number;
 }
 
-export function traceAttempt(attempt: BegunAttempt, recorder: SpanRecorder): AttemptTrace {
+export function traceAttempt(attempt: AttemptTraceStart, recorder: SpanRecorder): AttemptTrace {
   const { invocationId: id, input } = attempt;
   const traced = recorder.sampler.find(id, input);
   if (traced !== undefined) return new SampledAttempt(attempt, traced, recorder);
@@ -66,7 +66,7 @@ class UnsampledAttempt implements AttemptTrace {
 
 class SampledAttempt implements AttemptTrace {
   readonly context: string;
-  readonly #invocationId: BegunAttempt["invocationId"];
+  readonly #invocationId: AttemptTraceStart["invocationId"];
   readonly #traced: TracedInvocation;
   readonly #recorder: SpanRecorder;
   readonly #spanId: string;
@@ -81,7 +81,7 @@ class SampledAttempt implements AttemptTrace {
   /** Steps without a result, by completion id. */
   readonly #steps = new Map<number, OpenStep>();
 
-  constructor(attempt: BegunAttempt, traced: TracedInvocation, recorder: SpanRecorder) {
+  constructor(attempt: AttemptTraceStart, traced: TracedInvocation, recorder: SpanRecorder) {
     const { clock, random } = recorder;
     const { traceId, traceState: state } = traced;
     this.#invocationId = attempt.invocationId;
@@ -215,7 +215,7 @@ class SampledAttempt implements AttemptTrace {
   }
 }
 
-function attemptAttributes({ plan, number }: BegunAttempt): Attributes {
+function attemptAttributes({ plan, number }: AttemptTraceStart): Attributes {
   return {
     "rpc.system": "restate",
     "stet.attempt": number,

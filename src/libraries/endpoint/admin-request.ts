@@ -5,7 +5,7 @@ import {
   createTransport,
   deploymentPath,
   deploymentTargetOf,
-  fetchOnce,
+  fetchWholeResponse,
 } from "#runtime/invoker/index";
 
 export interface AdminOptions {
@@ -109,7 +109,7 @@ async function fetchThroughProxy(
 ): Promise<Response> {
   const transport = createTransport({ uri: admin, protocol: "http1" }, { proxies });
   try {
-    const { status, headers, body } = await fetchOnce(transport, {
+    const { status, headers, body } = await fetchWholeResponse(transport, {
       method: request.method,
       path: deploymentPath(admin, request.path),
       headers: Object.entries(request.headers),

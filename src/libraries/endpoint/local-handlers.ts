@@ -2,7 +2,7 @@
 
 import { DISCOVERY_ACCEPT, DISCOVERY_PATH, parseManifest } from "#core/service-protocol/index";
 import type { Transport } from "#runtime/invoker/index";
-import { createTransport, deploymentPath, fetchOnce } from "#runtime/invoker/index";
+import { createTransport, deploymentPath, fetchWholeResponse } from "#runtime/invoker/index";
 import type { LinkOptions } from "./link-options.ts";
 import { watchListenerEnd } from "./listener-end.ts";
 
@@ -95,7 +95,7 @@ export class LocalHandlers {
     this.#isProbing = true;
     clearTimeout(this.#timer);
     try {
-      const { status, headers, body } = await fetchOnce(this.transport, {
+      const { status, headers, body } = await fetchWholeResponse(this.transport, {
         method: "GET",
         path: deploymentPath(this.#options.endpoint, DISCOVERY_PATH),
         headers: [["accept", DISCOVERY_ACCEPT]],

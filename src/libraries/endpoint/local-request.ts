@@ -2,11 +2,11 @@ import {
   type DialInHead,
   type DialInPart,
   deploymentPath,
-  fromHeaders,
+  headerPairsOfDialInHead,
   RECEIPT_HEADER,
   RECEIVED_STATUS,
   type Transport,
-  toHeaders,
+  toDialInHeaders,
 } from "#runtime/invoker/index";
 import type { LinkOptions } from "./link-options.ts";
 import type { LocalHandlers } from "./local-handlers.ts";
@@ -70,7 +70,7 @@ export class LocalRequest {
     const { method, path = "/" } = head;
     const response = this.#response;
     response.onDrain = () => this.#request?.resumeReading();
-    const headers = fromHeaders(head);
+    const headers = headerPairsOfDialInHead(head);
     const wantsReceipt = headers.some(([name]) => name === RECEIPT_HEADER);
     return this.#handlers.transport.open(
       {
@@ -82,7 +82,7 @@ export class LocalRequest {
       {
         onHead: (status, answered) => {
           this.#onChange(this.#endpoint, undefined);
-          response.sendHead({ status, headers: toHeaders(answered) });
+          response.sendHead({ status, headers: toDialInHeaders(answered) });
         },
         onData: (chunk) => {
           if (!response.send(Buffer.from(chunk))) this.#request?.pauseReading();

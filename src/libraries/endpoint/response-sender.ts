@@ -1,5 +1,5 @@
 import { ByteGatherer } from "#base/byte-gatherer";
-import { type DialInHead, REQUEST_BYTES_MAX } from "#runtime/invoker/index";
+import { DIAL_IN_UPLOAD_BYTES_MAX, type DialInHead } from "#runtime/invoker/index";
 import type { DialInStream } from "./offered-streams.ts";
 import type { OpenResponsePiece } from "./piece-opener.ts";
 
@@ -30,7 +30,7 @@ export class ResponseSender {
   readonly #over = new AbortController();
   /** The request that currently carries the data: the stream or a piece. */
   #request: DialInStream;
-  #remainingBytes = REQUEST_BYTES_MAX;
+  #remainingBytes = DIAL_IN_UPLOAD_BYTES_MAX;
   #takesPieces = false;
   #pieceEnd: NodeJS.Timeout | undefined;
   /**
@@ -124,7 +124,7 @@ export class ResponseSender {
     this.#stream.write({ piece: number });
     this.#request = request;
     this.#isRead = isRead;
-    this.#remainingBytes = REQUEST_BYTES_MAX;
+    this.#remainingBytes = DIAL_IN_UPLOAD_BYTES_MAX;
     this.#pieceEnd = setTimeout(() => this.#endPiece(), PIECE_MS_MAX);
   }
 

@@ -1,6 +1,6 @@
 import type { InvocationId } from "#core/model/index";
 import {
-  describeProblem,
+  describeReplayProblem,
   type QueryRows,
   readJournal,
   toReplayDifference,
@@ -34,7 +34,7 @@ export async function describeMismatch(adminUrl: string, mismatch: Mismatch): Pr
     const [call] = await ask<{ readonly id: InvocationId }>(FIRST_CALL);
     if (call === undefined) return mismatch.message;
     const entries = await readJournal(ask, call.id);
-    return describeProblem({ id: call.id, entries }, verdict).details.problem;
+    return describeReplayProblem({ id: call.id, entries }, verdict).details.problem;
   } catch {
     return mismatch.message;
   }

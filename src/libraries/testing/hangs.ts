@@ -1,8 +1,8 @@
 import { COMMAND_TYPES, type InvocationId, NOTIFICATION_TYPES } from "#core/model/index";
 import type { RunningNode } from "#node/node";
-import type { TrackedAttempt } from "#runtime/invoker/index";
-import { createScanner, type PartitionScanner } from "#runtime/partition/index";
-import { entriesOfRun } from "#runtime/partition-store/index";
+import type { TrackedInvocation } from "#runtime/invoker/index";
+import { createPartitionScanner, type PartitionScanner } from "#runtime/partition/index";
+import { decodeJournalRun } from "#runtime/partition-store/index";
 import type { Span } from "./api.ts";
 import { toMs } from "./span.ts";
 import { hasPendingWork } from "./stay-awake.ts";
@@ -92,7 +92,7 @@ export class HangDetector {
   }
 
   /** Returns whether a handler hangs, or undefined if it is slow and `#judge` has to decide. */
-  #hangs(attempt: TrackedAttempt, silence: Silence): boolean | undefined {
+  #hangs(attempt: TrackedInvocation, silence: Silence): boolean | undefined {
     const { silentMs, hasTimeout, isStuck } = silence;
     if (silentMs <= (this.afterMs ?? SLOW_HANDLER_MS)) return false;
     // An attempt in the phase `ready` counts as hanging: it waits for a slot or for an abandoned
@@ -104,7 +104,7 @@ export class HangDetector {
   async #judge(silence: Silence, node: RunningNode): Promise<void> {
     const mayEnd = hasPendingWork();
     const isNew = silence.hasTimeout === undefined;
-    silence.hasTimeout ??= await hasTimeout(createScanner(node.partitions), silence.id);
+    silence.hasTimeout ??= await hasTimeout(createPartitionScanner(node.partitions), silence.id);
     if (!silence.hasTimeout || (mayEnd && !isNew)) return;
     const description =
       `${silence.id}: it has a timeout, and ` + `has been silent for ${SLOW_HANDLER_MS / 1_000} s`;
@@ -132,7 +132,7 @@ async function hasTimeout(scanner: PartitionScanner, first: InvocationId): Promi
     const [row] = await rowsOf(scanner.invocations({ invocationId }));
     if (row === undefined || row.completionResult !== undefined) return false;
     const runs = await rowsOf(scanner.journal({ invocationId }));
-    const types = runs.flatMap(entriesOfRun).map(({ type }) => type);
+    const types = runs.flatMap(decodeJournalRun).map(({ type }) => type);
     const count = (wanted: number): number => types.filter((type) => type === wanted).length;
     if (count(COMMAND_TYPES.sleep) > count(NOTIFICATION_TYPES.sleep)) return true;
     if (row.invokedBy.kind !== "service") return false;

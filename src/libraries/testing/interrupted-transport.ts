@@ -1,11 +1,11 @@
 import type { InvocationId } from "#core/model/index";
 import {
   type createTransport,
-  type OpenRequest,
   type RequestStream,
   type StreamHandlers,
   type Transport,
   TransportError,
+  type TransportRequest,
 } from "#runtime/invoker/index";
 import type { Fate, Fates } from "./api.ts";
 import { MessageNames } from "./message-names.ts";
@@ -71,7 +71,7 @@ export function withTransportHooks(
   };
 }
 
-function invocationOf({ headers }: OpenRequest): InvocationId {
+function invocationOf({ headers }: TransportRequest): InvocationId {
   return headers.find(([name]) => name === "x-restate-invocation-id")?.[1] as InvocationId;
 }
 

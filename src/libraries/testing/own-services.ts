@@ -2,11 +2,11 @@ import type { Clock } from "#base/clock";
 import { errorMessage } from "#base/error-message";
 import {
   type createTransport,
-  type OpenRequest,
   type RequestStream,
   type StreamHandlers,
   type Transport,
   TransportError,
+  type TransportRequest,
 } from "#runtime/invoker/index";
 import type { EndpointOptions } from "./api.ts";
 import { offsetFromMockedDateMs, withClock } from "./handler-clock.ts";
@@ -56,7 +56,7 @@ class OwnTransport implements Transport {
     this.#clock = clock;
   }
 
-  open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
+  open(request: TransportRequest, handlers: StreamHandlers): RequestStream {
     const stream = withClock(this.#clock, () => new OwnStream(this.#handler, request, handlers));
     this.#streams.add(stream);
     void stream.ended.then(() => this.#streams.delete(stream));
@@ -98,7 +98,7 @@ class OwnStream implements RequestStream {
 
   constructor(
     handler: Handler,
-    { method, path, ...request }: OpenRequest,
+    { method, path, ...request }: TransportRequest,
     handlers: StreamHandlers,
   ) {
     this.#handlers = handlers;

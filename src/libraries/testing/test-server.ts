@@ -12,7 +12,7 @@ import {
 } from "#core/api-types/registry";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { createTransport } from "#runtime/invoker/index";
-import { createScanner } from "#runtime/partition/index";
+import { createPartitionScanner } from "#runtime/partition/index";
 import type {
   ContainerSetup,
   IndexedObject,
@@ -181,7 +181,7 @@ export class TestServer {
     key: string,
     { scope }: ScopeOption = {},
   ): StateProxy<TState> {
-    const scanner = () => createScanner(this.#machine.node.partitions);
+    const scanner = () => createPartitionScanner(this.#machine.node.partitions);
     const adminUrl = this.#machine.node.addresses.admin;
     if (typeof scope === "string") checkScope(scope);
     const note = (text: string) => this.#machine.note(text);

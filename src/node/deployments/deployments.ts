@@ -5,12 +5,12 @@ import { OBJECTS_SERVICE } from "#core/model/index";
 import { outboundOptions } from "#platform/config/outbound-options";
 import type { LocalBucketSource } from "#runtime/calls/call-identity";
 import {
-  type BuiltInCalls,
+  type BuiltInCallParser,
   createInvoker,
   DialIns,
-  FRAMING_BYTES,
+  MESSAGE_OVERHEAD_BYTES,
   type NodeInvoker,
-  RequestIdentity,
+  RequestIdentitySigner,
   type Transport,
 } from "#runtime/invoker/index";
 import { ReleaseCallCounter } from "#runtime/releases/trial-counts";
@@ -45,7 +45,7 @@ export class Deployments {
    */
   builtIn: Pick<EventService, "transportTo" | "concurrencyOf"> | undefined;
   /** Answers calls of `stet.objects`. It is set before partitions start. */
-  lists: BuiltInCalls = () => ({ notYet: "the node is starting" });
+  lists: BuiltInCallParser = () => ({ notYet: "the node is starting" });
   /** Fetches the latest registry. It is set when the features open. */
   refreshSchema: () => Promise<unknown> = () => Promise.resolve();
   readonly #transports: DeploymentTransports<Transport>;
@@ -58,7 +58,7 @@ export class Deployments {
   constructor(
     options: NodeOptionsWithCaches,
     schema: () => SchemaView,
-    partitions: LocalBucketSource & { readonly builtIn: BuiltInCalls },
+    partitions: LocalBucketSource & { readonly builtIn: BuiltInCallParser },
   ) {
     const { configuration, world, environment = {} } = options;
     const outbound = outboundOptions(configuration, environment);
@@ -154,7 +154,7 @@ function invokerSettings({ configuration, world, logger, tuning }: NodeOptions) 
     limits: {
       ...tuning?.invoker,
       concurrentAttemptsMax: invoker.concurrentAttemptsMax,
-      messageBytesMax: invoker.messageBytesMax + FRAMING_BYTES,
+      messageBytesMax: invoker.messageBytesMax + MESSAGE_OVERHEAD_BYTES,
       eagerStateBytesMax: invoker.eagerStateBytesMax,
       futureDepthMax: invoker.awaitedFutureDepthMax,
       memoryBytesMax: invoker.memoryBytesMax,
@@ -164,10 +164,14 @@ function invokerSettings({ configuration, world, logger, tuning }: NodeOptions) 
 }
 
 /** Returns the identity that signs requests to deployments, if a key is configured. */
-function identityOf({ configuration, world, logger }: NodeOptions): RequestIdentity | undefined {
+function identityOf({
+  configuration,
+  world,
+  logger,
+}: NodeOptions): RequestIdentitySigner | undefined {
   const { requestIdentityKeyFile, requestIdentityExpirationMs } = configuration.invoker;
   if (requestIdentityKeyFile === undefined) return undefined;
-  const identity = RequestIdentity.fromFile(requestIdentityKeyFile, {
+  const identity = RequestIdentitySigner.fromFile(requestIdentityKeyFile, {
     clock: world.clock,
     expirationMs: requestIdentityExpirationMs,
   });

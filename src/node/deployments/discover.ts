@@ -5,8 +5,8 @@ import type { Scheduler } from "#base/clock";
 import { DISCOVERY_PATH } from "#core/service-protocol/index";
 import {
   deploymentPath,
-  fetchOnce,
-  type RequestIdentity,
+  fetchWholeResponse,
+  type RequestIdentitySigner,
   type Transport,
 } from "#runtime/invoker/index";
 import { revealUri } from "#runtime/schema/index";
@@ -18,7 +18,7 @@ const DISCOVERY_TIMEOUT_MS = 60_000;
 
 /** The options with which requests other than invocations identify this cluster to a deployment. */
 export interface DiscoveryOptions {
-  readonly identity: RequestIdentity | undefined;
+  readonly identity: RequestIdentitySigner | undefined;
   readonly clusterName: string;
   readonly scheduler: Scheduler;
 }
@@ -74,7 +74,7 @@ async function sendRequest(
   { identity, clusterName, scheduler }: DiscoveryOptions,
   { headers, method, path, body, series, ...location }: DeploymentRequest,
 ): Promise<DiscoverResponse> {
-  const response = await fetchOnce(transport, {
+  const response = await fetchWholeResponse(transport, {
     method,
     path: deploymentPath(revealUri(location), path),
     headers: [

@@ -5,7 +5,7 @@ import type { NodeRpcServiceName } from "#base/service-table";
 import type { EarlyClusterComponents, Metadata } from "#cluster";
 import type { EncryptionKeysReport } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
-import { type EncryptRequest, encryptState } from "#runtime/partition/encrypt-state";
+import { type EncryptStateCursor, encryptState } from "#runtime/partition/encrypt-state";
 import { DecryptedCacheDropper } from "#security/encryption/cache-dropper";
 import type { ClusterKeys } from "#security/encryption/index";
 import type { Feature, NodeParts } from "../feature.ts";
@@ -104,7 +104,7 @@ function refuseKeys(metadata: Pick<Metadata, "watch">, onFatal: (error: Error) =
   if (problem !== undefined) throw problem;
 }
 
-interface KeyCommand extends EncryptRequest {
+interface KeyCommand extends EncryptStateCursor {
   readonly scope?: string;
 }
 

@@ -3,9 +3,9 @@ import { errorMessage } from "#base/error-message";
 import {
   describeStall,
   holderInspectors,
-  LimitWatch,
+  LimitUsageMonitor,
   limitInspectors,
-  StallWatch,
+  StallMonitor,
   scanLimitLevels,
 } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
@@ -24,8 +24,8 @@ const DESCRIBED_MAX = 3;
  */
 export function openLimitUsage(parts: NodeParts) {
   const { host, world, metrics, conditions, logger, registry } = parts;
-  const watch = new LimitWatch(host, world.clock);
-  const stalls = new StallWatch(host, world.clock, () => hasGroups(registry.view()));
+  const watch = new LimitUsageMonitor(host, world.clock);
+  const stalls = new StallMonitor(host, world.clock, () => hasGroups(registry.view()));
   observeLimits(metrics, world.clock, () => watch.uses);
   observeGroups(metrics, () => stalls.groups);
   const calls = {

@@ -1,5 +1,8 @@
 import { sleep } from "#async/sleep";
-import { type LinkRequest, SIGNED_LINK_QUERY } from "#runtime/partition/inspection/link-query";
+import {
+  type LinkStatusRequest,
+  SIGNED_LINK_QUERY,
+} from "#runtime/partition/inspection/link-query";
 import type { StreamService } from "#runtime/streams/stream-service";
 import type { NodeParts } from "../feature.ts";
 
@@ -14,7 +17,7 @@ export function openSignedLinks(
   return {
     forIngress: {
       keys,
-      inspect: (request: LinkRequest) =>
+      inspect: (request: LinkStatusRequest) =>
         host.ask(SIGNED_LINK_QUERY, {
           partitionId: host.partitionOf(request.invocationId),
           ...request,

@@ -2,8 +2,11 @@ import { ServerError } from "#core/errors/index";
 import type { IndexField } from "#core/model/services/object-settings";
 import { formatAllows } from "#core/records/formats";
 import { builtInObjectListCalls } from "#runtime/objects/handler-lists";
-import { LIST_INSPECTOR, listInspector } from "#runtime/objects/list-inspector";
-import { ObjectLists } from "#runtime/objects/object-lists";
+import {
+  createObjectListInspector,
+  OBJECT_LIST_INSPECTOR_NAME,
+} from "#runtime/objects/list-inspector";
+import { ObjectLister } from "#runtime/objects/object-lists";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 import type { NodeParts } from "../feature.ts";
 
@@ -14,18 +17,23 @@ import type { NodeParts } from "../feature.ts";
 export function openObjects(parts: NodeParts) {
   const { host, cluster, keys, world } = parts;
   const encryption = () => keys?.encryption;
-  const lists = new ObjectLists({
+  const lists = new ObjectLister({
     partitions: host,
     fieldsOf: (service) => fieldsOf(parts, service),
     requireKey: (scope) => encryption()?.requireKey(scope),
   });
   parts.deployments.lists = builtInObjectListCalls(lists);
-  const inspector = listInspector({ host, engine: cluster.engine, clock: world.clock, encryption });
+  const inspector = createObjectListInspector({
+    host,
+    engine: cluster.engine,
+    clock: world.clock,
+    encryption,
+  });
   return {
     lists,
     reportConditions: () => reportStuckExpiry(parts),
     routeServices: { objectLists: lists },
-    inspectors: { [LIST_INSPECTOR]: inspector },
+    inspectors: { [OBJECT_LIST_INSPECTOR_NAME]: inspector },
   };
 }
 

@@ -4,7 +4,7 @@
  */
 import { isIP } from "node:net";
 import { outboundOptions } from "#platform/config/outbound-options";
-import { guardedLookup } from "#runtime/invoker/index";
+import { checkedDnsLookupOption } from "#runtime/invoker/index";
 import type { NodeOptions } from "../options.ts";
 import type { SourceKinds } from "./subscriptions.ts";
 
@@ -17,7 +17,7 @@ export function outboxSourceKinds({
     const { createOutboxSourceKind } = await import("#connectors/postgres-outbox/outbox-kind");
     const { addresses, trustSystem } = outboundOptions(configuration, environment);
     const guard = (host: string) => {
-      if (isIP(host) === 0 || addresses.permits(host)) return guardedLookup(addresses);
+      if (isIP(host) === 0 || addresses.permits(host)) return checkedDnsLookupOption(addresses);
       throw new Error(`the configuration of this node allows no connections to ${host}`);
     };
     return createOutboxSourceKind({

@@ -2,7 +2,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { UpgradePlan } from "#core/api-types/server";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import { RegistrySync } from "#runtime/schema/registry-sync";
-import { findUpgradeEffects } from "#runtime/schema/upgrade-effects";
+import { findServicesChangedByUpgrade } from "#runtime/schema/upgrade-effects";
 import type { NodeParts } from "../feature.ts";
 
 const REACH_SERVICE = "registry.reach";
@@ -29,7 +29,7 @@ export function openRegistry({ registry, cluster, world }: NodeParts) {
   calls.register("cluster.upgradePlan", async () => {
     await registry.refresh();
     const { format } = cluster;
-    const services = findUpgradeEffects(registry.view(), format);
+    const services = findServicesChangedByUpgrade(registry.view(), format);
     return encodeJson({ format, newestFormat: NEWEST_FORMAT, services } satisfies UpgradePlan);
   });
   return {

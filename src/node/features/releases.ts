@@ -5,9 +5,9 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { readRestoreOrigin } from "#cluster";
 import {
-  needsController,
   ReleaseController,
   type ReleaseCounts,
+  releaseNeedsController,
 } from "#runtime/releases/release-controller";
 import type { ReleaseCohort } from "#runtime/releases/tally";
 import { isReleaseRunning, type Release, releaseNameOf } from "#runtime/schema/release";
@@ -45,7 +45,7 @@ export function openReleases(parts: ReleaseAnnouncerParts & { registrySync: Node
   const follow = (): void => {
     const { releases = [] } = registry.view().document;
     deployments.trials.retain(releases.filter(isReleaseRunning));
-    if (releases.some(needsController)) controller.wake();
+    if (releases.some(releaseNeedsController)) controller.wake();
   };
   const unwatch = registry.onChange(follow);
   return {

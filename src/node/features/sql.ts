@@ -3,7 +3,7 @@ import { dirname, join } from "node:path";
 import process from "node:process";
 import type { Introspection } from "#api/introspection/index";
 import { RESTATE_VERSION } from "#platform/version";
-import { createScanner } from "#runtime/partition/index";
+import { createPartitionScanner } from "#runtime/partition/index";
 import type { NodeParts } from "../feature.ts";
 import { IS_BUNDLE, loadAdmin } from "../ports/admin.ts";
 import { hasMasterKey } from "./keys.ts";
@@ -54,7 +54,7 @@ export async function openSql(parts: NodeParts & { rules: NodeRules }): Promise<
     return (properties.get(ROW_COUNT) ?? 0) > ROWS_MANY;
   };
   const introspection = createIntrospection({
-    scanner: createScanner(host),
+    scanner: createPartitionScanner(host),
     schema: () => registry.view(),
     rules: () => rules.registry.view(),
     lostWaits,

@@ -1,7 +1,7 @@
 import { errorMessage } from "#base/error-message";
 import { deferToNextLoopTurn } from "#cluster";
 import { formatAllows } from "#core/records/formats";
-import { createBatchScheduler } from "#runtime/streams/batch-pace";
+import { createStreamBatchScheduler } from "#runtime/streams/batch-pace";
 import { StreamService } from "#runtime/streams/stream-service";
 import type { NodeParts } from "../feature.ts";
 
@@ -15,7 +15,7 @@ export function openStreams(parts: NodeParts) {
     clock: world.clock,
     scheduler: world.scheduler,
     random: world.random,
-    defer: createBatchScheduler({ clock: world.clock, scheduler: world.scheduler, defer }),
+    defer: createStreamBatchScheduler({ clock: world.clock, scheduler: world.scheduler, defer }),
     format: () => cluster.format,
     encryption: () => keys?.encryption,
     isHeld: () => parts.released()?.size === 0,

@@ -3,7 +3,7 @@ import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { LimitRuleUsage } from "#core/api-types/limit-usage";
 import type { Metrics } from "#platform/telemetry/index";
-import type { GroupUse, PartitionMetrics } from "#runtime/partition/index";
+import type { CallGroupCounts, PartitionMetrics } from "#runtime/partition/index";
 
 const LOG_EVERY_MS = 10_000;
 const LOGGED_MAX = 1_000;
@@ -56,7 +56,10 @@ export function observeLimits(
   );
 }
 
-export function observeGroups({ limits }: Metrics, uses: () => ReadonlyMap<string, GroupUse>) {
+export function observeGroups(
+  { limits }: Metrics,
+  uses: () => ReadonlyMap<string, CallGroupCounts>,
+) {
   limits.groups.from(() => Array.from(uses(), ([service, use]) => [[service], use.groups]));
   limits.groupWaiting.from(() => Array.from(uses(), ([service, use]) => [[service], use.waiting]));
 }

@@ -6,7 +6,7 @@ import type { Introspection } from "#api/introspection/index";
 import { sleep } from "#async/sleep";
 import type { Cluster } from "#cluster";
 import { RESTATE_VERSION } from "#platform/version";
-import { createScanner } from "#runtime/partition/index";
+import { createPartitionScanner } from "#runtime/partition/index";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 import { identityRateLimitsOf } from "../features/access.ts";
 import { traceFinder } from "../features/tracing.ts";
@@ -91,7 +91,7 @@ export async function openAdmin(
     inspection: host,
     caches: parts.caches,
     changes: host.clusterChanges,
-    schedules: createScanner(host).schedules,
+    schedules: createPartitionScanner(host).schedules,
     streamService: parts.streams.service,
     introspection,
     discover,

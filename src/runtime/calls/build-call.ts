@@ -9,8 +9,8 @@ import {
   type InvocationTarget,
   type Retention,
 } from "#core/model/index";
-import { type CallFlowResult, readCallFlowControl } from "./call-flow.ts";
-import { type GroupedCall, withCallGroup } from "./call-group.ts";
+import { type ParsedCallFlow, readCallFlowControl } from "./call-flow.ts";
+import { type CallGroupInputs, withCallGroup } from "./call-group.ts";
 import {
   type CallIdDependencies,
   type CallIdentity,
@@ -18,7 +18,7 @@ import {
   identifyCall,
 } from "./call-identity.ts";
 import type { HandlerEntry } from "./handler-cache.ts";
-import { checkScope, type FlowCheckResult, type FlowFeatures } from "./scope-checks.ts";
+import { checkScope, type FlowFeatures, type ScopeCheckResult } from "./scope-checks.ts";
 import { CALL_ENTRY_POINTS, type CallEntryPoint } from "./ways-in.ts";
 
 /** The key and scope that select an instance of a service. */
@@ -33,7 +33,7 @@ export function resolveTarget(
   { plainTarget }: HandlerEntry,
   { key, scope }: ServiceInstanceKey,
   features: FlowFeatures,
-): FlowCheckResult<InvocationTarget> {
+): ScopeCheckResult<InvocationTarget> {
   if (scope === undefined) {
     return { ok: true, value: key === undefined ? plainTarget : { ...plainTarget, key } };
   }
@@ -41,7 +41,7 @@ export function resolveTarget(
   return checked.ok ? { ok: true, value: { ...plainTarget, key, scope: checked.value } } : checked;
 }
 
-interface IncomingCall extends GroupedCall {
+interface IncomingCall extends CallGroupInputs {
   readonly wayIn: CallEntryPoint;
 }
 
@@ -49,7 +49,7 @@ interface IncomingCall extends GroupedCall {
  * A call from which an invocation is to be built. Its contents are not encrypted yet, and its limit
  * key has passed `checkLimitKey`.
  */
-export interface NewCall extends IncomingCall, CallIdInputs {
+export interface CallToBuild extends IncomingCall, CallIdInputs {
   /**
    * The hash bucket that selects the partition, if nothing else determines the call's id. Defaults
    * to the bucket of the call group, or a random one.
@@ -72,7 +72,7 @@ export type BuiltCall = CallIdentity & RetentionAndFlow;
 
 export function buildCall(
   entry: HandlerEntry,
-  call: NewCall,
+  call: CallToBuild,
   sources: CallIdDependencies,
 ): BuiltCall {
   const found = readFlow(entry, call);
@@ -98,7 +98,7 @@ export function buildRetentionAndFlow(
   return { retention, flow: found?.flow, problem: found?.problem };
 }
 
-function readFlow(entry: HandlerEntry, call: IncomingCall): CallFlowResult | undefined {
+function readFlow(entry: HandlerEntry, call: IncomingCall): ParsedCallFlow | undefined {
   const { target, headers, payload } = call;
   const declared = readCallFlowControl(entry, {
     key: target.key,

@@ -44,7 +44,7 @@ export interface HandlerFlowContext {
 }
 
 /** The flow control of a call. `problem` quotes no value, since it may be stored unencrypted. */
-export interface CallFlowResult {
+export interface ParsedCallFlow {
   /** An unreadable cost appears as `UNREADABLE_COST`, and an invalid priority is left out. */
   readonly flow: CallFlow;
   readonly problem: string | undefined;
@@ -61,7 +61,7 @@ const AMOUNT = /^\s*\d+(?:\.\d+)?(?:[eE][+-]?\d+)?\s*$/;
 export function readCallFlowControl(
   source: HandlerFlowContext,
   call: TemplateInput,
-): CallFlowResult | undefined {
+): ParsedCallFlow | undefined {
   const declared = source.flow;
   const header = findHeaderValue(call.headers, PRIORITY_HEADER);
   if ((declared === undefined && header === undefined) || !source.allowsFlow()) return undefined;

@@ -21,10 +21,13 @@ import {
   allowedKeyPatterns,
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
-import type { CallFlowResult, HandlerFlowContext, TemplateFailureReporter } from "./call-flow.ts";
+import type { HandlerFlowContext, ParsedCallFlow, TemplateFailureReporter } from "./call-flow.ts";
 
 /** The fields of a call that determine its call group (debounce, batch or singleton). */
-export type GroupedCall = Pick<InvocationRequest, "target" | "limitKey" | "headers" | "payload"> & {
+export type CallGroupInputs = Pick<
+  InvocationRequest,
+  "target" | "limitKey" | "headers" | "payload"
+> & {
   /** The restrictions of the caller's token. Calls from handlers and schedules have none. */
   readonly tokenLimits?: TokenRestrictions | undefined;
 };
@@ -41,10 +44,10 @@ const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * unrelated callers do not share a result.
  */
 export function withCallGroup(
-  found: CallFlowResult,
+  found: ParsedCallFlow,
   source: Pick<HandlerFlowContext, "flow" | "reportUnreadable" | "allowsWaits">,
-  { target, limitKey, headers, payload, tokenLimits }: GroupedCall,
-): CallFlowResult {
+  { target, limitKey, headers, payload, tokenLimits }: CallGroupInputs,
+): ParsedCallFlow {
   if (source.flow?.group === undefined) return found;
   const { policy, name } = source.flow.group;
   const isBatch = policy.mode === "batch";

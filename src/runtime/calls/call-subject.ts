@@ -20,7 +20,7 @@ export type InvocationLookupKey =
       readonly scope: string | undefined;
     };
 
-export function invocationIdOf(subject: InvocationLookupKey): InvocationId {
+export function invocationIdOfLookupKey(subject: InvocationLookupKey): InvocationId {
   return assertPresent(
     subject.kind === "workflow" ? runIdOf(subject) : requestIdOf(subject),
     "a workflow run, and whatever has an idempotency key, has an id",

@@ -30,7 +30,7 @@ export function violatesScopeConfinement(
 }
 
 /** Returns a stream's name without the prefix `@scope/`. The prefix of any other scope is kept. */
-export function streamNameInScope(key: string, scope: string | undefined): string {
+export function stripStreamScopePrefix(key: string, scope: string | undefined): string {
   const prefix = `@${scope}/`;
   return scope !== undefined && key.startsWith(prefix) ? key.slice(prefix.length) : key;
 }
@@ -41,14 +41,14 @@ export function streamNameInScope(key: string, scope: string | undefined): strin
  * call. A handler that is confined to its own scope cannot do that, since keys are often built from
  * user input.
  */
-export function streamOfCall(
+export function streamAddressOfCall(
   { key, scope: named }: CallRequest,
   caller: CallingHandler | undefined,
 ): StreamAddress | string {
   const own = caller?.scopeRule && caller.target.scope;
   if (violatesScopeConfinement(caller, named || undefined)) return SCOPE_CONFINED_MESSAGE;
   if (caller?.scopeRule?.isConfined)
-    return checked({ scope: own, name: streamNameInScope(key, own) });
+    return checked({ scope: own, name: stripStreamScopePrefix(key, own) });
   const address = parseStreamAddress(key);
   if (typeof address === "string") return address;
   if (named && (address.scope ?? named) !== named) {

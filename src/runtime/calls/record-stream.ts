@@ -6,7 +6,7 @@
  */
 
 /** Bounds on the work in flight. When one is reached, the source has to wait. */
-export interface RecordLimits {
+export interface RecordsInFlightLimits {
   readonly records: number;
   readonly bytes: number;
   /**
@@ -16,7 +16,7 @@ export interface RecordLimits {
   readonly refusals: number;
 }
 
-const LIMITS: RecordLimits = { records: 1_024, bytes: 32 * 1024 * 1024, refusals: 50_000 };
+const LIMITS: RecordsInFlightLimits = { records: 1_024, bytes: 32 * 1024 * 1024, refusals: 50_000 };
 /** Refusals per progress message, since most gRPC clients accept no message above 4 MiB. */
 const REFUSALS_PER_REPORT_MAX = 1_000;
 
@@ -32,7 +32,7 @@ export interface SourceRecord {
 }
 
 /** The progress since the previous report. */
-export interface RecordProgress<Refusal> {
+export interface RecordStreamProgress<Refusal> {
   /** All records up to this offset are durable or refused. */
   readonly committedOffset: number | undefined;
   readonly refused: readonly Refusal[];
@@ -49,7 +49,7 @@ interface Entry<Refusal> {
  * all are done.
  */
 export class RecordStream<Refusal> {
-  readonly #limits: RecordLimits;
+  readonly #limits: RecordsInFlightLimits;
   readonly #refusalOf: (offset: number, error: unknown) => Refusal | undefined;
   /** Records in flight, ordered by offset. */
   readonly #inFlight: Entry<Refusal>[] = [];
@@ -75,7 +75,7 @@ export class RecordStream<Refusal> {
    * @param refusalOf returns a refusal if the error rejects the record permanently, else undefined
    */
   constructor(
-    limits: Partial<RecordLimits> = {},
+    limits: Partial<RecordsInFlightLimits> = {},
     refusalOf: (offset: number, error: unknown) => Refusal | undefined = () => undefined,
   ) {
     this.#limits = { ...LIMITS, ...limits };
@@ -136,7 +136,7 @@ export class RecordStream<Refusal> {
    * Yields progress as it occurs. Ends when all records are done, or throws the error that stopped
    * the stream.
    */
-  async *progress(): AsyncGenerator<RecordProgress<Refusal>> {
+  async *progress(): AsyncGenerator<RecordStreamProgress<Refusal>> {
     try {
       while (!this.#isOver()) {
         if (this.#hasUpdates) yield* this.#takeUpdates();
@@ -160,7 +160,7 @@ export class RecordStream<Refusal> {
     return false;
   }
 
-  *#takeUpdates(): Generator<RecordProgress<Refusal>> {
+  *#takeUpdates(): Generator<RecordStreamProgress<Refusal>> {
     const refused = this.#refused;
     const committedOffset = this.#committedOffset;
     this.#refused = [];

@@ -15,7 +15,7 @@ import type { Encryption } from "#security/encryption/index";
 import { buildRetentionAndFlow } from "./build-call.ts";
 import { findHandler } from "./handler-cache.ts";
 
-export interface CalleeDependencies {
+export interface ScheduleCalleeDependencies {
   readonly schema: SchemaView;
   /** Decrypts the payload and the headers, which flow control may have to read. */
   readonly encryption?: Encryption | undefined;
@@ -28,8 +28,8 @@ export interface CalleeDependencies {
  * presence of a key does not match its service type.
  * @param dueMs undefined for a record that starts no call
  */
-export function resolveCallee(
-  { schema, encryption, format }: CalleeDependencies,
+export function resolveScheduleCallee(
+  { schema, encryption, format }: ScheduleCalleeDependencies,
   { name, call }: Pick<ScheduleDefinition, "name" | "call">,
   dueMs: number | undefined,
 ): ResolvedScheduleCallee | undefined {

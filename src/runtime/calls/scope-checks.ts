@@ -14,7 +14,7 @@ export interface FlowFeatures {
 export const ALL_FLOW_FEATURES: FlowFeatures = { scopes: true, scopedVirtualObjects: true };
 
 /** The reason for refusing a call's scope or limit key. Each API words its own message for it. */
-export type FlowProblem =
+export type ScopeOrLimitKeyProblem =
   | { readonly kind: "scope-malformed"; readonly reason: string }
   | { readonly kind: "scopes-off" }
   | { readonly kind: "scoped-objects-off" }
@@ -22,19 +22,19 @@ export type FlowProblem =
   | { readonly kind: "limit-key-without-scope" };
 
 /** A value that passed its checks, or the problem that they found. */
-export type FlowCheckResult<T> =
+export type ScopeCheckResult<T> =
   | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly problem: FlowProblem };
+  | { readonly ok: false; readonly problem: ScopeOrLimitKeyProblem };
 
 const LIMIT_KEY_COMPONENTS_MAX = 2;
-const NONE: FlowCheckResult<undefined> = { ok: true, value: undefined };
+const NONE: ScopeCheckResult<undefined> = { ok: true, value: undefined };
 
 /** Checks the scope of a call to a service of some type. */
 export function checkScope(
   scope: string | undefined,
   serviceType: ServiceType,
   features: FlowFeatures,
-): FlowCheckResult<string | undefined> {
+): ScopeCheckResult<string | undefined> {
   if (scope === undefined) return NONE;
   const reason = findScopeNameProblem(scope);
   if (reason !== undefined) return refuse({ kind: "scope-malformed", reason });
@@ -53,7 +53,7 @@ export function checkScope(
 export function checkLimitKey(
   limitKey: string | undefined,
   scope: string | undefined,
-): FlowCheckResult<string | undefined> {
+): ScopeCheckResult<string | undefined> {
   if (limitKey === undefined || limitKey === "") return NONE;
   const components = limitKey.split("/");
   if (components.length > 1 && components.at(-1) === "") components.pop();
@@ -71,6 +71,6 @@ export function checkLimitKey(
   return { ok: true, value: components.join("/") };
 }
 
-function refuse(problem: FlowProblem): FlowCheckResult<never> {
+function refuse(problem: ScopeOrLimitKeyProblem): ScopeCheckResult<never> {
   return { ok: false, problem };
 }

@@ -7,7 +7,7 @@ import type { IsSharedLimit } from "#security/permissions/rule-visibility";
  * limit that begins with `{scope}` is left out, since only the calls of that scope count against
  * it.
  */
-export function findSharedLimits(schema: SchemaView): IsSharedLimit {
+export function sharedLimitMatcher(schema: SchemaView): IsSharedLimit {
   const patterns = new Set<string>();
   for (const service of schema.serviceNames()) {
     for (const handler of schema.handlerNames(service)) {

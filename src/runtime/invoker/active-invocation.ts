@@ -13,10 +13,10 @@ import type { AttemptStream } from "./execution/attempt-stream.ts";
 import type { AttemptTrace } from "./execution/attempt-tracer.ts";
 import type { ReleaseTrial } from "./execution/release-trial.ts";
 import type {
-  AttemptToken,
+  HandoverToken,
+  InvocationAttemptStatus,
   InvocationHandover,
   InvokerHost,
-  InvokerStatus,
 } from "./invoker-contract.ts";
 import type { AttemptResult, FailureAction } from "./invoker-observer.ts";
 import type { InvocationLimits } from "./limits/invocation-limits.ts";
@@ -49,14 +49,14 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   readonly #driver: ActiveInvocationDriver;
   readonly host: InvokerHost;
   readonly invocationId: InvocationId;
-  readonly token: AttemptToken;
+  readonly token: HandoverToken;
   readonly target: InvocationTarget;
   readonly pinnedId: DeploymentId | undefined;
   owner: EncryptionContext;
   phase: "following" | "ready" | "starting" | "running" | "recording" | "backing-off" | "over" =
     "following";
   /** The phase that `status` showed when the invocation ended. */
-  #lastPhase: InvokerStatus["phase"] | undefined;
+  #lastPhase: InvocationAttemptStatus["phase"] | undefined;
   #hidesFailures = false;
   /** Number of event reports sent to the partition that it has not yet confirmed as applied. */
   unappliedReports = 0;
@@ -130,7 +130,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   dueMs = 0;
   heapIndex = NOT_SCHEDULED;
 
-  // Fields of `SlotWaiter`, written by `SlotQuota` and `Outages`.
+  // Fields of `SlotWaiter`, written by `SlotQuota` and `DeploymentOutages`.
   line: IntrusiveQueue<SlotWaiter> | undefined = undefined;
   before: SlotWaiter | undefined = undefined;
   behind: SlotWaiter | undefined = undefined;
@@ -202,7 +202,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   }
 
   /** Returns the status that introspection shows. */
-  status(): InvokerStatus {
+  status(): InvocationAttemptStatus {
     return {
       phase: this.#lastPhase ?? this.#printedPhase(),
       retryCount: this.attemptCount,
@@ -218,7 +218,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
     };
   }
 
-  #printedPhase(): InvokerStatus["phase"] {
+  #printedPhase(): InvocationAttemptStatus["phase"] {
     if (this.holdsSlot) return "running";
     // An invocation that waits for its limits without a known failure, as after a leader change,
     // shows as ready.

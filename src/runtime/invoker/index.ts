@@ -11,16 +11,16 @@ export type { KnownNode, KnownNodes } from "./dial-in/known-nodes.ts";
 export { knownNodesMessage } from "./dial-in/known-nodes.ts";
 export type { DialInHead, DialInPart } from "./dial-in/part.ts";
 export {
+  DIAL_IN_UPLOAD_BYTES_MAX,
   dialInPartCodec,
-  fromHeaders,
+  headerPairsOfDialInHead,
   RECEIPT_HEADER,
   RECEIVED_STATUS,
-  REQUEST_BYTES_MAX,
-  toHeaders,
+  toDialInHeaders,
 } from "./dial-in/part.ts";
 export { encodeReplay } from "./execution/attempt-plan.ts";
-export type { AttemptTrace, AttemptTracer, BegunAttempt } from "./execution/attempt-tracer.ts";
-export type { BuiltInCallResult, BuiltInCalls } from "./execution/call-resolver.ts";
+export type { AttemptTrace, AttemptTracer, AttemptTraceStart } from "./execution/attempt-tracer.ts";
+export type { BuiltInCallParser, BuiltInCallResult } from "./execution/call-resolver.ts";
 export { CrashSuspects } from "./execution/crash-suspects.ts";
 export type {
   ReleaseTrial,
@@ -28,17 +28,20 @@ export type {
   ReleaseTrialInfo,
   ReleaseTrialTracker,
 } from "./execution/release-trial.ts";
-export type { IdentityHeaders, RequestIdentityOptions } from "./execution/request-identity.ts";
-export { RequestIdentity } from "./execution/request-identity.ts";
+export type {
+  IdentityHeaders,
+  RequestIdentitySignerOptions,
+} from "./execution/request-identity.ts";
+export { RequestIdentitySigner } from "./execution/request-identity.ts";
 export { createInvoker } from "./invoker.ts";
 export type {
   AttemptInput,
-  AttemptToken,
   EagerState,
+  HandoverToken,
+  InvocationAttemptStatus,
   InvocationHandover,
   Invoker,
   InvokerHost,
-  InvokerStatus,
   StateSelection,
 } from "./invoker-contract.ts";
 export type {
@@ -49,21 +52,21 @@ export type {
 } from "./invoker-observer.ts";
 export type { InvokerOptions } from "./invoker-options.ts";
 export { readPermitRequest } from "./limits/permit-request.ts";
-export type { InvokerStatistics, NodeInvoker, TrackedAttempt } from "./node-invoker.ts";
+export type { InvokerStatistics, NodeInvoker, TrackedInvocation } from "./node-invoker.ts";
 export { WORK_STATES } from "./queues/deployment-work.ts";
 export type { InvokerLimits } from "./resource-limits.ts";
-export { FRAMING_BYTES, INVOKER_LIMITS } from "./resource-limits.ts";
+export { INVOKER_LIMITS, MESSAGE_OVERHEAD_BYTES } from "./resource-limits.ts";
 export { parseRetryAfter } from "./retries/retry-after.ts";
-export { guardedLookup } from "./transport/address-guard.ts";
+export { checkedDnsLookupOption } from "./transport/address-guard.ts";
 export type { ConnectionMetrics } from "./transport/connection-metrics.ts";
 export { createTransport } from "./transport/create-transport.ts";
 export { deploymentPath, deploymentTargetOf } from "./transport/deployment-target.ts";
-export { fetchOnce } from "./transport/fetch-once.ts";
+export { fetchWholeResponse } from "./transport/fetch-once.ts";
 export { LambdaTransport } from "./transport/lambda/lambda-transport.ts";
 export {
-  type OpenRequest,
   type RequestStream,
   type StreamHandlers,
   type Transport,
   TransportError,
+  type TransportRequest,
 } from "./transport/transport.ts";

@@ -14,12 +14,12 @@ import type {
 } from "#core/model/index";
 
 /** Identifies one handover of an invocation to the invoker. Later handovers have larger tokens. */
-export type AttemptToken = number;
+export type HandoverToken = number;
 
 /** An invocation that is handed over, to run until it suspends, ends or pauses. */
 export interface InvocationHandover {
   readonly invocationId: InvocationId;
-  readonly token: AttemptToken;
+  readonly token: HandoverToken;
   readonly target: InvocationTarget;
   /**
    * The pinned deployment, used only to count invocations per deployment. An attempt reads it again
@@ -106,7 +106,7 @@ export interface InvokerHost {
    */
   report(
     invocationId: InvocationId,
-    token: AttemptToken,
+    token: HandoverToken,
     events: readonly AttemptEvent[],
     owner?: EncryptionContext,
   ): void;
@@ -148,21 +148,21 @@ export interface Invoker {
    */
   notify(
     invocationId: InvocationId,
-    token: AttemptToken,
+    token: HandoverToken,
     entryIndex: number,
     entry: JournalEntry,
   ): void;
   /**
    * Tells the handler that a journal command for which it requested an acknowledgement is durable.
    */
-  acknowledgeCommand(invocationId: InvocationId, token: AttemptToken, commandIndex: number): void;
+  acknowledgeCommand(invocationId: InvocationId, token: HandoverToken, commandIndex: number): void;
   /**
    * Tells the handler that the result of a `ctx.run` step is durable, without sending the result
    * back (protocol 7).
    */
   acknowledgeRun(
     invocationId: InvocationId,
-    token: AttemptToken,
+    token: HandoverToken,
     entryIndex: number,
     completionId: number,
   ): void;
@@ -170,19 +170,19 @@ export interface Invoker {
    * Schedules the retry of a failed attempt. The host calls this once all events up to the
    * `fail-attempt` are applied.
    */
-  attemptFailureRecorded(invocationId: InvocationId, token: AttemptToken): void;
+  attemptFailureRecorded(invocationId: InvocationId, token: HandoverToken): void;
   /**
    * Passes on a grant from the invocation's flow control limits, which starts its retry or gives
    * its handler a permit.
    */
-  grantLimits(invocationId: InvocationId, token: AttemptToken, grant: LimitGrant): void;
+  grantLimits(invocationId: InvocationId, token: HandoverToken, grant: LimitGrant): void;
   /** True while a `ctx.run` step of the handler may be running. */
   isInStep(invocationId: InvocationId): boolean;
   /**
    * Asks the handler to suspend. Running steps may still deliver their results. Reports a `pause`
    * if no attempt is in progress.
    */
-  endAfterStep(invocationId: InvocationId, token: AttemptToken): void;
+  endAfterStep(invocationId: InvocationId, token: HandoverToken): void;
   /** Drops the invocation, resetting the stream if one is open. */
   abort(invocationId: InvocationId): void;
   /** Drops every invocation of a partition that lost leadership. */
@@ -192,11 +192,11 @@ export interface Invoker {
    * nor has a failure that is being stored.
    */
   retryNow(invocationId: InvocationId): boolean;
-  status(invocationId: InvocationId): InvokerStatus | undefined;
+  status(invocationId: InvocationId): InvocationAttemptStatus | undefined;
 }
 
 /** The invoker's view of an invocation; times are milliseconds since the Unix epoch. */
-export interface InvokerStatus {
+export interface InvocationAttemptStatus {
   readonly phase: "running" | "backing-off" | "ready";
   /** Attempts since the invoker last received the invocation; 1 during the first. */
   readonly retryCount: number;

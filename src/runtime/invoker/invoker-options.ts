@@ -5,10 +5,10 @@ import type { LocalBucketSource } from "#runtime/calls/call-identity";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { ResolvedDeployment, SchemaView } from "#runtime/schema/index";
 import type { AttemptTracer } from "./execution/attempt-tracer.ts";
-import type { BuiltInCalls } from "./execution/call-resolver.ts";
+import type { BuiltInCallParser } from "./execution/call-resolver.ts";
 import type { CrashSuspects } from "./execution/crash-suspects.ts";
 import type { ReleaseTrialTracker } from "./execution/release-trial.ts";
-import type { RequestIdentity } from "./execution/request-identity.ts";
+import type { RequestIdentitySigner } from "./execution/request-identity.ts";
 import type { InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerLimits } from "./resource-limits.ts";
 import type { Transport } from "./transport/transport.ts";
@@ -26,7 +26,7 @@ export interface InvokerOptions {
   readonly logger: Logger;
   readonly clusterName: string;
   /** Signs requests; undefined sends no identity headers. */
-  readonly identity?: RequestIdentity | undefined;
+  readonly identity?: RequestIdentitySigner | undefined;
   readonly limits?: Partial<InvokerLimits>;
   /** Returns the maximum of concurrent attempts of a service, if the service sets one. */
   readonly slotsMaxOf?: (service: string) => number | undefined;
@@ -37,7 +37,7 @@ export interface InvokerOptions {
   /**
    * Parses calls of built-in services. Without it, handlers cannot use streams and signed links.
    */
-  readonly builtIn?: BuiltInCalls | undefined;
+  readonly builtIn?: BuiltInCallParser | undefined;
   /**
    * Keeps handlers' calls in partitions that this node leads. If omitted, they go to any partition.
    */

@@ -13,13 +13,13 @@ import { attemptFailureOf } from "./attempt/failure-cause.ts";
 import { Deadlines } from "./deadlines.ts";
 import { AbandonedAttempts } from "./execution/abandoned-attempts.ts";
 import { AttemptStarter } from "./execution/attempt-starter.ts";
-import type { AttemptStream, StreamEnvironment } from "./execution/attempt-stream.ts";
+import type { AttemptStream, AttemptStreamDependencies } from "./execution/attempt-stream.ts";
 import { CallResolver } from "./execution/call-resolver.ts";
-import { DeploymentCalls } from "./execution/deployment-call.ts";
+import { AttemptRequestBuilder } from "./execution/deployment-call.ts";
 import { addRacedFutures } from "./execution/earlier-races.ts";
 import {
   attemptResultOf,
-  describeCrashes,
+  crashPauseMessage,
   failureActionOf,
   finalEventOf,
   limitRefundEvent,
@@ -28,28 +28,28 @@ import {
 import { PendingFinalReports } from "./execution/last-reports.ts";
 import { MemoryBudget } from "./execution/memory-budget.ts";
 import { observeAttemptEnd } from "./execution/observe-end.ts";
-import { windDown } from "./execution/wind-down.ts";
+import { suspendHandlersForShutdown } from "./execution/wind-down.ts";
 import type {
-  AttemptToken,
+  HandoverToken,
+  InvocationAttemptStatus,
   InvocationHandover,
   InvokerHost,
-  InvokerStatus,
 } from "./invoker-contract.ts";
 import type { InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
-import { attemptFailureReportOf, InvocationLimits } from "./limits/invocation-limits.ts";
+import { failureReportForLimits, InvocationLimits } from "./limits/invocation-limits.ts";
 import { holdLatePermit } from "./limits/late-grants.ts";
 import { LimitPreemption } from "./limits/limit-preemption.ts";
-import type { InvokerStatistics, NodeInvoker, TrackedAttempt } from "./node-invoker.ts";
+import type { InvokerStatistics, NodeInvoker, TrackedInvocation } from "./node-invoker.ts";
 import { countWorkByDeployment } from "./queues/deployment-work.ts";
 import { IntrusiveQueue } from "./queues/intrusive-queue.ts";
 import { SlotPreemption } from "./queues/slot-preemption.ts";
 import { SlotQuota } from "./queues/slot-quota.ts";
 import { StoredQueues } from "./queues/stored-queues.ts";
 import { INVOKER_LIMITS, type InvokerLimits } from "./resource-limits.ts";
-import { decideAfterFailure, type FailedAttempt } from "./retries/after-failure.ts";
+import { type FailedAttempt, recordFailureAndDecideRetry } from "./retries/after-failure.ts";
 import { FailureLog } from "./retries/failure-log.ts";
-import { Outages } from "./retries/outages.ts";
+import { DeploymentOutages } from "./retries/outages.ts";
 import { RepeatedSuspensions } from "./retries/repeated-suspensions.ts";
 
 /** Bounds the running handlers reported to a new leader, which waits only for those. */
@@ -79,10 +79,10 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   readonly #limitPreemption: LimitPreemption;
   readonly #starter: AttemptStarter;
   readonly #abandoned = new AbandonedAttempts();
-  readonly #environment: StreamEnvironment;
+  readonly #environment: AttemptStreamDependencies;
   readonly #failures: FailureLog;
   readonly #repeated = new RepeatedSuspensions();
-  readonly #outages: Outages;
+  readonly #outages: DeploymentOutages;
 
   constructor(options: InvokerOptions) {
     this.#options = options;
@@ -93,7 +93,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     const deadlines = new Deadlines(options.clock, options.scheduler);
     this.#quota = quota;
     this.#deadlines = deadlines;
-    this.#outages = new Outages({
+    this.#outages = new DeploymentOutages({
       options,
       deadlines,
       driver: this,
@@ -133,7 +133,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#starter = new AttemptStarter({
       options,
       environment: this.#environment,
-      calls: new DeploymentCalls(options.clusterName, options.identity),
+      calls: new AttemptRequestBuilder(options.clusterName, options.identity),
       preemption: this.#preemption,
       resolveCommand: (command, caller) => resolver.resolve(command, caller),
       ownerOf: (active) => ({
@@ -169,7 +169,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     else this.#holdBack(active, delayMs);
   }
 
-  grantLimits(invocationId: InvocationId, token: AttemptToken, grant: LimitGrant): void {
+  grantLimits(invocationId: InvocationId, token: HandoverToken, grant: LimitGrant): void {
     const active = this.#find(invocationId, token);
     if (active === undefined) return;
     if (this.#limitsOf(active).take(grant)) this.#makeReady(active);
@@ -227,7 +227,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   notify(
     invocationId: InvocationId,
-    token: AttemptToken,
+    token: HandoverToken,
     entryIndex: number,
     entry: JournalEntry,
   ): void {
@@ -236,13 +236,13 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     else this.#onStream(invocationId, token, (stream) => stream.notify(entryIndex, entry));
   }
 
-  acknowledgeCommand(invocationId: InvocationId, token: AttemptToken, commandIndex: number): void {
+  acknowledgeCommand(invocationId: InvocationId, token: HandoverToken, commandIndex: number): void {
     this.#onStream(invocationId, token, (stream) => stream.acknowledgeCommand(commandIndex));
   }
 
   acknowledgeRun(
     invocationId: InvocationId,
-    token: AttemptToken,
+    token: HandoverToken,
     entryIndex: number,
     completionId: number,
   ): void {
@@ -251,7 +251,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     );
   }
 
-  reportApplied(invocationId: InvocationId, token: AttemptToken): void {
+  reportApplied(invocationId: InvocationId, token: HandoverToken): void {
     const active = this.#find(invocationId, token);
     if (active === undefined) {
       this.#lastReports.onApplied(invocationId, token);
@@ -270,7 +270,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#environment.memory.releaseLarge(bytes);
   }
 
-  attemptFailureRecorded(invocationId: InvocationId, token: AttemptToken): void {
+  attemptFailureRecorded(invocationId: InvocationId, token: HandoverToken): void {
     const active = this.#find(invocationId, token);
     if (active?.phase !== "recording") return;
     active.phase = "backing-off";
@@ -284,7 +284,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return this.#invocations.get(invocationId)?.stream?.isInStep === true;
   }
 
-  endAfterStep(invocationId: InvocationId, token: AttemptToken): void {
+  endAfterStep(invocationId: InvocationId, token: HandoverToken): void {
     const active = this.#wake(invocationId);
     // If the invocation is gone, its last report is already in flight.
     if (active?.token !== token) return;
@@ -332,12 +332,12 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return true;
   }
 
-  status(invocationId: InvocationId): InvokerStatus | undefined {
+  status(invocationId: InvocationId): InvocationAttemptStatus | undefined {
     const active = this.#invocations.get(invocationId) ?? this.#lastReports.activeOf(invocationId);
     return (active ?? this.#outages.parked.copyOf(invocationId))?.status();
   }
 
-  attempts(partitionId?: number): Iterable<TrackedAttempt> {
+  attempts(partitionId?: number): Iterable<TrackedInvocation> {
     const invocations = this.#invocations.values().concat(this.#lastReports.invocations());
     return this.#outages.listWithParked(invocations, partitionId);
   }
@@ -368,7 +368,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return [...this.#abandoned.of(partitionId), ...ids].slice(0, BUSY_HANDLERS_MAX);
   }
 
-  atWork(asksToSuspend: boolean): readonly TrackedAttempt[] {
+  atWork(asksToSuspend: boolean): readonly TrackedInvocation[] {
     const invocations = this.#invocations.values().filter(({ phase, stream }) => {
       return phase !== "backing-off" && stream?.isAwaiting !== true;
     });
@@ -391,7 +391,11 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   windDown(): Promise<void> {
-    return windDown(this.#invocations.values(), this.#limits.drainTimeoutMs, this.#options);
+    return suspendHandlersForShutdown(
+      this.#invocations.values(),
+      this.#limits.drainTimeoutMs,
+      this.#options,
+    );
   }
 
   /** Returns the invocations whose handlers run and have not reported that they wait. */
@@ -438,7 +442,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     if (ends !== undefined) {
       this.#report(
         active,
-        [{ kind: "pause", cause: attemptFailureOf(undefined, describeCrashes(ends)) }],
+        [{ kind: "pause", cause: attemptFailureOf(undefined, crashPauseMessage(ends)) }],
         "over",
       );
       return;
@@ -499,7 +503,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   #fail(active: ActiveInvocation, events: AttemptEvent[], failed: FailedAttempt): void {
     const { cause } = failed;
-    const { decision, rejection } = decideAfterFailure(
+    const { decision, rejection } = recordFailureAndDecideRetry(
       active,
       failed,
       this.#options,
@@ -518,7 +522,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     active.skippedRetryAtMs = undefined;
     active.nextRetryAtMs = skippedMs ?? this.#options.clock.nowMs() + Math.ceil(decision.delayMs);
     const waitMs = active.nextRetryAtMs - this.#options.clock.nowMs();
-    const limits = this.#isLimited(active) && attemptFailureReportOf(failed, waitMs, rejection);
+    const limits = this.#isLimited(active) && failureReportForLimits(failed, waitMs, rejection);
     active.keepsLimitSlots = limits !== false && !limits.freesSlots;
     events.push({ kind: "fail-attempt", cause, ...(limits && { limits }) });
     this.#report(active, events, "recording");
@@ -581,7 +585,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     return this.#invocations.get(invocationId) ?? this.#outages.wake(invocationId);
   }
 
-  #find(invocationId: InvocationId, token: AttemptToken): ActiveInvocation | undefined {
+  #find(invocationId: InvocationId, token: HandoverToken): ActiveInvocation | undefined {
     const active = this.#invocations.get(invocationId);
     return active?.token === token ? active : undefined;
   }
@@ -589,7 +593,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   /** Passes a call on to the stream, or keeps it for the stream that is about to open. */
   #onStream(
     invocationId: InvocationId,
-    token: AttemptToken,
+    token: HandoverToken,
     call: (stream: AttemptStream) => void,
   ): void {
     const active = this.#find(invocationId, token);

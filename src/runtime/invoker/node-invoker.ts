@@ -1,5 +1,10 @@
 import type { DeploymentId, InvocationId, IsScopeKeyDestroyed } from "#core/model/index";
-import type { AttemptToken, Invoker, InvokerHost, InvokerStatus } from "./invoker-contract.ts";
+import type {
+  HandoverToken,
+  InvocationAttemptStatus,
+  Invoker,
+  InvokerHost,
+} from "./invoker-contract.ts";
 import type { WorkCounts } from "./queues/deployment-work.ts";
 import type { StoredQueues } from "./queues/stored-queues.ts";
 
@@ -14,7 +19,7 @@ export interface NodeInvoker extends Invoker {
    * Notes that the partition has applied the oldest pending batch of events that the invoker
    * reported for this invocation.
    */
-  reportApplied(invocationId: InvocationId, token: AttemptToken): void;
+  reportApplied(invocationId: InvocationId, token: HandoverToken): void;
   /**
    * Counts bytes of reports that wait for the log. The invoker reads less from deployments until
    * `releaseReports`.
@@ -37,7 +42,7 @@ export interface NodeInvoker extends Invoker {
    * @param asksToSuspend also asks their handlers to suspend, which they do if they only wait. A
    *   handler in a step is not asked, since it could then no longer be notified of a timeout.
    */
-  atWork(asksToSuspend: boolean): readonly TrackedAttempt[];
+  atWork(asksToSuspend: boolean): readonly TrackedInvocation[];
   /**
    * Checks which running attempts of a partition are under a limit, after its rules have changed,
    * so that they can be preempted.
@@ -53,7 +58,7 @@ export interface NodeInvoker extends Invoker {
    * Returns all invocations, or those of one partition, including those whose last report is not
    * applied yet. There may be very many, so the caller iterates in batches, and only once.
    */
-  attempts(partitionId?: number): Iterable<TrackedAttempt>;
+  attempts(partitionId?: number): Iterable<TrackedInvocation>;
   /**
    * Drops the failure details of invocations whose scope's encryption key was destroyed, and lets
    * them end without backoff.
@@ -70,10 +75,10 @@ export interface NodeInvoker extends Invoker {
   close(): void;
 }
 
-export interface TrackedAttempt {
+export interface TrackedInvocation {
   readonly invocationId: InvocationId;
   readonly partitionId: number;
-  status(): InvokerStatus;
+  status(): InvocationAttemptStatus;
 }
 
 export interface InvokerStatistics {

@@ -46,12 +46,12 @@ const MEBIBYTE = 1024 * 1024;
  * The bytes that a protocol message may have in addition to its value, so that a value as large as
  * the largest request body fits.
  */
-export const FRAMING_BYTES = 256 * 1024;
+export const MESSAGE_OVERHEAD_BYTES = 256 * 1024;
 
 /** The default bounds, which match Restate's where it has them. */
 export const INVOKER_LIMITS: InvokerLimits = {
   concurrentAttemptsMax: 24_000,
-  messageBytesMax: 32 * MEBIBYTE + FRAMING_BYTES,
+  messageBytesMax: 32 * MEBIBYTE + MESSAGE_OVERHEAD_BYTES,
   eagerStateBytesMax: 32 * MEBIBYTE,
   futureDepthMax: 1000,
   unappliedBytesMax: 2 * MEBIBYTE,

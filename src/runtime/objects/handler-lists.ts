@@ -6,9 +6,9 @@ import { failureOf, OBJECTS_SERVICE } from "#core/model/index";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { CallRequest } from "#core/service-protocol/index";
 import { SCOPE_CONFINED_MESSAGE } from "#runtime/calls/inherited-scope";
-import type { BuiltInCallResult, BuiltInCalls } from "#runtime/invoker/index";
-import type { ListedScopes, ObjectLists } from "./object-lists.ts";
-import { parseQuery } from "./read-query.ts";
+import type { BuiltInCallParser, BuiltInCallResult } from "#runtime/invoker/index";
+import type { ListedScopes, ObjectLister } from "./object-lists.ts";
+import { parseListQueryJson } from "./read-query.ts";
 
 /**
  * The error codes of a listing that the calling handler gets as terminal errors. After any other
@@ -26,7 +26,7 @@ const TERMINAL: ReadonlySet<ErrorCode> = new Set([
  * Creates the built-in service `stet.objects`, with which handlers list objects. A call starts no
  * invocation: its command and its result reach the journal in one log record.
  */
-export function builtInObjectListCalls(lists: Pick<ObjectLists, "list">): BuiltInCalls {
+export function builtInObjectListCalls(lists: Pick<ObjectLister, "list">): BuiltInCallParser {
   return (request, { isSend, caller }) => {
     const { handler, key, limitKey, idempotencyKey } = request;
     if (handler !== "list") return { problem: `${OBJECTS_SERVICE} has only the handler list` };
@@ -39,11 +39,11 @@ export function builtInObjectListCalls(lists: Pick<ObjectLists, "list">): BuiltI
 }
 
 async function answer(
-  lists: Pick<ObjectLists, "list">,
+  lists: Pick<ObjectLister, "list">,
   request: CallRequest,
   caller: CallingHandler | undefined,
 ): Promise<BuiltInCallResult> {
-  const { service, scope, all_scopes: isAll, ...query } = parseQuery(request.parameter);
+  const { service, scope, all_scopes: isAll, ...query } = parseListQueryJson(request.parameter);
   if (typeof service !== "string") throw invalid('"service" must name the objects to list');
   const named = { scope: scope ?? (request.scope || undefined), isAll: isAll ?? false };
   if (request.scope && named.scope !== request.scope) {

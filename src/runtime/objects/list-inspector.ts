@@ -16,10 +16,10 @@ import {
   type PartitionListResponse,
 } from "./list-query.ts";
 import { ScanQueue } from "./scan-queue.ts";
-import { scanState } from "./scan-state.ts";
+import { listByScanningState } from "./scan-state.ts";
 import { findObjectWithInvalidJson, searchIndex } from "./search-index.ts";
 
-export const LIST_INSPECTOR = "objects.list";
+export const OBJECT_LIST_INSPECTOR_NAME = "objects.list";
 
 const MEBIBYTE = 1024 * 1024;
 const ENCRYPTED_ROWS_MAX = 100_000;
@@ -32,14 +32,14 @@ export const ENCRYPTED_SCAN_BOUNDS = { rowsMax: ENCRYPTED_ROWS_MAX, bytesMax: EN
 /** Bounds on the scan while an index is built. Beyond them, the list uses the incomplete index. */
 const BUILDING_SCAN = { rowsMax: 5_000, bytesMax: 8 * MEBIBYTE };
 
-export interface ListInspectorOptions {
+export interface ObjectListInspectorOptions {
   readonly host: Pick<PartitionHost, "processor" | "flush">;
   readonly engine: Pick<KeyValueEngine, "snapshot">;
   readonly clock: Pick<Clock, "monotonicMs">;
   encryption(): Encryption | undefined;
 }
 
-export function listInspector(options: ListInspectorOptions): Inspector {
+export function createObjectListInspector(options: ObjectListInspectorOptions): Inspector {
   const scans = new ScanQueue(options.clock);
   return async ({ partitionId }, request) => {
     const query = request as PartitionListQuery;
@@ -59,7 +59,7 @@ export function listInspector(options: ListInspectorOptions): Inspector {
       await options.host.flush();
       const scanned = await scans.run(`${partitionId}/${query.space}`, () =>
         withSnapshot(options, store, (reader) =>
-          scanState({ partitionId, reader, bounds, decryptorOf }, query),
+          listByScanningState({ partitionId, reader, bounds, decryptorOf }, query),
         ),
       );
       if (typeof scanned === "object")
@@ -104,7 +104,7 @@ function answer(
 }
 
 async function withSnapshot<T>(
-  { engine }: ListInspectorOptions,
+  { engine }: ObjectListInspectorOptions,
   store: PartitionStore,
   read: (snapshot: ReturnType<KeyValueEngine["snapshot"]>) => Promise<T>,
 ): Promise<T> {

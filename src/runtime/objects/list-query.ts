@@ -2,7 +2,7 @@
  * The query that one partition gets for a list of objects, and its response. Both are sent as JSON.
  */
 import type { IndexValue } from "#core/model/services/object-settings";
-import { encodeValue } from "#runtime/partition-store/rows/index-keys";
+import { encodeIndexValue } from "#runtime/partition-store/rows/index-keys";
 
 /**
  * A page ends with the object whose key and values take it past this size, so that it fits into a
@@ -64,7 +64,7 @@ export interface PartitionListResponse {
 
 export function matchesFilters(query: PartitionListQuery, values: readonly IndexValue[]): boolean {
   return query.filters.every((filter) =>
-    isWithinBounds(encodeValue(values[query.sources.indexOf(filter.source)] ?? null), filter),
+    isWithinBounds(encodeIndexValue(values[query.sources.indexOf(filter.source)] ?? null), filter),
   );
 }
 
@@ -73,7 +73,7 @@ export function isWithinBounds(text: string, { from, to }: IndexBounds): boolean
 }
 
 /** Returns the part of the bounds that remains after a scan has passed a position. */
-export function boundsAfter(
+export function boundsAfterPosition(
   last: string,
   { from, to }: IndexBounds,
   isDescending: boolean,
@@ -81,14 +81,17 @@ export function boundsAfter(
   return isDescending ? { from, to: last } : { from: `${last}\0`, to };
 }
 
-export function comparePositions(left: string, right: string, isDescending: boolean): number {
+export function compareIndexPositions(left: string, right: string, isDescending: boolean): number {
   if (left === right) return 0;
   return left < right === isDescending ? 1 : -1;
 }
 
 /** Sorts all matching objects in place, and returns the first page of them. */
-export function firstPageOf(all: FoundObject[], { isDescending, limit }: PartitionListQuery) {
-  all.sort((left, right) => comparePositions(left.position, right.position, isDescending));
+export function sortAndTakeFirstPage(
+  all: FoundObject[],
+  { isDescending, limit }: PartitionListQuery,
+) {
+  all.sort((left, right) => compareIndexPositions(left.position, right.position, isDescending));
   const found = all.slice(0, limit);
   return { found, frontier: all.length > limit ? found.at(-1)?.position : undefined };
 }

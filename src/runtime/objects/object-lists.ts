@@ -3,23 +3,23 @@ import { ServerError } from "#core/errors/index";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { scopePartitionKey, splitServiceInstanceKey } from "#core/model/index";
 import type { IndexField } from "#core/model/services/object-settings";
-import type { PartitionInspection } from "#runtime/partition/index";
-import { askLeader } from "#runtime/partition/inspection/inspectors";
+import type { InspectorClient } from "#runtime/partition/index";
+import { queryInspector } from "#runtime/partition/inspection/inspectors";
 import { ALL_SCOPES, NO_SCOPE } from "#runtime/partition-store/rows/index-keys";
-import { ENCRYPTED_SCAN_BOUNDS, LIST_INSPECTOR } from "./list-inspector.ts";
+import { ENCRYPTED_SCAN_BOUNDS, OBJECT_LIST_INSPECTOR_NAME } from "./list-inspector.ts";
 import {
-  comparePositions,
+  compareIndexPositions,
   countFittingInPage,
   type PartitionListQuery,
   type PartitionListResponse,
 } from "./list-query.ts";
-import { cursorOf, readQuery } from "./read-query.ts";
+import { encodeListCursor, validateListQuery } from "./read-query.ts";
 
 /** The scopes whose objects are listed. `scope: undefined` selects objects without a scope. */
 export type ListedScopes = { readonly scope: string | undefined } | "all-scopes";
 
-export interface ObjectListsOptions {
-  readonly partitions: PartitionInspection;
+export interface ObjectListerOptions {
+  readonly partitions: InspectorClient;
   /**
    * Returns the indexed fields that a service has declared.
    * @throws ServerError `SERVICE_NOT_FOUND`, `INDEX_MISSING`, `UPGRADE_UNFINISHED`
@@ -39,11 +39,11 @@ const IN_FLIGHT_MAX = 2_000;
  * Lists objects by the fields that their service has declared. It runs on any node: it queries the
  * leaders of the partitions, and merges their pages.
  */
-export class ObjectLists {
-  readonly #options: ObjectListsOptions;
+export class ObjectLister {
+  readonly #options: ObjectListerOptions;
   #inFlightCount = 0;
 
-  constructor(options: ObjectListsOptions) {
+  constructor(options: ObjectListerOptions) {
     this.#options = options;
   }
 
@@ -55,7 +55,7 @@ export class ObjectLists {
    */
   async list(service: string, range: ListedScopes, rawQuery: unknown): Promise<ObjectList> {
     const fields = this.#options.fieldsOf(service);
-    const query = readQuery(rawQuery, fields);
+    const query = validateListQuery(rawQuery, fields);
     // Request one extra object, to find out whether there is another page.
     const answers = await this.#queryPartitions(range, {
       ...query,
@@ -64,7 +64,7 @@ export class ObjectLists {
     });
     if (answers.some(({ state }) => state === "too-large")) throw tooLarge();
     const compare = (left: string, right: string) =>
-      comparePositions(left, right, query.isDescending);
+      compareIndexPositions(left, right, query.isDescending);
     // Return only objects up to the earliest position at which a partition stopped scanning. Beyond
     // it, that partition may have more objects.
     const [frontier] = answers.flatMap((each) => each.frontier ?? []).sort(compare);
@@ -82,7 +82,7 @@ export class ObjectLists {
     const unreadable = findUnreadable(answers, fields);
     return {
       objects,
-      cursor: last === undefined ? null : cursorOf(last, query),
+      cursor: last === undefined ? null : encodeListCursor(last, query),
       building: answers.some(({ state }) => state !== "complete"),
       complete: answers.every(({ state }) => state !== "incomplete") && unreadable === undefined,
       ...(unreadable && { unreadable }),
@@ -103,8 +103,12 @@ export class ObjectLists {
     const ask = async ({ partitionId, space }: (typeof targets)[number]) => {
       this.#inFlightCount++;
       try {
-        const inspection = { partitionId, name: LIST_INSPECTOR, request: { ...query, space } };
-        return await askLeader(this.#options.partitions, inspection);
+        const inspection = {
+          partitionId,
+          name: OBJECT_LIST_INSPECTOR_NAME,
+          request: { ...query, space },
+        };
+        return await queryInspector(this.#options.partitions, inspection);
       } finally {
         this.#inFlightCount--;
       }

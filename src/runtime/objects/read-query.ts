@@ -8,25 +8,25 @@ import {
   KEY_ORDER_INDEX_SOURCE,
 } from "#core/model/services/object-settings";
 import {
-  afterPrefix,
+  encodeIndexValue,
   encodeTextPrefix,
-  encodeValue,
+  indexPrefixEnd,
 } from "#runtime/partition-store/rows/index-keys";
 import {
-  boundsAfter,
+  boundsAfterPosition,
   type FieldFilter,
   type IndexBounds,
   type PartitionListQuery,
 } from "./list-query.ts";
 
 const PAGE_MAX = 1_000;
-export const PAGE_SIZES = { usual: 50, max: PAGE_MAX };
+export const LIST_PAGE_SIZES = { usual: 50, max: PAGE_MAX };
 const EVERYTHING: IndexBounds = { from: "\0", to: "\xff" };
 /**
  * The size limit of a list query's JSON. It is large because a cursor contains a key, which may be
  * as long as the path of a call.
  */
-export const QUERY_BYTES_MAX = 128 * 1024;
+export const LIST_QUERY_BYTES_MAX = 128 * 1024;
 
 type Members = Readonly<Record<string, unknown>>;
 
@@ -34,8 +34,9 @@ type Members = Readonly<Record<string, unknown>>;
  * Parses a query from JSON, without validating its members.
  * @throws ServerError `INVALID_ARGUMENT`
  */
-export function parseQuery(bytes: Uint8Array): Members {
-  if (bytes.length > QUERY_BYTES_MAX) throw invalid(`A query has at most ${QUERY_BYTES_MAX} bytes`);
+export function parseListQueryJson(bytes: Uint8Array): Members {
+  if (bytes.length > LIST_QUERY_BYTES_MAX)
+    throw invalid(`A query has at most ${LIST_QUERY_BYTES_MAX} bytes`);
   let rawQuery: unknown;
   try {
     rawQuery = bytes.length === 0 ? {} : JSON.parse(new TextDecoder().decode(bytes));
@@ -50,13 +51,13 @@ export function parseQuery(bytes: Uint8Array): Members {
  * Validates a list query, and converts its filters, order and cursor to index ranges.
  * @throws ServerError `INVALID_ARGUMENT`
  */
-export function readQuery(
+export function validateListQuery(
   rawQuery: unknown,
   fields: readonly IndexField[],
 ): Omit<PartitionListQuery, "service" | "space"> {
   if (!isObject(rawQuery)) throw invalid("A query is a JSON object");
   const present = Object.fromEntries(Object.entries(rawQuery).filter(([, each]) => each !== null));
-  const { where = {}, sort, limit = PAGE_SIZES.usual, cursor, ...others } = present;
+  const { where = {}, sort, limit = LIST_PAGE_SIZES.usual, cursor, ...others } = present;
   const [other] = Object.keys(others);
   if (other !== undefined)
     throw invalid(`A query has where, sort, limit and cursor, but no ${other}`);
@@ -65,9 +66,9 @@ export function readQuery(
     typeof limit !== "number" ||
     !Number.isInteger(limit) ||
     limit < 1 ||
-    limit > PAGE_SIZES.max
+    limit > LIST_PAGE_SIZES.max
   ) {
-    throw invalid(`"limit" must be a whole number from 1 to ${PAGE_SIZES.max}`);
+    throw invalid(`"limit" must be a whole number from 1 to ${LIST_PAGE_SIZES.max}`);
   }
   if (sort !== undefined && typeof sort !== "string") throw invalid('"sort" names a field');
   const filters = joinFilters(
@@ -86,7 +87,7 @@ export function readQuery(
   const sources = [...new Set([KEY_ORDER_INDEX_SOURCE, ...fields.map((field) => field.source)])];
   const query = { sources, filters, order: whole, isDescending, limit };
   if (cursor === undefined) return query;
-  const rest = boundsAfter(readCursor(cursor, query), EVERYTHING, isDescending);
+  const rest = boundsAfterPosition(readCursor(cursor, query), EVERYTHING, isDescending);
   return { ...query, order: { ...whole, ...intersect(whole, rest) } };
 }
 
@@ -118,18 +119,18 @@ function boundsOf(name: string, wanted: unknown): IndexBounds {
 
 function conditionOf(name: string, how: string, value: unknown): IndexBounds {
   const isOrdered = typeof value === "string" || Number.isFinite(value);
-  const encoded = encodeValue(asIndexValue(value));
-  const type = { from: encoded.charAt(0), to: afterPrefix(encoded.charAt(0)) };
+  const encoded = encodeIndexValue(asIndexValue(value));
+  const type = { from: encoded.charAt(0), to: indexPrefixEnd(encoded.charAt(0)) };
   if (how === "eq" && (isOrdered || value === null || typeof value === "boolean")) {
-    return { from: encoded, to: afterPrefix(encoded) };
+    return { from: encoded, to: indexPrefixEnd(encoded) };
   }
   if (how === "prefix" && typeof value === "string" && isPrefix(value)) {
-    return { from: encodeTextPrefix(value), to: afterPrefix(encodeTextPrefix(value)) };
+    return { from: encodeTextPrefix(value), to: indexPrefixEnd(encodeTextPrefix(value)) };
   }
-  if (isOrdered && how === "gt") return { ...type, from: afterPrefix(encoded) };
+  if (isOrdered && how === "gt") return { ...type, from: indexPrefixEnd(encoded) };
   if (isOrdered && how === "gte") return { ...type, from: encoded };
   if (isOrdered && how === "lt") return { ...type, to: encoded };
-  if (isOrdered && how === "lte") return { ...type, to: afterPrefix(encoded) };
+  if (isOrdered && how === "lte") return { ...type, to: indexPrefixEnd(encoded) };
   throw invalid(
     `The filter for ${name} is wrong: eq takes a text, a number, true, false or null; gt, gte, ` +
       "lt and lte take a text or a number; and prefix takes a text of up to 200 characters",
@@ -149,11 +150,11 @@ function isPrefix(text: string): boolean {
  * ends in a terminator, and a complete number has a fixed length.
  */
 function isSingleValue({ from, to }: IndexBounds): boolean {
-  const zero = encodeValue(0);
+  const zero = encodeIndexValue(0);
   const isWhole = from.startsWith(encodeTextPrefix(""))
     ? from.endsWith("\0\0")
     : !from.startsWith(zero.charAt(0)) || from.length === zero.length;
-  return isWhole && to === afterPrefix(from);
+  return isWhole && to === indexPrefixEnd(from);
 }
 
 function intersect(left: IndexBounds, right: IndexBounds): IndexBounds {
@@ -165,12 +166,12 @@ function intersect(left: IndexBounds, right: IndexBounds): IndexBounds {
 type Ordered = Pick<PartitionListQuery, "order" | "isDescending">;
 
 /** Encodes a cursor. It does not depend on partitions, so it stays valid across a resize. */
-export function cursorOf(position: string, query: Ordered): string {
+export function encodeListCursor(position: string, query: Ordered): string {
   return `${markOf(query)}.${Buffer.from(position, "latin1").toString("base64url")}`;
 }
 
 function readCursor(cursor: unknown, query: Ordered): string {
-  const text = typeof cursor === "string" && cursor.length <= QUERY_BYTES_MAX ? cursor : "";
+  const text = typeof cursor === "string" && cursor.length <= LIST_QUERY_BYTES_MAX ? cursor : "";
   const [, mark, position] = /^(\w+)\.([\w-]+)$/.exec(text) ?? [];
   if (mark === markOf(query) && position !== undefined) {
     return Buffer.from(position, "base64url").toString("latin1");

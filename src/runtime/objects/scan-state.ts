@@ -17,11 +17,11 @@ import {
 import { ALL_SCOPES, indexPositionOf, NO_SCOPE } from "#runtime/partition-store/rows/index-keys";
 import {
   type FoundObject,
-  firstPageOf,
   isWithinBounds,
   matchesFilters,
   type PartitionListQuery,
   type PartitionListResponse,
+  sortAndTakeFirstPage,
 } from "./list-query.ts";
 
 export interface StateScanContext {
@@ -48,7 +48,7 @@ interface StoredObject {
  * Computes one partition's page of a list by scanning the objects' state. Returns undefined if the
  * state exceeds the bounds.
  */
-export async function scanState(
+export async function listByScanningState(
   context: StateScanContext,
   query: PartitionListQuery,
 ): Promise<Omit<PartitionListResponse, "state"> | undefined> {
@@ -81,7 +81,7 @@ export async function scanState(
     if (names.has(name)) object.state.set(name, value);
   }
   finish(object);
-  return { ...firstPageOf(all, query), unreadable };
+  return { ...sortAndTakeFirstPage(all, query), unreadable };
 }
 
 /**

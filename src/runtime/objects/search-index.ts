@@ -4,22 +4,22 @@ import type { CataloguedService } from "#core/state-machine/objects/catalogue";
 import type { KeyValueReader } from "#engine";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import {
-  afterPrefix,
-  encodeValue,
-  entryKey,
-  fieldPrefix,
+  encodeIndexValue,
+  indexEntryKey,
+  indexFieldPrefix,
   indexPositionOf,
+  indexPrefixEnd,
   instanceAtIndexPosition,
 } from "#runtime/partition-store/rows/index-keys";
 import {
-  boundsAfter,
+  boundsAfterPosition,
   type FieldFilter,
   type FoundObject,
-  firstPageOf,
   isWithinBounds,
   matchesFilters,
   type PartitionListQuery,
   type PartitionListResponse,
+  sortAndTakeFirstPage,
 } from "./list-query.ts";
 
 /**
@@ -68,16 +68,16 @@ export async function searchIndex(
     bytesLeft = read.bytesLeft;
     found.push(...(await readObjects(context, query, positions)));
     const last = positions.at(-1);
-    if (found.length > limit) return firstPageOf(found, query);
+    if (found.length > limit) return sortAndTakeFirstPage(found, query);
     if (last === undefined || read.isAll) return { found };
     const isSpent = walked >= WALKED_MAX || bytesLeft <= 0;
     if (found.length === limit || isSpent) return { found, frontier: last };
     for (const filter of walked === 0 ? others : []) {
       const all = await readFew(context, query, filter);
-      if (all !== undefined) return firstPageOf(all, query);
+      if (all !== undefined) return sortAndTakeFirstPage(all, query);
     }
     walked += count;
-    rest = { ...rest, ...boundsAfter(last, rest, isDescending) };
+    rest = { ...rest, ...boundsAfterPosition(last, rest, isDescending) };
   }
 }
 
@@ -86,8 +86,8 @@ export async function findObjectWithInvalidJson(
   context: IndexSearchContext,
   query: PartitionListQuery,
 ): Promise<PartitionListResponse["unreadable"]> {
-  const from = encodeValue(UNREADABLE_INDEX_VALUE);
-  const first = { from, to: afterPrefix(from), count: 1, bytesLeft: WALKED_BYTES_MAX };
+  const from = encodeIndexValue(UNREADABLE_INDEX_VALUE);
+  const first = { from, to: indexPrefixEnd(from), count: 1, bytesLeft: WALKED_BYTES_MAX };
   for (const { source } of query.filters) {
     const [position] = (await readPositions(context, query, { source, ...first })).positions;
     if (position !== undefined)
@@ -116,10 +116,13 @@ async function readPositions(
   const positions: string[] = [];
   const field = service.fields.find((each) => each.source === source);
   if (field === undefined) return { positions, bytesLeft, isAll: true };
-  const prefix = fieldPrefix(store.partitionId, field.number);
+  const prefix = indexFieldPrefix(store.partitionId, field.number);
   const skipped = prefix.length + space.length + 1;
   for (let { from, to } = bounds; from < to; ) {
-    const range = { start: entryKey(prefix, space, from), end: entryKey(prefix, space, to) };
+    const range = {
+      start: indexEntryKey(prefix, space, from),
+      end: indexEntryKey(prefix, space, to),
+    };
     const limit = Math.min(count - positions.length, READ_MAX);
     const rows = await reader.scan(range, { limit, reverse, keysOnly: true });
     for (const { key } of rows) {
@@ -131,7 +134,7 @@ async function readPositions(
         return { positions, bytesLeft, isAll: false };
     }
     if (rows.length < limit) break;
-    ({ from, to } = boundsAfter(positions.at(-1) ?? "", bounds, reverse));
+    ({ from, to } = boundsAfterPosition(positions.at(-1) ?? "", bounds, reverse));
   }
   return { positions, bytesLeft, isAll: true };
 }

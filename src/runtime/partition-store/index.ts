@@ -11,11 +11,11 @@ export {
   encodeImageBlock,
   IMAGE_BLOCK_KINDS,
   type ImageBlock,
-  readBlocks,
+  readImageBlocks,
 } from "./image/image-blocks.ts";
 export { partitionDigest } from "./image/partition-digest.ts";
 export {
-  countRows,
+  countImageRows,
   emptyImageAfterLoss,
   imageAfterLoss,
   PartitionImage,
@@ -24,25 +24,25 @@ export {
 export { restorePartition } from "./image/restore-partition.ts";
 export { instancePartitionKey, partitionRange } from "./keys.ts";
 export { type ChangeNotePosition, ChangeNotes } from "./metadata/change-notes.ts";
-export { preparePartition, wipePartition } from "./metadata/marker.ts";
+export { preparePartitionTables, wipePartition } from "./metadata/marker.ts";
 export type { BackupCutPosition } from "./metadata/partition-metadata.ts";
 export { PartitionStore } from "./partition-store.ts";
 export {
+  decodeJournalRun,
   encodeJournalRun,
-  entriesOfRun,
   JournalScanPageSizes,
   type StoredJournalRun,
 } from "./reads/journal-runs.ts";
-export { keepsJournal } from "./reads/payload-rows.ts";
-export { countPaused, countRetained } from "./reads/retained-count.ts";
+export { isJournalRetained } from "./reads/payload-rows.ts";
+export { countPausedInvocations, countRetainedInvocations } from "./reads/retained-count.ts";
 export type { ChangeFeedRows } from "./rows/change-rows.ts";
-export { encodeEndedRow, journalEntriesInRow, rowHasJournal } from "./rows/ended-rows.ts";
+export { encodeStatusWithJournal, journalEntriesInRow, rowHasJournal } from "./rows/ended-rows.ts";
 export { compareTimers, timerName } from "./rows/timer-keys.ts";
 export type { InstanceRow, StoredInvocation } from "./scans.ts";
 export { type ContentDecryptor, PartitionTables } from "./scans.ts";
 export { type FlushGroup, StoreFlusher } from "./store-flusher.ts";
 export type {
-  CollectedWrite,
+  FlushedLogRange,
   InvocationWriteListener,
   PartitionStoreOptions,
 } from "./store-options.ts";

@@ -104,7 +104,7 @@ export function changeNoteKey(partitionId: number, index: number): Uint8Array {
 }
 
 /** Reads the log index from a key made by `changeNoteKey`. */
-export const logIndexOfChangeNoteKey = timeOfKey;
+export const logIndexOfChangeNoteKey = leadingUint64OfKey;
 
 /**
  * The key range of a partition's change notes, which record the invocations that each flush
@@ -114,14 +114,14 @@ export function changeNoteRange(partitionId: number): {
   readonly start: Uint8Array;
   readonly end: Uint8Array;
 } {
-  return { start: changeNoteKey(partitionId, 0), end: scopesKey(partitionId) };
+  return { start: changeNoteKey(partitionId, 0), end: scopeListKey(partitionId) };
 }
 
 /**
  * Returns the key of the row that lists a partition's scopes. It sorts after all change notes,
  * which share its prefix.
  */
-export function scopesKey(partitionId: number): Uint8Array {
+export function scopeListKey(partitionId: number): Uint8Array {
   return concat(partitionMarkerKey(partitionId), Uint8Array.of(1));
 }
 
@@ -192,7 +192,7 @@ export function numberedInvocationKey(
 }
 
 /** Number in a key made by `numberedInvocationKey`. */
-export function sequenceNumberOfKey(key: Uint8Array): number {
+export function numberOfInvocationKey(key: Uint8Array): number {
   return readUint32(key, TABLE_PREFIX_BYTES + ID_BYTES);
 }
 
@@ -206,7 +206,7 @@ function timedKey(prefix: Uint8Array, timeMs: number, rest: Uint8Array): Uint8Ar
 }
 
 /** Time in a key made by `timedKey`, or number in one made by `sequenceKey`. */
-export function timeOfKey(key: Uint8Array): number {
+export function leadingUint64OfKey(key: Uint8Array): number {
   return readUint64(key, TABLE_PREFIX_BYTES);
 }
 

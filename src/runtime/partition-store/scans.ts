@@ -53,15 +53,19 @@ import {
 } from "./metadata/change-notes.ts";
 import { readPartitionMetadata } from "./metadata/partition-metadata.ts";
 import {
+  decodeJournalRun,
   encodeJournalRun,
-  entriesOfRun,
   JournalScanPageSizes,
   type JournalSelection,
-  readStoredRuns,
+  readStoredJournalRuns,
   type StoredJournalRun,
 } from "./reads/journal-runs.ts";
-import { PageSize, readRange } from "./reads/large-rows.ts";
-import { readFirstEntries, readPayloads, type StoredPayloads } from "./reads/payload-rows.ts";
+import { AdaptivePageSize, readRangeInPages } from "./reads/large-rows.ts";
+import {
+  readFirstJournalEntries,
+  readPayloads,
+  type StoredPayloads,
+} from "./reads/payload-rows.ts";
 import { AUDIT_SEGMENT_LAYOUT } from "./rows/audit-rows.ts";
 import { readJournals, statusInRow } from "./rows/ended-rows.ts";
 import { OUTBOX_LAYOUT } from "./rows/outbox-rows.ts";
@@ -70,7 +74,7 @@ import { SCHEDULE_LAYOUT } from "./rows/schedule-rows.ts";
 import { RESPONSE_SINK_PAGE_LAYOUT } from "./rows/sink-page-rows.ts";
 import { STREAM_HEAD_LAYOUT } from "./rows/stream-rows.ts";
 import { readTimerKey, timerKey } from "./rows/timer-keys.ts";
-import { encodedRows, prefixOf, type RowLayout } from "./tables/row-layout.ts";
+import { prefixOfLayout, type RowLayout, readEncodedRows } from "./tables/row-layout.ts";
 
 /** The encoded status of an invocation. */
 export interface StoredInvocation {
@@ -132,7 +136,7 @@ export class PartitionTables {
 
   /** Reads any table that has a layout, in key order. It does not decrypt contents. */
   async *scan<K, V>(layout: RowLayout<K, V>, after?: K): AsyncIterable<readonly [K, V]> {
-    const rows = encodedRows(this.#reader, layout, this.#partitionId, after);
+    const rows = readEncodedRows(this.#reader, layout, this.#partitionId, after);
     for await (const { key, value } of rows) {
       yield [layout.readKey(key), layout.decode(value)];
     }
@@ -203,8 +207,8 @@ export class PartitionTables {
   }
 
   /** Yields the first entries, without decrypting them, of journals in the journal table. */
-  firstEntries(ids: readonly Uint8Array[]): ReturnType<typeof readFirstEntries> {
-    return readFirstEntries(this.#reader, this.#partitionId, ids);
+  firstEntries(ids: readonly Uint8Array[]): ReturnType<typeof readFirstJournalEntries> {
+    return readFirstJournalEntries(this.#reader, this.#partitionId, ids);
   }
 
   /** Yields the given invocations with their decrypted inputs and results. */
@@ -232,8 +236,8 @@ export class PartitionTables {
     end: Uint8Array,
     rowsMax = SCAN_LIMIT_MAX,
   ): AsyncIterable<KeyValueRow> {
-    const size = new PageSize(rowsMax);
-    for await (const rows of readRange(this.#reader, { start, end }, { size })) yield* rows;
+    const size = new AdaptivePageSize(rowsMax);
+    for await (const rows of readRangeInPages(this.#reader, { start, end }, { size })) yield* rows;
   }
 
   /** Like `journal`, for large reads: pages of encoded entries, with journals in any order. */
@@ -243,7 +247,7 @@ export class PartitionTables {
   ): AsyncIterable<readonly StoredJournalRun[]> {
     const contents = this.#contents;
     const selection = { ...choice, id, sizes };
-    for await (const runs of readStoredRuns(this.#reader, this.#partitionId, selection)) {
+    for await (const runs of readStoredJournalRuns(this.#reader, this.#partitionId, selection)) {
       if (contents === undefined) yield runs;
       else yield* decryptedRuns(runs, contents);
     }
@@ -394,7 +398,7 @@ export class PartitionTables {
 
   /** Yields the messages to other partitions, starting at sequence number `from`. */
   async *outbox(from = 0): AsyncIterable<DeliveredMessage> {
-    const prefix = prefixOf(OUTBOX_LAYOUT, this.#partitionId);
+    const prefix = prefixOfLayout(OUTBOX_LAYOUT, this.#partitionId);
     const start = OUTBOX_LAYOUT.key(prefix, from);
     for await (const row of this.#largeRows(start, prefixEnd(prefix), OUTBOX_ROWS_MAX)) {
       yield { sequence: OUTBOX_LAYOUT.readKey(row.key), message: OUTBOX_LAYOUT.decode(row.value) };
@@ -410,7 +414,7 @@ export class PartitionTables {
   }
 
   async schedule(id: InvocationId): Promise<ScheduleStatus | undefined> {
-    const prefix = prefixOf(SCHEDULE_LAYOUT, this.#partitionId);
+    const prefix = prefixOfLayout(SCHEDULE_LAYOUT, this.#partitionId);
     const row = await this.#reader.get(SCHEDULE_LAYOUT.key(prefix, id));
     return row === undefined ? undefined : this.#schedule(SCHEDULE_LAYOUT.decode(row));
   }
@@ -421,14 +425,14 @@ export class PartitionTables {
 
   /** All schedules, or those whose ids follow `after`. */
   async *schedules(after?: InvocationId): AsyncIterable<ScheduleStatus> {
-    const prefix = prefixOf(SCHEDULE_LAYOUT, this.#partitionId);
+    const prefix = prefixOfLayout(SCHEDULE_LAYOUT, this.#partitionId);
     const start = after === undefined ? prefix : keyAfter(SCHEDULE_LAYOUT.key(prefix, after));
     const rows = this.#reader.iterate({ start, end: prefixEnd(prefix) }, UNEVEN);
     for await (const row of rows) yield this.#schedule(SCHEDULE_LAYOUT.decode(row.value));
   }
 
   async stream(id: InvocationId): Promise<StreamHead | undefined> {
-    const prefix = prefixOf(STREAM_HEAD_LAYOUT, this.#partitionId);
+    const prefix = prefixOfLayout(STREAM_HEAD_LAYOUT, this.#partitionId);
     const row = await this.#reader.get(STREAM_HEAD_LAYOUT.key(prefix, id));
     return row === undefined ? undefined : STREAM_HEAD_LAYOUT.decode(row);
   }
@@ -442,7 +446,7 @@ export class PartitionTables {
     readonly after?: InvocationId | undefined;
   }): AsyncIterable<readonly [InvocationId, StreamHead]> {
     const { scope, after } = range;
-    const prefix = prefixOf(STREAM_HEAD_LAYOUT, this.#partitionId);
+    const prefix = prefixOfLayout(STREAM_HEAD_LAYOUT, this.#partitionId);
     const first = scope === undefined ? prefix : scopePrefix(prefix, scope);
     const behind = after === undefined ? first : keyAfter(STREAM_HEAD_LAYOUT.key(prefix, after));
     const [start, end] = [Buffer.compare(behind, first) > 0 ? behind : first, prefixEnd(first)];
@@ -526,7 +530,7 @@ function* decryptedRuns(
   let page: StoredJournalRun[] = [];
   let count = 0;
   for (const run of runs) {
-    const entries = entriesOfRun(run).map((entry) => contents.entry(entry));
+    const entries = decodeJournalRun(run).map((entry) => contents.entry(entry));
     page.push({ ...run, ...encodeJournalRun(run.id, run.first, entries) });
     count += run.count;
     if (count < OPENED_ENTRIES) continue;

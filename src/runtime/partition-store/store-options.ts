@@ -7,7 +7,7 @@ import type { RowWriteListener } from "./tables/row-table.ts";
 /**
  * Describes one partition's part of a flush: it has the changes after log index `from`, up to `to`.
  */
-export interface CollectedWrite {
+export interface FlushedLogRange {
   readonly partitionId: number;
   readonly from: number;
   readonly to: number;
@@ -16,7 +16,7 @@ export interface CollectedWrite {
 /** A listener for all invocation rows that a store writes. */
 export interface InvocationWriteListener extends RowWriteListener<InvocationStatus> {
   /** Called after `onWritten` for all rows of a write. It may add rows to the batch. */
-  onCollected(batch: WriteBatch, write: CollectedWrite): void;
+  onCollected(batch: WriteBatch, write: FlushedLogRange): void;
 }
 
 export interface PartitionStoreOptions {

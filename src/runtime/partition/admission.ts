@@ -1,6 +1,6 @@
 import type { Clock, Scheduler } from "#base/clock";
 
-export interface AdmissionOptions {
+export interface AdmissionControlOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** Runs a function in the next event loop iteration, after pending input has been handled. */
@@ -127,8 +127,8 @@ class OverloadDetector {
  * are long. The remaining invocations queue behind all work that has already begun. Calls are
  * refused only when the queue is long and does not shrink.
  */
-export class Admission {
-  readonly #options: AdmissionOptions;
+export class AdmissionControl {
+  readonly #options: AdmissionControlOptions;
   readonly #calls = new AdmissionQueue();
   /**
    * Records ingested from sources such as Kafka queue separately, so their backlog neither delays
@@ -149,7 +149,7 @@ export class Admission {
    */
   #isTrickling = false;
 
-  constructor(options: AdmissionOptions) {
+  constructor(options: AdmissionControlOptions) {
     this.#options = options;
   }
 

@@ -9,11 +9,11 @@ import {
   uint,
 } from "#base/wire-codec";
 import { attemptFailureCodec, deploymentIdCodec, futureCodec } from "#core/records/model-codec";
-import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 
 /** Encodes the invoker's status of an invocation for another node or thread. */
-export const attemptStatusCodec: Codec<InvokerStatus> = message<
-  Omit<InvokerStatus, "earlierRaces">
+export const attemptStatusCodec: Codec<InvocationAttemptStatus> = message<
+  Omit<InvocationAttemptStatus, "earlierRaces">
 >({
   phase: field(1, stringEnum("running", "backing-off", "ready")),
   retryCount: field(2, uint),

@@ -1,7 +1,7 @@
 import type { Scheduler } from "#base/clock";
 
 /** A caller that waits for a response, and may disconnect before it arrives. */
-export interface Caller {
+export interface WaitingCaller {
   /**
    * Runs the callback once when the caller leaves, or immediately if it has already left. Replaces
    * any earlier callback.
@@ -9,8 +9,8 @@ export interface Caller {
   onAbandoned(callback: () => void): void;
 }
 
-/** Adapts an abort signal to a `Caller`, which leaves when the signal aborts. */
-export function callerOf(signal: AbortSignal): Caller {
+/** Adapts an abort signal to a `WaitingCaller`, which leaves when the signal aborts. */
+export function waitingCallerOfSignal(signal: AbortSignal): WaitingCaller {
   let current: (() => void) | undefined;
   return {
     onAbandoned(callback) {
@@ -30,7 +30,11 @@ export function callerOf(signal: AbortSignal): Caller {
  * Wraps a caller so that a disconnect is reported only after `acceptMs`. That gives a leader time
  * to accept the request. After it, the request is no longer resent to another leader.
  */
-export function withDelayedAbandon(caller: Caller, scheduler: Scheduler, acceptMs: number): Caller {
+export function withDelayedAbandon(
+  caller: WaitingCaller,
+  scheduler: Scheduler,
+  acceptMs: number,
+): WaitingCaller {
   return {
     onAbandoned: (callback) => caller.onAbandoned(() => void scheduler.after(acceptMs, callback)),
   };

@@ -23,9 +23,9 @@ import type {
   WorkflowInstance,
 } from "#core/state-machine/index";
 import type { LocalBucketSource } from "#runtime/calls/call-identity";
-import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import type { StoredJournalRun } from "#runtime/partition-store/index";
-import type { Caller } from "./caller.ts";
+import type { WaitingCaller } from "./caller.ts";
 import type { LimitHolderRow } from "./limit-usage/holder-queries.ts";
 import type { LimitWaitRow } from "./limit-usage/limit-queries.ts";
 import type { InvocationProgress, ProgressRequest } from "./progress/progress.ts";
@@ -173,7 +173,7 @@ export interface PartitionClient extends LocalBucketSource {
   request(
     invocationId: InvocationId,
     request: PartitionRequest,
-    caller?: Caller,
+    caller?: WaitingCaller,
   ): Promise<PartitionReply>;
   /**
    * Sends a request to the partition that owns a partition key, for requests that address an object
@@ -182,7 +182,7 @@ export interface PartitionClient extends LocalBucketSource {
   requestByPartitionKey(
     partitionKey: bigint,
     request: PartitionRequest,
-    caller?: Caller,
+    caller?: WaitingCaller,
   ): Promise<PartitionReply>;
   /**
    * Returns the progress of an invocation, or undefined if it does not exist. If the request states
@@ -241,7 +241,7 @@ export interface InvocationRow {
    */
   readonly hasTicket?: boolean;
   /** The invoker's status. Undefined unless an attempt is running or a retry is pending. */
-  readonly attempt: InvokerStatus | undefined;
+  readonly attempt: InvocationAttemptStatus | undefined;
 }
 
 /** One journal event (TransientError, Paused, Suspended). */

@@ -6,7 +6,7 @@ import { instancePartitionKey } from "#runtime/partition-store/index";
 import type { PartitionHost } from "./index.ts";
 
 /** Cursor from which encryption continues. The first request is empty. */
-export interface EncryptRequest {
+export interface EncryptStateCursor {
   readonly partition?: number;
   /** The last object that was examined. */
   readonly after?: string;
@@ -31,7 +31,7 @@ const STATE_BYTES_MAX = 4 * 1024 * 1024;
  */
 export async function encryptState(
   host: PartitionHost,
-  { partition = 0, after }: EncryptRequest,
+  { partition = 0, after }: EncryptStateCursor,
   nowMs: () => number,
 ): Promise<EncryptReply> {
   const endMs = nowMs() + SLICE_MS;

@@ -2,7 +2,7 @@ import { type AttemptFailure, futureToJson } from "#core/model/index";
 import type { JournalEvent } from "#core/state-machine/index";
 
 /** Returns a journal event as JSON, in Restate's format. */
-export function eventJson(event: JournalEvent): string {
+export function journalEventJson(event: JournalEvent): string {
   switch (event.kind) {
     case "transient-error":
       return JSON.stringify({ ty: "TransientError", ...failureJson(event.cause) });

@@ -5,13 +5,13 @@
  */
 
 export { type InvocationWait, type PartitionState, waitOf } from "#core/state-machine/index";
-export { Admission } from "./admission.ts";
+export { AdmissionControl } from "./admission.ts";
 export { type AuditStore, openAuditStore } from "./audit-store.ts";
-export { type Caller, callerOf } from "./caller.ts";
-export type { ClusterChanges } from "./changed-ids/cluster-changes.ts";
+export { type WaitingCaller, waitingCallerOfSignal } from "./caller.ts";
+export type { ClusterInvocationChanges } from "./changed-ids/cluster-changes.ts";
 export type {
   ChangedInvocations,
-  ChangeReader,
+  InvocationChangeReader,
   InvocationChanges,
 } from "./changed-ids/invocation-notifier.ts";
 export type {
@@ -41,9 +41,9 @@ export type {
   InspectedPartition,
   InspectionRequest,
   Inspector,
-  PartitionInspection,
+  InspectorClient,
 } from "./inspection/inspectors.ts";
-export type { GroupWait } from "./limit-usage/group-wait.ts";
+export type { GroupWaitStatus } from "./limit-usage/group-wait.ts";
 export {
   holderInspectors,
   type LimitHolderRow,
@@ -57,16 +57,16 @@ export {
   queryTicketPositions,
   scanLimitLevels,
 } from "./limit-usage/limit-queries.ts";
-export { HISTORY_STEP_MS, LimitWatch } from "./limit-usage/limit-watch.ts";
+export { LIMIT_HISTORY_STEP_MS, LimitUsageMonitor } from "./limit-usage/limit-watch.ts";
 export { RuleUsageAggregator } from "./limit-usage/rule-use.ts";
-export type { GroupUse, Stall } from "./limit-usage/stall-search.ts";
-export { describeStall, StallWatch } from "./limit-usage/stall-watch.ts";
+export type { CallGroupCounts, Stall } from "./limit-usage/stall-search.ts";
+export { describeStall, StallMonitor } from "./limit-usage/stall-watch.ts";
 export type {
   PartitionView,
   ReplicaInfo,
 } from "./partition-host.ts";
 export { PartitionHost } from "./partition-host.ts";
-export type { PartitionMetrics, RequestStatus } from "./partition-metrics.ts";
+export type { PartitionMetrics, PartitionRequestOutcome } from "./partition-metrics.ts";
 export type {
   InvocationProgress,
   KnownProgress,
@@ -78,5 +78,5 @@ export { ProgressFollower, type ProgressUpdate } from "./progress/progress-follo
 export { outsideRestrictionsError, restrictClient } from "./restricted-client.ts";
 export type { PartitionPeers } from "./routing/partition-router.ts";
 export type { ForwardOutcome, RoutingObserver } from "./routing/routing-observer.ts";
-export { createScanner } from "./scanner.ts";
+export { createPartitionScanner } from "./scanner.ts";
 export type { SqlIndexFeed } from "./sql-index-feed/sql-index-feed.ts";

@@ -1,7 +1,7 @@
 import { displayStateOf, restateStatusOf } from "#core/journal/index";
 import type { InvocationId, InvocationMetadata, InvocationStatus } from "#core/model/index";
 import { queueKindOf } from "#core/state-machine/index";
-import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import type { InvocationRow } from "./client.ts";
 
 /**
@@ -17,7 +17,7 @@ export function invocationRow(
     isIdle = false,
   }: {
     readonly partitionId: number;
-    readonly attempt: InvokerStatus | undefined;
+    readonly attempt: InvocationAttemptStatus | undefined;
     /** True if the attempt is only waiting for an external event. */
     readonly isIdle?: boolean;
   },

@@ -6,7 +6,7 @@ import type { KeyValueEngine } from "#engine";
 import type { FlushSchedule } from "./flush-schedule.ts";
 
 /** A replica whose log can be compacted. */
-export interface CompactedReplica {
+export interface CompactableReplica {
   readonly log: PartitionLog;
   /** `writtenIndex` is the last applied index that has been written to the engine. */
   readonly store: { readonly writtenIndex: number };
@@ -20,7 +20,7 @@ export interface LogCompactionOptions {
   /** Bytes of log payload, over all partitions, that trigger compaction. Default 256 MiB. */
   readonly compactionBytes?: number;
   readonly logger: Logger;
-  replicas(): Iterable<CompactedReplica>;
+  replicas(): Iterable<CompactableReplica>;
   /**
    * Returns the index up to which the object store covers a partition's log, or `undefined` if
    * compaction does not wait for the object store.

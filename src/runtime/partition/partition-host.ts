@@ -9,21 +9,21 @@ import {
 } from "#core/model/index";
 import { formatAllows, NEWEST_FORMAT } from "#core/records/formats";
 import type { PartitionRule } from "#core/state-machine/index";
-import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import {
   ChangeNotes,
   createCacheBudgets,
   PartitionImage,
   PartitionStore,
   PartitionTables,
-  preparePartition,
+  preparePartitionTables,
   StoreFlusher,
   wipePartition,
 } from "#runtime/partition-store/index";
 import { restoreImage } from "./backup/restore-image.ts";
-import { type Caller, withDelayedAbandon } from "./caller.ts";
-import { ChangeService } from "./changed-ids/change-service.ts";
-import { ClusterChanges } from "./changed-ids/cluster-changes.ts";
+import { type WaitingCaller, withDelayedAbandon } from "./caller.ts";
+import { InvocationChangeService } from "./changed-ids/change-service.ts";
+import { ClusterInvocationChanges } from "./changed-ids/cluster-changes.ts";
 import { type InvocationChanges, InvocationNotifier } from "./changed-ids/invocation-notifier.ts";
 import type { PartitionClient, PartitionReply, PartitionRequest } from "./client.ts";
 import type { DigestVerdict } from "./digest/compare-digests.ts";
@@ -34,15 +34,15 @@ import type { DigestReport, PartitionHostOptions } from "./host-options.ts";
 import type {
   InspectionRequest,
   Inspector,
-  LeaderTimeout,
-  PartitionInspection,
+  InspectorClient,
+  LeaderTimeoutOption,
 } from "./inspection/inspectors.ts";
 import {
   ATTEMPTS_QUERY,
+  INDEX_WATCH_QUERY,
   INSPECTION_QUERY,
   PROGRESS_QUERY,
   SCOPES_QUERY,
-  WATCH_QUERY,
 } from "./inspection/leader-queries.ts";
 import { notLeaderError } from "./inspection/leader-query.ts";
 import { queryBusyHandlers, registerBusyHandlers } from "./leadership/busy-handlers.ts";
@@ -53,14 +53,14 @@ import { createSharedLeaderBudgets } from "./leadership/waiting-budget.ts";
 import { SLOT_INSPECTORS } from "./leadership/wanted-slots.ts";
 import { LogBacklog } from "./log-backlog.ts";
 import { LogCompaction } from "./log-compaction.ts";
-import { type PartitionMetrics, requestStatusOf } from "./partition-metrics.ts";
+import { type PartitionMetrics, requestOutcomeOfError } from "./partition-metrics.ts";
 import { type PartitionImages, PartitionProcessor } from "./processor.ts";
 import type { InvocationProgress, ProgressRequest } from "./progress/progress.ts";
 import { RetainedCounter } from "./retained-counter.ts";
 import { PartitionRouter } from "./routing/partition-router.ts";
-import { requestKindOf, requireFormat } from "./rpc/request-kinds.ts";
+import { requireFormatForRequest, traitsOfRequest } from "./rpc/request-kinds.ts";
 import { SqlIndexFeed } from "./sql-index-feed/sql-index-feed.ts";
-import { WatchService } from "./sql-index-feed/watch-service.ts";
+import { IndexWatchService } from "./sql-index-feed/watch-service.ts";
 
 const ACCEPT_MS = 2_000;
 const DIGEST_INTERVAL_MS = 10 * 60_000;
@@ -81,7 +81,7 @@ export interface PartitionView {
   readonly tables: PartitionTables;
   /** The leader's store, or undefined unless this node leads the partition. */
   readonly store: PartitionStore | undefined;
-  attempts(ids: readonly InvocationId[]): Promise<readonly (InvokerStatus | undefined)[]>;
+  attempts(ids: readonly InvocationId[]): Promise<readonly (InvocationAttemptStatus | undefined)[]>;
 }
 
 /**
@@ -92,7 +92,7 @@ export interface PartitionView {
  * leader, or through `PartitionRouter` to a remote one. The host also runs the work that replicas
  * share: flushing stores, compacting logs, computing digests and reporting changed invocations.
  */
-export class PartitionHost implements PartitionClient, PartitionInspection {
+export class PartitionHost implements PartitionClient, InspectorClient {
   readonly #options: PartitionHostOptions;
   readonly #processors = new Map<number, PartitionProcessor>();
   readonly #flusher: StoreFlusher;
@@ -114,7 +114,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   readonly feed: SqlIndexFeed;
   readonly #changes = new InvocationNotifier();
   /** Reports changed invocations of the whole cluster. */
-  readonly clusterChanges: ClusterChanges;
+  readonly clusterChanges: ClusterInvocationChanges;
   readonly #inspectors = new Map<string, Inspector>(SLOT_INSPECTORS);
   /** Records that the leaders of this node have proposed and not applied yet. */
   readonly backlog: LogBacklog;
@@ -146,15 +146,15 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     const flush = () => this.#flushes.flush();
     const tables = (partitionId: number) => this.tables(partitionId);
     const { nodeId, calls } = options.peers;
-    new ChangeService(this.#changes, clock.nowMs()).register(calls);
-    this.clusterChanges = new ClusterChanges({
+    new InvocationChangeService(this.#changes, clock.nowMs()).register(calls);
+    this.clusterChanges = new ClusterInvocationChanges({
       nodeId,
       calls,
       scheduler,
       feed: this.#changes,
       nodeIds: () => [...new Set(this.allPartitionIds.flatMap((id) => options.peers.nodesOf(id)))],
     });
-    const watches = new WatchService({ nodeId, clock, invoker, processor, tables, flush });
+    const watches = new IndexWatchService({ nodeId, clock, invoker, processor, tables, flush });
     this.#router = new PartitionRouter({
       ...options,
       metrics,
@@ -183,7 +183,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
       processor,
       tables: (partitionId) =>
         processor(partitionId) ? tables(partitionId) : this.#router.remoteTables(partitionId),
-      pollLeader: (request) => this.#router.ask(WATCH_QUERY, request),
+      pollLeader: (request) => this.#router.ask(INDEX_WATCH_QUERY, request),
       watches,
       notes: new ChangeNotes({
         engine,
@@ -215,7 +215,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     const { engine, logger } = this.#options;
     await this.#closeReplica(partitionId);
     assert(!this.#processors.has(partitionId), "a node holds one replica of a partition");
-    const isEmptied = await preparePartition(engine, partitionId, info?.replicaId);
+    const isEmptied = await preparePartitionTables(engine, partitionId, info?.replicaId);
     if (isEmptied) logger.info("Removed useless tables", { partition: partitionId });
     const store = await this.#openStore(partitionId);
     const processor = new PartitionProcessor({
@@ -315,7 +315,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   request(
     invocationId: InvocationId,
     request: PartitionRequest,
-    caller?: Caller,
+    caller?: WaitingCaller,
   ): Promise<PartitionReply> {
     return this.#submit(this.partitionOf(invocationId), request, caller);
   }
@@ -323,7 +323,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   requestByPartitionKey(
     partitionKey: bigint,
     request: PartitionRequest,
-    caller?: Caller,
+    caller?: WaitingCaller,
   ): Promise<PartitionReply> {
     return this.#submit(this.#options.table.partitionIdOf(partitionKey), request, caller);
   }
@@ -346,7 +346,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
     this.#inspectors.set(name, inspector);
   }
 
-  async inspect(request: InspectionRequest & LeaderTimeout): Promise<Uint8Array | undefined> {
+  async inspect(request: InspectionRequest & LeaderTimeoutOption): Promise<Uint8Array | undefined> {
     const { answer } = await this.#router.ask(INSPECTION_QUERY, request);
     return answer;
   }
@@ -460,10 +460,10 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
   async #submit(
     partitionId: number,
     request: PartitionRequest,
-    leaving: Caller | undefined,
+    leaving: WaitingCaller | undefined,
   ): Promise<PartitionReply> {
-    requireFormat(request, this.#format());
-    const deduplicationId = requestKindOf(request).isRepeatable(request)
+    requireFormatForRequest(request, this.#format());
+    const deduplicationId = traitsOfRequest(request).isRepeatable(request)
       ? undefined
       : this.#mintId();
     const processor = this.#processors.get(partitionId);
@@ -476,7 +476,7 @@ export class PartitionHost implements PartitionClient, PartitionInspection {
         this.#metrics.onRequest(partitionId, "completed");
         return reply;
       } catch (error) {
-        this.#metrics.onRequest(partitionId, requestStatusOf(error));
+        this.#metrics.onRequest(partitionId, requestOutcomeOfError(error));
         if (!hasCode(error, "PARTITION_NOT_LEADER")) throw error;
         isRepeated = true;
       }

@@ -3,7 +3,7 @@ import { hasCode } from "#core/errors/index";
 import type { Command, Effect } from "#core/state-machine/index";
 
 /** Outcome of a request to a partition, as a metric label. The values are Restate's. */
-export type RequestStatus = "completed" | "routing_error" | "overloaded_error";
+export type PartitionRequestOutcome = "completed" | "routing_error" | "overloaded_error";
 
 /** Hooks through which partitions report metrics. They run synchronously and must be cheap. */
 export interface PartitionMetrics {
@@ -17,7 +17,7 @@ export interface PartitionMetrics {
   /** Outbox messages were sent to another partition. */
   onShuffled(partitionId: number, count: number): void;
   /** Called when a request to a leader on this node has ended. */
-  onRequest(partitionId: number, status: RequestStatus): void;
+  onRequest(partitionId: number, status: PartitionRequestOutcome): void;
   /**
    * Called when a limit whose coordinator partition this node leads has refused a call or a permit.
    */
@@ -31,7 +31,7 @@ export interface PartitionMetrics {
 }
 
 /** Returns the metric label for a failed request. */
-export function requestStatusOf(error: unknown): RequestStatus {
+export function requestOutcomeOfError(error: unknown): PartitionRequestOutcome {
   // The request was carried out; only its caller left.
   if (hasCode(error, "REQUEST_ABORTED")) return "completed";
   const isRefused = hasCode(error, "PARTITION_OVERLOADED") || hasCode(error, "STORAGE_FULL");

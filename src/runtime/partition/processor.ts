@@ -18,19 +18,19 @@ import type {
   PartitionStore,
 } from "#runtime/partition-store/index";
 import type { LogTap } from "./backup/log-tap.ts";
-import type { Caller } from "./caller.ts";
+import type { WaitingCaller } from "./caller.ts";
 import type { PartitionReply, PartitionRequest } from "./client.ts";
 import { DigestHistory } from "./digest/digest-history.ts";
 import type { Digester } from "./digest/digester.ts";
 import type { FlushSchedule } from "./flush-schedule.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";
-import type { DeliveryOutcome } from "./leadership/outbox-shuffle.ts";
+import type { DeliveryCallbacks } from "./leadership/outbox-shuffle.ts";
 import { PartitionLeader } from "./leadership/partition-leader.ts";
 import { LARGE_PROPOSAL_BYTES } from "./leadership/proposal-backlog.ts";
 import { proposalRefusalError } from "./leadership/refusals.ts";
 import { preloadReferencedRows } from "./named-rows.ts";
 import type { RecordTrace } from "./partition-tracer.ts";
-import { readAhead } from "./read-ahead.ts";
+import { prefetchRowsForCommands } from "./read-ahead.ts";
 
 export interface ProcessorOptions {
   readonly log: PartitionLog;
@@ -225,7 +225,7 @@ export class PartitionProcessor implements StateMachine {
   submit(
     request: PartitionRequest,
     deduplicationId?: string,
-    caller?: Caller,
+    caller?: WaitingCaller,
   ): Promise<PartitionReply> {
     if (this.#leader === undefined) return Promise.reject(this.#notLeader());
     if (this.isStuck && request.kind === "append-invocation") {
@@ -238,7 +238,7 @@ export class PartitionProcessor implements StateMachine {
   /**
    * Accepts messages from another partition's outbox. Returns false if this replica does not lead.
    */
-  deliver(command: CommandOf<"deliver">, outcome: DeliveryOutcome): boolean {
+  deliver(command: CommandOf<"deliver">, outcome: DeliveryCallbacks): boolean {
     if (this.#leader === undefined) return false;
     this.#leader.deliver(command, outcome);
     return true;
@@ -388,7 +388,7 @@ export class PartitionProcessor implements StateMachine {
         // When one record misses the cache, the following records tend to miss it too.
         const ahead = loadCount === 1 ? records.slice(i, i + READ_AHEAD_RECORDS) : [];
         const commands = ahead.map((decoded) => decoded.record.command);
-        return Promise.all([missing.load(), readAhead(commands, store)]).then(() =>
+        return Promise.all([missing.load(), prefetchRowsForCommands(commands, store)]).then(() =>
           this.#applyFrom(records, { from: i, loads: loadCount, end }),
         );
       }

@@ -14,7 +14,7 @@ import type { PartitionStore } from "#runtime/partition-store/index";
  * hold, every call that ends needs the row of the next call. Separate reads would cost one event
  * loop iteration per record, and the replica would fall behind its log.
  */
-export async function readAhead(
+export async function prefetchRowsForCommands(
   commands: readonly Command[],
   store: PartitionStore,
 ): Promise<void> {

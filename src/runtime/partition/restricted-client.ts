@@ -7,7 +7,7 @@ import {
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
 import type { PartitionClient, PartitionReply, PartitionRequest } from "./client.ts";
-import { requestKindOf } from "./rpc/request-kinds.ts";
+import { traitsOfRequest } from "./rpc/request-kinds.ts";
 
 /**
  * Wraps a client so that it reaches only what a token's restrictions allow. Other requests reject
@@ -68,7 +68,7 @@ function belongingsOf(
   request: PartitionRequest,
   limits: TokenRestrictions,
 ): RestrictedTarget | undefined {
-  const owner = requestKindOf(request).owner(request);
+  const owner = traitsOfRequest(request).owner(request);
   if (owner === "cluster") throw outsideRestrictionsError(limits);
   return "service" in owner ? owner : undefined;
 }

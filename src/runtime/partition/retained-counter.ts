@@ -2,7 +2,11 @@ import { sleep } from "#async/sleep";
 import type { Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { KeyValueEngine } from "#engine";
-import { countPaused, countRetained, type PartitionStore } from "#runtime/partition-store/index";
+import {
+  countPausedInvocations,
+  countRetainedInvocations,
+  type PartitionStore,
+} from "#runtime/partition-store/index";
 
 export interface RetainedCounterOptions {
   readonly engine: KeyValueEngine;
@@ -38,9 +42,9 @@ export class RetainedCounter {
     const { partitionId } = store;
     const snapshot = engine.snapshot();
     this.#last = this.#last
-      .then(() => countRetained(snapshot, partitionId, () => this.#pause()))
+      .then(() => countRetainedInvocations(snapshot, partitionId, () => this.#pause()))
       .then((count) => store.invocations.retained.begin(count))
-      .then(() => countPaused(snapshot, partitionId, () => this.#pause()))
+      .then(() => countPausedInvocations(snapshot, partitionId, () => this.#pause()))
       .then((count) => store.invocations.paused.begin(count))
       .catch((error: unknown) => {
         if (this.#isClosed) return;

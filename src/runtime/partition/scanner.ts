@@ -24,7 +24,7 @@ import type {
   ScheduleFilter,
   StateRow,
 } from "./client.ts";
-import { eventJson } from "./event-json.ts";
+import { journalEventJson } from "./event-json.ts";
 import { invocationRow } from "./invocation-row.ts";
 import { scanSlotHolders } from "./limit-usage/holder-queries.ts";
 import { scanLimitLevels, scanLimitWaits } from "./limit-usage/limit-queries.ts";
@@ -39,7 +39,7 @@ const PAGE_BYTES = 1024 * 1024;
  * Creates a scanner that reads the tables of all partitions for introspection, each from its leader
  * unless the filter has `isLocal`. A scan's rows are at least as recent as the call.
  */
-export function createScanner(host: PartitionHost): PartitionScanner {
+export function createPartitionScanner(host: PartitionHost): PartitionScanner {
   return {
     invocations: (filter) => invocationRows(host, filter),
     journal: (filter) => journalPages(host, filter),
@@ -202,7 +202,7 @@ async function* eventRows(host: PartitionHost, filter: ScanFilter): AsyncIterabl
         afterJournalEntryIndex,
         appendedAtMs,
         eventType: EVENT_TYPES[event.kind],
-        eventJson: eventJson(event),
+        eventJson: journalEventJson(event),
         failedCommand: isFailure ? event.cause.relatedCommandIndex : undefined,
       };
     }

@@ -3,7 +3,7 @@
  * the processor.
  */
 export {
+  decodeJournalRun,
   encodeJournalRun,
-  entriesOfRun,
   type StoredJournalRun,
 } from "#runtime/partition-store/index";

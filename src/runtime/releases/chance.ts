@@ -2,7 +2,7 @@
 import {
   isNewDeploymentCell,
   type ReleaseTally,
-  readCounter,
+  readTallyCounter,
   sumTallyCounter,
   TALLY_CELL_COUNT,
   type TallyCounter,
@@ -40,7 +40,7 @@ export function pValueUpperBound(
   const rate = both(amount) / both(base);
   const excesses = Array.from(
     { length: TALLY_CELL_COUNT },
-    (_, cell) => readCounter(tally, cell, amount) - rate * readCounter(tally, cell, base),
+    (_, cell) => readTallyCounter(tally, cell, amount) - rate * readTallyCounter(tally, cell, base),
   );
   const observed = excesses.reduce(
     (sum, each, cell) => (isNewDeploymentCell(cell) ? sum + each : sum),

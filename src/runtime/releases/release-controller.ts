@@ -43,7 +43,7 @@ export interface ReleaseControllerOptions {
 }
 
 /** Whether the controller has work for this release: it is running, or has unannounced changes. */
-export function needsController(release: Release): boolean {
+export function releaseNeedsController(release: Release): boolean {
   return isReleaseRunning(release) || release.announcedCount < release.history.length;
 }
 
@@ -73,7 +73,7 @@ export class ReleaseController {
     this.#nextCheck = this.#options.scheduler.after(CHECK_INTERVAL_MS, () => {
       this.#nextCheck = undefined;
       const releases =
-        this.#options.registry.view().document.releases?.filter(needsController) ?? [];
+        this.#options.registry.view().document.releases?.filter(releaseNeedsController) ?? [];
       const isController = this.#options.isController();
       const controlled = isController ? releases.filter(isReleaseRunning).map(releaseNameOf) : [];
       for (const name of this.#problems.keys())

@@ -7,7 +7,7 @@ import type { Release } from "#runtime/schema/release";
 import {
   type ReleaseCohort,
   type ReleaseTally,
-  sideFiguresOf,
+  releaseSideStatsOf,
   sumTallies,
   withUncountedStarts,
 } from "./tally.ts";
@@ -54,7 +54,10 @@ export function buildReleaseSamples(
         withUncountedStarts(sumTallies(members.map((each) => each[part])));
       const recent = sum("recent");
       return [sum("whole"), recent].map((tally) => {
-        const sides = { new: sideFiguresOf(tally, true), old: sideFiguresOf(tally, false) };
+        const sides = {
+          new: releaseSideStatsOf(tally, true),
+          old: releaseSideStatsOf(tally, false),
+        };
         const figures = { handler, percent, is_recent: tally === recent, ...sides };
         return { step, tally, recent, cohorts: members, figures };
       });

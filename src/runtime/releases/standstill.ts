@@ -43,7 +43,7 @@ export function compareStuckCalls(tally: ReleaseTally, percent: number) {
  * blocks its key, so a broken deployment of virtual objects gets only one call per key, which is
  * too few to compare failure rates.
  */
-export function findStandstill({
+export function findReleaseStandstill({
   figures,
   tally,
   recent,

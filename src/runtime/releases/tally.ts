@@ -4,14 +4,14 @@
  */
 import type { ReleaseSideStats } from "#core/api-types/releases";
 import type { BlockingCaller } from "#core/model/index";
-import { TALLY_GROUP_COUNT } from "#runtime/schema/split";
+import { TALLY_HASH_GROUP_COUNT } from "#runtime/schema/split";
 
 /**
  * The offset of each counter in a cell. `logMs` is the sum of the logarithms of the `timed`
  * durations. Nodes of different versions exchange tallies as arrays, so this layout is fixed: add
  * new counters to `CohortProgress`.
  */
-export const COUNTER_OFFSETS = {
+export const TALLY_COUNTER_OFFSETS = {
   calls: 0,
   failed: 1,
   terminal: 2,
@@ -21,14 +21,14 @@ export const COUNTER_OFFSETS = {
   /** Calls that have failed and not recovered, or whose first attempt hangs. */
   stuck: 6,
 } as const;
-export type TallyCounter = keyof typeof COUNTER_OFFSETS;
+export type TallyCounter = keyof typeof TALLY_COUNTER_OFFSETS;
 
-const GROUP_LENGTH = Object.keys(COUNTER_OFFSETS).length;
+const GROUP_LENGTH = Object.keys(TALLY_COUNTER_OFFSETS).length;
 /**
  * Number of counter cells in a tally. The cells of the new deployment come first, followed by those
  * of the old deployment.
  */
-export const TALLY_CELL_COUNT = 2 * TALLY_GROUP_COUNT;
+export const TALLY_CELL_COUNT = 2 * TALLY_HASH_GROUP_COUNT;
 
 export type ReleaseTally = number[];
 
@@ -37,33 +37,34 @@ export function emptyTally(): ReleaseTally {
 }
 
 export function tallyCellIndex(isNew: boolean, group: number): number {
-  return isNew ? group : TALLY_GROUP_COUNT + group;
+  return isNew ? group : TALLY_HASH_GROUP_COUNT + group;
 }
 
 export function isNewDeploymentCell(cell: number): boolean {
-  return cell < TALLY_GROUP_COUNT;
+  return cell < TALLY_HASH_GROUP_COUNT;
 }
 
-export function readCounter(tally: ReleaseTally, cell: number, count: TallyCounter): number {
-  return tally[cell * GROUP_LENGTH + COUNTER_OFFSETS[count]] ?? 0;
+export function readTallyCounter(tally: ReleaseTally, cell: number, count: TallyCounter): number {
+  return tally[cell * GROUP_LENGTH + TALLY_COUNTER_OFFSETS[count]] ?? 0;
 }
 
-export function addToCounter(
+export function addToTallyCounter(
   tally: ReleaseTally,
   cell: number,
   count: TallyCounter,
   amount = 1,
 ): void {
-  tally[cell * GROUP_LENGTH + COUNTER_OFFSETS[count]] = readCounter(tally, cell, count) + amount;
+  tally[cell * GROUP_LENGTH + TALLY_COUNTER_OFFSETS[count]] =
+    readTallyCounter(tally, cell, count) + amount;
 }
 
 /**
  * Counts a timed call, and adds the logarithm of its duration, so that a few very slow calls do not
  * dominate.
  */
-export function addDuration(tally: ReleaseTally, cell: number, durationMs: number): void {
-  addToCounter(tally, cell, "timed");
-  addToCounter(tally, cell, "logMs", Math.log1p(durationMs));
+export function addTallyDuration(tally: ReleaseTally, cell: number, durationMs: number): void {
+  addToTallyCounter(tally, cell, "timed");
+  addToTallyCounter(tally, cell, "logMs", Math.log1p(durationMs));
 }
 
 export function sumTallies(tallies: readonly ReleaseTally[]): ReleaseTally {
@@ -81,21 +82,21 @@ export function sumTallies(tallies: readonly ReleaseTally[]): ReleaseTally {
  */
 export function withUncountedStarts(tally: ReleaseTally): ReleaseTally {
   for (let cell = 0; cell < TALLY_CELL_COUNT; cell++) {
-    const of = (count: TallyCounter) => readCounter(tally, cell, count);
+    const of = (count: TallyCounter) => readTallyCounter(tally, cell, count);
     const missed = Math.max(of("succeeded") + of("terminal"), of("failed")) - of("calls");
-    if (missed > 0) addToCounter(tally, cell, "calls", missed);
+    if (missed > 0) addToTallyCounter(tally, cell, "calls", missed);
   }
   return tally;
 }
 
 export function sumTallyCounter(tally: ReleaseTally, isNew: boolean, count: TallyCounter): number {
   let total = 0;
-  for (let group = 0; group < TALLY_GROUP_COUNT; group++)
-    total += readCounter(tally, tallyCellIndex(isNew, group), count);
+  for (let group = 0; group < TALLY_HASH_GROUP_COUNT; group++)
+    total += readTallyCounter(tally, tallyCellIndex(isNew, group), count);
   return total;
 }
 
-export function sideFiguresOf(tally: ReleaseTally, isNew: boolean): ReleaseSideStats {
+export function releaseSideStatsOf(tally: ReleaseTally, isNew: boolean): ReleaseSideStats {
   const total = (count: TallyCounter) => sumTallyCounter(tally, isNew, count);
   const typicalMs = Math.expm1(total("logMs") / total("timed"));
   return {

@@ -10,8 +10,8 @@ import type {
 import { type Release, releaseNameOf } from "#runtime/schema/release";
 import { BLOCKING_FAILURE_MS } from "./standstill.ts";
 import {
-  addDuration,
-  addToCounter,
+  addTallyDuration,
+  addToTallyCounter,
   type CohortProgress,
   emptyTally,
   type ReleaseCohort,
@@ -159,15 +159,15 @@ class OpenTrial implements ReleaseTrial {
     if (this.#info.isFirst) this.#time([whole, recent]);
     const ageMs = this.#clock.monotonicMs() - this.#startMs;
     if (this.#warmsUp() || ageMs < HANGS_MS * this.#info.release.policy.slowdownMax) return;
-    addToCounter(whole, this.#cell, "stuck");
-    if (ageMs < 2 * WINDOW_MS) addToCounter(recent, this.#cell, "stuck");
+    addToTallyCounter(whole, this.#cell, "stuck");
+    if (ageMs < 2 * WINDOW_MS) addToTallyCounter(recent, this.#cell, "stuck");
   }
 
   /** Adds the attempt's duration so far to the tallies, except during the warm-up. */
   #time(tallies: readonly ReleaseTally[]): void {
     if (this.#warmsUp()) return;
     const durationMs = this.#clock.monotonicMs() - this.#startMs;
-    for (const tally of tallies) addDuration(tally, this.#cell, durationMs);
+    for (const tally of tallies) addTallyDuration(tally, this.#cell, durationMs);
   }
 
   #warmsUp(): boolean {
@@ -176,7 +176,7 @@ class OpenTrial implements ReleaseTrial {
   }
 
   #count(count: TallyCounter, amount = 1): void {
-    for (const tally of this.#tallies()) addToCounter(tally, this.#cell, count, amount);
+    for (const tally of this.#tallies()) addToTallyCounter(tally, this.#cell, count, amount);
   }
 
   #tallies(): readonly ReleaseTally[] {

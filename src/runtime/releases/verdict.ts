@@ -9,7 +9,7 @@ import { buildReleaseSamples, type ReleaseFinding, type ReleaseSample } from "./
 import {
   compareStuckCalls,
   findBlockingCall,
-  findStandstill,
+  findReleaseStandstill,
   hasOldDeploymentOutage,
 } from "./standstill.ts";
 import { type ReleaseCohort, sumTallyCounter, type TallyCounter } from "./tally.ts";
@@ -93,7 +93,7 @@ export function judgeRelease(
   const clear =
     clearOnes.find((each) => each.figures.handler !== null) ??
     clearOnes[0] ??
-    present.flatMap(findStandstill).at(-1) ??
+    present.flatMap(findReleaseStandstill).at(-1) ??
     (isCompared ? blocker : undefined);
   if (clear !== undefined && release.policy.rollsBack) {
     const grounds = { reason: clear.text, figures: clear.figures };

@@ -16,7 +16,7 @@ export interface ReplayFinding {
   readonly details: Omit<ReplayProblem, "example" | "count">;
 }
 
-export function describeProblem(
+export function describeReplayProblem(
   { id, entries }: Pick<RecordedCall, "id" | "entries">,
   { step, message, attempted: taken, hasThrown }: ReplayDifference,
 ): ReplayFinding {

@@ -1,7 +1,12 @@
 /** Replays recorded calls against new code, without effects. */
-export { describeProblem } from "./describe-problem.ts";
+export { describeReplayProblem } from "./describe-problem.ts";
 export type { RecordedCall } from "./recorded-call.ts";
-export { type CallSelection, findCalls, type QueryRows, readJournal } from "./recorded-calls.ts";
+export {
+  findCallsToReplay,
+  type QueryRows,
+  type ReplayCallSelection,
+  readJournal,
+} from "./recorded-calls.ts";
 export {
   type ReplayedCall,
   type ReplayRequest,

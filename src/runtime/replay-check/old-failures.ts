@@ -4,7 +4,7 @@ import { type QueryRows, sqlListOf } from "./recorded-calls.ts";
 import { JOURNAL_MISMATCH, type ReplayDifference } from "./verdict.ts";
 
 /** A failed attempt, as read from `sys_journal_events`. */
-export interface OldFailure {
+export interface OldCodeFailure {
   /** The number of journal entries at the time of the failure. */
   readonly journalLength: number;
   readonly error_code?: number;
@@ -23,10 +23,10 @@ interface EventRow {
 const HANDLER_ERROR = "RT0007";
 
 /** Reads the last failed attempt of each call that has one. */
-export async function readOldFailures(
+export async function readOldCodeFailures(
   ask: QueryRows,
   ids: readonly string[],
-): Promise<ReadonlyMap<string, OldFailure>> {
+): Promise<ReadonlyMap<string, OldCodeFailure>> {
   if (ids.length === 0) return new Map();
   const rows = await ask<EventRow>(
     "SELECT id, after_journal_entry_index, event_json FROM (SELECT id, event_json, " +
@@ -52,7 +52,7 @@ export function failsOnOldCode(
     journalLength,
     difference,
   }: { readonly journalLength: number; readonly difference: ReplayDifference },
-  old: OldFailure | undefined,
+  old: OldCodeFailure | undefined,
 ): boolean {
   // The old code has made progress since its failure.
   if (old?.journalLength !== journalLength || awaiting !== undefined) return false;

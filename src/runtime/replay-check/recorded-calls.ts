@@ -19,7 +19,7 @@ import type { AwaitedNotifications, RecordedCall } from "./recorded-call.ts";
 export type QueryRows = <T>(query: string, payload?: string) => Promise<readonly T[]>;
 
 /** Selects the calls to replay. */
-export interface CallSelection {
+export interface ReplayCallSelection {
   readonly services: readonly string[];
   readonly count: number;
   /** Also selects the calls of other services that run or ran on this deployment. */
@@ -89,9 +89,9 @@ const SHORT_JOURNAL_BYTES_MAX = 64 * 1024;
  * Finds the calls to replay, without their journals. Unfinished calls come first, and the latest
  * calls of each handler are preferred.
  */
-export async function findCalls(
+export async function findCallsToReplay(
   ask: QueryRows,
-  choice: CallSelection,
+  choice: ReplayCallSelection,
 ): Promise<readonly Omit<RecordedCall, "entries">[]> {
   const { services, count, ids, alsoDeployment, exceptDeployment, onlyDeployment } = choice;
   const also = alsoDeployment && `OR pinned_deployment_id = ${sqlListOf([alsoDeployment])}`;

@@ -1,22 +1,22 @@
 import type { CodeDependents, ReplayReport } from "#core/api-types/replay-check";
 import type { InvocationId } from "#core/model/index";
-import { describeProblem, type ReplayFinding } from "./describe-problem.ts";
-import { failsOnOldCode, readOldFailures } from "./old-failures.ts";
+import { describeReplayProblem, type ReplayFinding } from "./describe-problem.ts";
+import { failsOnOldCode, readOldCodeFailures } from "./old-failures.ts";
 import type { RecordedCall } from "./recorded-call.ts";
 import {
-  type CallSelection,
-  findCalls,
+  findCallsToReplay,
   JournalTooLong,
   type QueryRows,
+  type ReplayCallSelection,
   readJournal,
   readShortJournals,
 } from "./recorded-calls.ts";
 import type { ReplayTarget } from "./replay-target.ts";
-import { ReplayReportDraft } from "./report-draft.ts";
+import { ReplayReportBuilder } from "./report-draft.ts";
 import type { ReplayDifference, ReplayVerdict } from "./verdict.ts";
 
 /** Says which calls to replay, and against which code. */
-export interface ReplayRequest extends Omit<CallSelection, "services" | "alsoDeployment"> {
+export interface ReplayRequest extends Omit<ReplayCallSelection, "services" | "alsoDeployment"> {
   readonly ask: QueryRows;
   /**
    * The calls, schedules and subscriptions that still need a handler, as counted by a node. For
@@ -78,8 +78,8 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
   const journalOf = (id: InvocationId) =>
     readJournal(ask, id, journalBytesMax).catch(skipIfTooLong);
   const choice = choiceOf(request);
-  const calls = choice.services.length === 0 ? [] : [...(await findCalls(ask, choice))];
-  const draft = new ReplayReportDraft();
+  const calls = choice.services.length === 0 ? [] : [...(await findCallsToReplay(ask, choice))];
+  const draft = new ReplayReportBuilder();
   let done = 0;
   let hasFailed = false;
   const batchSize = Math.min(BATCH_CALLS_MAX, Math.ceil(calls.length / CONCURRENCY));
@@ -110,7 +110,7 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
   return draft.finish();
 }
 
-function choiceOf(request: ReplayRequest): CallSelection {
+function choiceOf(request: ReplayRequest): ReplayCallSelection {
   const { services, target, replaces } = request;
   if (services !== undefined) return { ...request, services };
   const names = target.manifest.services.map(({ name }) => name);
@@ -126,7 +126,7 @@ async function replayOne(
   { target, onReplayed }: ReplayRequest,
   call: Broken["call"],
   entries: RecordedCall["entries"],
-  draft: ReplayReportDraft,
+  draft: ReplayReportBuilder,
 ): Promise<readonly Broken[]> {
   const recorded = { ...call, entries };
   const verdict: ReplayVerdict = await target.replay(recorded).catch((cause: Error) => {
@@ -139,7 +139,7 @@ async function replayOne(
     draft.note(call.target, { example: call.id, count: 1 });
     return [];
   }
-  const finding = describeProblem(recorded, verdict);
+  const finding = describeReplayProblem(recorded, verdict);
   onReplayed?.({ ...info, problem: finding.details.problem });
   return [{ call, journalLength: entries.length, difference: verdict, finding }];
 }
@@ -147,14 +147,14 @@ async function replayOne(
 async function noteBroken(
   { ask, ids, replaces }: ReplayRequest,
   broken: readonly Broken[],
-  draft: ReplayReportDraft,
+  draft: ReplayReportBuilder,
 ): Promise<void> {
   // A call that already failed on the old code is not blamed on the new code, with two exceptions.
   // A user who selects calls by id needs to know whether those calls can continue. And if the call
   // is pinned to the deployment that the new code replaces, its earlier failures may come from the
   // new code.
   const excusable = broken.filter(({ call }) => ids === undefined && call.deployment !== replaces);
-  const old = await readOldFailures(
+  const old = await readOldCodeFailures(
     ask,
     excusable.map(({ call }) => call.id),
   );
@@ -170,8 +170,8 @@ async function noteBroken(
  */
 function noteUnstarted(
   { needs = [], target, ids }: ReplayRequest,
-  { services, alsoDeployment, onlyDeployment, exceptDeployment }: CallSelection,
-  draft: ReplayReportDraft,
+  { services, alsoDeployment, onlyDeployment, exceptDeployment }: ReplayCallSelection,
+  draft: ReplayReportBuilder,
 ): void {
   for (const need of needs) {
     const { kind, service, handler, service_type: type, deployment, count, example } = need;

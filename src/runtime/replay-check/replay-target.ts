@@ -13,9 +13,14 @@ import {
   parseManifest,
 } from "#core/service-protocol/index";
 import type { Transport } from "#runtime/invoker/index";
-import { createTransport, deploymentPath, encodeReplay, fetchOnce } from "#runtime/invoker/index";
+import {
+  createTransport,
+  deploymentPath,
+  encodeReplay,
+  fetchWholeResponse,
+} from "#runtime/invoker/index";
 import { journalWithGuardStep, type RecordedCall, rebuildInitialState } from "./recorded-call.ts";
-import { type HandlerStop, judgeReplay, type ReplayVerdict } from "./verdict.ts";
+import { type HandlerStopMessage, judgeReplay, type ReplayVerdict } from "./verdict.ts";
 
 /** Sends a POST request to a deployment, and resolves with the response whatever its status. */
 export type PostToDeployment = (request: {
@@ -66,7 +71,7 @@ export class ReplayTarget {
    */
   static async open(uri: string, usesHttp1: boolean): Promise<ReplayTarget> {
     const transport = createTransport({ uri, protocol: usesHttp1 ? "http1" : "h2" });
-    const { status, headers, body } = await fetchOnce(transport, {
+    const { status, headers, body } = await fetchWholeResponse(transport, {
       method: "GET",
       path: deploymentPath(uri, DISCOVERY_PATH),
       headers: [["accept", DISCOVERY_ACCEPT]],
@@ -125,7 +130,10 @@ export class ReplayTarget {
   }
 
   /** Runs the handler with the first `count` steps of a call, and returns how it stopped. */
-  async #run(call: RecordedCall, { count, version, randomSeed }: RunOptions): Promise<HandlerStop> {
+  async #run(
+    call: RecordedCall,
+    { count, version, randomSeed }: RunOptions,
+  ): Promise<HandlerStopMessage> {
     const { id, target, createdAtMs, idempotencyKey, limitKey } = call;
     const entries = journalWithGuardStep(call.entries, count);
     const input = {
@@ -160,7 +168,7 @@ export class ReplayTarget {
  * @throws Error if the response has neither an error nor a suspension, which an SDK sends for a
  *   guarded journal
  */
-function stopOf(answer: Uint8Array): HandlerStop {
+function stopOf(answer: Uint8Array): HandlerStopMessage {
   const decoder = new FrameDecoder(ANSWER_BYTES_MAX);
   decoder.push(answer);
   for (let frame = decoder.next(); frame?.kind === "frame"; frame = decoder.next()) {
@@ -172,7 +180,7 @@ function stopOf(answer: Uint8Array): HandlerStop {
 
 function exchangeOver(transport: Transport, uri: string): PostToDeployment {
   return ({ path, ...request }) =>
-    fetchOnce(transport, {
+    fetchWholeResponse(transport, {
       ...request,
       method: "POST",
       path: deploymentPath(uri, path),

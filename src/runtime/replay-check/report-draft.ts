@@ -24,7 +24,7 @@ interface Collected {
 }
 
 /** Builds a replay report, which lists each problem of a handler once, with a count. */
-export class ReplayReportDraft {
+export class ReplayReportBuilder {
   skipped = 0;
   unstarted = 0;
   readonly #handlers = new Map<string, Collected>();

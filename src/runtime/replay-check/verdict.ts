@@ -25,13 +25,13 @@ export type ReplayVerdict =
 export type ReplayDifference = Extract<ReplayVerdict, { readonly kind: "differs" }>;
 
 /** The error or suspension with which a handler stops during a replay. */
-export type HandlerStop = ErrorMessage | { readonly suspension: Uint8Array };
+export type HandlerStopMessage = ErrorMessage | { readonly suspension: Uint8Array };
 
 /**
  * Replays the first `count` steps of the call or of `entries`, followed by a guard step that no
  * handler matches, and returns how the handler stopped.
  */
-type Rehearse = (count: number, entries?: readonly JournalEntry[]) => Promise<HandlerStop>;
+type Rehearse = (count: number, entries?: readonly JournalEntry[]) => Promise<HandlerStopMessage>;
 
 /**
  * The SDK's error code for a handler that takes a different step than the journal has, or that
@@ -117,7 +117,7 @@ function waitsForRun(failure: ErrorMessage, steps: readonly JournalEntry[]): boo
   return nameOfCommand(step.body) === (failure.relatedCommandName ?? "");
 }
 
-function isAtGuard(stop: HandlerStop, index: number): boolean {
+function isAtGuard(stop: HandlerStopMessage, index: number): boolean {
   if ("suspension" in stop) return false;
   return stop.code === JOURNAL_MISMATCH && stop.relatedCommandIndex === index;
 }

@@ -8,7 +8,7 @@ import type { ResolvedDeployment, ResolvedHandler, SchemaView } from "./types.ts
  * result, so these calls still resolve to a deployment that had their handler, even if new calls
  * can no longer use it.
  */
-export class AcceptedCalls implements SchemaView {
+export class AcceptedCallsSchemaView implements SchemaView {
   readonly version: number;
   readonly #present: SchemaSnapshot;
   readonly #all: SchemaSnapshot;

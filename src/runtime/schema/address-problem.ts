@@ -21,7 +21,7 @@ const HOST_WITH_PORT = /^(?:[\w.-]+|\[[0-9a-f:.]+\]):\d+(?:\/|$)/i;
  * Parses the address of a deployment from a request. Drops surrounding whitespace and the fragment,
  * which is never sent. Converts non-ASCII characters to their wire form.
  */
-export function readDeploymentAddress(text: string): AddressParseResult {
+export function checkDeploymentAddress(text: string): AddressParseResult {
   const uri = text.trim();
   const problem = findProblem(uri);
   if (problem !== undefined) return { ok: false, problem };
@@ -37,7 +37,7 @@ export function readDeploymentAddress(text: string): AddressParseResult {
  * Parses the ARN of a Lambda function from a request. The messages about a qualified ARN are
  * Restate's.
  */
-export function readFunctionArn(text: string): AddressParseResult {
+export function checkFunctionArn(text: string): AddressParseResult {
   const arn = text.trim();
   const address = parseDeploymentAddress(arn);
   if (address?.scheme === "lambda") return { ok: true, address };

@@ -21,7 +21,7 @@ export interface SchemaMaxima extends ServiceOptionCaps {
 }
 
 /** Returns the value of a setting, capped at its upper limit. */
-export function capAtMaximum<Value extends SettingValue | undefined>(
+export function capSettingAtMaximum<Value extends SettingValue | undefined>(
   value: Value,
   key: keyof ServiceOptions,
   maxima: ServiceOptionCaps,

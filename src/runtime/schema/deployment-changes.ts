@@ -4,7 +4,7 @@ import { sameAddressMatcher } from "./deployment-address.ts";
 import { maskUriSecrets, revealUri } from "./deployment-secrets.ts";
 import { carryOverExpirySettings } from "./lasting-settings.ts";
 import { canaryDeploymentsOf, latestRevisionsOf, newestRevisionsOf } from "./latest-services.ts";
-import { checkServices } from "./manifest-check.ts";
+import { checkManifestServices } from "./manifest-check.ts";
 import {
   type RequestedReleaseSettings,
   requireNotInRelease,
@@ -60,7 +60,7 @@ export interface RegistrationContext {
   readonly fingerprint?: string | undefined;
 }
 
-export interface ChangedSchema {
+export interface DeploymentChangeResult {
   readonly document: SchemaDocument;
   readonly deployment: StoredDeployment;
   /** `unchanged` means that the deployment was already registered, and was left as it was. */
@@ -112,7 +112,7 @@ export function registerDeployment(
   document: SchemaDocument,
   registration: DeploymentRegistration,
   context: RegistrationContext,
-): ChangedSchema {
+): DeploymentChangeResult {
   const known = findDeployments(document, registration, context.routingHeaders);
   const present = known[0];
   if (present !== undefined && !registration.isForced) {
@@ -128,7 +128,7 @@ export function registerDeployment(
     );
   }
   const revisions = newestRevisionsOf(document.deployments);
-  const services = checkServices(
+  const services = checkManifestServices(
     registration.discovered.services,
     (service) => (revisions.get(service)?.service.revision ?? 0) + 1,
   );
@@ -191,7 +191,7 @@ export function checkReregistration(
 export function updateDeployment(
   document: SchemaDocument,
   update: DeploymentUpdate,
-): Omit<ChangedSchema, "outcome"> {
+): Omit<DeploymentChangeResult, "outcome"> {
   const present = requireDeployment(document, update.id);
   const { discovered } = update;
   if (
@@ -208,7 +208,7 @@ export function updateDeployment(
   }
   const revisions = new Map(present.services.map(({ name, revision }) => [name, revision]));
   const services = update.isOverwriting
-    ? checkServices(discovered.services, (service) => revisions.get(service) ?? 1)
+    ? checkManifestServices(discovered.services, (service) => revisions.get(service) ?? 1)
     : present.services;
   const deployment: StoredDeployment = {
     ...present,
@@ -237,7 +237,7 @@ export interface ImportedDeployment
 export function importDeployment(document: SchemaDocument, imported: ImportedDeployment) {
   const { id, metadata, createdAtMs, discovered, revisions } = imported;
   if (document.deployments.some((known) => known.id === id)) return document;
-  const services = checkServices(
+  const services = checkManifestServices(
     discovered.services.filter(({ name }) => revisions.has(name)),
     (name) => revisions.get(name) as number,
   );

@@ -4,7 +4,7 @@ import { SchemaSnapshot } from "./schema-snapshot.ts";
  * Returns a snapshot with only the services that `isShown` accepts, and the deployments that have
  * such a service.
  */
-export function filterSnapshot(
+export function filterSchemaSnapshot(
   { document, version, defaults, contracts }: SchemaSnapshot,
   isShown: (service: string) => boolean,
 ): SchemaSnapshot {

@@ -5,7 +5,7 @@ import type { SchemaSnapshot } from "./schema-snapshot.ts";
 import { flowDeclarationsOf, handlerFlowOf } from "./service-flow.ts";
 
 /** A handler whose unfinished calls keep their earlier values of some metadata. */
-export interface FlowChange {
+export interface FlowControlChange {
   readonly service: string;
   readonly handler: string;
   /** The names of the changed metadata, such as `stet.cost`. */
@@ -13,10 +13,10 @@ export interface FlowChange {
 }
 
 /** Compares the handlers that take new calls in two states of the registry. */
-export function findFlowChanges(
+export function findFlowControlChanges(
   before: SchemaSnapshot,
   after: SchemaSnapshot,
-): readonly FlowChange[] {
+): readonly FlowControlChange[] {
   return after.latestRevisions().flatMap(({ service }) => {
     const earlier = before.latestRevision(service.name)?.service;
     if (earlier === undefined || earlier === service) return [];

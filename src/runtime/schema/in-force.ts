@@ -12,7 +12,7 @@ import type { ScopeRule } from "#core/model/services/calling-handler";
 import {
   LISTED_NAMES_MAX,
   type LimitLevelRules,
-  type LimitRules,
+  type LimitRuleMatcher,
   listFirstNames,
   printLimitTemplate,
   printTemplate,
@@ -44,7 +44,7 @@ const SINGLETONS = {
  */
 export function describeEffectiveSettings(
   service: StoredService,
-  rules: LimitRules | undefined,
+  rules: LimitRuleMatcher | undefined,
 ): readonly MetadataEffect[] {
   const own = service.handlers.map((handler) => describeFlow(service, handler, rules));
   const shared = (own[0] ?? []).filter((text) => own.every((texts) => texts.includes(text)));
@@ -100,7 +100,7 @@ export function describeScopeRule(rule: ScopeRule | undefined): readonly string[
  * Describes `stet.concurrency` and `stet.rate`. Returns one list for the service, then one for each
  * handler.
  */
-function describeShortForms(service: StoredService, rules: LimitRules | undefined) {
+function describeShortForms(service: StoredService, rules: LimitRuleMatcher | undefined) {
   return flowDeclarationsOf(service).map((declaration, at): readonly string[] => {
     const short = readConcurrencyAndRates(declaration);
     if (short === undefined) return [];
@@ -127,7 +127,7 @@ function describeShortForms(service: StoredService, rules: LimitRules | undefine
 function describeFlow(
   service: StoredService,
   handler: StoredHandler,
-  rules: LimitRules | undefined,
+  rules: LimitRuleMatcher | undefined,
 ): readonly string[] {
   const flow = handlerFlowOf(service, handler);
   if (flow === undefined) return [];

@@ -5,9 +5,9 @@
  * serves lookups from memory. It does not contact deployments: the admin API does the discovery.
  */
 
-export { readDeploymentAddress, readFunctionArn } from "./address-problem.ts";
+export { checkDeploymentAddress, checkFunctionArn } from "./address-problem.ts";
 export type { SchemaDefaults, SchemaMaxima } from "./defaults.ts";
-export { capAtMaximum } from "./defaults.ts";
+export { capSettingAtMaximum } from "./defaults.ts";
 export type { LambdaAddress, UrlAddress } from "./deployment-address.ts";
 export { parseDeploymentAddress } from "./deployment-address.ts";
 export type {
@@ -17,22 +17,26 @@ export type {
 } from "./deployment-changes.ts";
 export { checkReregistration, findDeployment, lambdaSettingsOf } from "./deployment-changes.ts";
 export { maskUriSecrets, revealUri } from "./deployment-secrets.ts";
-export { filterSnapshot } from "./filter-snapshot.ts";
-export { findFlowChanges } from "./flow-changes.ts";
+export { filterSchemaSnapshot } from "./filter-snapshot.ts";
+export { findFlowControlChanges } from "./flow-changes.ts";
 export type { ServiceRevision } from "./latest-services.ts";
 export { templateToGlob } from "./limit-rules.ts";
 export { resolveServiceOptions, statePreloadOf } from "./resolve.ts";
 export type { FlowRule, RuleDocument, RulePrecondition, RuleWrite } from "./rule-document.ts";
-export { findPatternProblem, nameOfRule } from "./rule-document.ts";
+export { findPatternProblem, writtenPatternOf } from "./rule-document.ts";
 export { RuleRegistry } from "./rule-registry.ts";
 export type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
 export { SchemaRegistry } from "./schema-registry.ts";
 export { SchemaSnapshot } from "./schema-snapshot.ts";
-export { constantHandlerLimits, findFlowProblems, impliedRules } from "./service-flow.ts";
 export {
-  cachedServiceReports,
-  checkContract,
-  ServiceReports,
+  constantHandlerLimits,
+  findServiceMetadataProblems,
+  impliedRules,
+} from "./service-flow.ts";
+export {
+  cachedServiceMetadataReports,
+  findContractWarnings,
+  ServiceMetadataReports,
   servingRevisions,
 } from "./service-reports.ts";
 export type {

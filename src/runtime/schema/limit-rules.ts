@@ -48,7 +48,7 @@ const HASH = /^[\da-f]{32}$/;
  * Matches limit templates against all stored and implied rules. It caches the result for each
  * level, since there may be thousands of rules.
  */
-export class LimitRules {
+export class LimitRuleMatcher {
   readonly all: readonly StoredOrImpliedRule[];
   readonly byRoot: ReadonlyMap<string, readonly StoredOrImpliedRule[]>;
   readonly #levels = new Map<string, LimitLevelRules>();

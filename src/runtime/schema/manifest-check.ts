@@ -9,7 +9,7 @@ import {
 } from "#core/model/index";
 import { findJsonSchemaProblem } from "./json-schema-check.ts";
 import type { StoredHandler, StoredService } from "./schema-document.ts";
-import { findFlowProblems } from "./service-flow.ts";
+import { findServiceMetadataProblems } from "./service-flow.ts";
 
 const SERVICE_TYPE_NAMES = {
   service: "Service",
@@ -28,14 +28,14 @@ const HANDLER_TYPE_NAMES = {
  *
  * @throws ServerError `SERVICE_NAME_RESERVED` or `SERVICE_DEFINITION_INVALID`
  */
-export function checkServices(
+export function checkManifestServices(
   services: readonly ManifestService[],
   revisionOf: (service: string) => number,
 ): readonly StoredService[] {
   const checked = new Map<string, StoredService>();
   for (const service of services) {
     const stored = checkService(service, revisionOf(service.name));
-    const [problem] = findFlowProblems(stored);
+    const [problem] = findServiceMetadataProblems(stored);
     if (problem !== undefined) refuse(problem);
     checked.set(service.name, stored);
   }

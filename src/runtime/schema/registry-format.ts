@@ -50,7 +50,7 @@ export interface RegistryDocumentStore extends DocumentStore {
   delete(name: string, expectedVersion: number): Promise<unknown>;
 }
 
-export interface RegistryFormatOptions {
+export interface RegistryDocumentFormatOptions {
   readonly documents: RegistryDocumentStore;
   readonly random: Random;
   /** Returns the format that the cluster has enabled. Defaults to the newest format. */
@@ -71,10 +71,10 @@ interface StoredRegistry {
 }
 
 /** Reads and writes the registry, and caches deployments so that they are not read again. */
-export class RegistryFormat implements DocumentFormat<SchemaDocument> {
+export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
   readonly name = SCHEMA_DOCUMENT_NAME;
   readonly empty = EMPTY_SCHEMA_DOCUMENT;
-  readonly #options: RegistryFormatOptions;
+  readonly #options: RegistryDocumentFormatOptions;
   readonly #codec: SecretCodec<StoredDeployment>;
   /** The deployments of the registry version that was last read or written, by document name. */
   #parts = new Map<string, StoredDeployment>();
@@ -82,7 +82,7 @@ export class RegistryFormat implements DocumentFormat<SchemaDocument> {
   /** The deployment documents that the change in progress has added, by name. */
   #added = new Map<string, StoredDeployment>();
 
-  constructor(options: RegistryFormatOptions) {
+  constructor(options: RegistryDocumentFormatOptions) {
     this.#options = options;
     this.#codec = deploymentCodec(options.secrets ?? new SecretEncryptor());
   }

@@ -6,7 +6,7 @@ import {
   type PartialServiceOptions,
   type ServiceOptions,
 } from "#core/model/index";
-import { capAtMaximum, type SchemaDefaults } from "./defaults.ts";
+import { capSettingAtMaximum, type SchemaDefaults } from "./defaults.ts";
 import type { StoredDeployment, StoredHandler, StoredService } from "./schema-document.ts";
 import { declaredScopeRule } from "./scope-rule.ts";
 import { handlerFlowOf } from "./service-flow.ts";
@@ -83,7 +83,7 @@ function merge(layers: readonly ManifestOptions[], options: MergeOptions): Handl
   }
   return {
     ...(buildServiceOptions(({ key }) => {
-      return capAtMaximum(first(key) ?? fallbacks[key], key, defaults.maxima);
+      return capSettingAtMaximum(first(key) ?? fallbacks[key], key, defaults.maxima);
     }) as ServiceOptions),
     // A private service hides all its handlers; a public one may hide some.
     public: layers.every((layer) => layer.public !== false),

@@ -97,7 +97,10 @@ export interface RuleDeletion {
 export const EMPTY_RULE_DOCUMENT: RuleDocument = { version: 0, rules: [], pausedQueues: [] };
 
 /** Returns a rule's pattern as its author wrote it, for display. */
-export function nameOfRule({ pattern, written }: Pick<FlowRule, "pattern" | "written">): string {
+export function writtenPatternOf({
+  pattern,
+  written,
+}: Pick<FlowRule, "pattern" | "written">): string {
   return written ?? pattern;
 }
 
@@ -127,7 +130,7 @@ export function putRules(
   let isChanged = false;
   for (const write of writes) {
     const present = rules.get(write.pattern);
-    assertPrecondition(nameOfRule(write), write.precondition, present);
+    assertPrecondition(writtenPatternOf(write), write.precondition, present);
     const rule = ruleAfter(write, present, { documentVersion: document.version + 1, nowMs });
     if (rule === present) continue;
     rules.set(write.pattern, rule);
@@ -190,7 +193,7 @@ function flowAfter(write: RuleWrite, present: FlowRule | undefined): FlowSetting
     return checkFlowSettings(settings, write);
   } catch (error) {
     if (!(error instanceof FlowSettingError)) throw error;
-    const field = `The field 'limits.${error.field}' of the rule '${nameOfRule(write)}'`;
+    const field = `The field 'limits.${error.field}' of the rule '${writtenPatternOf(write)}'`;
     throw new ServerError("INVALID_ARGUMENT", `${field} is invalid. Reason: ${error.message}`);
   }
 }

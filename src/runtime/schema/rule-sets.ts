@@ -6,10 +6,10 @@ import { FLOW_FIELDS } from "#core/model/index";
 import {
   deleteRules,
   type FlowRule,
-  nameOfRule,
   putRules,
   type RuleDocument,
   type RuleWrite,
+  writtenPatternOf,
 } from "./rule-document.ts";
 
 export interface RuleSet {
@@ -36,7 +36,7 @@ export function applyRuleSet(
   const before = new Map(document.rules.map((rule) => [rule.pattern, rule]));
   const declared = new Set<string>();
   for (const rule of set.rules) {
-    const [{ pattern }, name] = [rule, nameOfRule(rule)];
+    const [{ pattern }, name] = [rule, writtenPatternOf(rule)];
     if (declared.has(pattern)) refuse(`The rule '${name}' is declared twice`);
     declared.add(pattern);
     const owner = before.get(pattern)?.set ?? set.name;
@@ -58,13 +58,13 @@ export function applyRuleSet(
   const after = putRules(deleteRules(document, deletions).document, writes, nowMs);
   const changes = [
     ...after.rules.map((rule) => compare(before.get(rule.pattern), rule)),
-    ...gone.map((rule) => ({ name: nameOfRule(rule), change: "deleted" }) as const),
+    ...gone.map((rule) => ({ name: writtenPatternOf(rule), change: "deleted" }) as const),
   ];
   return { document: after.document, changes };
 }
 
 function compare(before: FlowRule | undefined, after: FlowRule): DeclaredSetChange {
-  const name = nameOfRule(after);
+  const name = writtenPatternOf(after);
   if (before === undefined) return { name, change: "created" };
   const [old, now] = [
     { ...before, ...before.flow },

@@ -15,7 +15,7 @@ import type { SecretEncryptor } from "#platform/documents/secret-encryptor";
 import { VersionedDocument } from "#platform/documents/versioned-document";
 import type { SchemaDefaults } from "./defaults.ts";
 import {
-  type ChangedSchema,
+  type DeploymentChangeResult,
   type DeploymentConnection,
   type DeploymentRegistration,
   type DeploymentUpdate,
@@ -26,7 +26,7 @@ import {
   registerDeployment,
   updateDeployment,
 } from "./deployment-changes.ts";
-import { type RegistryDocumentStore, RegistryFormat } from "./registry-format.ts";
+import { RegistryDocumentFormat, type RegistryDocumentStore } from "./registry-format.ts";
 import { applyReleaseDecision, requireRelease } from "./release-changes.ts";
 import {
   EMPTY_SCHEMA_DOCUMENT,
@@ -34,9 +34,9 @@ import {
   type StoredDeployment,
 } from "./schema-document.ts";
 import { SchemaSnapshot, type ServiceContracts } from "./schema-snapshot.ts";
-import { refuseConfinedDuringUpgrade } from "./scope-rule.ts";
+import { refuseConfinedScopeDuringUpgrade } from "./scope-rule.ts";
 import { modifyService, type ServiceModification } from "./service-changes.ts";
-import { refuseFlowDuringUpgrade, upgradeUnfinishedError } from "./service-flow.ts";
+import { metadataNeedsUpgradeError, refuseFlowDuringUpgrade } from "./service-flow.ts";
 import type { SchemaView } from "./types.ts";
 
 export interface SchemaRegistryOptions extends Pick<SchemaView, "onUnreadable"> {
@@ -62,7 +62,7 @@ export interface SchemaRegistryOptions extends Pick<SchemaView, "onUnreadable"> 
 }
 
 export interface RegistrationOutcome {
-  readonly outcome: ChangedSchema["outcome"];
+  readonly outcome: DeploymentChangeResult["outcome"];
   readonly deployment: StoredDeployment;
   /** The registry after the change. For a dry run, the registry as it would have been. */
   readonly snapshot: SchemaSnapshot;
@@ -76,7 +76,7 @@ export interface RegistrationOutcome {
 export class SchemaRegistry {
   readonly #options: SchemaRegistryOptions;
   readonly #document: VersionedDocument<SchemaDocument>;
-  readonly #format: RegistryFormat;
+  readonly #format: RegistryDocumentFormat;
   /**
    * Leftover deployment documents with unencrypted secrets. It is undefined until this node has
    * searched for them.
@@ -93,7 +93,7 @@ export class SchemaRegistry {
   private constructor(options: SchemaRegistryOptions) {
     this.#options = options;
     this.#snapshot = this.#snapshotOf(EMPTY_SCHEMA_DOCUMENT, 0);
-    this.#format = new RegistryFormat(options);
+    this.#format = new RegistryDocumentFormat(options);
     this.#document = new VersionedDocument({
       store: options.documents,
       logger: options.logger,
@@ -300,7 +300,7 @@ export class SchemaRegistry {
     const names = [...FLOW_METADATA, ...(Object.keys(OBJECT_METADATA) as ObjectSettingName[])];
     const field = names.find((name) => modification[name] !== undefined);
     if (field !== undefined && !this.#allowsFlow())
-      return Promise.reject(upgradeUnfinishedError(service, field));
+      return Promise.reject(metadataNeedsUpgradeError(service, field));
     return this.#document.change((document, version) => {
       const changed = modifyService(document, service, modification, withdrawn);
       return { content: isDryRun ? document : changed, result: this.#snapshotOf(changed, version) };
@@ -339,7 +339,7 @@ export class SchemaRegistry {
 
   #refuseEarly(services: StoredDeployment["services"]): void {
     if (!this.#allowsFlow()) refuseFlowDuringUpgrade(services);
-    if (!this.#allowsConfined()) refuseConfinedDuringUpgrade(services);
+    if (!this.#allowsConfined()) refuseConfinedScopeDuringUpgrade(services);
   }
 
   #require(feature: FormatFeature, what: string): void {

@@ -1,6 +1,6 @@
 import type { DeploymentId } from "#core/model/index";
 import type { HandlerContractLookups } from "#core/model/json/contract-path";
-import { AcceptedCalls } from "./accepted-calls.ts";
+import { AcceptedCallsSchemaView } from "./accepted-calls.ts";
 import { bindFlowToContract, type ServiceContract } from "./contract-templates.ts";
 import type { SchemaDefaults } from "./defaults.ts";
 import { latestRevisionsOf, type ServiceRevision } from "./latest-services.ts";
@@ -260,7 +260,7 @@ export class SchemaSnapshot implements SchemaView {
    * The view for calls that were accepted earlier. It is created on first use after each change.
    */
   get forAcceptedCalls(): SchemaView {
-    this.#forAcceptedCalls ??= new AcceptedCalls(this, this.#withRemoved());
+    this.#forAcceptedCalls ??= new AcceptedCallsSchemaView(this, this.#withRemoved());
     return this.#forAcceptedCalls;
   }
 

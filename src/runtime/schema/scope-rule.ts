@@ -29,7 +29,7 @@ export function declaredScopeRule({ metadata }: StoredService): ScopeRule | unde
  *
  * @throws ServerError `UPGRADE_UNFINISHED` if a service is confined
  */
-export function refuseConfinedDuringUpgrade(services: readonly StoredService[]): void {
+export function refuseConfinedScopeDuringUpgrade(services: readonly StoredService[]): void {
   const confined = services.find((service) => declaredScopeRule(service)?.isConfined);
   if (confined === undefined) return;
   const use = `The service ${confined.name} can use ${SCOPE_METADATA} = "confined"`;

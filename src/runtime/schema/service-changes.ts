@@ -13,7 +13,7 @@ import {
   type StoredService,
   withDeployment,
 } from "./schema-document.ts";
-import { findFlowProblems } from "./service-flow.ts";
+import { findServiceMetadataProblems } from "./service-flow.ts";
 
 /** The options of a service that an operator may set. An undefined option is left unchanged. */
 export type ServiceModification = PartialServiceOptions;
@@ -70,8 +70,8 @@ function modify(
         : undefined,
   };
   // Invalid metadata that an earlier version stored must not block other changes.
-  const known = findFlowProblems(service);
-  const problem = findFlowProblems(modified).find((each) => !known.includes(each));
+  const known = findServiceMetadataProblems(service);
+  const problem = findServiceMetadataProblems(modified).find((each) => !known.includes(each));
   if (problem !== undefined) throw new ServerError("INVALID_ARGUMENT", problem);
   return {
     ...deployment,

@@ -119,7 +119,7 @@ export function constantHandlerLimits(services: readonly StoredService[]): Handl
  * Returns a sentence for each invalid flow-control, expiry, index or scope setting of a service,
  * which says where it is declared and what is wrong.
  */
-export function findFlowProblems(service: StoredService): readonly string[] {
+export function findServiceMetadataProblems(service: StoredService): readonly string[] {
   const general = serviceDeclarationOf(service);
   const own = service.handlers.map((handler) => handlerDeclarationOf(service, handler));
   const found = new Set([...objectSettingsOf(service).problems, ...findScopeProblems(service)]);
@@ -149,11 +149,11 @@ export function refuseFlowDuringUpgrade(services: readonly StoredService[]): voi
     const names = [...Object.values(OBJECT_METADATA), SCOPE_METADATA];
     const ofService = names.find((name) => service.metadata?.[name]);
     const [field = ofService?.replace("stet.", "")] = declared.flatMap(Object.keys);
-    if (field !== undefined) throw upgradeUnfinishedError(service.name, field);
+    if (field !== undefined) throw metadataNeedsUpgradeError(service.name, field);
   }
 }
 
-export function upgradeUnfinishedError(service: string, field: string): ServerError {
+export function metadataNeedsUpgradeError(service: string, field: string): ServerError {
   const text = `The service ${service} can use stet.${field} after "stet cluster finish-upgrade"`;
   return new ServerError("UPGRADE_UNFINISHED", text);
 }

@@ -6,11 +6,11 @@ import type { ServiceMetadataReport } from "#core/api-types/registry";
 import { findContractMismatches, type ServiceContract } from "./contract-templates.ts";
 import { describeEffectiveSettings } from "./in-force.ts";
 import { canaryDeploymentsOf, newestRevisionsOf, type ServiceRevision } from "./latest-services.ts";
-import { LimitRules } from "./limit-rules.ts";
+import { LimitRuleMatcher } from "./limit-rules.ts";
 import { findAmbiguousTemplateFields, findIneffectiveMetadata } from "./metadata-warnings.ts";
 import type { FlowRule, RuleDocument } from "./rule-document.ts";
 import type { SchemaSnapshot } from "./schema-snapshot.ts";
-import { findFlowProblems } from "./service-flow.ts";
+import { findServiceMetadataProblems } from "./service-flow.ts";
 import { findUnmatchedLimits, type UnmatchedLimit } from "./unmatched-limits.ts";
 
 const WARNINGS_MAX = 50;
@@ -25,9 +25,9 @@ const RULE_WARNINGS_MAX = 5;
  * registry snapshot and one list of rules. It matches limits against rules only once, in the
  * constructor.
  */
-export class ServiceReports {
+export class ServiceMetadataReports {
   readonly #snapshot: SchemaSnapshot;
-  readonly #rules: LimitRules | undefined;
+  readonly #rules: LimitRuleMatcher | undefined;
   readonly unmatched: readonly UnmatchedLimit[];
 
   /**
@@ -42,7 +42,7 @@ export class ServiceReports {
     this.#snapshot = snapshot;
     const all = [...snapshot.latestRevisions(), ...planned];
     const services = [...new Map(all.map(({ service }) => [service.name, service])).values()];
-    this.#rules = rules && new LimitRules(services, rules);
+    this.#rules = rules && new LimitRuleMatcher(services, rules);
     this.unmatched = this.#rules ? findUnmatchedLimits(services, this.#rules) : [];
   }
 
@@ -55,7 +55,7 @@ export class ServiceReports {
     const isInForce = this.#snapshot.allowsFlow?.() !== false;
     const inForce = isInForce ? describeEffectiveSettings(service, this.#rules) : [];
     const warnings = [
-      ...findFlowProblems(service),
+      ...findServiceMetadataProblems(service),
       ...findContractMismatches(service, this.#snapshot.contracts?.get(service.name)),
       ...findIneffectiveMetadata(revision),
       ...textsOf(this.unmatched.filter(({ services }) => services.includes(service.name))),
@@ -82,21 +82,21 @@ export class ServiceReports {
   }
 }
 
-const lastReports = new WeakMap<SchemaSnapshot, readonly [RuleDocument, ServiceReports]>();
+const lastReports = new WeakMap<SchemaSnapshot, readonly [RuleDocument, ServiceMetadataReports]>();
 
 /**
  * Returns the reports, cached per snapshot and rule document. Pages poll for them, and comparing
  * thousands of rules is slow.
  */
-export function cachedServiceReports(
+export function cachedServiceMetadataReports(
   snapshot: SchemaSnapshot,
   ruleDocument: RuleDocument,
-): ServiceReports {
+): ServiceMetadataReports {
   const [lastRuleDocument, last] = lastReports.get(snapshot) ?? [];
   const reports =
     last && lastRuleDocument === ruleDocument
       ? last
-      : new ServiceReports(snapshot, ruleDocument.rules);
+      : new ServiceMetadataReports(snapshot, ruleDocument.rules);
   lastReports.set(snapshot, [ruleDocument, reports]);
   return reports;
 }
@@ -113,7 +113,7 @@ export function servingRevisions(snapshot: SchemaSnapshot): readonly ServiceRevi
  * Returns a warning for each template of a service that does not fit `contract`, in the revisions
  * that take calls.
  */
-export function checkContract(
+export function findContractWarnings(
   snapshot: SchemaSnapshot,
   name: string,
   contract: ServiceContract,

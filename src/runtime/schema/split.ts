@@ -13,7 +13,7 @@ import { type Release, releaseNameOf } from "./release.ts";
 /**
  * Each side counts its calls in this many groups. All calls of one key fall into the same group.
  */
-export const TALLY_GROUP_COUNT = 64;
+export const TALLY_HASH_GROUP_COUNT = 64;
 
 /**
  * A running gradual release that splits a handler's calls between its new deployment and the old
@@ -28,7 +28,7 @@ export interface ReleaseSplit {
  * The deployment (old or new) and the counter group that a gradual release has assigned by hash to
  * an invocation, or to the first caller in its call chain.
  */
-export interface SideAssignment {
+export interface ReleaseSideAssignment {
   readonly deploymentId: DeploymentId;
   /**
    * Index of the change in the release's history whose traffic share applied, or -1 if the
@@ -49,12 +49,12 @@ export function chooseReleaseSide(
   id: InvocationId,
   { scope = "", key }: Pick<InvocationTarget, "scope" | "key">,
   runningAtMs: number,
-): SideAssignment {
+): ReleaseSideAssignment {
   const step = release.history.findLastIndex(({ atMs }) => atMs <= runningAtMs);
   const drawn = key === undefined ? id : `${scope}/${key}`;
   const hash = xxh3(Buffer.from(`${releaseNameOf(release)}/${drawn}`));
   const isNew = Number(hash >> 32n) / 2 ** 32 < (release.history[step]?.percent ?? 0) / 100;
-  const group = Number(hash % BigInt(TALLY_GROUP_COUNT));
+  const group = Number(hash % BigInt(TALLY_HASH_GROUP_COUNT));
   return { deploymentId: isNew ? release.deploymentId : oldId, step, group };
 }
 
@@ -65,7 +65,7 @@ export function chooseReleaseSide(
 export function inheritReleaseSide(
   { release, oldId }: ReleaseSplit,
   { isNew, draw }: ReleaseSide,
-): SideAssignment {
+): ReleaseSideAssignment {
   return { deploymentId: isNew ? release.deploymentId : oldId, step: -1, group: 0, ...draw };
 }
 

@@ -13,7 +13,7 @@ import { suggestKey } from "#platform/config/suggestion";
 import {
   LISTED_NAMES_MAX,
   type LimitLevelRules,
-  type LimitRules,
+  type LimitRuleMatcher,
   listFirstNames,
   printLimitTemplate,
   type StoredOrImpliedRule,
@@ -68,7 +68,7 @@ const PERMITS_ADVICE = 'If permits use the rule, put the word "permits" into its
 
 export function findUnmatchedLimits(
   services: readonly StoredService[],
-  rules: LimitRules,
+  rules: LimitRuleMatcher,
 ): readonly UnmatchedLimit[] {
   const uses = services.flatMap((service) => usesOf(service, rules));
   const byLevel = Map.groupBy(
@@ -113,7 +113,7 @@ export function findUnmatchedLimits(
   return [...ofRules, ...ofUses];
 }
 
-function usesOf(service: StoredService, rules: LimitRules): readonly Use[] {
+function usesOf(service: StoredService, rules: LimitRuleMatcher): readonly Use[] {
   const all = service.handlers.map((handler) => {
     const { limit, cost = [], used = [] } = handlerFlowOf(service, handler) ?? {};
     const units = { cost: cost.map(([unit]) => unit), used: used.map(([unit]) => unit) };

@@ -13,7 +13,10 @@ import { handlerFlowOf } from "./service-flow.ts";
 import { servingRevisions } from "./service-reports.ts";
 
 /** The services whose behaviour changes when the cluster goes from this format to the newest. */
-export function findUpgradeEffects(snapshot: SchemaSnapshot, format: number): UpgradedService[] {
+export function findServicesChangedByUpgrade(
+  snapshot: SchemaSnapshot,
+  format: number,
+): UpgradedService[] {
   return servingRevisions(snapshot).flatMap(({ service, deployment }) => {
     const effects = effectsOf(service, format);
     return effects.length === 0 ? [] : { name: service.name, deploymentId: deployment.id, effects };

@@ -7,7 +7,7 @@ const BUSY_BATCHES = 10;
 const WINDOW_MS = 10;
 const GATHER_MS = 4;
 
-export interface BatchSchedulerOptions {
+export interface StreamBatchSchedulerOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   defer(run: () => void): void;
@@ -17,11 +17,11 @@ export interface BatchSchedulerOptions {
  * Returns a function that schedules the batches of a node's write queues. A log write costs more
  * than several appends, so on a busy node all queues wait briefly and then share one log write.
  */
-export function createBatchScheduler({
+export function createStreamBatchScheduler({
   clock,
   scheduler,
   defer,
-}: BatchSchedulerOptions): (run: () => void) => void {
+}: StreamBatchSchedulerOptions): (run: () => void) => void {
   const gathered: (() => void)[] = [];
   let [windowEndMs, count, lastCount] = [0, 0, 0];
   const runAll = (): void => {

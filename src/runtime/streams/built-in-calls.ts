@@ -4,19 +4,19 @@ import { encodeJson } from "#base/json-bytes";
 import { type BuiltInRequest, LINKS_SERVICE, type StreamBounds } from "#core/model/index";
 import { formatAllows } from "#core/records/formats";
 import type { CallRequest } from "#core/service-protocol/index";
-import type { BuiltInCalls } from "#runtime/invoker/index";
+import type { BuiltInCallParser } from "#runtime/invoker/index";
 import type { SignedGrant } from "#security/signing/grant";
 import type { SigningKeys } from "#security/signing/signing-keys";
-import { findUpgradeNameProblem } from "./early-names.ts";
-import { readStreamCall } from "./handler-calls.ts";
+import { findStreamNameUpgradeProblem } from "./early-names.ts";
+import { parseStreamCall } from "./handler-calls.ts";
 import {
   type LinkCallContext,
-  readLinkCall,
+  parseLinkCall,
   toLinkReply,
   toShortLinkGrant,
 } from "./link-grants.ts";
 
-export interface BuiltInCallsOptions {
+export interface BuiltInCallParserOptions {
   readonly bounds: StreamBounds;
   readonly appendBytesMax: number;
   readonly clock: Clock;
@@ -32,15 +32,15 @@ export interface BuiltInCallsOptions {
   signingKeys(): Pick<SigningKeys, "sign"> | undefined;
 }
 
-export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
+export function createBuiltInCallParser(options: BuiltInCallParserOptions): BuiltInCallParser {
   const { bounds, appendBytesMax, clock, scopeRuleOf, isWorkflow = () => true } = options;
   const answerLink = (
     request: CallRequest,
-    { isSend, caller }: Parameters<BuiltInCalls>[1],
+    { isSend, caller }: Parameters<BuiltInCallParser>[1],
     sign: (grant: SignedGrant) => string,
   ): BuiltInRequest | string => {
     const context = { nowMs: clock.nowMs(), isWorkflow, scopeRuleOf, caller };
-    const grant = readLinkCall(request, isSend, context);
+    const grant = parseLinkCall(request, isSend, context);
     if (typeof grant === "string") return grant;
     const value = encodeJson(toLinkReply(grant, sign(toShortLinkGrant(grant, options.format()))));
     return { kind: "answered", result: { kind: "success", value } };
@@ -64,11 +64,11 @@ export function builtInCalls(options: BuiltInCallsOptions): BuiltInCalls {
     const read =
       service === LINKS_SERVICE
         ? answerLink(request, call, sign)
-        : readStreamCall(request, isSend, context);
+        : parseStreamCall(request, isSend, context);
     if (lacksKeys) return { notYet: "the cluster has not made its keys for signed tokens yet" };
     if (typeof read === "string") return { problem: read };
     if (read.kind !== "stream") return read;
-    const problem = findUpgradeNameProblem(read.address, options.format());
+    const problem = findStreamNameUpgradeProblem(read.address, options.format());
     if (problem !== undefined) return { problem };
     if (caller?.target.scope !== undefined && caller.target.scope !== read.address.scope) {
       options.onOutsideScope(caller.target.service);

@@ -5,7 +5,7 @@ import { formatAllows } from "#core/records/formats";
  * Refuses stream names that begin with `@` until the upgrade is finished. Nodes of earlier versions
  * could neither read nor delete a stream like `@acme/@beta/ada`.
  */
-export function findUpgradeNameProblem(
+export function findStreamNameUpgradeProblem(
   { name }: StreamAddress,
   format: number,
 ): string | undefined {

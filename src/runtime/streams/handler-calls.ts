@@ -14,16 +14,16 @@ import {
 } from "#core/model/index";
 import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { CallRequest } from "#core/service-protocol/index";
-import { streamOfCall } from "#runtime/calls/inherited-scope";
+import { streamAddressOfCall } from "#runtime/calls/inherited-scope";
 import type { SignedGrant } from "#security/signing/grant";
 import {
   type ParameterMembers,
+  parseDurationMember,
   parseJsonParameter,
   parseTokenLifetimeMs,
-  readDuration,
 } from "./parameters.ts";
 
-export interface HandlerCallContext {
+export interface StreamCallContext {
   readonly bounds: StreamBounds;
   readonly appendBytesMax: number;
   readonly nowMs: number;
@@ -38,7 +38,7 @@ export interface HandlerCallContext {
  * unencrypted and so must not quote any value.
  */
 type Read = Pick<StreamRequest, "action"> & { readonly answer?: object };
-type Context = HandlerCallContext & { readonly address: StreamAddress };
+type Context = StreamCallContext & { readonly address: StreamAddress };
 
 interface Handler {
   /**
@@ -80,10 +80,10 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
 };
 
 /** Parses a call to `stet.streams`. Returns the request, or a string that says what is wrong. */
-export function readStreamCall(
+export function parseStreamCall(
   request: CallRequest,
   isSend: boolean,
-  context: HandlerCallContext,
+  context: StreamCallContext,
 ): StreamRequest | string {
   const { handler: name, parameter } = request;
   const handler = Object.hasOwn(HANDLERS, name) ? HANDLERS[name] : undefined;
@@ -91,7 +91,7 @@ export function readStreamCall(
     return `${STREAMS_SERVICE} has only the handlers append, ${Object.keys(HANDLERS).join(", ")}`;
   }
   const wrong = (problem: string) => `${STREAMS_SERVICE}/${name}: ${problem}`;
-  const address = streamOfCall(request, context.caller);
+  const address = streamAddressOfCall(request, context.caller);
   if (typeof address === "string") return wrong(address);
   if (isSend && handler?.needsAnswer) return wrong("call it and wait; a send gets no answer");
   let read: Read | string;
@@ -105,7 +105,7 @@ export function readStreamCall(
   return { kind: "stream", address, bounds: context.bounds, action: read.action, answer };
 }
 
-function readAppend(parameter: Uint8Array, { appendBytesMax }: HandlerCallContext): Read | string {
+function readAppend(parameter: Uint8Array, { appendBytesMax }: StreamCallContext): Read | string {
   if (parameter.length > appendBytesMax) {
     return `an append can have at most ${appendBytesMax} bytes (streams.max-append-size)`;
   }
@@ -117,7 +117,7 @@ function readAppend(parameter: Uint8Array, { appendBytesMax }: HandlerCallContex
 function readCreate(members: ParameterMembers, { bounds }: Context): Read | string {
   const { ttl, expires_at: time, max_bytes: keptBytes, close_with_caller: closes } = members;
   if (ttl !== undefined && time !== undefined) return 'give "ttl" or "expires_at", and not both';
-  const ttlMs = ttl === undefined ? undefined : readDuration("ttl", ttl);
+  const ttlMs = ttl === undefined ? undefined : parseDurationMember("ttl", ttl);
   if (typeof ttlMs === "string") return ttlMs;
   const expiresAtMs = time === undefined ? undefined : parseStreamTime(time);
   if (time !== undefined && expiresAtMs === undefined) {

@@ -15,7 +15,7 @@ import {
 import type { CallingHandler, ScopeRule } from "#core/model/services/calling-handler";
 import { formatAllows } from "#core/records/formats";
 import type { CallRequest } from "#core/service-protocol/index";
-import { invocationIdOf } from "#runtime/calls/call-subject";
+import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import { SCOPE_CONFINED_MESSAGE, violatesScopeConfinement } from "#runtime/calls/inherited-scope";
 import type { SignedLinkTarget } from "#runtime/partition/inspection/link-query";
 import {
@@ -26,12 +26,12 @@ import {
 } from "#security/signing/grant";
 import { type ParameterMembers, parseJsonParameter, parseTokenLifetimeMs } from "./parameters.ts";
 
-export interface LinkContext {
+export interface LinkGrantContext {
   readonly nowMs: number;
   isWorkflow(name: string): boolean;
 }
 
-export interface LinkCallContext extends LinkContext {
+export interface LinkCallContext extends LinkGrantContext {
   readonly caller?: CallingHandler | undefined;
   readonly scopeRuleOf?: ((workflow: string) => ScopeRule | undefined) | undefined;
 }
@@ -60,7 +60,7 @@ const EXAMPLES: Readonly<Record<LinkAction, ParameterMembers>> = {
 /**
  * Parses a call to `stet.links`. Returns the grant, or a problem as a string that quotes no value.
  */
-export function readLinkCall(
+export function parseLinkCall(
   request: CallRequest,
   isSend: boolean,
   context: LinkCallContext,
@@ -92,7 +92,7 @@ export function readLinkCall(
   // Take `value` from the raw text, since parsing would round long numbers.
   const written = splitJsonObject(Buffer.from(parameter).toString());
   const value = written.findLast(([name]) => name === "value")?.[1];
-  const grant = readLinkGrant(action, { ...read, ...(isScoped && { scope }), value }, context);
+  const grant = parseLinkGrant(action, { ...read, ...(isScoped && { scope }), value }, context);
   if (typeof grant === "string") return wrong(grant);
   if (!isConfined || "workflow" in grant.target) return grant;
   return (
@@ -122,10 +122,10 @@ function confineById(grant: LinkGrant, scope: string | undefined): LinkGrant | u
  * @param members the request's members, with `value` as JSON text. Undefined members count as
  *   missing.
  */
-export function readLinkGrant(
+export function parseLinkGrant(
   action: LinkAction,
   members: ParameterMembers,
-  { nowMs, isWorkflow }: LinkContext,
+  { nowMs, isWorkflow }: LinkGrantContext,
 ): LinkGrant | string {
   const stray = Object.keys(members).find(
     (name) => members[name] !== undefined && !Object.hasOwn(EXAMPLES[action], name),
@@ -228,7 +228,7 @@ export function subjectOfLink(target: LinkTarget): SignedLinkTarget {
   }
   if ("workflow" in target) {
     const { workflow, key, scope, promise } = target;
-    const invocationId = invocationIdOf({ kind: "workflow", workflow, key, scope });
+    const invocationId = invocationIdOfLookupKey({ kind: "workflow", workflow, key, scope });
     return { invocationId, signal: undefined, promise };
   }
   const id = "awakeable" in target ? parseAwakeableId(target.awakeable) : undefined;

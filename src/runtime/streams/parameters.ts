@@ -10,7 +10,7 @@ export type ParameterMembers = Readonly<Record<string, unknown>>;
 
 const PARAMETER_BYTES_MAX = 8 * 1024;
 /** The longest TTL, about 100 years. It keeps expiry times within the printable range. */
-export const TTL_MS_MAX = 100 * 366 * 24 * 60 * 60_000;
+export const STREAM_TTL_MS_MAX = 100 * 366 * 24 * 60 * 60_000;
 const decoder = new TextDecoder();
 
 /**
@@ -40,7 +40,11 @@ export function parseJsonParameter(
   return members.every(([name]) => allowed.includes(name)) ? Object.fromEntries(members) : problem;
 }
 
-export function readDuration(member: string, text: unknown, msMax = TTL_MS_MAX): number | string {
+export function parseDurationMember(
+  member: string,
+  text: unknown,
+  msMax = STREAM_TTL_MS_MAX,
+): number | string {
   const ms = typeof text === "string" ? parseWholeMs(text) : undefined;
   if (ms !== undefined && ms > 0 && ms <= msMax) return ms;
   return `"${member}" must be a duration like "90m" or "7d", of at most ${formatDuration(msMax)}`;
@@ -50,5 +54,5 @@ export function readDuration(member: string, text: unknown, msMax = TTL_MS_MAX):
 export function parseTokenLifetimeMs(text: unknown): number | string {
   return text === undefined
     ? GRANT_LIFETIME_MS.usual
-    : readDuration("expires_in", text, GRANT_LIFETIME_MS.max);
+    : parseDurationMember("expires_in", text, GRANT_LIFETIME_MS.max);
 }

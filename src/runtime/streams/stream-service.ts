@@ -27,13 +27,13 @@ import {
   type StreamMetadata,
   type StreamReadRequest,
 } from "#runtime/partition/inspection/stream-query";
-import { pausedRefusal } from "#runtime/partition/leadership/refusals";
+import { clusterPausedError } from "#runtime/partition/leadership/refusals";
 import type { Encryption } from "#security/encryption/index";
-import { findUpgradeNameProblem } from "./early-names.ts";
+import { findStreamNameUpgradeProblem } from "./early-names.ts";
 import {
-  continuesCharacter,
+  isUtf8ContinuationByte,
   PARTIAL_UTF8_BYTES_MAX,
-  unfinishedCharacter,
+  trailingPartialUtf8,
 } from "./split-character.ts";
 import { StreamWriteQueue } from "./write-queue.ts";
 
@@ -117,10 +117,10 @@ export class StreamService {
   /** Resolves when the write is durable. Writes through the same node keep their order. */
   async write(address: StreamAddress, write: StreamWrite): Promise<StreamOutcome> {
     this.#requireFormat();
-    const problem = findUpgradeNameProblem(address, this.#options.format());
+    const problem = findStreamNameUpgradeProblem(address, this.#options.format());
     if (problem !== undefined) throw new ServerError("UPGRADE_UNFINISHED", problem);
     if (write.kind !== "delete" && this.#options.isHeld?.() === true) {
-      throw pausedRefusal(this.#options.host.partitionOf(this.#idOf(address)), undefined);
+      throw clusterPausedError(this.#options.host.partitionOf(this.#idOf(address)), undefined);
     }
     const bytes = streamBytesOf(write);
     const isFull = this.#waitingCount >= WAITING_WRITES_MAX;
@@ -158,7 +158,8 @@ export class StreamService {
       await this.#touch(id, address);
     }
     const clear = readable(page, encryption);
-    const isSplit = continuesCharacter(clear.chunks[0]?.data[0]) && isTextStream(page.contentType);
+    const isSplit =
+      isUtf8ContinuationByte(clear.chunks[0]?.data[0]) && isTextStream(page.contentType);
     return isSplit ? { ...clear, lead: await this.#findLead(stored, page) } : clear;
   }
 
@@ -174,9 +175,9 @@ export class StreamService {
       const [chunk] = page.kind === "page" ? readable(page, this.#options.encryption()).chunks : [];
       if (chunk === undefined) break;
       parts.unshift(chunk.data);
-      if (!chunk.data.subarray(-PARTIAL_UTF8_BYTES_MAX).every(continuesCharacter)) break;
+      if (!chunk.data.subarray(-PARTIAL_UTF8_BYTES_MAX).every(isUtf8ContinuationByte)) break;
     }
-    return unfinishedCharacter(parts);
+    return trailingPartialUtf8(parts);
   }
 
   partitionOf(address: StreamAddress): number {

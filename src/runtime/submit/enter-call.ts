@@ -13,10 +13,10 @@ import type { HandlerEntry } from "#runtime/calls/handler-cache";
 import { checkLimitKey, type FlowFeatures } from "#runtime/calls/scope-checks";
 import type { CallEntryPoint } from "#runtime/calls/ways-in";
 import type {
-  Caller,
   PartitionClient,
   PartitionReply,
   PartitionRequest,
+  WaitingCaller,
 } from "#runtime/partition/index";
 import { describeMissingScope } from "#runtime/schema/scope-rule";
 import {
@@ -24,7 +24,7 @@ import {
   isWithinRestrictions,
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
-import { buildCallOrThrow, refusalOfLimit, unwrapFlowCheck } from "./flow-refusal.ts";
+import { buildCallOrThrow, limitRefusalError, unwrapFlowCheck } from "./flow-refusal.ts";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 import { validateInput } from "./input-rules.ts";
 import { rethrowAsIngressError } from "./routing-failure.ts";
@@ -77,7 +77,7 @@ export interface CallContent {
   /** IP address of the client, for traces. */
   readonly clientAddress?: string | undefined;
   /** The caller that waits for the result. It may disconnect earlier. */
-  readonly caller: Caller | undefined;
+  readonly caller: WaitingCaller | undefined;
 }
 
 export type CallCommand = Extract<PartitionRequest, { readonly kind: "append-invocation" }>;
@@ -140,15 +140,15 @@ export function prepareCall(
   content: CallContent,
   entrance: CallEntryContext,
 ): () => Promise<CallReply> {
-  const command = buildCommand(admitted, content, entrance);
+  const command = buildCallCommand(admitted, content, entrance);
   return () => submitCall(command, entrance, content.caller);
 }
 
-/** Submits a command from `buildCommand` to its partition. */
+/** Submits a command from `buildCallCommand` to its partition. */
 export function submitCall(
   command: CallCommand,
   { partitions }: CallEntryContext,
-  caller?: Caller,
+  caller?: WaitingCaller,
 ): Promise<CallReply> {
   return partitions.request(command.request.id, command, caller).then(expectReply, refuse);
 }
@@ -157,7 +157,7 @@ export function submitCall(
  * Checks the content of a call and builds its command. Ingested records use this instead of
  * `prepareCall`, since they must pass the `RecordGate` before `submitCall`.
  */
-export function buildCommand(
+export function buildCallCommand(
   { entry, target, idempotencyKey: givenKey }: AdmittedCall,
   content: CallContent,
   entrance: CallEntryContext,
@@ -215,7 +215,7 @@ export function requireSubmitted(
 ): CallReply & { readonly kind: "submitted" } {
   if (reply.kind === "submitted") return reply;
   if (reply.result.kind !== "failure") throw new Error("A send was answered with a value");
-  throw refusalOfLimit(reply.result.failure, code);
+  throw limitRefusalError(reply.result.failure, code);
 }
 
 function delayOnCall(): IngressError {

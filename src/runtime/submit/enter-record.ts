@@ -1,10 +1,10 @@
 /** Helpers for turning an ingested record, such as a Kafka message, into a call, or refusing it. */
 
 import type { ErrorCode } from "#core/errors/index";
-import type { RecordProgress, RecordStream } from "#runtime/calls/record-stream";
+import type { RecordStream, RecordStreamProgress } from "#runtime/calls/record-stream";
 import type { CallAddress } from "./enter-call.ts";
 import { IngressError } from "./ingress-error.ts";
-import { shuttingDown } from "./routing-failure.ts";
+import { shuttingDownError } from "./routing-failure.ts";
 
 /**
  * The maximum length of a refusal's message. A message may quote the record, and one response holds
@@ -31,7 +31,7 @@ const FINAL_CODES: readonly ErrorCode[] = ["KEY_DESTROYED", "INVALID_ARGUMENT", 
  * Returns the refusal of an ingested record if the error is not retryable. Returns undefined for
  * any other error, which ends the ingest stream so that the sender retries the record.
  */
-export function finalRefusalOf(offset: number, error: unknown): RefusedRecord | undefined {
+export function findFinalRecordRefusal(offset: number, error: unknown): RefusedRecord | undefined {
   const isFinal = error instanceof IngressError && FINAL_CODES.includes(error.code);
   return isFinal ? refusedRecord(offset, error) : undefined;
 }
@@ -43,8 +43,8 @@ export function finalRefusalOf(offset: number, error: unknown): RefusedRecord | 
 export async function* recordOutcomesOf(
   stream: RecordStream<RefusedRecord>,
   stopping: AbortSignal,
-): AsyncGenerator<RecordProgress<RefusedRecord>> {
-  const stop = (): void => stream.stop(shuttingDown());
+): AsyncGenerator<RecordStreamProgress<RefusedRecord>> {
+  const stop = (): void => stream.stop(shuttingDownError());
   stopping.addEventListener("abort", stop);
   if (stopping.aborted) stop();
   try {

@@ -1,10 +1,10 @@
 import { assertNever } from "#base/assert";
 import type { ErrorCode } from "#core/errors/index";
 import { type Failure, RETRY_AFTER_METADATA_KEY } from "#core/model/index";
-import { type BuiltCall, buildCall, type NewCall } from "#runtime/calls/build-call";
+import { type BuiltCall, buildCall, type CallToBuild } from "#runtime/calls/build-call";
 import type { CallIdDependencies } from "#runtime/calls/call-identity";
 import type { HandlerEntry } from "#runtime/calls/handler-cache";
-import type { FlowCheckResult, FlowProblem } from "#runtime/calls/scope-checks";
+import type { ScopeCheckResult, ScopeOrLimitKeyProblem } from "#runtime/calls/scope-checks";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 
 const TOO_MANY_CALLS = 429;
@@ -13,14 +13,14 @@ const TOO_MANY_CALLS = 429;
  * Returns the value from a check of a call's scope or limit key.
  * @throws IngressError that describes the problem if the check failed
  */
-export function unwrapFlowCheck<T>(checked: FlowCheckResult<T>): T {
+export function unwrapFlowCheck<T>(checked: ScopeCheckResult<T>): T {
   if (checked.ok) return checked.value;
   const { problem } = checked;
   const isOff = problem.kind === "scopes-off" || problem.kind === "scoped-objects-off";
   throw new IngressError(isOff ? "FEATURE_DISABLED" : "INVALID_ARGUMENT", describe(problem));
 }
 
-function describe(problem: FlowProblem): string {
+function describe(problem: ScopeOrLimitKeyProblem): string {
   switch (problem.kind) {
     case "scope-malformed":
       return `bad scope value: ${problem.reason}`;
@@ -44,7 +44,7 @@ function describe(problem: FlowProblem): string {
  */
 export function buildCallOrThrow(
   entry: HandlerEntry,
-  call: NewCall,
+  call: CallToBuild,
   sources: CallIdDependencies,
 ): BuiltCall {
   const built = buildCall(entry, call, sources);
@@ -56,7 +56,10 @@ export function buildCallOrThrow(
  * Converts the failure with which a limit refused a send into an error. Only a 429 is worth
  * retrying.
  */
-export function refusalOfLimit(failure: Failure, code: ErrorCode = "LIMIT_EXCEEDED"): IngressError {
+export function limitRefusalError(
+  failure: Failure,
+  code: ErrorCode = "LIMIT_EXCEEDED",
+): IngressError {
   if (failure.code !== TOO_MANY_CALLS) return invalidArgument(failure.message);
   return new IngressError(code, failure.message, retryAfterHeader(failure));
 }

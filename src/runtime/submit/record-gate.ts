@@ -18,12 +18,12 @@ import {
   wasRefused,
   withGroupFields,
 } from "#core/state-machine/index";
-import type { Inspector, PartitionInspection } from "#runtime/partition/index";
-import { askLeader } from "#runtime/partition/inspection/inspectors";
+import type { Inspector, InspectorClient } from "#runtime/partition/index";
+import { queryInspector } from "#runtime/partition/inspection/inspectors";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
 
 /** The access to partitions that the gate needs. `PartitionHost` implements it. */
-export interface RecordGatePartitions extends Pick<PartitionInspection, "inspect" | "partitionOf"> {
+export interface RecordGatePartitions extends Pick<InspectorClient, "inspect" | "partitionOf"> {
   readonly rules: { readonly known: readonly PartitionRule[] | undefined };
 }
 
@@ -178,7 +178,7 @@ export class RecordGate {
 
   async #statusOf(id: InvocationId): Promise<IdStatus> {
     const partitionId = this.#partitions.partitionOf(id);
-    return await askLeader(this.#partitions, { partitionId, name: INSPECTOR, request: id });
+    return await queryInspector(this.#partitions, { partitionId, name: INSPECTOR, request: id });
   }
 
   #recentOf(key: string | undefined): Admitted | undefined {

@@ -11,7 +11,7 @@ const ADVICE = {
 } as const;
 
 /** The kind of a request to a partition, which determines the retry advice. */
-export type PartitionOperation = keyof typeof ADVICE;
+export type RetryAdviceKind = keyof typeof ADVICE;
 
 /**
  * Rethrows an error from the partition client as an `IngressError`. Other errors are rethrown
@@ -19,12 +19,12 @@ export type PartitionOperation = keyof typeof ADVICE;
  *
  * @throws always
  */
-export function rethrowAsIngressError(error: unknown, operation: PartitionOperation): never {
+export function rethrowAsIngressError(error: unknown, operation: RetryAdviceKind): never {
   if (!(error instanceof ServerError)) throw error;
   const { code, message } = error;
   switch (code) {
     case "PARTITION_OVERLOADED":
-      throw overloaded(code);
+      throw overloadedError(code);
     case "STORAGE_FULL":
       // Nothing was accepted, so any kind of request is safe to retry.
       throw new IngressError(code, `${message}. You may safely retry the request.`);
@@ -47,12 +47,12 @@ export function rethrowAsIngressError(error: unknown, operation: PartitionOperat
  * The error for requests that are in flight when the server stops. Accepted invocations continue
  * later.
  */
-export function shuttingDown(): IngressError {
+export function shuttingDownError(): IngressError {
   return new IngressError("SHUTTING_DOWN", `the server is shutting down. ${ADVICE.invoke}`);
 }
 
 /** The error for a request that arrives while too much work is in flight. */
-export function overloaded(
+export function overloadedError(
   code: "TOO_MANY_REQUESTS" | "PARTITION_OVERLOADED" = "TOO_MANY_REQUESTS",
 ): IngressError {
   const text = "too many requests, the ingress is overloaded. Retry later.";

@@ -12,7 +12,7 @@ import {
 import { journalChunkCodec, statusCodec } from "#core/records/row-codec";
 import { openRocksDbEngine, WriteBatch } from "#engine";
 import { uniformPartitionOfKey, uniformPartitionOfKeyHalves } from "#partitioning";
-import { encodeEndedRow, instancePartitionKey } from "#runtime/partition-store/index";
+import { encodeStatusWithJournal, instancePartitionKey } from "#runtime/partition-store/index";
 import { concat, instancePrefix, TABLES, tablePrefix } from "#runtime/partition-store/keys";
 
 /** What is stored, and where. */
@@ -71,7 +71,7 @@ export async function storeInvocations(options: StoredOptions): Promise<void> {
       putState(batch, status, partitionCount);
       // Those that took long have their journal in rows of its own.
       if (status.kind === "completed" && stored % 4 > 0) {
-        batch.put(key, encodeEndedRow(status, entries));
+        batch.put(key, encodeStatusWithJournal(status, entries));
         continue;
       }
       batch.put(key, encode(statusCodec, status));

@@ -1,12 +1,15 @@
-/** The CPU time of a page of 50, by `ObjectLists` on the store of a node that does not run. */
+/** The CPU time of a page of 50, by `ObjectLister` on the store of a node that does not run. */
 import process from "node:process";
 import { encodeJson } from "#base/json-bytes";
 import { parseIndexFields } from "#core/model/services/object-settings";
 import type { KeyValueEngine } from "#engine";
 import { uniformPartitionOfKey } from "#partitioning";
-import { type ListInspectorOptions, listInspector } from "#runtime/objects/list-inspector";
-import { ObjectLists } from "#runtime/objects/object-lists";
-import type { InspectedPartition, PartitionInspection } from "#runtime/partition/index";
+import {
+  createObjectListInspector,
+  type ObjectListInspectorOptions,
+} from "#runtime/objects/list-inspector";
+import { ObjectLister } from "#runtime/objects/object-lists";
+import type { InspectedPartition, InspectorClient } from "#runtime/partition/index";
 import { COUNT_KEY, SERVICES } from "../deployment/services.ts";
 import { openStores, PARTITION_IDS } from "./stored-objects.ts";
 
@@ -32,20 +35,20 @@ export async function measureLists(engine: KeyValueEngine, tenantCount: number):
   }
 }
 
-async function openLists(engine: KeyValueEngine): Promise<ObjectLists> {
+async function openLists(engine: KeyValueEngine): Promise<ObjectLister> {
   const stores = await openStores(engine);
   const host = { processor: (id: number) => ({ store: stores[id] }), flush: async () => undefined };
   const options = { host, engine, clock: { monotonicMs: () => 0 }, encryption: () => undefined };
-  const inspector = listInspector(options as unknown as ListInspectorOptions);
-  const partitions: Partial<PartitionInspection> = {
+  const inspector = createObjectListInspector(options as unknown as ObjectListInspectorOptions);
+  const partitions: Partial<InspectorClient> = {
     allPartitionIds: PARTITION_IDS,
     partitionOfKey: (key) => uniformPartitionOfKey(key, PARTITION_IDS.length),
     inspect: async ({ partitionId, request }) =>
       encodeJson(await inspector({ partitionId } as InspectedPartition, request)),
   };
   const fields = parseIndexFields(COUNT_KEY);
-  return new ObjectLists({
-    partitions: partitions as PartitionInspection,
+  return new ObjectLister({
+    partitions: partitions as InspectorClient,
     fieldsOf: () => (fields.ok ? fields.value : []),
     requireKey: () => undefined,
   });

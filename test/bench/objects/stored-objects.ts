@@ -19,13 +19,13 @@ import {
 import { CATALOGUED_SERVICE_LAYOUT } from "#runtime/partition-store/rows/catalogue-rows";
 import {
   ALL_SCOPES,
-  entryKey,
-  fieldPrefix,
+  indexEntryKey,
+  indexFieldPrefix,
   indexPositionOf,
 } from "#runtime/partition-store/rows/index-keys";
 import { KnownScopes } from "#runtime/partition-store/rows/known-scopes";
 import { instanceFormat } from "#runtime/partition-store/rows/row-formats";
-import { prefixOf } from "#runtime/partition-store/tables/row-layout";
+import { prefixOfLayout } from "#runtime/partition-store/tables/row-layout";
 import { COUNT_KEY, SERVICES } from "../deployment/services.ts";
 
 /** Of a server with default settings. */
@@ -55,7 +55,7 @@ export async function storeObjects(engine: KeyValueEngine, count: number, writte
     if (row === undefined || row.pass !== undefined)
       throw new Error("The node was stopped too early");
     const key = CATALOGUED_SERVICE_LAYOUT.key(
-      prefixOf(CATALOGUED_SERVICE_LAYOUT, partitionId),
+      prefixOfLayout(CATALOGUED_SERVICE_LAYOUT, partitionId),
       service,
     );
     batch.put(key, CATALOGUED_SERVICE_LAYOUT.encode({ ...row, sinceMs: writtenAtMs }));
@@ -97,8 +97,12 @@ function writerOf(partitionId: number, { epoch, fields }: CataloguedService, sin
       encodeJson(values),
     );
     for (const [field, each] of values) {
-      const [start, position] = [fieldPrefix(partitionId, field), indexPositionOf(each, instance)];
-      for (const space of [scope, ALL_SCOPES]) batch.put(entryKey(start, space, position), EMPTY);
+      const [start, position] = [
+        indexFieldPrefix(partitionId, field),
+        indexPositionOf(each, instance),
+      ];
+      for (const space of [scope, ALL_SCOPES])
+        batch.put(indexEntryKey(start, space, position), EMPTY);
     }
   };
 }

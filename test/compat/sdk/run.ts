@@ -5,7 +5,7 @@ import { createServer } from "node:net";
 import { join } from "node:path";
 import process from "node:process";
 import { parseArgs } from "node:util";
-import { RequestIdentity } from "#runtime/invoker/execution/request-identity";
+import { RequestIdentitySigner } from "#runtime/invoker/execution/request-identity";
 import { copyBuild } from "../../fixtures/build-copy.ts";
 import { explainUsage, readFlags, UsageError, wholeNumber } from "../../fixtures/usage-error.ts";
 import { Server } from "../conformance/support/server.ts";
@@ -142,7 +142,7 @@ function createIdentity(): { keyFile: string; keyId: string } {
   mkdirSync(BUILD_FOLDER, { recursive: true });
   const keyFile = join(BUILD_FOLDER, "request-identity.pem");
   writeFileSync(keyFile, pem, { mode: 0o600 });
-  const { keyId } = new RequestIdentity(pem, {
+  const { keyId } = new RequestIdentitySigner(pem, {
     clock: { nowMs: () => 0, monotonicMs: () => 0 },
   });
   return { keyFile, keyId };

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { ServerError } from "#core/errors/index";
 import { eventually } from "#fixtures/eventually";
 import { expectNothingHeld } from "#fixtures/nothing-held";
-import type { Caller, PartitionReply, PartitionRequest } from "#runtime/partition/index";
+import type { PartitionReply, PartitionRequest, WaitingCaller } from "#runtime/partition/index";
 import { defaultReply } from "../../unit/api/ingress/support.ts";
 import { UnfinishedPost } from "./broken-off.ts";
 import { RawClient, TestIngress } from "./support.ts";
@@ -23,7 +23,7 @@ let waiting: Waiting[] = [];
 let server: TestIngress;
 
 /** Waits as a partition does: for the result, or until the caller has left. */
-function wait(request: PartitionRequest, caller?: Caller): Promise<PartitionReply> {
+function wait(request: PartitionRequest, caller?: WaitingCaller): Promise<PartitionReply> {
   return new Promise((resolve, reject) => {
     waiting.push({ request, answer: () => resolve(defaultReply(request)) });
     caller?.onAbandoned(() => reject(new ServerError("REQUEST_ABORTED", "left")));

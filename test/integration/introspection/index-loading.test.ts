@@ -16,7 +16,7 @@ import { SqlIndex } from "#api/introspection/sql-index/sql-index";
 import { encode } from "#base/wire-codec";
 import { statusCodec } from "#core/records/row-codec";
 import { objectTarget } from "#fixtures/partition-commands";
-import { ChangeWriter } from "#runtime/partition/sql-index-feed/change-buffer";
+import { RowChangeWriter } from "#runtime/partition/sql-index-feed/change-buffer";
 
 const MIB = 1024 * 1024;
 const EMPTY = new Uint8Array(0);
@@ -142,7 +142,7 @@ async function change(index: SqlIndex, kind: "new" | "removed", atMs: number): P
     commandCount: 0,
     eventCount: 0,
   });
-  const writer = new ChangeWriter();
+  const writer = new RowChangeWriter();
   const id = Buffer.from(`${atMs}`.padStart(24));
   const beforeMs = kind === "new" ? 0 : atMs;
   writer.add({ kind, partitionId: 0, id, beforeMs, awaits: 0, status, attempt: EMPTY });

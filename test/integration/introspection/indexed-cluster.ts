@@ -15,7 +15,7 @@ import type { InvocationId } from "#core/model/index";
 import { type KeyValueEngine, WriteBatch } from "#engine";
 import { FakeCluster } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
-import { createScanner } from "#runtime/partition/index";
+import { createPartitionScanner } from "#runtime/partition/index";
 import { readFixtures } from "../../simulation/stored-data/fixture.ts";
 import { SILENT_LOGGER } from "../admin/admin-harness.ts";
 import { BUILT_WORKER } from "./introspection-harness.ts";
@@ -77,7 +77,7 @@ export class IndexedCluster {
   ): Introspection {
     const { host } = this.cluster.node(nodeId);
     const opened = createIntrospection({
-      scanner: createScanner(host),
+      scanner: createPartitionScanner(host),
       sqlIndex: hasSqlIndex ? { feed: host.feed, folder, ...more } : undefined,
       schema: () => snapshotOf([]),
       rules: () => EMPTY_RULES,

@@ -2,7 +2,7 @@
 import { afterEach, expect, test } from "vitest";
 import { type DelayProxy, startDelayProxy } from "#fixtures/delay-proxy";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
-import { fetchOnce } from "#runtime/invoker/transport/fetch-once";
+import { fetchWholeResponse } from "#runtime/invoker/transport/fetch-once";
 import { type Peer, patternBytes, startHttp2 } from "./peers.ts";
 
 let peer: Peer;
@@ -29,7 +29,7 @@ test("what goes through a slow path arrives whole", async () => {
   proxy = await startDelayProxy({ targetPort: peer.port, oneWayMs: 20 });
   const transport = createTransport({ uri: `http://127.0.0.1:${proxy.port}`, protocol: "h2" });
 
-  const { body } = await fetchOnce(transport, REQUEST);
+  const { body } = await fetchWholeResponse(transport, REQUEST);
 
   expect(answer.equals(body)).toBe(true);
   await transport.close();
@@ -43,11 +43,11 @@ test("a forgotten connection is silent, and the next one works", async () => {
   proxy = await startDelayProxy({ targetPort: peer.port });
   const address = { uri: `http://127.0.0.1:${proxy.port}`, protocol: "h2" } as const;
   const first = createTransport(address);
-  await fetchOnce(first, REQUEST);
+  await fetchWholeResponse(first, REQUEST);
 
   proxy.forgetConnections();
   const second = createTransport(address);
-  const response = await fetchOnce(second, REQUEST);
+  const response = await fetchWholeResponse(second, REQUEST);
 
   expect(Buffer.from(response.body).toString()).toBe("answer");
   expect(proxy.acceptedCount).toBe(2);

@@ -3,7 +3,7 @@ import { afterAll, beforeAll, expect, test } from "vitest";
 import { systemScheduler } from "#async/timers";
 import { AddressRules, ProxyRules } from "#platform/outbound/index";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
-import { fetchOnce } from "#runtime/invoker/transport/fetch-once";
+import { fetchWholeResponse } from "#runtime/invoker/transport/fetch-once";
 import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
 import { LOCALHOST_CERTIFICATE } from "./localhost-certificate.ts";
 import { type Peer, startHttp1, startHttp2 } from "./peers.ts";
@@ -50,7 +50,8 @@ async function ask(
   const transport = createTransport({ uri, protocol }, { http2Client, tls, ...options });
   const question = { method: "GET", path: "/", headers: [], scheduler: systemScheduler } as const;
   try {
-    return (await fetchOnce(transport, { ...question, timeoutMs: 5_000, bodyBytesMax: 9 })).status;
+    return (await fetchWholeResponse(transport, { ...question, timeoutMs: 5_000, bodyBytesMax: 9 }))
+      .status;
   } finally {
     await transport.close();
   }

@@ -9,7 +9,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
 import { HTTP2_ERROR } from "#platform/http2/protocol";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
-import { fetchOnce } from "#runtime/invoker/transport/fetch-once";
+import { fetchWholeResponse } from "#runtime/invoker/transport/fetch-once";
 import type { RequestStream, Transport } from "#runtime/invoker/transport/transport";
 import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
 import { LOCALHOST_CERTIFICATE } from "./localhost-certificate.ts";
@@ -182,7 +182,7 @@ describe.each([{ secure: false }, { secure: true }])("node:http2, TLS $secure", 
     const { transport } = await start(handler, { secure });
     const limits = { timeoutMs: 10_000, bodyBytesMax: 0 };
     const request = { method: "GET", path: "/", headers: [], ...limits } as const;
-    expect((await fetchOnce(transport, request)).headers.get("x-large")).toBe(value);
+    expect((await fetchWholeResponse(transport, request)).headers.get("x-large")).toBe(value);
   });
 });
 
@@ -226,7 +226,7 @@ describe.skipIf(!hasNghttpd)("nghttpd", () => {
     const limits = { timeoutMs: 30_000, bodyBytesMax: file.length };
     const request = { method: "GET", path: "/file", headers: [], ...limits } as const;
     const responses = await Promise.all(
-      Array.from({ length: 4 }, () => fetchOnce(transport, request)),
+      Array.from({ length: 4 }, () => fetchWholeResponse(transport, request)),
     );
     for (const { status, body } of responses) {
       expect(status).toBe(200);

@@ -4,7 +4,7 @@ import { afterEach, describe, expect, test } from "vitest";
 import { askedFor, type HttpProxy, startHttpProxy } from "#fixtures/http-proxy";
 import { ProxyRules } from "#platform/outbound/index";
 import { createTransport } from "#runtime/invoker/transport/create-transport";
-import { fetchOnce } from "#runtime/invoker/transport/fetch-once";
+import { fetchWholeResponse } from "#runtime/invoker/transport/fetch-once";
 import type { Transport } from "#runtime/invoker/transport/transport";
 import { LOCALHOST_CERTIFICATE } from "./localhost-certificate.ts";
 import { type Peer, startHttp1, startHttp2 } from "./peers.ts";
@@ -29,7 +29,12 @@ function call(uri: string, url: string, protocol: "h2" | "http1", http2Client: "
   const tls = { certificateAuthorities: [LOCALHOST_CERTIFICATE] };
   transport = createTransport({ uri, protocol }, { proxies, http2Client, tls });
   const bounds = { timeoutMs: 30_000, bodyBytesMax: 1000 };
-  return fetchOnce(transport, { method: "GET", path: "/discover", headers: [], ...bounds });
+  return fetchWholeResponse(transport, {
+    method: "GET",
+    path: "/discover",
+    headers: [],
+    ...bounds,
+  });
 }
 
 describe.each(["own", "node"] as const)("the %s client", (http2Client) => {

@@ -5,7 +5,7 @@ import type { Readable, Writable } from "node:stream";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
 
 import { createTransport } from "#runtime/invoker/transport/create-transport";
-import { fetchOnce } from "#runtime/invoker/transport/fetch-once";
+import { fetchWholeResponse } from "#runtime/invoker/transport/fetch-once";
 import type { Transport } from "#runtime/invoker/transport/transport";
 import type { TransportOptions } from "#runtime/invoker/transport/transport-options";
 import { LOCALHOST_CERTIFICATE } from "./localhost-certificate.ts";
@@ -203,7 +203,7 @@ describe.each(TRANSPORTS)("$name", ({ start, secure, client, protocol }) => {
     stream.pauseReading();
     const before = recorder.bodyBytes;
     // Another stream is served meanwhile, which proves that time has passed on the connection.
-    const other = await fetchOnce(transport, {
+    const other = await fetchWholeResponse(transport, {
       method: "GET",
       path: "/",
       headers: [],
@@ -305,7 +305,7 @@ describe.each(TRANSPORTS)("$name", ({ start, secure, client, protocol }) => {
         response.end("nothing here");
       };
       const limits = { timeoutMs: 30_000, bodyBytesMax: 100 };
-      const response = await fetchOnce(transport, { ...request, ...limits });
+      const response = await fetchWholeResponse(transport, { ...request, ...limits });
       expect(response.status).toBe(404);
       expect(response.headers.get("content-type")).toBe("text/plain");
       expect(Buffer.from(response.body).toString()).toBe("nothing here");
@@ -313,12 +313,16 @@ describe.each(TRANSPORTS)("$name", ({ start, secure, client, protocol }) => {
 
     test("gives up on a peer that never answers", async () => {
       handler = () => {};
-      const fetched = fetchOnce(transport, { ...request, timeoutMs: 300, bodyBytesMax: 100 });
+      const fetched = fetchWholeResponse(transport, {
+        ...request,
+        timeoutMs: 300,
+        bodyBytesMax: 100,
+      });
       await expect(fetched).rejects.toMatchObject({ code: "TIMEOUT" });
     });
 
     test("refuses a body beyond its bound", async () => {
-      const fetched = fetchOnce(transport, {
+      const fetched = fetchWholeResponse(transport, {
         ...request,
         method: "POST",
         body: Buffer.alloc(101),

@@ -21,8 +21,8 @@ import {
 } from "#core/model/index";
 import type {
   AttemptInput,
-  AttemptToken,
   EagerState,
+  HandoverToken,
   Invoker,
   InvokerHost,
 } from "#runtime/invoker/index";
@@ -97,7 +97,7 @@ export class MemoryPartition implements InvokerHost {
     return Promise.resolve({ entries: [...this.state].sort(), partial: false });
   }
 
-  report(id: InvocationId, token: AttemptToken, events: readonly AttemptEvent[]): void {
+  report(id: InvocationId, token: HandoverToken, events: readonly AttemptEvent[]): void {
     setImmediate(() => this.#apply(this.#get(id), token, events));
   }
 
@@ -113,7 +113,7 @@ export class MemoryPartition implements InvokerHost {
 
   #apply(
     invocation: RunningInvocation,
-    token: AttemptToken,
+    token: HandoverToken,
     events: readonly AttemptEvent[],
   ): void {
     for (const event of events) {

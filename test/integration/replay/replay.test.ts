@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { STET } from "#fixtures/stet-process";
 import { TestServer } from "#libraries/testing/index";
 import {
-  findCalls,
+  findCallsToReplay,
   type RecordedCall,
   ReplayTarget,
   readJournal,
@@ -80,7 +80,7 @@ beforeAll(async () => {
   waits.then(undefined, () => undefined);
   await server.time.settle();
   const ask = rowsOf(server);
-  const found = await findCalls(ask, { services: ["Orders"], count: 10 });
+  const found = await findCallsToReplay(ask, { services: ["Orders"], count: 10 });
   calls = await Promise.all(
     found.map(async (call) => ({ ...call, entries: await readJournal(ask, call.id) })),
   );

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 
 import { ServerError } from "#core/errors/index";
 import { listObjects } from "#libraries/client/index";
 import { everyCrash, TestServer } from "#libraries/testing/index";
-import { ObjectLists } from "#runtime/objects/object-lists";
+import { ObjectLister } from "#runtime/objects/object-lists";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
 const serde = restate.serde.json as restate.Serde<object>;
@@ -116,7 +116,7 @@ describe("a handler", () => {
   });
 
   test("is retried while a partition has no leader", async () => {
-    const list = vi.spyOn(ObjectLists.prototype, "list");
+    const list = vi.spyOn(ObjectLister.prototype, "list");
     onTestFinished(() => list.mockRestore());
     list.mockRejectedValueOnce(new ServerError("PARTITION_UNAVAILABLE", "no leader"));
 
@@ -133,10 +133,10 @@ describe("a handler", () => {
     "whose response ends while the list is made loses nothing: %s",
     async (how) => {
       const name = `Slip-${how}`;
-      const { list } = ObjectLists.prototype;
-      const slowed = vi.spyOn(ObjectLists.prototype, "list");
+      const { list } = ObjectLister.prototype;
+      const slowed = vi.spyOn(ObjectLister.prototype, "list");
       onTestFinished(() => slowed.mockRestore());
-      slowed.mockImplementation(async function (this: ObjectLists, ...asked) {
+      slowed.mockImplementation(async function (this: ObjectLister, ...asked) {
         await sleep(100);
         return list.apply(this, asked);
       });

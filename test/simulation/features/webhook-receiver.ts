@@ -1,10 +1,10 @@
 /** Receives the webhooks of one cluster after the other, and holds them to `docs/events.md`. */
 import { createHmac } from "node:crypto";
 import {
-  type OpenRequest,
   type RequestStream,
   type StreamHandlers,
   TransportError,
+  type TransportRequest,
 } from "#runtime/invoker/transport/transport";
 import type { Receiver } from "../nodes/sim-deployment.ts";
 import { SimRandom } from "../sim-random.ts";
@@ -51,7 +51,7 @@ export class WebhookReceiver implements Receiver {
     return copy;
   }
 
-  open(process: SimProcess, request: OpenRequest, handlers: StreamHandlers): RequestStream {
+  open(process: SimProcess, request: TransportRequest, handlers: StreamHandlers): RequestStream {
     const fate = this.failOneIn > 0 && this.#random.oneIn(this.failOneIn) ? this.#failure() : "ok";
     const answer = process.after(this.#random.between(1, 30), () => {
       if (fate === "lost") return handlers.onError(new TransportError("CONNECTION_LOST", "lost"));

@@ -1,11 +1,11 @@
 import type { InvocationId } from "#core/model/index";
 import { DISCOVERY_PATH, invocationContentType } from "#core/service-protocol/index";
 import {
-  type OpenRequest,
   type RequestStream,
   type StreamHandlers,
   type Transport,
   TransportError,
+  type TransportRequest,
 } from "#runtime/invoker/transport/transport";
 import type { SimRandom } from "../sim-random.ts";
 import type { SimProcess, SimWorld } from "../sim-world.ts";
@@ -24,7 +24,7 @@ export interface DeploymentFaults {
 
 /** The side of a stream on which the handler runs. */
 export interface HandlerConnection {
-  readonly request: OpenRequest;
+  readonly request: TransportRequest;
   readonly version: number;
   /** Sends bytes; nothing happens when the connection is gone. */
   send(bytes: Uint8Array): void;
@@ -49,7 +49,7 @@ export type StartHandler = (connection: HandlerConnection) => HandlerRunner;
 /** Another server that nodes reach by HTTP, as for webhooks. */
 export interface Receiver {
   readonly path: string;
-  open(process: SimProcess, request: OpenRequest, handlers: StreamHandlers): RequestStream;
+  open(process: SimProcess, request: TransportRequest, handlers: StreamHandlers): RequestStream;
 }
 
 /** Milliseconds until the end of a connection is noticed, at most. */
@@ -144,7 +144,7 @@ export class SimDeployment {
 interface StreamParts {
   readonly deployment: SimDeployment;
   readonly process: SimProcess;
-  readonly request: OpenRequest;
+  readonly request: TransportRequest;
   readonly handlers: StreamHandlers;
 }
 

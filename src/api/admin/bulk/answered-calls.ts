@@ -7,7 +7,7 @@ import { forEachLimited } from "#async/for-each-limited";
 import { decodeJson } from "#base/json-bytes";
 import type { InvocationView } from "#core/api-types/views";
 import type { InvocationId } from "#core/model/index";
-import type { PartitionInspection } from "#runtime/partition/index";
+import type { InspectorClient } from "#runtime/partition/index";
 import { queryPartition } from "../views/inspectors.ts";
 
 const CONCURRENCY_MAX = 32;
@@ -17,7 +17,7 @@ const CONCURRENCY_MAX = 32;
  * that id is among `ids`.
  */
 export async function findAnsweringInvocation(
-  inspection: PartitionInspection,
+  inspection: InspectorClient,
   id: InvocationId,
   ids: ReadonlySet<string>,
 ): Promise<string | undefined> {
@@ -29,7 +29,7 @@ export async function findAnsweringInvocation(
 }
 
 export async function withoutCoalescedCalls(
-  inspection: PartitionInspection,
+  inspection: InspectorClient,
   ids: readonly InvocationId[],
 ): Promise<readonly InvocationId[]> {
   const [all, answered] = [new Set(ids), new Set<InvocationId>()];

@@ -4,7 +4,7 @@
  */
 import { z } from "zod";
 import type { ObjectListWithFields } from "#core/api-types/object-lists";
-import type { ListedScopes, ObjectLists } from "#runtime/objects/object-lists";
+import type { ListedScopes, ObjectLister } from "#runtime/objects/object-lists";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 import { describeListRefusal, mayListObjects } from "#security/permissions/token-restrictions";
 import { AdminError } from "../admin-error.ts";
@@ -12,7 +12,7 @@ import type { AdminServices } from "../admin-services.ts";
 import { createRouteBuilder } from "../route.ts";
 
 export interface ObjectListServices {
-  readonly objectLists: Pick<ObjectLists, "list">;
+  readonly objectLists: Pick<ObjectLister, "list">;
 }
 
 export const findObjects = createRouteBuilder<AdminServices & ObjectListServices>()({

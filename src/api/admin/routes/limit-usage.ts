@@ -7,10 +7,10 @@ import type {
 } from "#core/api-types/limit-usage";
 import { toStoredRulePattern } from "#core/model/flow/rule-pattern";
 import { formatRfc3339 } from "#core/model/index";
-import { findSharedLimits } from "#runtime/calls/shared-limits";
+import { sharedLimitMatcher } from "#runtime/calls/shared-limits";
 import {
-  HISTORY_STEP_MS,
-  type PartitionInspection,
+  type InspectorClient,
+  LIMIT_HISTORY_STEP_MS,
   querySlotHolders,
   RuleUsageAggregator,
   type Stall,
@@ -31,7 +31,7 @@ export interface LimitUsageServices {
      * Queries the partitions that coordinate flow-control limits. The results are not filtered by
      * what the client may see.
      */
-    readonly coordinators: PartitionInspection;
+    readonly coordinators: InspectorClient;
   };
 }
 
@@ -74,7 +74,7 @@ export const viewLimitUsage = createRouteBuilder<AdminServices & LimitUsageServi
 
   async handle({ query, identity, signal }, { limitUsage, registry, rules, clock }) {
     const { limits } = clientVisibilityOf(identity);
-    const isShared = limits && findSharedLimits(registry.view());
+    const isShared = limits && sharedLimitMatcher(registry.view());
     const isSeen = (path: string) => isShared === undefined || seesLimit(limits, path, isShared);
     const requestedPattern = query.rule && toStoredRulePattern(query.rule);
     const isRequested = (pattern: string | null) => (requestedPattern ?? pattern) === pattern;
@@ -105,7 +105,7 @@ export const viewLimitUsage = createRouteBuilder<AdminServices & LimitUsageServi
         levels: use.levels.map((level) => ({ ...level, holders: holders?.get(level.path) })),
       })),
       history: history.filter(({ pattern }) => isRequested(pattern) && isSeen(pattern)),
-      history_step_ms: HISTORY_STEP_MS,
+      history_step_ms: LIMIT_HISTORY_STEP_MS,
     };
     return { status: 200, json: usage };
   },

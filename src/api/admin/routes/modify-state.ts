@@ -2,8 +2,8 @@ import { z } from "zod";
 import type { WriteStateReply } from "#core/api-types/views";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { keyedPartitionKey, scopePartitionKey, stateVersion } from "#core/model/index";
-import { invocationIdOf } from "#runtime/calls/call-subject";
-import { callerOf } from "#runtime/partition/index";
+import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
+import { waitingCallerOfSignal } from "#runtime/partition/index";
 import { describeMissingScope, lacksScope } from "#runtime/schema/scope-rule";
 import { AdminError, serviceNotFound } from "../admin-error.ts";
 import { durationSchema } from "../duration-schema.ts";
@@ -135,11 +135,15 @@ export const modifyState = route({
       state,
       waitMs,
       ...(body.clear_promises === true && {
-        promisesOf: invocationIdOf({ kind: "workflow", workflow: service, key, scope }),
+        promisesOf: invocationIdOfLookupKey({ kind: "workflow", workflow: service, key, scope }),
       }),
     } as const;
     const startMs = clock.monotonicMs();
-    const { kind } = await partitions.requestByPartitionKey(partitionKey, patch, callerOf(signal));
+    const { kind } = await partitions.requestByPartitionKey(
+      partitionKey,
+      patch,
+      waitingCallerOfSignal(signal),
+    );
     if (kind === "state-changed") {
       const text = `The state of '${key}' is another one by now, and nothing was written`;
       throw new AdminError("STATE_CHANGED", text);

@@ -8,7 +8,7 @@ import {
   findPatternProblem,
   type RuleRegistry,
   type SchemaRegistry,
-  ServiceReports,
+  ServiceMetadataReports,
 } from "#runtime/schema/index";
 import { invalidField } from "../admin-error.ts";
 import { queryBoolean } from "../request-body.ts";
@@ -148,7 +148,7 @@ async function writeRules(
     await (namesFlow ? requireRulesApplied(awaitLimits) : awaitLimits(BRIEF_FOLLOW_WAIT_MS));
   }
   const all = new Map([...rules.view().rules, ...written].map((rule) => [rule.pattern, rule]));
-  const warnings = new ServiceReports(registry.view(), [...all.values()]).ofRules(written);
+  const warnings = new ServiceMetadataReports(registry.view(), [...all.values()]).ofRules(written);
   const json = written.map((rule) => ({ ...ruleBody(rule), warnings: warnings.get(rule.pattern) }));
   return { status: 200, json };
 }
@@ -229,7 +229,7 @@ const putRuleSet = route({
     const set = { name, rules: declared, isReplacing: query.replace === true };
     const { document: ruleList, changes } = await rules.apply(set, { isDryRun });
     if (!isDryRun) await requireRulesApplied(awaitLimits);
-    const warnings = new ServiceReports(registry.view(), ruleList.rules).ofAllRules();
+    const warnings = new ServiceMetadataReports(registry.view(), ruleList.rules).ofAllRules();
     return { status: 200, json: { changes, warnings } };
   },
 });

@@ -8,7 +8,11 @@ import {
   type SettingValue,
 } from "#core/model/index";
 import { PERSISTENT_SETTINGS } from "#core/model/services/object-settings";
-import { cachedServiceReports, type SchemaSnapshot, ServiceReports } from "#runtime/schema/index";
+import {
+  cachedServiceMetadataReports,
+  type SchemaSnapshot,
+  ServiceMetadataReports,
+} from "#runtime/schema/index";
 import type { Identity } from "#security/auth/identity";
 import { clientVisibilityOf } from "#security/permissions/view";
 import { AdminError, invalidField } from "../admin-error.ts";
@@ -41,8 +45,8 @@ const about = {
 function reportsFor(identity: Identity, { rules }: AdminServices, snapshot: SchemaSnapshot) {
   const seesAll = clientVisibilityOf(identity).limits === undefined;
   return seesAll
-    ? cachedServiceReports(snapshot, rules.view())
-    : new ServiceReports(snapshot, undefined);
+    ? cachedServiceMetadataReports(snapshot, rules.view())
+    : new ServiceMetadataReports(snapshot, undefined);
 }
 
 export const listServices = route({

@@ -20,7 +20,7 @@ import { HandlerCache } from "#runtime/calls/handler-cache";
 import { outsideRestrictionsError } from "#runtime/partition/index";
 import {
   linkTargetName,
-  readLinkGrant,
+  parseLinkGrant,
   subjectOfLink,
   toLinkReply,
   toShortLinkGrant,
@@ -162,7 +162,7 @@ const createLink = route({
       throw outsideRestrictionsError(limits);
     }
     const handlers = new HandlerCache(() => services.registry.view());
-    const requested = readLinkGrant(
+    const requested = parseLinkGrant(
       action,
       { ...members, value: value === undefined ? undefined : printJson(value) },
       {

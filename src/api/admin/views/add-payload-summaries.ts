@@ -3,7 +3,7 @@ import { decodeJson } from "#base/json-bytes";
 import type { InvocationList, ListedInvocation, PayloadSummary } from "#core/api-types/lists";
 import type { FilterTerm, TextPattern } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
-import type { PartitionInspection } from "#runtime/partition/index";
+import type { InspectorClient } from "#runtime/partition/index";
 import type { ListDescriptionSources } from "./describe-listed.ts";
 import { queryPartition } from "./inspectors.ts";
 import type { PayloadSummaries, PayloadSummaryQuery } from "./payload-summaries.ts";
@@ -60,7 +60,7 @@ function idOf({ id }: ListedInvocation): InvocationId {
 }
 
 async function readLines(
-  inspection: PartitionInspection,
+  inspection: InspectorClient,
   { ids, searched }: PayloadSummaryQuery,
 ): Promise<PayloadSummaries> {
   const all = { lines: {}, readBytes: 0 };

@@ -7,7 +7,7 @@ import type {
   ProblemCause,
 } from "#core/api-types/lists";
 import type { DecryptedContentCaches, DeploymentId, InvocationId } from "#core/model/index";
-import type { PartitionInspection } from "#runtime/partition/index";
+import type { InspectorClient } from "#runtime/partition/index";
 import { findDeployment, type SchemaRegistry, type SchemaSnapshot } from "#runtime/schema/index";
 import { describeInvocation } from "./describe-invocation.ts";
 import {
@@ -27,7 +27,7 @@ import { describeMissingHandler, findMissingHandler } from "./missing-code.ts";
 const INSPECTED_MAX = DESCRIBED_ROWS_MAX;
 
 export interface ListDescriptionSources {
-  readonly inspection: PartitionInspection;
+  readonly inspection: InspectorClient;
   readonly registry: Pick<SchemaRegistry, "view">;
   readonly caches: DecryptedContentCaches;
 }
@@ -116,7 +116,7 @@ function nameOf({ fingerprint, ids, last_at }: ProblemCause): string {
 }
 
 async function inspect(
-  inspection: PartitionInspection,
+  inspection: InspectorClient,
   listed: readonly string[],
 ): Promise<ReadonlyMap<string, ListRowDescription>> {
   // The cast is safe, because the index took these values from invocation ids.

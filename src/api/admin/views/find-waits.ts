@@ -13,7 +13,7 @@ import {
   queueIdOf,
   streamIdOf,
 } from "#core/model/index";
-import { streamNameInScope } from "#runtime/calls/inherited-scope";
+import { stripStreamScopePrefix } from "#runtime/calls/inherited-scope";
 import { type InvocationWait, type PartitionState, waitOf } from "#runtime/partition/index";
 import { type AttemptInfo, type AttemptLookup, linkToInvocation } from "./invocation-link.ts";
 import { type KeyQueue, positionInKeyQueue } from "./key-queue.ts";
@@ -191,7 +191,7 @@ function waitForSignal(id: InvocationId, signal: number | string): WaitingFor {
 function withScope(key: string, { id, status, state }: InspectedInvocation): string {
   const { scope } = status.metadata.target;
   if (scope === undefined) return key;
-  const name = streamNameInScope(key, scope);
+  const name = stripStreamScopePrefix(key, scope);
   const { waiting = [] } = state.streams.head(streamIdOf({ scope, name })) ?? {};
   return waiting.some(({ invocationId }) => invocationId === id) ? `@${scope}/${name}` : key;
 }

@@ -4,9 +4,9 @@ import type { InvocationView } from "#core/api-types/views";
 import { type Step, StepReader } from "#core/journal/index";
 import type { InvocationId } from "#core/model/index";
 import {
+  type InspectorClient,
   type InvocationProgress,
   type PartitionClient,
-  type PartitionInspection,
   ProgressFollower,
   type ProgressUpdate,
 } from "#runtime/partition/index";
@@ -31,7 +31,7 @@ export interface FollowPosition {
 
 export interface FollowInvocationServices {
   readonly partitions: PartitionClient;
-  readonly inspection: PartitionInspection;
+  readonly inspection: InspectorClient;
 }
 
 const ID = /^(\d{1,15})\.(\d{1,15})(\.over)?$/;
@@ -81,7 +81,7 @@ export async function* followInvocation(
 /** Converts the updates of an invocation into events for the console. */
 class PageEvents {
   readonly #id: InvocationId;
-  readonly #inspection: PartitionInspection;
+  readonly #inspection: InspectorClient;
   readonly #from: FollowPosition;
   readonly #follower: ProgressFollower;
   readonly #reader: StepReader;

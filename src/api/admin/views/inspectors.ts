@@ -4,7 +4,7 @@
  */
 import type { Clock } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
-import type { InspectedPartition, Inspector, PartitionInspection } from "#runtime/partition/index";
+import type { InspectedPartition, Inspector, InspectorClient } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
 import { countTimers, type TimersQuery } from "./coming-timers.ts";
 import { describeListRows } from "./describe-list-rows.ts";
@@ -135,7 +135,7 @@ const LEADER_TIMEOUT_MS: Readonly<Partial<Record<keyof InspectorQueries, number>
  * Sends a query to the leader of a partition. Resolves with undefined if the leader found nothing.
  */
 export function queryPartition<Name extends keyof InspectorQueries>(
-  inspection: PartitionInspection,
+  inspection: InspectorClient,
   name: Name,
   { partitionId, ...query }: InspectorQueries[Name] & { readonly partitionId: number },
 ): Promise<Uint8Array | undefined> {

@@ -27,7 +27,7 @@ import {
 } from "#core/model/index";
 import {
   type InspectedPartition,
-  type PartitionInspection,
+  type InspectorClient,
   type PartitionState,
   waitOf,
 } from "#runtime/partition/index";
@@ -55,7 +55,7 @@ export interface InspectorContext {
    * Queries the partitions that coordinate flow-control limits. Without it, waiting calls show no
    * queue position.
    */
-  readonly coordinators?: PartitionInspection | undefined;
+  readonly coordinators?: InspectorClient | undefined;
   /**
    * Hides queue positions, because the client may not learn how many calls of other clients wait.
    */

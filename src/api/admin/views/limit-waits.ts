@@ -9,11 +9,11 @@ import { formatRfc3339, type InvocationId } from "#core/model/index";
 import { ticketName } from "#core/state-machine/flow-control/limit-tables";
 import type { Ticket } from "#core/state-machine/flow-control/tickets";
 import {
-  type GroupWait,
+  type GroupWaitStatus,
   type InspectedPartition,
+  type InspectorClient,
   type InvocationWait,
   type LimitWaitRow,
-  type PartitionInspection,
   queryCallStatuses,
   queryGroupWaits,
   querySlotHolders,
@@ -36,7 +36,7 @@ export interface QueuePositions {
    * The waiting status of each call in a call group (debounce, batch or singleton), by invocation
    * id.
    */
-  readonly groups?: ReadonlyMap<InvocationId, GroupWait> | undefined;
+  readonly groups?: ReadonlyMap<InvocationId, GroupWaitStatus> | undefined;
   /** The calls that hold concurrency slots, by limit path. */
   readonly holders?: ReadonlyMap<string, readonly SlotHolder[]> | undefined;
 }
@@ -108,10 +108,10 @@ export async function withSlotHolders(
  * group may span keys, so this hides the ids of invocations that the client's token may not see.
  */
 async function findRunners(
-  coordinators: PartitionInspection,
+  coordinators: InspectorClient,
   seats: readonly Seat[],
   limits: TokenRestrictions | undefined,
-): Promise<ReadonlyMap<InvocationId, GroupWait>> {
+): Promise<ReadonlyMap<InvocationId, GroupWaitStatus>> {
   const positions = await queryGroupWaits(coordinators, seats);
   if (limits === undefined) return positions;
   const ids = [...positions.values()].flatMap(({ runner }) => runner ?? []);

@@ -5,7 +5,7 @@
  */
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { ChangeReader, ClusterChanges } from "#runtime/partition/index";
+import type { ClusterInvocationChanges, InvocationChangeReader } from "#runtime/partition/index";
 import { AdminError } from "../admin-error.ts";
 
 /** A JSON response and its ETag. */
@@ -126,9 +126,9 @@ export function matchesIfNoneMatch({ etag }: LongPollResponse, ifNoneMatch: stri
  * grows with their cost. A waiting client returns as soon as the latest ETag differs from its own.
  */
 export class LongPollCache {
-  readonly #changes: Pick<ClusterChanges, "subscribe">;
+  readonly #changes: Pick<ClusterInvocationChanges, "subscribe">;
   readonly #topics = new Map<string, Topic>();
-  #reader: ChangeReader | undefined;
+  #reader: InvocationChangeReader | undefined;
   #changeCount = 0;
   #heard = Promise.withResolvers<void>();
   #turn: Promise<void> | undefined;
@@ -138,7 +138,7 @@ export class LongPollCache {
   #clientCount = 0;
   #unusedTimer: NodeJS.Timeout | undefined;
 
-  constructor(changes: Pick<ClusterChanges, "subscribe">) {
+  constructor(changes: Pick<ClusterInvocationChanges, "subscribe">) {
     this.#changes = changes;
   }
 
@@ -375,7 +375,7 @@ export class LongPollCache {
     void this.#count(reader);
   }
 
-  async #count(reader: ChangeReader): Promise<void> {
+  async #count(reader: InvocationChangeReader): Promise<void> {
     while ((await reader.next()) !== undefined) {
       this.noteChange();
       await sleep(CHANGES_PACE_MS, undefined, { ref: false });

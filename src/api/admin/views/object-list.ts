@@ -3,7 +3,7 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ListedObject } from "#core/api-types/views";
 import { splitServiceInstanceKey } from "#core/model/index";
-import type { InspectedPartition, PartitionInspection } from "#runtime/partition/index";
+import type { InspectedPartition, InspectorClient } from "#runtime/partition/index";
 import {
   allowedScopes,
   isWithinRestrictions,
@@ -74,8 +74,8 @@ export async function listObjects(
  * with a leader of an earlier version.
  */
 export async function listPermittedObjects(
-  inspection: PartitionInspection,
-  call: Parameters<PartitionInspection["inspect"]>[0],
+  inspection: InspectorClient,
+  call: Parameters<InspectorClient["inspect"]>[0],
   limits: TokenRestrictions,
 ): Promise<Uint8Array | undefined> {
   const query = { ...(call.request as ObjectsQuery), limits };

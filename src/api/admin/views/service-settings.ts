@@ -16,7 +16,7 @@ import {
   type ObjectSettingName,
 } from "#core/model/services/object-settings";
 import {
-  capAtMaximum,
+  capSettingAtMaximum,
   resolveServiceOptions,
   type SchemaDefaults,
   type ServiceRevision,
@@ -51,7 +51,7 @@ export function listServiceSettings(
     }
     const wanted = options[key] ?? fallbacks[key];
     const isUnused = key === "inactivityTimeoutMs" && deployment.protocolMode !== "bidi-stream";
-    const isLimited = capAtMaximum(wanted, key, defaults.maxima) !== wanted;
+    const isLimited = capSettingAtMaximum(wanted, key, defaults.maxima) !== wanted;
     return {
       name,
       value: toSettingJson({ type }, effective[key]),

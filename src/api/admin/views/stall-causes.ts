@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import type { ProblemCause } from "#core/api-types/lists";
 import { formatRfc3339 } from "#core/model/index";
-import { findSharedLimits } from "#runtime/calls/shared-limits";
+import { sharedLimitMatcher } from "#runtime/calls/shared-limits";
 import { describeStall, type Stall } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { seesLimit } from "#security/permissions/rule-visibility";
@@ -27,7 +27,7 @@ export function causesOfStalls(
   limits: TokenRestrictions | undefined,
   schema: SchemaView,
 ): readonly ProblemCause[] {
-  const isShared = limits && findSharedLimits(schema);
+  const isShared = limits && sharedLimitMatcher(schema);
   // A call group's count may cover all keys of its service, so the token needs the right to list
   // the service.
   const seesCount = ({ kind, name, oldest: { target } }: Pick<Stall, "kind" | "name" | "oldest">) =>

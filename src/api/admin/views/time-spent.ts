@@ -11,7 +11,7 @@ import {
 } from "#core/journal/index";
 import { type InvocationId, type InvocationStatus, parseAwakeableId } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
-import { entriesOfRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
+import { decodeJournalRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
 import { inChunks } from "./in-chunks.ts";
 import { type InspectorContext, startedAtOf } from "./invocation-view.ts";
 import { failedAttempts, hasNoJournal } from "./journal-view.ts";
@@ -119,7 +119,7 @@ async function readTimedSteps(
   };
   for await (const page of pages) {
     for await (const runs of inChunks(page, ({ count }) => count)) {
-      for (const entry of runs.flatMap(entriesOfRun)) add(reader.add(entry));
+      for (const entry of runs.flatMap(decodeJournalRun)) add(reader.add(entry));
     }
   }
   return { reader, steps, bytes };

@@ -1,5 +1,5 @@
 /** Streams the ids of invocations that change, so that lists know when to refresh. */
-import type { ChangeReader, ClusterChanges } from "#runtime/partition/index";
+import type { ClusterInvocationChanges, InvocationChangeReader } from "#runtime/partition/index";
 import { encodeServerSentEvent, KEEP_ALIVE_COMMENT } from "./event-stream.ts";
 import { throttleEvents, waitForUpdate } from "./wait-for-update.ts";
 
@@ -14,7 +14,7 @@ export interface WatchOptions {
 }
 
 export async function* watchInvocations(
-  changes: Pick<ClusterChanges, "subscribe">,
+  changes: Pick<ClusterInvocationChanges, "subscribe">,
   options: WatchOptions,
 ): AsyncGenerator<Uint8Array> {
   const reader = changes.subscribe();
@@ -29,7 +29,10 @@ export async function* watchInvocations(
   }
 }
 
-async function* read(reader: ChangeReader, client: AbortSignal): AsyncGenerator<Uint8Array> {
+async function* read(
+  reader: InvocationChangeReader,
+  client: AbortSignal,
+): AsyncGenerator<Uint8Array> {
   let next = reader.next();
   while (!client.aborted) {
     const update = await waitForUpdate(next, KEEP_ALIVE_MS, client);

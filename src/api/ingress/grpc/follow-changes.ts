@@ -4,7 +4,7 @@ import type { FeedEvent } from "#connectors/change-feed/feed-event";
 import { ServerError } from "#core/errors/index";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import { IngressError } from "#runtime/submit/ingress-error";
-import { shuttingDown } from "#runtime/submit/routing-failure";
+import { shuttingDownError } from "#runtime/submit/routing-failure";
 import { changeFeedAuditFields, printAuditFields } from "#security/audit/audit-fields";
 import { NO_AUDIT } from "#security/audit/no-audit";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
@@ -82,7 +82,7 @@ export async function* followChanges(
     ended.abort();
   }
   // The node is stopping, so the client resumes on another node.
-  if (!client.aborted) throw shuttingDown();
+  if (!client.aborted) throw shuttingDownError();
 }
 
 /**

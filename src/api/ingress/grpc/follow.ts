@@ -3,13 +3,13 @@
 import { COMMAND_TYPES, type InvocationId, type InvocationResult } from "#core/model/index";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import {
-  callerOf,
   type KnownProgress,
   type PartitionClient,
   ProgressFollower,
+  waitingCallerOfSignal,
 } from "#runtime/partition/index";
 import { IngressError } from "#runtime/submit/ingress-error";
-import { rethrowAsIngressError, shuttingDown } from "#runtime/submit/routing-failure";
+import { rethrowAsIngressError, shuttingDownError } from "#runtime/submit/routing-failure";
 import type { PayloadMessage } from "./call-message.ts";
 import { ingressMessageCodec } from "./ingress-message.ts";
 import type { MethodRequest } from "./method.ts";
@@ -63,7 +63,7 @@ export async function* streamInvocationEvents(
     if (!signal.aborted) throw error;
   }
   // The node is stopping, so the client resumes on another node.
-  if (!events.isOver && stopping.aborted) throw shuttingDown();
+  if (!events.isOver && stopping.aborted) throw shuttingDownError();
 }
 
 const NOTHING_KNOWN: KnownProgress = { incarnation: undefined, entryCount: 0, mark: undefined };
@@ -144,7 +144,11 @@ class FollowMessages {
   async #attach(signal: AbortSignal): Promise<InvocationResult | undefined> {
     const request = { kind: "attach-invocation", invocationId: this.#id } as const;
     try {
-      const reply = await this.#partitions.request(this.#id, request, callerOf(signal));
+      const reply = await this.#partitions.request(
+        this.#id,
+        request,
+        waitingCallerOfSignal(signal),
+      );
       return reply.kind === "result" ? reply.result : undefined;
     } catch {
       return undefined;

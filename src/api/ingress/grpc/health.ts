@@ -3,7 +3,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { decodeUnprefixed, encodeUnprefixed } from "#base/unprefixed-codec";
 import { field, message, optional, string, uint } from "#base/wire-codec";
 import { serviceNotFound } from "#runtime/submit/ingress-error";
-import { shuttingDown } from "#runtime/submit/routing-failure";
+import { shuttingDownError } from "#runtime/submit/routing-failure";
 import type { RouteEnvironment } from "../http/environment.ts";
 import { decodeClientMessage } from "./ingress-message.ts";
 import { findServiceByGrpcName } from "./method-names.ts";
@@ -55,7 +55,7 @@ export async function* watchHealth(
     await sleep(WATCH_MS, undefined, { signal: isOver }).catch(() => {});
   }
   yield encodeUnprefixed(responseCodec, { status: NOT_SERVING });
-  throw shuttingDown();
+  throw shuttingDownError();
 }
 
 /** The services whose health a client can check. */

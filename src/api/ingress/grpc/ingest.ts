@@ -3,9 +3,9 @@
  * receives progress reports.
  */
 import { ByteReader, WireFormatError } from "#base/byte-reader";
-import { type RecordProgress, RecordStream } from "#runtime/calls/record-stream";
+import { RecordStream, type RecordStreamProgress } from "#runtime/calls/record-stream";
 import {
-  finalRefusalOf,
+  findFinalRecordRefusal,
   type RefusedRecord,
   recordOutcomesOf,
   refusedRecord,
@@ -19,7 +19,7 @@ import type { OversizedMessageHandler } from "./message-stream.ts";
 
 type Record = OptionalFields<{ offset: number; call: CallMessage }>;
 const requestMessage = ingressMessageCodec<{ producer: string; record: Record }>("IngestRequest");
-const progressMessage = ingressMessageCodec<RecordProgress<RefusedRecord>>("IngestResponse");
+const progressMessage = ingressMessageCodec<RecordStreamProgress<RefusedRecord>>("IngestResponse");
 
 /**
  * Accepts records, and streams back their progress.
@@ -30,7 +30,7 @@ export async function* ingest(
   read: (onTooLarge: OversizedMessageHandler) => AsyncGenerator<Uint8Array>,
   source: IngestionRequest,
 ): AsyncGenerator<Uint8Array> {
-  const stream = new RecordStream({}, finalRefusalOf);
+  const stream = new RecordStream({}, findFinalRecordRefusal);
   void new RecordReader(stream, source).run(read);
   for await (const progress of recordOutcomesOf(stream, source.environment.stopping)) {
     yield progressMessage.encode(progress);

@@ -2,7 +2,7 @@
 import type { RecordStream } from "#runtime/calls/record-stream";
 import {
   admitCall,
-  buildCommand,
+  buildCallCommand,
   type CallCommand,
   requireSubmitted,
   submitCall,
@@ -50,7 +50,7 @@ export class IngestedRecordSubmitter {
     try {
       call = read();
       const admitted = admitCall(call, environment, call.keyLocation);
-      command = buildCommand(admitted, buildCallContent(outer, call, environment), environment);
+      command = buildCallCommand(admitted, buildCallContent(outer, call, environment), environment);
     } catch (error) {
       if (!(error instanceof IngressError) || error.isRetryable) throw error;
       return refusedRecord(offset, error);

@@ -10,7 +10,7 @@ import {
 } from "#runtime/submit/enter-call";
 import { buildHandlerHeaders, findTraceParent } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
-import { overloaded } from "#runtime/submit/routing-failure";
+import { overloadedError } from "#runtime/submit/routing-failure";
 import { parseExecutionTime, parseTime } from "../http/delay.ts";
 import type { RouteEnvironment } from "../http/environment.ts";
 import { credentialsToRedact, type IngressRequest } from "../http/ingress-request.ts";
@@ -44,7 +44,7 @@ export async function invokeHandler(
   environment: RouteEnvironment,
 ): Promise<CallReply> {
   const { admission } = environment;
-  if (admission?.refuses("client")) throw overloaded();
+  if (admission?.refuses("client")) throw overloadedError();
   const content = buildCallContent(request, call, environment);
   request.call = { service: call.entry.resolved.service, mode: content.mode };
   const submit = prepareCall(admitCall(call, environment, call.keyLocation), content, environment);

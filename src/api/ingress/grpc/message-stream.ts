@@ -5,7 +5,7 @@ import { ByteGatherer } from "#base/byte-gatherer";
 import { BodyError } from "#platform/listener/server-exchange";
 import type { StreamedResponse } from "#platform/listener/streamed-response";
 import { IngressError } from "#runtime/submit/ingress-error";
-import { overloaded } from "#runtime/submit/routing-failure";
+import { overloadedError } from "#runtime/submit/routing-failure";
 import { bodyRefusal } from "../http/ingress-request.ts";
 import { type GrpcFormat, toBase64Body } from "./grpc-format.ts";
 import { okTrailers, refusalTrailers } from "./grpc-status.ts";
@@ -52,7 +52,7 @@ export async function* readMessages(
   const source = parts[Symbol.asyncIterator]();
   const held = new ByteGatherer();
   const hold = (bytes: Uint8Array): void => {
-    if (!budget.take(bytes.length)) throw overloaded();
+    if (!budget.take(bytes.length)) throw overloadedError();
     held.add(bytes);
   };
   let wantedBytes = MESSAGE_PREFIX_BYTES;

@@ -4,7 +4,7 @@ import type { ProtoMessage } from "#core/messages/message";
 import type { InvocationId } from "#core/model/index";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
-import { type PartitionOperation, rethrowAsIngressError } from "#runtime/submit/routing-failure";
+import { type RetryAdviceKind, rethrowAsIngressError } from "#runtime/submit/routing-failure";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
 import type { UnaryResponse } from "./grpc-format.ts";
@@ -25,7 +25,7 @@ export type UnaryMethodHandler = (request: MethodRequest) => Promise<UnaryRespon
 export function requestPartition(
   { request: { exchange }, environment }: Omit<MethodRequest, "received">,
   request: Extract<PartitionRequest, { readonly invocationId: InvocationId }>,
-  operation: PartitionOperation,
+  operation: RetryAdviceKind,
 ): Promise<PartitionReply> {
   return environment.partitions
     .request(request.invocationId, request, exchange)

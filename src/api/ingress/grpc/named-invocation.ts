@@ -2,7 +2,7 @@
 
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
 import { type InvocationId, parseInvocationId } from "#core/model/index";
-import { type InvocationLookupKey, invocationIdOf } from "#runtime/calls/call-subject";
+import { type InvocationLookupKey, invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import type { IngressRequest } from "../http/ingress-request.ts";
 import type { OptionalFields, TargetMessage } from "./call-message.ts";
@@ -59,7 +59,7 @@ export function resolveScope(
  */
 export function deriveInvocationId(subject: InvocationLookupKey): InvocationId {
   const problem = subject.scope === undefined ? undefined : findScopeNameProblem(subject.scope);
-  if (problem === undefined) return invocationIdOf(subject);
+  if (problem === undefined) return invocationIdOfLookupKey(subject);
   throw invalidArgument(`bad scope value: ${problem}`);
 }
 

@@ -4,9 +4,9 @@
 
 import { type InvocationId, NOT_FOUND, parseInvocationId } from "#core/model/index";
 import type { IngressResponse } from "#platform/listener/server-exchange";
-import { type InvocationLookupKey, invocationIdOf } from "#runtime/calls/call-subject";
+import { type InvocationLookupKey, invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import type { HandlerCache } from "#runtime/calls/handler-cache";
-import type { Caller, PartitionReply } from "#runtime/partition/index";
+import type { PartitionReply, WaitingCaller } from "#runtime/partition/index";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
 import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
@@ -43,12 +43,12 @@ export function resultTargetOfId(text: string): ResultTarget {
  */
 export function resultTargetOf(named: InvocationLookupKey): ResultTarget {
   const handler = named.kind === "workflow" ? { service: named.workflow, handler: "run" } : named;
-  return { invocationId: invocationIdOf(named), handler };
+  return { invocationId: invocationIdOfLookupKey(named), handler };
 }
 
 export function answerWithResult(
   subject: ResultTarget,
-  { mode, caller }: { readonly mode: ResultMode; readonly caller: Caller },
+  { mode, caller }: { readonly mode: ResultMode; readonly caller: WaitingCaller },
   environment: RouteEnvironment,
 ): RouteAnswer {
   const { invocationId } = subject;

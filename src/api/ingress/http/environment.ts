@@ -10,9 +10,9 @@ import type { StreamedResponse } from "#platform/listener/streamed-response";
 import type { CallTracer } from "#runtime/calls/call-tracer";
 import type { HandlerCache } from "#runtime/calls/handler-cache";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
-import type { ObjectLists } from "#runtime/objects/object-lists";
-import type { Admission, PartitionClient } from "#runtime/partition/index";
-import type { LinkRequest, LinkStatus } from "#runtime/partition/inspection/link-query";
+import type { ObjectLister } from "#runtime/objects/object-lists";
+import type { AdmissionControl, PartitionClient } from "#runtime/partition/index";
+import type { LinkStatus, LinkStatusRequest } from "#runtime/partition/inspection/link-query";
 import type { RecordGatePartitions } from "#runtime/submit/record-gate";
 import type { AuditRecorder } from "#security/audit/no-audit";
 import type { Authorizer } from "#security/auth/authorizer";
@@ -70,7 +70,7 @@ export interface SignedLinkServices {
   readonly keys: Pick<SigningKeys, "verify">;
   /** Records refused links, even if calls are not audited. */
   readonly audit: Pick<AuditRecorder, "refuse">;
-  inspect(request: LinkRequest): Promise<LinkStatus>;
+  inspect(request: LinkStatusRequest): Promise<LinkStatus>;
   pause(durationMs: number): Promise<void>;
 }
 
@@ -92,7 +92,7 @@ export interface RouteEnvironment {
    */
   readonly leaders: RecordGatePartitions;
   /** Paces new calls. Without it, every call starts immediately. */
-  readonly admission?: Admission | undefined;
+  readonly admission?: AdmissionControl | undefined;
   readonly random: Random;
   readonly clock: Clock;
   readonly features: FlowFeatures;
@@ -105,7 +105,7 @@ export interface RouteEnvironment {
   readonly contracts: ContractSource | undefined;
   readonly links?: SignedLinkServices | undefined;
   readonly objects?:
-    | { readonly lists: Pick<ObjectLists, "list">; isPublic(service: string): boolean }
+    | { readonly lists: Pick<ObjectLister, "list">; isPublic(service: string): boolean }
     | undefined;
   /** Maximum size of a request body, before and after decompression. */
   readonly requestBytesMax: number;

@@ -2,7 +2,7 @@ import type { Operation } from "#base/operation";
 import type { ServerExchange } from "#platform/listener/server-exchange";
 import { BodyError } from "#platform/listener/server-exchange";
 import { IngressError, unreadableBody } from "#runtime/submit/ingress-error";
-import { overloaded } from "#runtime/submit/routing-failure";
+import { overloadedError } from "#runtime/submit/routing-failure";
 import type { Identity } from "#security/auth/identity";
 import type { CredentialsToRemove } from "#security/auth/without-credentials";
 import type { RequestPath } from "./request-path.ts";
@@ -97,7 +97,7 @@ function refuseBody(error: unknown): never {
 
 /** Returns the error that a client gets when its request body cannot be read. */
 export function bodyRefusal({ reason, message }: BodyError): IngressError {
-  if (reason === "overloaded") return overloaded();
+  if (reason === "overloaded") return overloadedError();
   if (reason !== "too-large") return unreadableBody(message);
   return new IngressError("PAYLOAD_TOO_LARGE", `cannot read body: ${message}`);
 }

@@ -16,7 +16,7 @@ import {
   findTraceParent,
 } from "#runtime/submit/header-fields";
 import { handlerNotFound, methodNotAllowed } from "#runtime/submit/ingress-error";
-import { overloaded } from "#runtime/submit/routing-failure";
+import { overloadedError } from "#runtime/submit/routing-failure";
 import { parseExecutionTime } from "./delay.ts";
 import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
 import { credentialsToRedact, type IngressRequest, withBody } from "./ingress-request.ts";
@@ -35,7 +35,7 @@ export interface InvokePath {
 }
 
 /** This response is built once, because under overload half of all requests may get it. */
-const OVERLOADED = ingressErrorResponse(overloaded());
+const OVERLOADED = ingressErrorResponse(overloadedError());
 
 /** Invokes a handler. A call waits for the result, a send only until the invocation is durable. */
 export function invoke(

@@ -2,7 +2,7 @@
 import { ServerError } from "#core/errors/index";
 import { type RawObjectCondition, toObjectFilters } from "#core/model/services/object-filters";
 import type { IngressResponse } from "#platform/listener/server-exchange";
-import { parseQuery, QUERY_BYTES_MAX } from "#runtime/objects/read-query";
+import { LIST_QUERY_BYTES_MAX, parseListQueryJson } from "#runtime/objects/read-query";
 import {
   badPathShape,
   IngressError,
@@ -10,7 +10,7 @@ import {
   methodNotAllowed,
   notFound,
 } from "#runtime/submit/ingress-error";
-import { overloaded } from "#runtime/submit/routing-failure";
+import { overloadedError } from "#runtime/submit/routing-failure";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import { describeListRefusal, mayListObjects } from "#security/permissions/token-restrictions";
 import type { RouteEnvironment } from "./environment.ts";
@@ -48,7 +48,7 @@ async function answer(
     if (!(error instanceof ServerError)) throw error;
     const refusal = new IngressError(error.code, error.message);
     if (refusal.status === 500) throw error;
-    throw refusal.status === 429 ? overloaded() : refusal;
+    throw refusal.status === 429 ? overloadedError() : refusal;
   }
 }
 
@@ -63,8 +63,8 @@ async function queryOf({ exchange, query }: IngressRequest): Promise<object> {
   if (exchange.method === "GET" || exchange.method === "HEAD") return readParameters(query ?? "");
   if (exchange.method !== "POST") throw methodNotAllowed("GET, HEAD, POST");
   if (query) throw invalidArgument("a POST has its query in the body, and none in the URL");
-  const problem = `a query has at most ${QUERY_BYTES_MAX} bytes`;
-  return parseQuery(await readBoundedBody(exchange, QUERY_BYTES_MAX, problem));
+  const problem = `a query has at most ${LIST_QUERY_BYTES_MAX} bytes`;
+  return parseListQueryJson(await readBoundedBody(exchange, LIST_QUERY_BYTES_MAX, problem));
 }
 
 /**

@@ -9,8 +9,8 @@ import { failureOf, type InvocationResult, LINKS_SERVICE } from "#core/model/ind
 import type { IngressResponse } from "#platform/listener/server-exchange";
 import {
   digestOfResult,
-  type LinkRequest,
   type LinkStatus,
+  type LinkStatusRequest,
   type SignedLinkTarget,
 } from "#runtime/partition/inspection/link-query";
 import { linkTargetName, subjectOfLink } from "#runtime/streams/link-grants";
@@ -148,7 +148,7 @@ async function nameOfTarget({
  */
 async function inspect(
   { environment, links, grant, subject }: VerifiedLinkRequest,
-  more: Pick<LinkRequest, "madeAtMs" | "digest">,
+  more: Pick<LinkStatusRequest, "madeAtMs" | "digest">,
 ): Promise<LinkStatus> {
   const linkStatus = await links
     .inspect({ ...subject, ...more })

@@ -1,6 +1,6 @@
 import { formatOffset, isJsonStream, isTextStream, type StreamOffset } from "#core/model/index";
 import { EMPTY_BODY } from "#platform/listener/server-exchange";
-import { unfinishedCharacter } from "#runtime/streams/split-character";
+import { trailingPartialUtf8 } from "#runtime/streams/split-character";
 import type { StreamPage } from "#runtime/streams/stream-service";
 
 const [OPEN, COMMA, CLOSE] = [Buffer.from("["), Buffer.from(","), Buffer.from("]")];
@@ -77,7 +77,7 @@ export class StreamBatch {
    */
   #unfinishedAt(count: number): Uint8Array {
     const { lead = EMPTY_BODY, chunks } = this.page;
-    return unfinishedCharacter([lead, ...chunks.slice(0, count).map(({ data }) => data)]);
+    return trailingPartialUtf8([lead, ...chunks.slice(0, count).map(({ data }) => data)]);
   }
 
   #parts(): Uint8Array[] {

@@ -1,7 +1,7 @@
 /** Reads the headers with which clients create streams and append to them. */
 import type { StreamExpiry, StreamProducer } from "#core/model/index";
 import { parseStreamTime } from "#runtime/streams/handler-calls";
-import { TTL_MS_MAX } from "#runtime/streams/parameters";
+import { STREAM_TTL_MS_MAX } from "#runtime/streams/parameters";
 import { findHeader } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import { unsupportedStreamFeature } from "./stream-target.ts";
@@ -43,7 +43,7 @@ export function readExpiry(headers: Headers): StreamExpiry {
     throw invalidArgument("Stream-Expires-At must be a time like 2030-01-01T00:00:00Z");
   }
   if (ttl === undefined) return { ttlMs: undefined, expiresAtMs };
-  return { ttlMs: 1_000 * readNumber("Stream-TTL", ttl, TTL_MS_MAX / 1_000), expiresAtMs };
+  return { ttlMs: 1_000 * readNumber("Stream-TTL", ttl, STREAM_TTL_MS_MAX / 1_000), expiresAtMs };
 }
 
 export function readStreamSeq(headers: Headers): string | undefined {

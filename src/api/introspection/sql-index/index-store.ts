@@ -1,8 +1,8 @@
 import type { InvocationDisplayState } from "#core/filter-words/index";
 import {
   type ChangeNotePosition,
+  forEachRowChange,
   type RowChange,
-  readChanges,
   readIndexRow,
   readIndexRowInput,
   toInvocationRow,
@@ -428,7 +428,7 @@ export async function fillTempInvocationTable(
 ): Promise<void> {
   await connection.run(`CREATE OR REPLACE TEMP TABLE ${rows.name} (${DESCRIBED})`);
   const appender = new RowAppender(await connection.appendTo(rows.name, "temp"), COLUMNS);
-  readChanges(rows.bytes, (change) => void addRow(appender, change, rows));
+  forEachRowChange(rows.bytes, (change) => void addRow(appender, change, rows));
   appender.close();
 }
 

@@ -1,16 +1,16 @@
 import {
-  type BufferedChange,
+  type BufferedRowChange,
   type ChangeNotePosition,
+  forEachRowChange,
   hasInput,
   type RowChange,
-  readChanges,
 } from "#runtime/partition/sql-index-feed/sql-index-source";
 import { freeBuffer } from "../results/free-buffer.ts";
 
 /** The pending update of one row of the index. */
 export interface PendingRow {
   /** The newest change. */
-  readonly change: BufferedChange;
+  readonly change: BufferedRowChange;
   /** True if the table may hold an older version of the row. */
   readonly isStored: boolean;
   /** The creation time in the version of the row that the table already holds, or 0 if unknown. */
@@ -55,7 +55,7 @@ export class PendingChanges {
   add(bytes: Uint8Array, onFound: (row: RowChange) => void): void {
     this.byteCount += bytes.length;
     let hasFound = false;
-    readChanges(bytes, (change) => {
+    forEachRowChange(bytes, (change) => {
       if (change.kind !== "found") return this.#addChange(change);
       hasFound = true;
       onFound(change);
@@ -112,7 +112,7 @@ export class PendingChanges {
     return taken;
   }
 
-  #addChange(change: BufferedChange): void {
+  #addChange(change: BufferedRowChange): void {
     const { partitionId, kind } = change;
     if (kind === "reset") {
       this.#takeRows((id) => id === partitionId);
@@ -141,7 +141,7 @@ export class PendingChanges {
   /**
    * Returns the map key for a change's row: the hash of its id, with linear probing on collisions.
    */
-  #slotOf(change: BufferedChange): number {
+  #slotOf(change: BufferedRowChange): number {
     for (let slot = change.idHash; ; slot++) {
       const row = this.#rows.get(slot);
       if (row === undefined || row.change.isOfSameRow(change)) return slot;

@@ -3,9 +3,9 @@ import { Semaphore } from "#async/semaphore";
 import { type Failure, type InvocationId, invocationIdToBytes } from "#core/model/index";
 import {
   type ChangeNotePosition,
-  openStoredInvocations,
-  type StoredInvocations,
-  type StoredRow,
+  openStoredInvocationReader,
+  type StoredIndexRow,
+  type StoredInvocationReader,
 } from "#runtime/partition/sql-index-feed/sql-index-source";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { type QueryEngine, quote } from "../engine/query-engine.ts";
@@ -366,7 +366,7 @@ export class SqlIndex {
     this.#restedAtMs = performance.now();
     const wanted = { withInputs: this.#options.keepsPayloads };
     const stored =
-      directory === undefined ? undefined : await openStoredInvocations(directory, wanted);
+      directory === undefined ? undefined : await openStoredInvocationReader(directory, wanted);
     const result: ReadResult = { partitionIds, keptIds: new Set(), states: new Map() };
     try {
       for (const [index, partitionId] of [...partitionIds].entries()) {
@@ -400,12 +400,15 @@ export class SqlIndex {
   /** Reads all rows, or those that have changed since the index was saved. */
   async #readPartition(
     store: SqlIndexStore,
-    { stored, partitionId }: { readonly stored: StoredInvocations; readonly partitionId: number },
+    {
+      stored,
+      partitionId,
+    }: { readonly stored: StoredInvocationReader; readonly partitionId: number },
     result: ReadResult,
   ): Promise<void> {
     const saved = this.#saved.get(partitionId);
     const changed = saved && (await stored.changedSince(partitionId, saved));
-    const read = async (pages: AsyncIterable<readonly StoredRow[]>): Promise<void> => {
+    const read = async (pages: AsyncIterable<readonly StoredIndexRow[]>): Promise<void> => {
       for await (const page of pages) {
         await this.#addFound(page, partitionId);
         if (this.#isFull(store)) await this.#mergeWhileReading(store, result);
@@ -426,7 +429,7 @@ export class SqlIndex {
     if (state !== undefined) reach(result, new Map([[partitionId, state]]));
   }
 
-  async #addFound(page: readonly StoredRow[], partitionId: number): Promise<void> {
+  async #addFound(page: readonly StoredIndexRow[], partitionId: number): Promise<void> {
     for (const { id, status, awaits } of page) {
       const kind = "found";
       this.#found?.add({ kind, id, status, awaits, partitionId, beforeMs: 0, attempt: EMPTY });

@@ -10,8 +10,8 @@ import { encodeCommandAck, encodeFrames, encodeRunAck } from "#core/service-prot
 import type { Attempt, AttemptAction, AttemptInputEvent } from "./attempt.ts";
 import { attemptFailureOf } from "./failure-cause.ts";
 import { advanceOnResponseHead } from "./head.ts";
-import { advanceCommand, advanceMessage } from "./message.ts";
-import { fail, halfClose, NO_ACTIONS } from "./transitions.ts";
+import { advanceOnCommand, advanceOnMessage } from "./message.ts";
+import { failAttempt, halfClose, NO_ACTIONS } from "./transitions.ts";
 
 /** Applies one event, and returns the actions to carry out in order. Do not modify the list. */
 export function advanceAttempt(
@@ -23,19 +23,19 @@ export function advanceAttempt(
     case "head":
       return advanceOnResponseHead(attempt, event);
     case "message":
-      return advanceMessage(attempt, event.frame);
+      return advanceOnMessage(attempt, event.frame);
     case "looked-up":
-      return advanceCommand(attempt, event.frame, event.resolved);
+      return advanceOnCommand(attempt, event.frame, event.resolved);
     case "end-of-stream":
-      return fail(attempt, attemptFailureOf("RT0007", "unknown"));
+      return failAttempt(attempt, attemptFailureOf("RT0007", "unknown"));
     case "stream-failed":
-      return fail(attempt, attemptFailureOf("RT0010", event.message));
+      return failAttempt(attempt, attemptFailureOf("RT0010", event.message));
     case "inactivity-timeout":
       return halfClose(attempt);
     case "abort-timeout":
       return abort(attempt);
     case "out-of-memory":
-      return fail(attempt, attemptFailureOf("RT0001", "the invoker is out of memory"), {
+      return failAttempt(attempt, attemptFailureOf("RT0001", "the invoker is out of memory"), {
         isReset: true,
       });
     case "notification":
@@ -79,5 +79,5 @@ function write(attempt: Attempt, encode: () => readonly Uint8Array[]): readonly 
 function abort(attempt: Attempt): readonly AttemptAction[] {
   const timeout = formatDuration(Math.floor(attempt.context.abortTimeoutMs));
   const message = `the invocation stream was closed after the 'abort timeout' (${timeout}) fired.`;
-  return fail(attempt, attemptFailureOf("RT0001", message), { isReset: true });
+  return failAttempt(attempt, attemptFailureOf("RT0001", message), { isReset: true });
 }

@@ -181,6 +181,6 @@ export function createAttempt(
 }
 
 /** True while a `ctx.run` step of the handler may be running. */
-export function isInStep({ unfinishedSteps }: Attempt): boolean {
+export function hasUnfinishedStep({ unfinishedSteps }: Attempt): boolean {
   return unfinishedSteps !== undefined && unfinishedSteps.size > 0;
 }

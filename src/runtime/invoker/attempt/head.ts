@@ -1,7 +1,7 @@
 import { invocationContentType } from "#core/service-protocol/index";
 import type { Attempt, AttemptAction, AttemptInputEvent } from "./attempt.ts";
 import { attemptFailureOf, protocolViolation } from "./failure-cause.ts";
-import { fail, NO_ACTIONS } from "./transitions.ts";
+import { failAttempt, NO_ACTIONS } from "./transitions.ts";
 
 type Head = Extract<AttemptInputEvent, { readonly kind: "head" }>;
 
@@ -12,15 +12,15 @@ export function advanceOnResponseHead(attempt: Attempt, head: Head): readonly At
   if (status >= 200 && status < 300) return checkContentType(attempt, contentType);
   switch (status) {
     case 413:
-      return fail(
+      return failAttempt(
         attempt,
         attemptFailureOf("RT0019", "service replied with content too large (413)"),
       );
     case 415:
-      return fail(attempt, attemptFailureOf("RT0015", refusedVersion(attempt), 415));
+      return failAttempt(attempt, attemptFailureOf("RT0015", refusedVersion(attempt), 415));
     case 429:
     case 503:
-      return fail(
+      return failAttempt(
         attempt,
         attemptFailureOf("RT0023", `service is rate limited, it replied with ${status}`),
         {
@@ -29,12 +29,12 @@ export function advanceOnResponseHead(attempt: Attempt, head: Head): readonly At
       );
     case 502:
     case 504:
-      return fail(
+      return failAttempt(
         attempt,
         attemptFailureOf("RT0010", `service is temporarily unavailable: ${status}`),
       );
     default:
-      return fail(attempt, protocolViolation(`unexpected http status code: ${status}`));
+      return failAttempt(attempt, protocolViolation(`unexpected http status code: ${status}`));
   }
 }
 
@@ -52,7 +52,11 @@ function checkContentType(
   const expected = invocationContentType(attempt.context.version);
   if (contentType === expected) return NO_ACTIONS;
   const actual = contentType === undefined ? "no content type" : `content type '${contentType}'`;
-  return fail(attempt, protocolViolation(`the response has ${actual}, expected '${expected}'`), {
-    isReset: true,
-  });
+  return failAttempt(
+    attempt,
+    protocolViolation(`the response has ${actual}, expected '${expected}'`),
+    {
+      isReset: true,
+    },
+  );
 }

@@ -28,8 +28,12 @@ import {
 } from "./failure-cause.ts";
 import { addUnfinishedStep } from "./own-steps.ts";
 import { findFailedPrecondition } from "./precondition.ts";
-import { advanceEnd, advanceErrorMessage, advanceSuspension } from "./terminal-message.ts";
-import { fail, NO_ACTIONS } from "./transitions.ts";
+import {
+  advanceOnEndMessage,
+  advanceOnErrorMessage,
+  advanceOnSuspension,
+} from "./terminal-message.ts";
+import { failAttempt, NO_ACTIONS } from "./transitions.ts";
 
 const COMMANDS_START = 0x0400;
 const CUSTOM_START = 0xfc00;
@@ -39,17 +43,21 @@ const RESET = { isReset: true } as const;
  * Applies one protocol message from the deployment. Fails the attempt if the message is too large,
  * malformed or unexpected.
  */
-export function advanceMessage(
+export function advanceOnMessage(
   attempt: Attempt,
   frame: Frame | OversizeFrame,
 ): readonly AttemptAction[] {
   if (frame.kind === "oversize") {
     const size = `message of ${frame.bodyBytes} bytes`;
     const message = `${size} is larger than the limit of ${attempt.context.bodyBytesMax} bytes`;
-    return fail(attempt, attemptFailureOf("RT0003", message), RESET);
+    return failAttempt(attempt, attemptFailureOf("RT0003", message), RESET);
   }
   if (!attempt.hasHead) {
-    return fail(attempt, protocolViolation("received a message before the response head"), RESET);
+    return failAttempt(
+      attempt,
+      protocolViolation("received a message before the response head"),
+      RESET,
+    );
   }
   attempt.isAwaiting = false;
   try {
@@ -58,7 +66,7 @@ export function advanceMessage(
       : advanceEntry(attempt, frame);
   } catch (error) {
     if (!(error instanceof WireFormatError)) throw error;
-    return fail(attempt, protocolViolation(malformed(frame.type, error.message)), RESET);
+    return failAttempt(attempt, protocolViolation(malformed(frame.type, error.message)), RESET);
   }
 }
 
@@ -75,11 +83,11 @@ function printedType(type: number): string {
 function advanceControl(attempt: Attempt, frame: Frame): readonly AttemptAction[] {
   switch (frame.type) {
     case CONTROL_TYPES.suspension:
-      return advanceSuspension(attempt, frame.body);
+      return advanceOnSuspension(attempt, frame.body);
     case CONTROL_TYPES.error:
-      return advanceErrorMessage(attempt, frame.body);
+      return advanceOnErrorMessage(attempt, frame.body);
     case CONTROL_TYPES.end:
-      return advanceEnd(attempt);
+      return advanceOnEndMessage(attempt);
     case CONTROL_TYPES.proposeRunCompletion:
       return advanceProposal(attempt, frame);
     case CONTROL_TYPES.awaitingOn:
@@ -101,7 +109,7 @@ function unexpected(attempt: Attempt, type: number): readonly AttemptAction[] {
   const message = isKnown
     ? `received unexpected message: ${printedType(type)}`
     : `unknown protocol.message code 0x${type.toString(16).toUpperCase().padStart(4, "0")}`;
-  return fail(attempt, protocolViolation(message), RESET);
+  return failAttempt(attempt, protocolViolation(message), RESET);
 }
 
 function advanceProposal(attempt: Attempt, frame: Frame): readonly AttemptAction[] {
@@ -125,11 +133,11 @@ function advanceEntry(attempt: Attempt, frame: Frame): readonly AttemptAction[] 
   if ("reason" in command) return refuse(attempt, frame, command);
   const resolved = attempt.context.resolveCommand(command, attempt.context);
   if (resolved.ok === undefined) return [{ kind: "look-up", frame, late: resolved }];
-  return advanceCommand(attempt, frame, resolved);
+  return advanceOnCommand(attempt, frame, resolved);
 }
 
 /** Stores a resolved command, or fails the attempt if the command was refused. */
-export function advanceCommand(
+export function advanceOnCommand(
   attempt: Attempt,
   frame: Frame,
   resolved: ResolvedCommand,
@@ -195,5 +203,5 @@ function refuse(attempt: Attempt, frame: Frame, refusal: CommandRefusal): readon
           related,
         )
       : commandFailureOf("RT0012", `cannot decode entry: ${location}: ${refusal.reason}`, related);
-  return fail(attempt, cause, RESET);
+  return failAttempt(attempt, cause, RESET);
 }

@@ -67,7 +67,10 @@ export function findAwaitedStep(
  * `awakeable`. If both are needed, the step runs once the other part is complete.
  * @returns undefined if only the cancellation signal remains
  */
-export function futureWithoutOwnSteps(future: Future, steps: UnfinishedSteps): Future | undefined {
+export function futureWithoutUnfinishedSteps(
+  future: Future,
+  steps: UnfinishedSteps,
+): Future | undefined {
   const { rest } = withoutSteps(future, steps);
   return hasOthers(rest) ? rest : undefined;
 }

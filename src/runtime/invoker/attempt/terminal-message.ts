@@ -19,8 +19,8 @@ import {
   protocolViolation,
   toAttemptFailure,
 } from "./failure-cause.ts";
-import { findAwaitedStep, futureWithoutOwnSteps } from "./own-steps.ts";
-import { fail, finish } from "./transitions.ts";
+import { findAwaitedStep, futureWithoutUnfinishedSteps } from "./own-steps.ts";
+import { failAttempt, finishAttempt } from "./transitions.ts";
 
 const TREE_VERSION_MIN = 7;
 /**
@@ -35,17 +35,17 @@ const PROTOCOL_VIOLATION = 571;
  * Handles a Suspension message. Fails the attempt if it awaits nothing, and pauses the invocation
  * if its futures are nested too deeply.
  */
-export function advanceSuspension(attempt: Attempt, body: Uint8Array): readonly AttemptAction[] {
+export function advanceOnSuspension(attempt: Attempt, body: Uint8Array): readonly AttemptAction[] {
   const { version, futureDepthMax } = attempt.context;
   const suspension = decodeSuspension(version, body, futureDepthMax);
   switch (suspension.kind) {
     case "future":
       return suspend(attempt, suspension.future);
     case "empty":
-      return fail(attempt, protocolViolation(suspension.reason));
+      return failAttempt(attempt, protocolViolation(suspension.reason));
     case "too-deep": {
       const message = `maximum awaited future depth limit of ${futureDepthMax} has been reached.`;
-      return finish(attempt, { kind: "paused", cause: attemptFailureOf("RT0025", message) });
+      return finishAttempt(attempt, { kind: "paused", cause: attemptFailureOf("RT0025", message) });
     }
   }
 }
@@ -56,35 +56,39 @@ function suspend(attempt: Attempt, awaited: Future): readonly AttemptAction[] {
   const { unfinishedSteps: steps } = attempt;
   const step = steps === undefined ? undefined : findAwaitedStep(awaited, steps);
   if (steps === undefined || step === undefined) {
-    return finish(attempt, { kind: "suspended", future: awaited, recordEvent });
+    return finishAttempt(attempt, { kind: "suspended", future: awaited, recordEvent });
   }
-  const future = futureWithoutOwnSteps(awaited, steps);
-  if (future !== undefined) return finish(attempt, { kind: "suspended", future, recordEvent });
+  const future = futureWithoutUnfinishedSteps(awaited, steps);
+  if (future !== undefined)
+    return finishAttempt(attempt, { kind: "suspended", future, recordEvent });
   const message =
     "the handler suspended on the result of a step that it has announced and not finished: " +
     "only another attempt can bring it";
-  return fail(attempt, commandFailureOf("RT0012", message, step));
+  return failAttempt(attempt, commandFailureOf("RT0012", message, step));
 }
 
 /** Ends the invocation; its result is the last Output of the journal. */
-export function advanceEnd(attempt: Attempt): readonly AttemptAction[] {
+export function advanceOnEndMessage(attempt: Attempt): readonly AttemptAction[] {
   if (!attempt.hasOutput) {
-    return fail(attempt, protocolViolation("received End, but the journal holds no Output"));
+    return failAttempt(attempt, protocolViolation("received End, but the journal holds no Output"));
   }
-  return finish(attempt, { kind: "ended" });
+  return finishAttempt(attempt, { kind: "ended" });
 }
 
 /** Retries, pauses or fails the invocation, as the SDK's Error message requests. */
-export function advanceErrorMessage(attempt: Attempt, body: Uint8Array): readonly AttemptAction[] {
+export function advanceOnErrorMessage(
+  attempt: Attempt,
+  body: Uint8Array,
+): readonly AttemptAction[] {
   const error = decodeErrorMessage(body);
   const cause = causeOfErrorMessage(error);
   switch (error.behavior) {
     case "pause":
-      return finish(attempt, { kind: "paused", cause });
+      return finishAttempt(attempt, { kind: "paused", cause });
     case "fail":
-      return finish(attempt, { kind: "failed-for-good", failure: cause.failure });
+      return finishAttempt(attempt, { kind: "failed-for-good", failure: cause.failure });
     case "retry":
-      return fail(attempt, cause, { retryDelayMs: error.nextRetryDelayMs });
+      return failAttempt(attempt, cause, { retryDelayMs: error.nextRetryDelayMs });
   }
 }
 

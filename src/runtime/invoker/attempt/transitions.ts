@@ -13,7 +13,7 @@ export function halfClose(attempt: Attempt): readonly AttemptAction[] {
 }
 
 /** Ends the attempt with an outcome that is not retried. The rest of the response is drained. */
-export function finish(attempt: Attempt, outcome: AttemptOutcome): readonly AttemptAction[] {
+export function finishAttempt(attempt: Attempt, outcome: AttemptOutcome): readonly AttemptAction[] {
   const wasLive = attempt.phase === "live";
   attempt.phase = "over";
   const end = { kind: "finish", outcome } as const;
@@ -24,7 +24,7 @@ export function finish(attempt: Attempt, outcome: AttemptOutcome): readonly Atte
  * Ends the attempt with a failure that may be retried.
  * @param options `isReset` resets the stream, for cases in which the peer must stop its work
  */
-export function fail(
+export function failAttempt(
   attempt: Attempt,
   cause: AttemptFailure,
   options: { readonly isReset?: boolean; readonly retryDelayMs?: number | undefined } = {},

@@ -6,15 +6,15 @@
 import { systemScheduler } from "#async/timers";
 import { ResendingTransport } from "../transport/resending-transport.ts";
 import {
-  type OpenRequest,
   type RequestStream,
   type StreamHandlers,
   type Transport,
   TransportError,
+  type TransportRequest,
   type TransportStats,
 } from "../transport/transport.ts";
 import { DialInExchange } from "./exchange.ts";
-import { dialInPartCodec, REQUEST_BYTES_MAX } from "./part.ts";
+import { DIAL_IN_UPLOAD_BYTES_MAX, dialInPartCodec } from "./part.ts";
 import { ResponsePieces } from "./pieces.ts";
 import { RequestDispatcher } from "./request-dispatcher.ts";
 import { isHeartbeat, ResponsePartReader } from "./response-part-reader.ts";
@@ -28,7 +28,7 @@ const WAITING_MAX = 10_000;
  * If a stream breaks after this many bytes, the error suggests a proxy's size limit as the cause:
  * the handler evidently does not split its response into several requests.
  */
-const PROXY_BYTES_MIN = 1.1 * REQUEST_BYTES_MAX;
+const PROXY_BYTES_MIN = 1.1 * DIAL_IN_UPLOAD_BYTES_MAX;
 
 /** Identifies a stream that a handler process has opened to this node. */
 export interface DialInIdentity {
@@ -231,7 +231,7 @@ class DialInTransport implements Transport {
     this.#waiting = waiting;
   }
 
-  open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
+  open(request: TransportRequest, handlers: StreamHandlers): RequestStream {
     const exchange = new DialInExchange(request, handlers, () => {
       this.#open.delete(exchange);
       this.#waiting.delete(exchange);

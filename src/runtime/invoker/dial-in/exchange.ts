@@ -1,17 +1,17 @@
 /** A request to handlers that have dialled in, from when it is made to the end of its response. */
 import {
-  type OpenRequest,
   type RequestStream,
   type StreamHandlers,
   TransportError,
+  type TransportRequest,
 } from "../transport/transport.ts";
 import { WRITE_HIGH_WATER_BYTES } from "../transport/transport-options.ts";
 import {
   type DialInPart,
-  fromHeaders,
+  headerPairsOfDialInHead,
   RECEIPT_HEADER,
   RECEIVED_STATUS,
-  toHeaders,
+  toDialInHeaders,
 } from "./part.ts";
 
 /**
@@ -20,7 +20,7 @@ import {
 export class DialInExchange implements RequestStream {
   readonly #handlers: StreamHandlers;
   readonly #onOver: () => void;
-  readonly #onReceived: OpenRequest["onReceived"];
+  readonly #onReceived: TransportRequest["onReceived"];
   readonly #waiting: DialInPart[];
   #waitingBytes = 0;
   #needsDrain = false;
@@ -32,12 +32,12 @@ export class DialInExchange implements RequestStream {
   #wakeReader: (() => void) | undefined;
 
   /** @param onOver called once, when the exchange has ended, failed or been reset */
-  constructor(request: OpenRequest, handlers: StreamHandlers, onOver: () => void) {
+  constructor(request: TransportRequest, handlers: StreamHandlers, onOver: () => void) {
     this.#handlers = handlers;
     this.#onOver = onOver;
     const { method, path, staticHeaders = [], onReceived } = request;
     this.#onReceived = onReceived;
-    const headers = toHeaders([...staticHeaders, ...request.headers]);
+    const headers = toDialInHeaders([...staticHeaders, ...request.headers]);
     if (onReceived !== undefined) headers.push({ name: RECEIPT_HEADER, value: "true" });
     this.#waiting = [{ head: { method, path, headers } }];
   }
@@ -108,7 +108,7 @@ export class DialInExchange implements RequestStream {
       this.#onReceived?.();
     } else if (head !== undefined && !this.#isOver) {
       this.#hasBegun = true;
-      this.#handlers.onHead(head.status ?? 0, new Map(fromHeaders(head)));
+      this.#handlers.onHead(head.status ?? 0, new Map(headerPairsOfDialInHead(head)));
     }
     if (data !== undefined && !this.#isOver) this.#handlers.onData(data);
     if (isEnd !== true || this.#isOver) return;

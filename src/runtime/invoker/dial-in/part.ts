@@ -20,7 +20,7 @@ export interface DialInHead {
  * Maximum of response bytes that a dialled-in handler sends in one HTTP request. By default nginx
  * allows 1 MiB, including the framing.
  */
-export const REQUEST_BYTES_MAX = 768 * 1024;
+export const DIAL_IN_UPLOAD_BYTES_MAX = 768 * 1024;
 
 /**
  * With this header, a node asks a dialled-in handler to confirm a request on receipt, with the
@@ -41,11 +41,11 @@ export interface DialInPart {
 export const dialInPartCodec = protoCodecOf<DialInPart>("stet.deployment.v1.Part");
 
 /** Converts name-value pairs to the headers of a `DialInHead`. */
-export function toHeaders(pairs: Iterable<readonly [string, string]>): Header[] {
+export function toDialInHeaders(pairs: Iterable<readonly [string, string]>): Header[] {
   return Array.from(pairs, ([name, value]) => ({ name, value }));
 }
 
 /** Converts the headers of a `DialInHead` to name-value pairs. */
-export function fromHeaders({ headers = [] }: DialInHead): [string, string][] {
+export function headerPairsOfDialInHead({ headers = [] }: DialInHead): [string, string][] {
   return headers.map(({ name, value }) => [name, value]);
 }

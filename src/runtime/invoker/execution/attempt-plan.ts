@@ -43,7 +43,7 @@ export interface AttemptPlan {
 }
 
 /** A plan, or the reason why there is none. In that case the retry policy decides what follows. */
-export type PlannedAttempt =
+export type AttemptPlanResult =
   | { readonly ok: true; readonly plan: AttemptPlan }
   | {
       readonly ok: false;
@@ -63,7 +63,7 @@ export function planAttempt(
   view: SchemaView,
   versionMax: number,
   joined?: ReleaseAssignment,
-): PlannedAttempt {
+): AttemptPlanResult {
   const schema = view.forAcceptedCalls ?? view;
   const { target } = input;
   const chosenId = input.pinnedDeploymentId ?? joined?.deploymentId;

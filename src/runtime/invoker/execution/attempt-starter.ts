@@ -6,10 +6,10 @@ import { attemptFailureOf } from "../attempt/failure-cause.ts";
 import { findUnfinishedSteps } from "../attempt/own-steps.ts";
 import type { AttemptInput, EagerState } from "../invoker-contract.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
-import { confirmGrant } from "../limits/late-grants.ts";
+import { confirmLeadForOldGrant } from "../limits/late-grants.ts";
 import type { SlotPreemption } from "../queues/slot-preemption.ts";
 import type { FailedAttempt } from "../retries/after-failure.ts";
-import type { OpenRequest } from "../transport/transport.ts";
+import type { TransportRequest } from "../transport/transport.ts";
 import {
   type AttemptPlan,
   attemptContextOf,
@@ -18,14 +18,18 @@ import {
   NO_EAGER_STATE,
   planAttempt,
 } from "./attempt-plan.ts";
-import { type AttemptOwner, AttemptStream, type StreamEnvironment } from "./attempt-stream.ts";
-import type { DeploymentCalls } from "./deployment-call.ts";
+import {
+  type AttemptOwner,
+  AttemptStream,
+  type AttemptStreamDependencies,
+} from "./attempt-stream.ts";
+import type { AttemptRequestBuilder } from "./deployment-call.ts";
 import { assignReleaseSide, mayBeUnawareOfRelease } from "./release-trial.ts";
 
 export interface AttemptStarterOptions {
   readonly options: InvokerOptions;
-  readonly environment: StreamEnvironment;
-  readonly calls: DeploymentCalls;
+  readonly environment: AttemptStreamDependencies;
+  readonly calls: AttemptRequestBuilder;
   readonly preemption: SlotPreemption;
   readonly resolveCommand: ResolveCommand;
   /** Returns the listener for the events of an invocation's stream. */
@@ -59,7 +63,7 @@ export class AttemptStarter {
     active.attemptCount++;
     active.lastStartAtMs = clock.nowMs();
     active.startedAtMs = clock.monotonicMs();
-    const confirmed = confirmGrant(active, this.#options);
+    const confirmed = confirmLeadForOldGrant(active, this.#options);
     if (confirmed === undefined) this.#readInput(active);
     else this.#whenRead(active, confirmed, () => this.#readInput(active));
   }
@@ -199,10 +203,10 @@ export class AttemptStarter {
  * attempt. The later the confirmation, the longer the attempt counts against the rate.
  */
 function withReceipt(
-  request: OpenRequest,
+  request: TransportRequest,
   { limits }: ActiveInvocation,
   stream: AttemptStream,
-): OpenRequest {
+): TransportRequest {
   if (limits?.isMetered !== true) return request;
   const onReceived = () => {
     stream.isReceived = true;

@@ -8,22 +8,22 @@ import type {
   AttemptInputEvent,
   AttemptOutcome,
 } from "../attempt/attempt.ts";
-import { isInStep } from "../attempt/attempt.ts";
+import { hasUnfinishedStep } from "../attempt/attempt.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
 import type { AttemptMode, InvokerObserver } from "../invoker-observer.ts";
 import type { IntrusiveQueue, IntrusiveQueueItem } from "../queues/intrusive-queue.ts";
 import type { InvokerLimits } from "../resource-limits.ts";
 import { parseRetryAfter } from "../retries/retry-after.ts";
 import {
+  HANDLER_NEVER_RAN_STATUSES,
   handlerMayOutliveStream,
-  type OpenRequest,
   provesHandlerNeverRan,
-  REFUSAL_STATUSES,
   type RequestStream,
   type ResponseHeaders,
   type StreamHandlers,
   type Transport,
   type TransportError,
+  type TransportRequest,
 } from "../transport/transport.ts";
 import { CRASH_MARKER_BYTES_MIN, type CrashSuspects } from "./crash-suspects.ts";
 import type { MemoryBudget, MemoryWaiter } from "./memory-budget.ts";
@@ -53,7 +53,7 @@ export interface AttemptOwner {
 }
 
 /** The dependencies that all streams of an invoker share. */
-export interface StreamEnvironment {
+export interface AttemptStreamDependencies {
   readonly clock: Clock;
   readonly deadlines: Deadlines;
   readonly limits: InvokerLimits;
@@ -93,7 +93,7 @@ export class AttemptStream
   readonly #invocationId: InvocationId;
   readonly #inactivityTimeoutMs: number;
   readonly #mode: AttemptMode;
-  readonly #environment: StreamEnvironment;
+  readonly #environment: AttemptStreamDependencies;
   readonly #decoder: FrameDecoder;
   #request: RequestStream | undefined;
   #timer: "inactivity" | "abort" | "drain" | "farewell" = "inactivity";
@@ -148,7 +148,7 @@ export class AttemptStream
   isGatewayError = false;
   onGone: (() => void) | undefined;
 
-  constructor(parts: AttemptStreamOptions, environment: StreamEnvironment) {
+  constructor(parts: AttemptStreamOptions, environment: AttemptStreamDependencies) {
     this.#owner = parts.owner;
     this.#attempt = parts.attempt;
     this.#invocationId = parts.invocationId;
@@ -180,7 +180,7 @@ export class AttemptStream
     for (const { index } of unfinishedSteps?.values() ?? []) {
       if (index === failedCommand) return false;
     }
-    return hasProgress || (isAwaiting && !isInStep(this.#attempt));
+    return hasProgress || (isAwaiting && !hasUnfinishedStep(this.#attempt));
   }
 
   /** The future that the handler reports it is waiting for. */
@@ -195,7 +195,7 @@ export class AttemptStream
 
   /** Whether a `ctx.run` step of the handler may be running. */
   get isInStep(): boolean {
-    return isInStep(this.#attempt) || this.#request?.hidesSteps === true;
+    return hasUnfinishedStep(this.#attempt) || this.#request?.hidesSteps === true;
   }
 
   /** Time since the last message in either direction. */
@@ -204,7 +204,7 @@ export class AttemptStream
   }
 
   /** Opens the stream and sends the replay. */
-  open(transport: Transport, request: OpenRequest, replay: readonly Uint8Array[]): void {
+  open(transport: Transport, request: TransportRequest, replay: readonly Uint8Array[]): void {
     this.transport = transport;
     this.#request = transport.open(request, this);
     this.#write(replay);
@@ -289,7 +289,7 @@ export class AttemptStream
   }
 
   onHead(status: number, headers: ResponseHeaders): void {
-    this.neverStarted = REFUSAL_STATUSES.has(status);
+    this.neverStarted = HANDLER_NEVER_RAN_STATUSES.has(status);
     const { clock, observer } = this.#environment;
     observer.onResponseHead?.(status, this.#mode);
     this.server = headers.get("x-restate-server");
@@ -430,7 +430,7 @@ export class AttemptStream
   #noteActivity(): void {
     this.#lastActivityMs = this.#environment.clock.monotonicMs();
     const { phase, hasHead } = this.#attempt;
-    if (phase === "live" && hasHead && !isInStep(this.#attempt))
+    if (phase === "live" && hasHead && !hasUnfinishedStep(this.#attempt))
       this.#environment.silent.join(this);
     else this.line?.remove(this);
   }

@@ -6,7 +6,7 @@ import type { AttemptResult } from "../invoker-observer.ts";
 /**
  * The information with which the trace of an attempt begins, once the attempt has read its journal.
  */
-export interface BegunAttempt {
+export interface AttemptTraceStart {
   readonly invocationId: InvocationId;
   readonly input: AttemptInput;
   /** The deployment and protocol version of the attempt. Undefined if no deployment can run it. */
@@ -34,5 +34,5 @@ export interface AttemptTrace {
 }
 
 export interface AttemptTracer {
-  beginAttempt(attempt: BegunAttempt): AttemptTrace;
+  beginAttempt(attempt: AttemptTraceStart): AttemptTrace;
 }

@@ -22,10 +22,14 @@ import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { CallRequest, WireCommand } from "#core/service-protocol/index";
 import { buildCall, resolveTarget } from "#runtime/calls/build-call";
 import type { CallIdDependencies } from "#runtime/calls/call-identity";
-import { invocationIdOf } from "#runtime/calls/call-subject";
+import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
 import { scopeOfAttach } from "#runtime/calls/inherited-scope";
-import { checkLimitKey, type FlowFeatures, type FlowProblem } from "#runtime/calls/scope-checks";
+import {
+  checkLimitKey,
+  type FlowFeatures,
+  type ScopeOrLimitKeyProblem,
+} from "#runtime/calls/scope-checks";
 import type { SchemaView } from "#runtime/schema/index";
 import { describeMissingScope } from "#runtime/schema/scope-rule";
 import { releaseSideOfCaller } from "#runtime/schema/split";
@@ -53,7 +57,7 @@ export type BuiltInCallResult =
   | { readonly notYet: string };
 
 /** Parses a call of `stet.streams`, `stet.links` or `stet.objects`. `lookUp` never rejects. */
-export type BuiltInCalls = (
+export type BuiltInCallParser = (
   request: CallRequest,
   call: {
     readonly isSend: boolean;
@@ -63,7 +67,7 @@ export type BuiltInCalls = (
 ) => BuiltInCallResult | { lookUp(): Promise<BuiltInCallResult> };
 
 export interface CallResolverOptions extends CallIdDependencies {
-  readonly builtIn?: BuiltInCalls | undefined;
+  readonly builtIn?: BuiltInCallParser | undefined;
   readonly schema: () => SchemaView;
   readonly features: FlowFeatures;
 }
@@ -184,7 +188,7 @@ export class CallResolver {
 
   #builtIn(
     command: CallCommand,
-    builtIn: BuiltInCalls,
+    builtIn: BuiltInCallParser,
     caller: CallingHandler,
   ): ResolvedCommand | DeferredCommand {
     const ids = this.#withoutCallee(command);
@@ -288,7 +292,7 @@ function findKeyProblem(request: CallRequest, { plainTarget }: HandlerEntry): st
   return undefined;
 }
 
-function describe(problem: FlowProblem, { scope, limitKey }: CallRequest): string {
+function describe(problem: ScopeOrLimitKeyProblem, { scope, limitKey }: CallRequest): string {
   switch (problem.kind) {
     case "scope-malformed":
       return `the provided scope '${scope}' is invalid: ${problem.reason}`;
@@ -341,7 +345,7 @@ function resolveAttach(
   const { kind, target, completionId } = command;
   if (target.kind !== "invocation") {
     const scope = scopeOfAttach(schema, target, caller.target.scope);
-    const targetId = invocationIdOf({ ...target, scope });
+    const targetId = invocationIdOfLookupKey({ ...target, scope });
     return accepted({ kind, targetId, completionId });
   }
   const parsed = parseInvocationId(target.invocationId);

@@ -9,8 +9,8 @@ import {
 import { invocationContentType } from "#core/service-protocol/index";
 import { type ResolvedDeployment, revealUri } from "#runtime/schema/index";
 import { deploymentPath } from "../transport/deployment-target.ts";
-import type { OpenRequest } from "../transport/transport.ts";
-import type { RequestIdentity } from "./request-identity.ts";
+import type { TransportRequest } from "../transport/transport.ts";
+import type { RequestIdentitySigner } from "./request-identity.ts";
 
 type HeaderField = readonly [name: string, value: string];
 
@@ -37,18 +37,18 @@ export interface AttemptRequestInfo {
 const CACHED_DEPLOYMENTS_MAX = 1000;
 
 /** Builds the requests that start attempts. */
-export class DeploymentCalls {
+export class AttemptRequestBuilder {
   readonly #clusterName: string;
-  readonly #identity: RequestIdentity | undefined;
+  readonly #identity: RequestIdentitySigner | undefined;
   readonly #cache = new Map<DeploymentId, CachedDeployment>();
 
-  constructor(clusterName: string, identity: RequestIdentity | undefined) {
+  constructor(clusterName: string, identity: RequestIdentitySigner | undefined) {
     this.#clusterName = clusterName;
     this.#identity = identity;
   }
 
   /** Builds the request of one attempt. Throws `TransportError` if the URI cannot be used. */
-  requestOf(info: AttemptRequestInfo): OpenRequest {
+  requestOf(info: AttemptRequestInfo): TransportRequest {
     const cached = this.#lookUp(info.deployment);
     const { service, handler, key } = info.target;
     const headers: HeaderField[] = [["x-restate-invocation-id", info.invocationId]];

@@ -5,7 +5,7 @@ import type { AttemptOutcome } from "../attempt/attempt.ts";
 import type { AttemptResult, FailureAction } from "../invoker-observer.ts";
 import { racesNoLongerAwaited } from "./earlier-races.ts";
 
-export function describeCrashes(ends: number): string {
+export function crashPauseMessage(ends: number): string {
   return (
     `the server ended ${ends} times while it read a message of this invocation; ` +
     "resume it once the handler sends less, or the server has more memory"

@@ -1,7 +1,7 @@
 import { ChurningMap } from "#base/churning-map";
 import type { InvocationId } from "#core/model/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
-import type { AttemptToken, InvokerHost } from "../invoker-contract.ts";
+import type { HandoverToken, InvokerHost } from "../invoker-contract.ts";
 
 /**
  * Invocations that have left the invoker, until their partition applies their last report. Without
@@ -26,7 +26,7 @@ export class PendingFinalReports {
    * Notes that the partition has applied one report of an invocation, and forgets the invocation
    * after its last.
    */
-  onApplied(invocationId: InvocationId, token: AttemptToken): void {
+  onApplied(invocationId: InvocationId, token: HandoverToken): void {
     const active = this.#invocations.get(invocationId);
     if (active?.token === token && --active.unappliedReports === 0) this.forget(invocationId);
   }

@@ -19,8 +19,8 @@ import { type Release, releaseNameOf } from "#runtime/schema/release";
 import {
   chooseReleaseSide,
   inheritReleaseSide,
+  type ReleaseSideAssignment,
   type ReleaseSplit,
-  type SideAssignment,
 } from "#runtime/schema/split";
 import type { AttemptInput } from "../invoker-contract.ts";
 import type { AttemptResult, FailureAction } from "../invoker-observer.ts";
@@ -31,7 +31,7 @@ import type { AttemptResult, FailureAction } from "../invoker-observer.ts";
  */
 const REGISTRY_LAG_MS = 60_000;
 
-export interface ReleaseTrialInfo extends SideAssignment {
+export interface ReleaseTrialInfo extends ReleaseSideAssignment {
   readonly release: Release;
   /** The name of service and handler, such as `Cart/add`. */
   readonly handler: string;

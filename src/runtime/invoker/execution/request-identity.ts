@@ -12,7 +12,7 @@ const CACHED_TOKENS_MAX = 10_000;
 /** Headers that identify this server to a deployment. */
 export type IdentityHeaders = readonly (readonly [name: string, value: string])[];
 
-export interface RequestIdentityOptions {
+export interface RequestIdentitySignerOptions {
   readonly clock: Clock;
   /** Lifetime of a token, at least one second. */
   readonly expirationMs?: number;
@@ -30,7 +30,7 @@ interface CachedToken {
  * A signature costs as much CPU as the rest of a call, so tokens are reused for half of their
  * lifetime by all requests of the same path and key.
  */
-export class RequestIdentity {
+export class RequestIdentitySigner {
   readonly #clock: Clock;
   readonly #key: KeyObject;
   readonly #expirationMs: number;
@@ -42,7 +42,7 @@ export class RequestIdentity {
   readonly keyId: string;
 
   /** @throws Error if the PEM holds no Ed25519 private key */
-  constructor(privateKeyPem: string, options: RequestIdentityOptions) {
+  constructor(privateKeyPem: string, options: RequestIdentitySignerOptions) {
     this.#clock = options.clock;
     this.#expirationMs = Math.max(options.expirationMs ?? EXPIRATION_MS_DEFAULT, EXPIRATION_MS_MIN);
     this.#key = createPrivateKey(privateKeyPem);
@@ -54,8 +54,8 @@ export class RequestIdentity {
   }
 
   /** Reads the key from a PEM file. */
-  static fromFile(path: string, options: RequestIdentityOptions): RequestIdentity {
-    return new RequestIdentity(readFileSync(path, "utf8"), options);
+  static fromFile(path: string, options: RequestIdentitySignerOptions): RequestIdentitySigner {
+    return new RequestIdentitySigner(readFileSync(path, "utf8"), options);
   }
 
   /**

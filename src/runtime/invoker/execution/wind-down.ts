@@ -12,7 +12,7 @@ const POLL_INTERVAL_MS = 10;
  * The next leader would charge an interrupted attempt as a retry, whereas resuming from a
  * suspension is free.
  */
-export async function windDown(
+export async function suspendHandlersForShutdown(
   invocations: readonly ActiveInvocation[],
   timeoutMs: number,
   { clock, scheduler }: Pick<InvokerOptions, "clock" | "scheduler">,

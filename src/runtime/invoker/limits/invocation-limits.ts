@@ -12,7 +12,7 @@ import type {
 } from "#core/model/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
-import { findRetryAfter } from "../retries/retry-after.ts";
+import { findRetryAfterInMessage } from "../retries/retry-after.ts";
 
 /**
  * Interval of the poll that reports an attempt's start to its limits. The report follows the
@@ -155,7 +155,7 @@ export class InvocationLimits implements Deadline {
   findRejection(message: string, nowMs: number, requestedMs = 0): BackOffError | undefined {
     const word = this.#backOffOn.find((each) => hasWord(message, each));
     if (word === undefined) return undefined;
-    const statedMs = findRetryAfter(message, nowMs) ?? 0;
+    const statedMs = findRetryAfterInMessage(message, nowMs) ?? 0;
     const delayMs = Math.max(statedMs, requestedMs < REQUESTED_MS_MIN ? 0 : requestedMs);
     return { word, delayMs: Math.min(Math.ceil(delayMs), RETRY_AFTER_MS_MAX) || undefined };
   }
@@ -186,7 +186,7 @@ export class InvocationLimits implements Deadline {
 }
 
 /** Builds the report of a failed attempt for the invocation's flow control limits. */
-export function attemptFailureReportOf(
+export function failureReportForLimits(
   { neverStarted }: Pick<AttemptFailureReport, "neverStarted">,
   waitMs: number,
   rejection: BackOffError | undefined,

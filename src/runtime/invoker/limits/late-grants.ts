@@ -24,7 +24,10 @@ type Timing = Pick<InvokerOptions, "clock" | "scheduler">;
  * grant) is old. Resolves when it may use the grant, or has ended. Returns undefined if no check is
  * needed.
  */
-export function confirmGrant(active: ActiveInvocation, timing: Timing): Promise<void> | undefined {
+export function confirmLeadForOldGrant(
+  active: ActiveInvocation,
+  timing: Timing,
+): Promise<void> | undefined {
   const grantedAtMs = active.limits?.grantedAtMs;
   if (grantedAtMs === undefined || timing.clock.nowMs() - grantedAtMs < FRESH_MS) return undefined;
   return confirmLead(active, timing);
@@ -37,7 +40,7 @@ export function confirmGrant(active: ActiveInvocation, timing: Timing): Promise<
 export function holdLatePermit(active: ActiveInvocation, timing: Timing): void {
   const { stream } = active;
   if (stream === undefined || active.heldStream === stream) return;
-  const confirmed = confirmGrant(active, timing);
+  const confirmed = confirmLeadForOldGrant(active, timing);
   if (confirmed === undefined) return;
   active.heldStream = stream;
   void confirmed.then(() => {

@@ -13,7 +13,7 @@ import { type CostAmounts, LIMITS_SERVICE, type PermitRequest } from "#core/mode
 import type { CallRequest } from "#core/service-protocol/index";
 
 /** The kind of call: one that waits for the response, a send, or a delayed send. */
-export type PermitMode = "call" | "send" | "delayed";
+export type PermitCallKind = "call" | "send" | "delayed";
 
 type Members = Readonly<Record<string, unknown>>;
 
@@ -33,7 +33,7 @@ export interface ParsedPermitRequest {
   readonly unheard?: string;
 }
 
-export function readPermitRequest(call: CallRequest, mode: PermitMode): ParsedPermitRequest {
+export function readPermitRequest(call: CallRequest, mode: PermitCallKind): ParsedPermitRequest {
   const { handler, parameter } = call;
   if (handler !== "acquire" && handler !== "release") {
     const problem = `${LIMITS_SERVICE} has only the handlers acquire and release`;
@@ -55,7 +55,7 @@ export function readPermitRequest(call: CallRequest, mode: PermitMode): ParsedPe
   return { request, unheard: `Stet has ignored its ${handler}: ${problem}` };
 }
 
-function findCallProblem(request: CallRequest, mode: PermitMode): string | undefined {
+function findCallProblem(request: CallRequest, mode: PermitCallKind): string | undefined {
   if (mode === "delayed") return "it cannot be sent with a delay";
   if (mode === "send" && request.handler === "acquire") {
     return "call it and wait for the permit; a send gets no answer";

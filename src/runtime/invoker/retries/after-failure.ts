@@ -13,7 +13,7 @@ export interface FailedAttempt {
 }
 
 /** Records a failure in the invocation and the log, and applies the retry policy. */
-export function decideAfterFailure(
+export function recordFailureAndDecideRetry(
   active: ActiveInvocation,
   failed: FailedAttempt,
   { random, clock }: Pick<InvokerOptions, "random" | "clock">,

@@ -4,7 +4,7 @@ import type { ActiveInvocation, ActiveInvocationDriver } from "../active-invocat
 import type { Deadlines } from "../deadlines.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
 import { FREE_SLOTS_BACKOFF_MS_MIN } from "../limits/invocation-limits.ts";
-import type { TrackedAttempt } from "../node-invoker.ts";
+import type { TrackedInvocation } from "../node-invoker.ts";
 import { latestDeploymentOf } from "../queues/deployment-work.ts";
 import { IntrusiveQueue } from "../queues/intrusive-queue.ts";
 import type { SlotWaiter } from "../queues/slot-quota.ts";
@@ -50,7 +50,7 @@ interface Outage {
   startedCount: number;
 }
 
-export interface OutagesOptions {
+export interface DeploymentOutagesOptions {
   readonly options: InvokerOptions;
   readonly deadlines: Deadlines;
   readonly driver: ActiveInvocationDriver;
@@ -67,15 +67,15 @@ export interface OutagesOptions {
  * without a request or a log record. When the deployment responds again, each response starts
  * further invocations early. Beyond `unparkedMax`, waiting invocations are parked as table rows.
  */
-export class Outages {
+export class DeploymentOutages {
   readonly parked: ParkedInvocations;
-  readonly #parts: OutagesOptions;
+  readonly #parts: DeploymentOutagesOptions;
   readonly #outages = new Map<DeploymentId | undefined, Outage>();
   readonly #started = new Map<ActiveInvocation, Outage>();
   /** Monotonic times of the first and last gateway error since each deployment's last response. */
   readonly #gatewayErrors = new Map<DeploymentId | undefined, [firstMs: number, lastMs: number]>();
 
-  constructor(parts: OutagesOptions) {
+  constructor(parts: DeploymentOutagesOptions) {
     this.#parts = parts;
     this.parked = new ParkedInvocations({
       driver: parts.driver,
@@ -151,7 +151,10 @@ export class Outages {
   }
 
   /** Lists the given invocations and the currently parked ones, of one partition or of all. */
-  listWithParked(invocations: ActiveInvocation[], partitionId?: number): Iterable<TrackedAttempt> {
+  listWithParked(
+    invocations: ActiveInvocation[],
+    partitionId?: number,
+  ): Iterable<TrackedInvocation> {
     const selects = (each: { readonly partitionId: number }) =>
       partitionId === undefined || each.partitionId === partitionId;
     return this.#list(invocations.filter(selects), this.parked.idsOf(selects));
@@ -160,7 +163,7 @@ export class Outages {
   *#list(
     invocations: ActiveInvocation[],
     parkedIds: Iterable<InvocationId>,
-  ): Iterable<TrackedAttempt> {
+  ): Iterable<TrackedInvocation> {
     yield* invocations;
     for (const id of parkedIds) {
       const attempt = this.#parts.invocations.get(id) ?? this.parked.copyOf(id);

@@ -11,7 +11,12 @@ import { ActiveInvocation, type ActiveInvocationDriver } from "../active-invocat
 import type { Deadlines } from "../deadlines.ts";
 import type { InvokerHost } from "../invoker-contract.ts";
 import { InvocationLimits } from "../limits/invocation-limits.ts";
-import { FLOAT_COLUMNS, INTEGER_COLUMNS, type ParkedRow, ParkedRows } from "./parked-rows.ts";
+import {
+  PARKED_FLOAT_COLUMNS,
+  PARKED_INTEGER_COLUMNS,
+  type ParkedRow,
+  ParkedRows,
+} from "./parked-rows.ts";
 import { RetryBacklog } from "./retry-backlog.ts";
 
 /**
@@ -125,8 +130,8 @@ export class ParkedInvocations {
     const value = rowValueOf(active, kinds);
     const row = this.#rows.add(backlog.listAfter(delayMs), active.invocationId, value);
     backlog.count++;
-    this.#rows.setNumber(row, FLOAT_COLUMNS.token, active.token);
-    this.#rows.setNumber(row, FLOAT_COLUMNS.failingSinceMs, active.failingSinceMs ?? 0);
+    this.#rows.setNumber(row, PARKED_FLOAT_COLUMNS.token, active.token);
+    this.#rows.setNumber(row, PARKED_FLOAT_COLUMNS.failingSinceMs, active.failingSinceMs ?? 0);
     this.#writeCounts(row, active);
   }
 
@@ -211,7 +216,7 @@ export class ParkedInvocations {
 
   #activeAt(row: ParkedRow, invocationId: InvocationId): ActiveInvocation {
     const { kind, key, scope, ownerScope } = this.#rows.valueAt(row);
-    const token = this.#rows.number(row, FLOAT_COLUMNS.token);
+    const token = this.#rows.number(row, PARKED_FLOAT_COLUMNS.token);
     const handover = { invocationId, token, target: { ...kind.target, key, scope } };
     const active = new ActiveInvocation(this.#parts.driver, kind.host, handover);
     const { partitionId: _, service: __, ...retries } = this.#retriesAt(row);
@@ -221,7 +226,7 @@ export class ParkedInvocations {
     if (ownerScope !== scope) active.owner = { scope: ownerScope };
     active.phase = "backing-off";
     active.isFailing = true;
-    active.failingSinceMs = this.#rows.number(row, FLOAT_COLUMNS.failingSinceMs);
+    active.failingSinceMs = this.#rows.number(row, PARKED_FLOAT_COLUMNS.failingSinceMs);
     if (kind.isLimited) active.limits = new InvocationLimits(active, this.#parts.deadlines);
     active.lastServer = kind.lastServer;
     active.lastFailure = kind.lastFailure;
@@ -239,21 +244,21 @@ export class ParkedInvocations {
       retryPolicy,
       schemaVersion,
       keepsLimitSlots,
-      attemptCount: rows.integer(row, INTEGER_COLUMNS.attemptCount),
-      budgetUsed: rows.integer(row, INTEGER_COLUMNS.budgetUsed),
-      failuresSinceEntry: rows.integer(row, INTEGER_COLUMNS.failuresSinceEntry),
-      lastStartAtMs: rows.number(row, FLOAT_COLUMNS.lastStartAtMs),
-      nextRetryAtMs: rows.number(row, FLOAT_COLUMNS.nextRetryAtMs),
+      attemptCount: rows.integer(row, PARKED_INTEGER_COLUMNS.attemptCount),
+      budgetUsed: rows.integer(row, PARKED_INTEGER_COLUMNS.budgetUsed),
+      failuresSinceEntry: rows.integer(row, PARKED_INTEGER_COLUMNS.failuresSinceEntry),
+      lastStartAtMs: rows.number(row, PARKED_FLOAT_COLUMNS.lastStartAtMs),
+      nextRetryAtMs: rows.number(row, PARKED_FLOAT_COLUMNS.nextRetryAtMs),
     };
   }
 
   #writeCounts(row: ParkedRow, counts: Counts): void {
     const rows = this.#rows;
-    rows.setInteger(row, INTEGER_COLUMNS.attemptCount, counts.attemptCount);
-    rows.setInteger(row, INTEGER_COLUMNS.budgetUsed, counts.budgetUsed);
-    rows.setInteger(row, INTEGER_COLUMNS.failuresSinceEntry, counts.failuresSinceEntry);
-    rows.setNumber(row, FLOAT_COLUMNS.lastStartAtMs, counts.lastStartAtMs ?? 0);
-    rows.setNumber(row, FLOAT_COLUMNS.nextRetryAtMs, counts.nextRetryAtMs ?? 0);
+    rows.setInteger(row, PARKED_INTEGER_COLUMNS.attemptCount, counts.attemptCount);
+    rows.setInteger(row, PARKED_INTEGER_COLUMNS.budgetUsed, counts.budgetUsed);
+    rows.setInteger(row, PARKED_INTEGER_COLUMNS.failuresSinceEntry, counts.failuresSinceEntry);
+    rows.setNumber(row, PARKED_FLOAT_COLUMNS.lastStartAtMs, counts.lastStartAtMs ?? 0);
+    rows.setNumber(row, PARKED_FLOAT_COLUMNS.nextRetryAtMs, counts.nextRetryAtMs ?? 0);
   }
 }
 

@@ -13,14 +13,18 @@ const ID_WORDS = INVOCATION_ID_BYTES / 4;
 /**
  * Offsets of the 32-bit integer columns in a row. The invocation id fills the offsets before them.
  */
-export const INTEGER_COLUMNS = { attemptCount: 6, budgetUsed: 7, failuresSinceEntry: 8 } as const;
+export const PARKED_INTEGER_COLUMNS = {
+  attemptCount: 6,
+  budgetUsed: 7,
+  failuresSinceEntry: 8,
+} as const;
 const BEFORE = 9;
 const BEHIND = 10;
 /** The column that links to the next row with the same hash, or to the next free row. */
 const CHAIN = 11;
 const INTEGER_COUNT = 12;
 /** Offsets of the 64-bit float columns in a row, for values that do not fit into 32 bits. */
-export const FLOAT_COLUMNS = {
+export const PARKED_FLOAT_COLUMNS = {
   token: 0,
   failingSinceMs: 1,
   lastStartAtMs: 2,

@@ -28,7 +28,7 @@ const QUOTED_HEADER = new RegExp(`${NAME}(?:${AMOUNT}|${DATE})`, "gi");
  * latter is more exact, so it wins if the message has both.
  * @returns milliseconds from now; undefined if the message names no time in the future
  */
-export function findRetryAfter(message: string, nowMs: number): number | undefined {
+export function findRetryAfterInMessage(message: string, nowMs: number): number | undefined {
   let foundMs: number | undefined;
   for (const { groups: { inMs, amount, unit, date } = {} } of message.matchAll(QUOTED_HEADER)) {
     const unitMs = inMs !== undefined || unit?.toLowerCase() === "ms" ? 1 : 1_000;

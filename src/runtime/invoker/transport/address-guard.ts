@@ -25,7 +25,9 @@ export function addressRefusalOf(
  * Returns a `lookup` option for `connect` that checks the addresses of every connection, since DNS
  * records can change.
  */
-export function guardedLookup(addresses: AddressRules): { readonly lookup?: LookupFunction } {
+export function checkedDnsLookupOption(addresses: AddressRules): {
+  readonly lookup?: LookupFunction;
+} {
   if (!addresses.areStrict) return {};
   return {
     lookup(hostname, options, callback) {

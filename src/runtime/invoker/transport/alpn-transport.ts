@@ -11,11 +11,11 @@ import { DeferredStream } from "./deferred-stream.ts";
 import type { DeploymentTarget } from "./deployment-target.ts";
 import { openTls } from "./own-http2/socket.ts";
 import {
-  type OpenRequest,
   type RequestStream,
   type StreamHandlers,
   type Transport,
   TransportError,
+  type TransportRequest,
   type TransportStats,
 } from "./transport.ts";
 import type { TransportOptions } from "./transport-options.ts";
@@ -51,7 +51,7 @@ export class AlpnTransport implements Transport {
     this.#create = create;
   }
 
-  open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
+  open(request: TransportRequest, handlers: StreamHandlers): RequestStream {
     if (this.#chosen !== undefined) return this.#openChosen(this.#chosen, request, handlers);
     const bytesMax = this.#options.sendQueueBytesMax;
     const stream = new DeferredStream({ request, handlers, bytesMax });
@@ -88,7 +88,11 @@ export class AlpnTransport implements Transport {
    * Opens a request on the chosen transport. If it fails with ALPN_MISMATCH, the cached choice of
    * protocol is dropped.
    */
-  #openChosen(chosen: Transport, request: OpenRequest, handlers: StreamHandlers): RequestStream {
+  #openChosen(
+    chosen: Transport,
+    request: TransportRequest,
+    handlers: StreamHandlers,
+  ): RequestStream {
     return chosen.open(request, {
       onHead: (status, headers) => handlers.onHead(status, headers),
       onData: (chunk) => handlers.onData(chunk),

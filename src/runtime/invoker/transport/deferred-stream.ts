@@ -1,16 +1,16 @@
 /** A stream whose transport is not chosen yet: it records calls and replays them. */
 
 import {
-  type OpenRequest,
   type RequestStream,
   type StreamHandlers,
   type Transport,
   TransportError,
+  type TransportRequest,
 } from "./transport.ts";
 import { WRITE_HIGH_WATER_BYTES } from "./transport-options.ts";
 
 export class DeferredStream implements RequestStream {
-  readonly #request: OpenRequest;
+  readonly #request: TransportRequest;
   readonly #handlers: StreamHandlers;
   readonly #bytesMax: number;
   #inner: RequestStream | undefined;
@@ -26,7 +26,7 @@ export class DeferredStream implements RequestStream {
    *   with SEND_QUEUE_FULL
    */
   constructor(options: {
-    readonly request: OpenRequest;
+    readonly request: TransportRequest;
     readonly handlers: StreamHandlers;
     readonly bytesMax: number;
   }) {

@@ -6,10 +6,10 @@ import { systemScheduler } from "#async/timers";
 import { ByteGatherer } from "#base/byte-gatherer";
 import type { Scheduler } from "#base/clock";
 import {
-  type OpenRequest,
   type ResponseHeaders,
   type Transport,
   TransportError,
+  type TransportRequest,
 } from "./transport.ts";
 
 export interface FetchedResponse {
@@ -20,7 +20,7 @@ export interface FetchedResponse {
 }
 
 /** A request with the bounds of its response. */
-export interface FetchRequest extends OpenRequest {
+export interface FetchRequest extends TransportRequest {
   readonly body?: Uint8Array;
   /** Time from the call to the end of the response. Beyond it, the request fails with TIMEOUT. */
   readonly timeoutMs: number;
@@ -39,7 +39,10 @@ export interface FetchRequest extends OpenRequest {
  *
  * @throws TransportError with the code of what went wrong; every HTTP status is a response
  */
-export function fetchOnce(transport: Transport, request: FetchRequest): Promise<FetchedResponse> {
+export function fetchWholeResponse(
+  transport: Transport,
+  request: FetchRequest,
+): Promise<FetchedResponse> {
   const { promise, resolve, reject } = Promise.withResolvers<FetchedResponse>();
   const body = new ByteGatherer();
   let status = 0;

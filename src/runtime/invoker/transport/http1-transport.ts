@@ -19,7 +19,7 @@ import { systemScheduler } from "#async/timers";
 import type { ScheduledCall } from "#base/clock";
 import { errorMessage } from "#base/error-message";
 import { proxyAgentOptions } from "#platform/outbound/index";
-import { guardedLookup } from "./address-guard.ts";
+import { checkedDnsLookupOption } from "./address-guard.ts";
 import { watchForMalformedHead } from "./broken-head.ts";
 import type { ConnectionMetrics } from "./connection-metrics.ts";
 import { EXPECTATION_FAILED, ExpectContinueSupport } from "./continue-support.ts";
@@ -27,12 +27,12 @@ import type { DeploymentTarget } from "./deployment-target.ts";
 import { zeroAsInfinity } from "./or-never.ts";
 import { tlsOptions } from "./own-http2/socket.ts";
 import {
-  describeCause,
-  type OpenRequest,
+  describeNetworkError,
   type RequestStream,
   type StreamHandlers,
   type Transport,
   TransportError,
+  type TransportRequest,
   type TransportStats,
 } from "./transport.ts";
 import { type TransportOptions, WRITE_HIGH_WATER_BYTES } from "./transport-options.ts";
@@ -49,10 +49,10 @@ const CLOSING_MS_MAX = 1000;
  * The most HTTP/1.1 connections to one deployment. Each request needs its own, and more could
  * exhaust the process's file descriptors.
  */
-export const CONNECTIONS_MAX = 1024;
+export const HTTP1_CONNECTIONS_MAX = 1024;
 
 function socketsMax(options: TransportOptions): number {
-  return Math.min(options.connectionsMax * 16, CONNECTIONS_MAX);
+  return Math.min(options.connectionsMax * 16, HTTP1_CONNECTIONS_MAX);
 }
 
 export class Http1Transport implements Transport {
@@ -72,7 +72,7 @@ export class Http1Transport implements Transport {
       maxFreeSockets: options.streamsPerConnectionMax,
       scheduling: "lifo",
       timeout: Math.min(zeroAsInfinity(options.idleCloseMs), KEPT_IDLE_MS_MAX),
-      ...guardedLookup(options.addresses),
+      ...checkedDnsLookupOption(options.addresses),
       ...proxyAgentOptions(options.proxies.proxyFor(target)),
     } as const;
     this.#agent = target.secure
@@ -84,7 +84,7 @@ export class Http1Transport implements Transport {
       : new Agent(agentOptions);
   }
 
-  open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
+  open(request: TransportRequest, handlers: StreamHandlers): RequestStream {
     const stream = new Http1Stream({
       handlers,
       metrics: this.#options.metrics,
@@ -144,7 +144,7 @@ export class Http1Transport implements Transport {
     return new TransportError("QUEUE_FULL", message, { retrySafe: true });
   }
 
-  #send(request: OpenRequest, expectsContinue: boolean): ClientRequest {
+  #send(request: TransportRequest, expectsContinue: boolean): ClientRequest {
     // The body does not wait for 100 Continue, so a peer that ignores the header causes no delay.
     const headers: Record<string, string> = expectsContinue ? { expect: "100-continue" } : {};
     for (const [name, value] of request.staticHeaders ?? []) headers[name] = value;
@@ -387,7 +387,7 @@ class Http1Stream implements RequestStream {
       this.fail(lost(cause));
       return;
     }
-    const message = `Connection to the deployment could not be opened: ${describeCause(cause)}`;
+    const message = `Connection to the deployment could not be opened: ${describeNetworkError(cause)}`;
     this.fail(
       new TransportError("CONNECT_FAILED", message, { cause, retrySafe: this.#isConnecting }),
     );
@@ -395,7 +395,7 @@ class Http1Stream implements RequestStream {
 }
 
 function lost(cause: Error | undefined, retrySafe = false): TransportError {
-  const detail = cause === undefined ? "peer closed it" : describeCause(cause);
+  const detail = cause === undefined ? "peer closed it" : describeNetworkError(cause);
   const message = `Connection to the deployment was lost: ${detail}`;
   return new TransportError("CONNECTION_LOST", message, { cause, retrySafe });
 }

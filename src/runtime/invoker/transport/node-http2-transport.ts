@@ -16,17 +16,17 @@ import type { ScheduledCall } from "#base/clock";
 import { errorMessage } from "#base/error-message";
 import { TIMER_DELAY_MS_MAX } from "#base/long-timer";
 import { http2ErrorName } from "#platform/http2/protocol";
-import { guardedLookup } from "./address-guard.ts";
+import { checkedDnsLookupOption } from "./address-guard.ts";
 import type { DeploymentTarget } from "./deployment-target.ts";
 import { zeroAsInfinity } from "./or-never.ts";
-import { openPlain, openTls, tlsOptions } from "./own-http2/socket.ts";
+import { openPlainViaProxy, openTls, tlsOptions } from "./own-http2/socket.ts";
 import {
-  type OpenRequest,
   type RequestStream,
   type ResponseHeaders,
   type StreamHandlers,
   type Transport,
   TransportError,
+  type TransportRequest,
   type TransportStats,
 } from "./transport.ts";
 import { type TransportOptions, WRITE_HIGH_WATER_BYTES } from "./transport-options.ts";
@@ -44,7 +44,7 @@ export class NodeHttp2Transport implements Transport {
   readonly #options: TransportOptions;
   #sessions: Session[] = [];
   readonly #streams = new Set<NodeHttp2Stream>();
-  #queue: { readonly request: OpenRequest; readonly stream: NodeHttp2Stream }[] = [];
+  #queue: { readonly request: TransportRequest; readonly stream: NodeHttp2Stream }[] = [];
   #isClosed = false;
   #connectionsOpened = 0;
 
@@ -53,7 +53,7 @@ export class NodeHttp2Transport implements Transport {
     this.#options = options;
   }
 
-  open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
+  open(request: TransportRequest, handlers: StreamHandlers): RequestStream {
     const stream = new NodeHttp2Stream({
       handlers,
       sendQueueBytesMax: this.#options.sendQueueBytesMax,
@@ -128,7 +128,7 @@ export class NodeHttp2Transport implements Transport {
     return Math.min(this.#options.streamsPerConnectionMax, peerMax);
   }
 
-  #start(session: Session, request: OpenRequest, stream: NodeHttp2Stream): void {
+  #start(session: Session, request: TransportRequest, stream: NodeHttp2Stream): void {
     const headers: Record<string, string> = {
       ":method": request.method,
       ":path": request.path,
@@ -171,7 +171,7 @@ export class NodeHttp2Transport implements Transport {
     const { secure, authority } = this.#target;
     const options = this.#options;
     const client = connect(`${secure ? "https" : "http"}://${authority}`, {
-      ...guardedLookup(options.addresses),
+      ...checkedDnsLookupOption(options.addresses),
       ...this.#wayThroughProxy(),
       ...tlsOptions(this.#target, options),
       settings: { enablePush: false, initialWindowSize: options.streamWindowBytes },
@@ -222,7 +222,7 @@ export class NodeHttp2Transport implements Transport {
       createConnection: () =>
         this.#target.secure
           ? openTls(this.#target, this.#options, { ALPNProtocols: ["h2"] })
-          : openPlain(this.#target, proxy),
+          : openPlainViaProxy(this.#target, proxy),
     };
   }
 

@@ -10,13 +10,13 @@ import { backoffMs } from "#async/backoff";
 import { systemScheduler } from "#async/timers";
 import type { ScheduledCall } from "#base/clock";
 import {
-  type OpenRequest,
   type RequestStream,
   type ResponseHeaders,
   type StreamHandlers,
   type Transport,
   TransportError,
   type TransportErrorCode,
+  type TransportRequest,
   type TransportStats,
 } from "./transport.ts";
 import { WRITE_HIGH_WATER_BYTES } from "./transport-options.ts";
@@ -51,7 +51,7 @@ export class ResendingTransport implements Transport {
     this.#inner = inner;
   }
 
-  open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
+  open(request: TransportRequest, handlers: StreamHandlers): RequestStream {
     return new ResendableStream(this, request, handlers);
   }
 
@@ -69,7 +69,7 @@ export class ResendingTransport implements Transport {
 
   // --- for streams ------------------------------------------------------------------------------
 
-  openInner(request: OpenRequest, handlers: StreamHandlers): RequestStream {
+  openInner(request: TransportRequest, handlers: StreamHandlers): RequestStream {
     return this.#inner.open(request, handlers);
   }
 
@@ -93,7 +93,7 @@ export class ResendingTransport implements Transport {
 /** One request, over as many streams as it takes until one is accepted. */
 class ResendableStream implements RequestStream, StreamHandlers {
   readonly #owner: ResendingTransport;
-  readonly #request: OpenRequest;
+  readonly #request: TransportRequest;
   readonly #handlers: StreamHandlers;
   /** The stream in use. Undefined while the request waits to be resent. */
   #inner: RequestStream | undefined;
@@ -106,7 +106,7 @@ class ResendableStream implements RequestStream, StreamHandlers {
   #isEnded = false;
   #isReadingPaused = false;
 
-  constructor(owner: ResendingTransport, request: OpenRequest, handlers: StreamHandlers) {
+  constructor(owner: ResendingTransport, request: TransportRequest, handlers: StreamHandlers) {
     this.#owner = owner;
     this.#request = request;
     this.#handlers = handlers;

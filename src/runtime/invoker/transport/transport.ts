@@ -86,7 +86,9 @@ const UNSENT_CODES: ReadonlySet<TransportErrorCode> = new Set([
  * The HTTP statuses that SDKs, proxies and the Lambda API return only if they have not run a
  * handler.
  */
-export const REFUSAL_STATUSES: ReadonlySet<number> = new Set([401, 403, 404, 405, 413, 415, 429]);
+export const HANDLER_NEVER_RAN_STATUSES: ReadonlySet<number> = new Set([
+  401, 403, 404, 405, 413, 415, 429,
+]);
 
 /**
  * True if the handler may keep running after its stream has failed, because the connection broke or
@@ -106,7 +108,7 @@ export function handlerMayOutliveStream({ code, cause }: TransportError): boolea
  * Returns an error's message. An `AggregateError`, from trying several addresses, has its messages
  * inside.
  */
-export function describeCause(error: Error): string {
+export function describeNetworkError(error: Error): string {
   if (error instanceof AggregateError && error.errors.length > 0) {
     return error.errors.map(errorMessage).join(", ");
   }
@@ -165,7 +167,7 @@ export interface RequestStream {
   resumeReading(): void;
 }
 
-export interface OpenRequest {
+export interface TransportRequest {
   readonly method: "POST" | "GET";
   /** The complete request target; see `deploymentPath`. */
   readonly path: string;
@@ -207,7 +209,7 @@ export interface TransportStats {
 /** A pool of connections to one deployment. */
 export interface Transport {
   /** Starts a request. Failures, even immediate ones, are reported through `onError`. */
-  open(request: OpenRequest, handlers: StreamHandlers): RequestStream;
+  open(request: TransportRequest, handlers: StreamHandlers): RequestStream;
   /** Fails all open streams with TRANSPORT_CLOSED, and resolves when every socket is closed. */
   close(): Promise<void>;
   stats(): TransportStats;

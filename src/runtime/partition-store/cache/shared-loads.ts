@@ -7,7 +7,7 @@ export interface InFlightLoad {
 /**
  * Deduplicates reads in flight by name, so that all callers that need the same rows share one read.
  */
-export class SharedLoads {
+export class LoadDeduplicator {
   readonly #loads = new Map<string, { isOvertaken: boolean; done: Promise<void> }>();
 
   /**

@@ -17,7 +17,12 @@ export interface CachedUnit {
 }
 
 /** The flags of a unit that has just entered the cache. */
-export const NEW_UNIT_FLAGS = { isDirty: false, isWriting: false, isRemoved: false, readCount: 0 };
+export const NEW_CACHED_UNIT_FLAGS = {
+  isDirty: false,
+  isWriting: false,
+  isRemoved: false,
+  readCount: 0,
+};
 
 /**
  * A cache over the engine whose changes are written later. A changed unit stays cached until it is

@@ -26,7 +26,7 @@ export interface ImageBlock {
 }
 
 /** Reassembles blocks from chunks, whose boundaries may be anywhere. */
-export async function* readBlocks(
+export async function* readImageBlocks(
   chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
 ): AsyncGenerator<ImageBlock> {
   let parts: Uint8Array[] = [];

@@ -22,7 +22,7 @@ import {
   encodeImageBlock,
   IMAGE_BLOCK_KINDS,
   type ImageBlock,
-  readBlocks,
+  readImageBlocks,
 } from "./image-blocks.ts";
 
 const { head: HEAD, rows: ROWS, end: END } = IMAGE_BLOCK_KINDS;
@@ -115,22 +115,25 @@ export class PartitionImage {
 
 /**
  * Verifies an image and passes it on as it arrives, holding only one block and one chunk.
- * @throws WireFormatError like `readRows`, before the damaged block is passed on
+ * @throws WireFormatError like `readImageRows`, before the damaged block is passed on
  */
 export async function* verifyImage(
   chunks: AsyncIterable<Uint8Array>,
   index: number,
 ): AsyncGenerator<Uint8Array> {
-  for await (const { bytes } of readRows(readBlocks(chunks), index)) yield bytes;
+  for await (const { bytes } of readImageRows(readImageBlocks(chunks), index)) yield bytes;
 }
 
 /**
  * Reads a whole image, and counts its rows.
- * @throws WireFormatError like `readRows`
+ * @throws WireFormatError like `readImageRows`
  */
-export async function countRows(chunks: AsyncIterable<Uint8Array>, index: number): Promise<number> {
+export async function countImageRows(
+  chunks: AsyncIterable<Uint8Array>,
+  index: number,
+): Promise<number> {
   let count = 0;
-  for await (const { rows } of readRows(readBlocks(chunks), index)) count += rows.length;
+  for await (const { rows } of readImageRows(readImageBlocks(chunks), index)) count += rows.length;
   return count;
 }
 
@@ -139,7 +142,7 @@ export async function countRows(chunks: AsyncIterable<Uint8Array>, index: number
  *
  * @throws WireFormatError when the image is damaged, ends early, or is of another index
  */
-export async function* readRows(
+export async function* readImageRows(
   blocks: AsyncIterable<ImageBlock>,
   index: number,
 ): AsyncGenerator<ReadBlock> {
@@ -180,7 +183,7 @@ export async function* imageAfterLoss(
   timeMs: number,
 ): AsyncGenerator<Uint8Array> {
   let isFirst = true;
-  for await (const { kind, body } of readBlocks(chunks)) {
+  for await (const { kind, body } of readImageBlocks(chunks)) {
     yield encodeImageBlock(kind, kind === ROWS && isFirst ? rowsAfterLoss(body, timeMs) : body);
     isFirst &&= kind !== ROWS;
   }

@@ -1,11 +1,11 @@
 import { assert } from "#base/assert";
 import { decode } from "#base/wire-codec";
 import { type KeyValueEngine, WriteBatch } from "#engine";
-import { concat, partitionRange, scopesKey, TABLES } from "../keys.ts";
-import { putMarker, readMarker } from "../metadata/marker.ts";
+import { concat, partitionRange, scopeListKey, TABLES } from "../keys.ts";
+import { putPartitionMarker, readPartitionMarker } from "../metadata/marker.ts";
 import { partitionMetadataCodec } from "../metadata/partition-metadata.ts";
 import type { ImageBlock } from "./image-blocks.ts";
-import { readRows } from "./partition-image.ts";
+import { readImageRows } from "./partition-image.ts";
 
 /** A restore writes its rows in batches of about this many bytes. */
 const BATCH_BYTES = 1024 * 1024;
@@ -23,11 +23,11 @@ export async function restorePartition(
   image: { readonly blocks: AsyncIterable<ImageBlock>; readonly index: number },
 ): Promise<void> {
   const { start, end } = partitionRange(partitionId);
-  const { replicaId, rollbacks = [] } = (await readMarker(engine, partitionId)) ?? {};
+  const { replicaId, rollbacks = [] } = (await readPartitionMarker(engine, partitionId)) ?? {};
   const partition = start.subarray(0, 2);
   let batch = new WriteBatch();
-  putMarker(batch, partitionId, { isRestoring: true, replicaId, rollbacks });
-  batch.delete(scopesKey(partitionId));
+  putPartitionMarker(batch, partitionId, { isRestoring: true, replicaId, rollbacks });
+  batch.delete(scopeListKey(partitionId));
   await engine.write(batch);
   batch = new WriteBatch();
   // Issue the range deletion only if there are rows. Rows in key order produce files that overlap
@@ -39,7 +39,7 @@ export async function restorePartition(
   // The next batch is read while the engine writes this one.
   let writing: Promise<void> | undefined;
   try {
-    for await (const { rows } of readRows(image.blocks, image.index)) {
+    for await (const { rows } of readImageRows(image.blocks, image.index)) {
       if (batch.bytes >= BATCH_BYTES) {
         await writing;
         [writing, batch] = [engine.write(batch), new WriteBatch()];
@@ -64,7 +64,7 @@ export async function restorePartition(
   const expected = `an image of record ${image.index} holds the state after it, not after ${index}`;
   assert(index === image.index, `${expected} (partition ${partitionId})`);
   if (metadata !== undefined) batch.put(concat(partition, Uint8Array.of(TABLES.facts)), metadata);
-  putMarker(batch, partitionId, { isRestoring: false, replicaId, rollbacks });
+  putPartitionMarker(batch, partitionId, { isRestoring: false, replicaId, rollbacks });
   await engine.write(batch);
   await engine.flush();
 }

@@ -2,7 +2,7 @@
 import { assert } from "#base/assert";
 import { bool, decode, encode, field, message, optional, repeated, uint } from "#base/wire-codec";
 import { type KeyValueEngine, WriteBatch } from "#engine";
-import { changeNoteRange, partitionMarkerKey, partitionRange, scopesKey } from "../keys.ts";
+import { changeNoteRange, partitionMarkerKey, partitionRange, scopeListKey } from "../keys.ts";
 
 /**
  * Records a possible loss of log records: replicas that no longer exist may have had records after
@@ -35,7 +35,7 @@ const markerCodec = message<PartitionMarker>({
   rollbacks: repeated(3, rollbackCodec),
 });
 
-export async function readMarker(
+export async function readPartitionMarker(
   engine: KeyValueEngine,
   partitionId: number,
 ): Promise<PartitionMarker | undefined> {
@@ -45,19 +45,23 @@ export async function readMarker(
 
 /**
  * Reads the marker of a partition that is being opened. Rejects if an unfinished restore has left
- * incomplete tables, which `preparePartition` removes.
+ * incomplete tables, which `preparePartitionTables` removes.
  */
 export async function readMarkerOfCompleteTables(
   engine: KeyValueEngine,
   partitionId: number,
 ): Promise<PartitionMarker | undefined> {
-  const marker = await readMarker(engine, partitionId);
+  const marker = await readPartitionMarker(engine, partitionId);
   const isWhole = marker?.isRestoring !== true;
   assert(isWhole, `tables are whole when they are opened (partition ${partitionId})`);
   return marker;
 }
 
-export function putMarker(batch: WriteBatch, partitionId: number, marker: PartitionMarker): void {
+export function putPartitionMarker(
+  batch: WriteBatch,
+  partitionId: number,
+  marker: PartitionMarker,
+): void {
   batch.put(partitionMarkerKey(partitionId), encode(markerCodec, marker));
 }
 
@@ -67,12 +71,12 @@ export function putMarker(batch: WriteBatch, partitionId: number, marker: Partit
  * @param replicaId undefined accepts the tables of any replica
  * @returns true if rows were removed, so that the partition starts empty
  */
-export async function preparePartition(
+export async function preparePartitionTables(
   engine: KeyValueEngine,
   partitionId: number,
   replicaId: number | undefined,
 ): Promise<boolean> {
-  const marker = await readMarker(engine, partitionId);
+  const marker = await readPartitionMarker(engine, partitionId);
   const isForeign = marker?.replicaId !== undefined && marker.replicaId !== replicaId;
   const isUseless = marker?.isRestoring === true || (replicaId !== undefined && isForeign);
   if (!isUseless && (replicaId === undefined || marker?.replicaId === replicaId)) return false;
@@ -80,10 +84,10 @@ export async function preparePartition(
   if (isUseless) {
     const { start, end } = partitionRange(partitionId);
     batch.deleteRange(start, end);
-    batch.delete(scopesKey(partitionId));
+    batch.delete(scopeListKey(partitionId));
   }
   const rollbacks = isForeign ? [] : (marker?.rollbacks ?? []);
-  putMarker(batch, partitionId, { isRestoring: false, replicaId, rollbacks });
+  putPartitionMarker(batch, partitionId, { isRestoring: false, replicaId, rollbacks });
   await engine.write(batch);
   return isUseless;
 }
@@ -96,7 +100,7 @@ export async function wipePartition(engine: KeyValueEngine, partitionId: number)
   batch.delete(partitionMarkerKey(partitionId));
   const notes = changeNoteRange(partitionId);
   batch.deleteRange(notes.start, notes.end);
-  batch.delete(scopesKey(partitionId));
+  batch.delete(scopeListKey(partitionId));
   await engine.write(batch);
   await engine.flush();
 }
@@ -112,13 +116,13 @@ export async function addRollback(
     isRestoring = false,
     replicaId,
     rollbacks = [],
-  } = (await readMarker(engine, partitionId)) ?? {};
+  } = (await readPartitionMarker(engine, partitionId)) ?? {};
   // Drop rollbacks below `writtenIndex`, since the stored outbox sequence number already includes
   // their jump.
   const counting = rollbacks.filter(({ index }) => index >= writtenIndex && index < added.index);
   const all = [...counting, added];
   const batch = new WriteBatch();
-  putMarker(batch, partitionId, { isRestoring, replicaId, rollbacks: all });
+  putPartitionMarker(batch, partitionId, { isRestoring, replicaId, rollbacks: all });
   await engine.write(batch);
   await engine.flush();
   return all;

@@ -7,15 +7,15 @@ import type { KeyValueReader, KeyValueRow } from "#engine";
 import {
   concat,
   invocationKey,
+  numberOfInvocationKey,
   prefixEnd,
   scopePrefix,
-  sequenceNumberOfKey,
   TABLE_PREFIX_BYTES,
   TABLES,
   tablePrefix,
 } from "../keys.ts";
 import { statusEndOffset, statusInRow } from "../rows/ended-rows.ts";
-import { PageSize, readRange } from "./large-rows.ts";
+import { AdaptivePageSize, readRangeInPages } from "./large-rows.ts";
 
 /** Consecutive entries of one journal, in their encoded form. */
 export interface StoredJournalRun {
@@ -49,11 +49,11 @@ const PAGE_ROWS_MAX = 1_000;
  * instance.
  */
 export class JournalScanPageSizes {
-  readonly journals = new PageSize(PAGE_ROWS_MAX);
-  readonly statuses = new PageSize(PAGE_ROWS_MAX);
+  readonly journals = new AdaptivePageSize(PAGE_ROWS_MAX);
+  readonly statuses = new AdaptivePageSize(PAGE_ROWS_MAX);
 }
 
-export function entriesOfRun({ chunk }: StoredJournalRun): readonly JournalEntry[] {
+export function decodeJournalRun({ chunk }: StoredJournalRun): readonly JournalEntry[] {
   return decode(journalChunkCodec, chunk).entries;
 }
 
@@ -71,7 +71,7 @@ export function encodeJournalRun(
 }
 
 /** Reads the selected journals in pages. The runs of a journal are consecutive and in order. */
-export async function* readStoredRuns(
+export async function* readStoredJournalRuns(
   reader: KeyValueReader,
   partitionId: number,
   { id, scope, withScopes = scope !== undefined, sizes }: JournalSelection,
@@ -86,14 +86,14 @@ export async function* readStoredRuns(
     start = invocationKey(start, id);
   } else if (scope !== undefined) start = scopePrefix(start, scope);
   const paging = { size: sizes.journals, isUneven: true };
-  for await (const rows of readRange(reader, { start, end: prefixEnd(start) }, paging)) {
-    const runs = rows.map(({ key, value }) => runIn(key, sequenceNumberOfKey(key), value));
+  for await (const rows of readRangeInPages(reader, { start, end: prefixEnd(start) }, paging)) {
+    const runs = rows.map(({ key, value }) => runIn(key, numberOfInvocationKey(key), value));
     yield withScopes ? await addScopes(reader, statuses, runs) : runs;
   }
   if (id !== undefined) return;
   const first = scope === undefined ? statuses : scopePrefix(statuses, scope);
   const range = { start: first, end: prefixEnd(first) };
-  for await (const rows of readRange(reader, range, { size: sizes.statuses })) {
+  for await (const rows of readRangeInPages(reader, range, { size: sizes.statuses })) {
     yield runsBehindStatuses(rows, withScopes);
   }
 }

@@ -13,7 +13,7 @@ const FIRST_ROWS = 8;
  * How many rows the next page of a scan reads; the number adapts to the size of the rows. Scans of
  * similar rows share one instance, so that a later scan need not start with small pages.
  */
-export class PageSize {
+export class AdaptivePageSize {
   rows = FIRST_ROWS;
   readonly #rowsMax: number;
 
@@ -29,7 +29,7 @@ export class PageSize {
 }
 
 export interface RangePaging {
-  readonly size: PageSize;
+  readonly size: AdaptivePageSize;
   /**
    * True if many large rows may follow small ones, so that the engine must also bound a page by
    * bytes.
@@ -38,7 +38,7 @@ export interface RangePaging {
 }
 
 /** The rows of a range, page by page. */
-export async function* readRange(
+export async function* readRangeInPages(
   reader: KeyValueReader,
   { start: from, end }: KeyRange,
   { size, isUneven = false }: RangePaging,

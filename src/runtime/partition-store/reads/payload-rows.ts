@@ -20,7 +20,7 @@ const FIRST_ROW = new Uint8Array(4);
 /**
  * Yields the first entry in the journal table for each id that has one, in the order of the ids.
  */
-export async function* readFirstEntries(
+export async function* readFirstJournalEntries(
   reader: KeyValueReader,
   partitionId: number,
   ids: readonly Uint8Array[],
@@ -46,10 +46,12 @@ export async function* readPayloads(
     for (const { id, value } of rows) {
       const status = decode(statusCodec, value);
       const [input] = journalEntriesInRow(value);
-      if (input === undefined && keepsJournal(status)) apart.set(id, status);
+      if (input === undefined && isJournalRetained(status)) apart.set(id, status);
       else yield { id, status, input };
     }
-    for await (const [id, input] of readFirstEntries(reader, partitionId, [...apart.keys()])) {
+    for await (const [id, input] of readFirstJournalEntries(reader, partitionId, [
+      ...apart.keys(),
+    ])) {
       yield { id, status: apart.get(id) as InvocationStatus, input };
       apart.delete(id);
     }
@@ -58,6 +60,6 @@ export async function* readPayloads(
 }
 
 /** Whether the invocation's journal, which includes its input, is still stored. */
-export function keepsJournal(status: InvocationStatus): boolean {
+export function isJournalRetained(status: InvocationStatus): boolean {
   return status.kind !== "completed" || status.journalLength > 0;
 }

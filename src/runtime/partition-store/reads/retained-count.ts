@@ -13,7 +13,7 @@ const PAGE_ROWS = 1_024;
  * Counts the invocations of a partition that have one status. It tracks the changes that records
  * make, and adds the initial count, which is computed once and may arrive later.
  */
-export class StatusCount {
+export class InvocationStatusCounter {
   readonly #kind: Kind;
   #before: number | undefined;
   #since = 0;
@@ -54,7 +54,7 @@ export class StatusCount {
  * status rows.
  * @param pause called after each thousand rows, so that live work is not held up
  */
-export async function countRetained(
+export async function countRetainedInvocations(
   reader: KeyValueReader,
   partitionId: number,
   pause: () => Promise<void>,
@@ -75,7 +75,7 @@ export async function countRetained(
  * Counts a partition's paused invocations by their events, which are far fewer than invocations.
  * This misses invocations that were imported as paused, since they have no such event.
  */
-export async function countPaused(
+export async function countPausedInvocations(
   reader: KeyValueReader,
   partitionId: number,
   pause: () => Promise<void>,

@@ -26,7 +26,13 @@ import { KEYED_BY_TEXT, type RowLayout, valueFormOfCodec } from "../tables/row-l
 import { type RowFormat, RowTable } from "../tables/row-table.ts";
 import type { TableContext } from "../tables/table-registry.ts";
 import { emptyValue, WriteOnlyTable } from "../tables/write-only-table.ts";
-import { ALL_SCOPES, entryKey, fieldPrefix, indexPositionOf, NO_SCOPE } from "./index-keys.ts";
+import {
+  ALL_SCOPES,
+  indexEntryKey,
+  indexFieldPrefix,
+  indexPositionOf,
+  NO_SCOPE,
+} from "./index-keys.ts";
 
 export const CATALOGUED_SERVICE_LAYOUT: RowLayout<string, CataloguedService> = {
   table: "objectService",
@@ -131,7 +137,7 @@ export class ObjectCatalogueRows implements CatalogueTables {
   }
 
   removeField(field: number): void {
-    const start = fieldPrefix(this.#partitionId, field);
+    const start = indexFieldPrefix(this.#partitionId, field);
     const range = { start, end: prefixEnd(start) };
     this.#entries.removeRange(range, (name) => name.startsWith(`${field}/`));
   }
@@ -141,7 +147,7 @@ export class ObjectCatalogueRows implements CatalogueTables {
     const position = indexPositionOf(value, instance);
     return (scope === undefined ? [NO_SCOPE] : [scope, ALL_SCOPES]).map((space) => ({
       name: `${field}/${space}/${position}`,
-      key: () => entryKey(fieldPrefix(this.#partitionId, field), space, position),
+      key: () => indexEntryKey(indexFieldPrefix(this.#partitionId, field), space, position),
     }));
   }
 

@@ -7,7 +7,7 @@ import {
   changeLogEndPosition,
 } from "#core/state-machine/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
-import { prefixEnd, sequenceKey, TABLES, tablePrefix, timeOfKey } from "../keys.ts";
+import { leadingUint64OfKey, prefixEnd, sequenceKey, TABLES, tablePrefix } from "../keys.ts";
 import { rowAssertion } from "../tables/row-assertion.ts";
 import type { StoredTable, TableContext } from "../tables/table-registry.ts";
 import type { UndoLog } from "../tables/undo-log.ts";
@@ -74,7 +74,7 @@ export class ChangeFeedRows implements ChangeTable, StoredTable {
       const start = sequenceKey(this.#prefix, after + page.length + 1);
       const rows = (await this.#reader?.scan({ start, end }, { limit })) ?? [];
       for (const { key, value } of rows) {
-        if (bytes >= PAGE_BYTES || timeOfKey(key) !== after + page.length + 1) return page;
+        if (bytes >= PAGE_BYTES || leadingUint64OfKey(key) !== after + page.length + 1) return page;
         page.push(value);
         bytes += value.length;
       }

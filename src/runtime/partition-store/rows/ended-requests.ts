@@ -7,10 +7,10 @@ import {
 } from "#core/state-machine/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
 import {
-  encodedRows,
   KEYED_BY_NUMBER,
-  prefixOf,
+  prefixOfLayout,
   type RowLayout,
+  readEncodedRows,
   valueFormOfCodec,
 } from "../tables/row-layout.ts";
 import type { StoredTable, TableContext } from "../tables/table-registry.ts";
@@ -53,13 +53,13 @@ export class EndedRequests implements EndedRequestTable, StoredTable {
 
   constructor({ partitionId, undo, tables }: TableContext) {
     this.#partitionId = partitionId;
-    this.#prefix = prefixOf(ENDS, partitionId);
+    this.#prefix = prefixOfLayout(ENDS, partitionId);
     this.#undo = undo;
     tables.add(this);
   }
 
   async load(reader: KeyValueReader): Promise<void> {
-    for await (const { key, value } of encodedRows(reader, ENDS, this.#partitionId)) {
+    for await (const { key, value } of readEncodedRows(reader, ENDS, this.#partitionId)) {
       this.#loadRow(ENDS.readKey(key), ENDS.decode(value));
     }
   }

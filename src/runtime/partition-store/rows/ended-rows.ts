@@ -9,8 +9,8 @@ import { type JournalChunk, journalChunkCodec, statusCodec } from "#core/records
 import type { KeyValueReader } from "#engine";
 import {
   concat,
+  numberOfInvocationKey,
   prefixEnd,
-  sequenceNumberOfKey,
   TABLE_PREFIX_BYTES,
   TABLES,
   tablePrefix,
@@ -29,7 +29,7 @@ const endedRowCodec: Pick<Codec<EndedRow>, "write"> = {
   },
 };
 
-export function encodeEndedRow(
+export function encodeStatusWithJournal(
   status: InvocationStatus,
   entries: readonly JournalEntry[],
 ): Uint8Array {
@@ -110,7 +110,7 @@ async function* readRuns(
     const id = key.subarray(TABLE_PREFIX_BYTES, TABLE_PREFIX_BYTES + ID_BYTES);
     yield {
       id,
-      first: sequenceNumberOfKey(key),
+      first: numberOfInvocationKey(key),
       entries: decode(journalChunkCodec, value).entries,
     };
   }

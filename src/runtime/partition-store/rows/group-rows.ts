@@ -3,7 +3,12 @@ import { groupCodec } from "#core/records/group-codec";
 import type { Group, GroupTable } from "#core/state-machine/index";
 import { CacheBudget } from "../cache/generational-cache.ts";
 import { rowAssertion } from "../tables/row-assertion.ts";
-import { KEYED_BY_ID, prefixOf, type RowLayout, valueFormOfCodec } from "../tables/row-layout.ts";
+import {
+  KEYED_BY_ID,
+  prefixOfLayout,
+  type RowLayout,
+  valueFormOfCodec,
+} from "../tables/row-layout.ts";
 import { type RowFormat, RowTable } from "../tables/row-table.ts";
 import type { TableContext } from "../tables/table-registry.ts";
 
@@ -21,7 +26,7 @@ const CACHED_MAX = 64;
 
 /** Creates the table of the call groups that this partition coordinates. */
 export function callGroupRows({ partitionId, reader, undo, tables }: TableContext): GroupTable {
-  const prefix = prefixOf(CALL_GROUP_LAYOUT, partitionId);
+  const prefix = prefixOfLayout(CALL_GROUP_LAYOUT, partitionId);
   const format: RowFormat<Group> = {
     assert: rowAssertion(partitionId, "group"),
     budget: new CacheBudget(CACHED_MAX),

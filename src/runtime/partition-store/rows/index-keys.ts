@@ -28,7 +28,7 @@ const asBytes = (text: string): string => Buffer.from(text).toString("latin1");
  * Encodes a value so that byte order is sort order. No encoding is a prefix of another, except that
  * of `null`, which is a prefix of the unreadable value.
  */
-export function encodeValue(value: IndexValue): string {
+export function encodeIndexValue(value: IndexValue): string {
   if (value === null) return TAGS.null;
   if (value === UNREADABLE_INDEX_VALUE) return UNREADABLE_VALUE;
   if (typeof value === "boolean") return TAGS.boolean + (value ? "\x01" : "\0");
@@ -48,7 +48,7 @@ export function encodeTextPrefix(text: string): string {
 /**
  * Returns the first string after all strings with the prefix `start`, which must begin with a tag.
  */
-export function afterPrefix(start: string): string {
+export function indexPrefixEnd(start: string): string {
   const kept = start.replace(/\xff+$/, "");
   return kept.slice(0, -1) + String.fromCharCode(kept.charCodeAt(kept.length - 1) + 1);
 }
@@ -59,7 +59,7 @@ export function afterPrefix(start: string): string {
  */
 export function indexPositionOf(value: IndexValue, instance: string): string {
   const { scope = "", key } = splitServiceInstanceKey(instance);
-  return `${encodeValue(value)}${scope}\0${asBytes(key)}`;
+  return `${encodeIndexValue(value)}${scope}\0${asBytes(key)}`;
 }
 
 export function instanceAtIndexPosition(position: string, service: string): string {
@@ -71,10 +71,10 @@ export function instanceAtIndexPosition(position: string, service: string): stri
   return `${position.slice(start, end)}/${service}/${key}`;
 }
 
-export function fieldPrefix(partitionId: number, field: number): Uint8Array {
+export function indexFieldPrefix(partitionId: number, field: number): Uint8Array {
   return concat(tablePrefix(partitionId, TABLES.objectEntry), uint64Key(field));
 }
 
-export function entryKey(prefix: Uint8Array, space: string, position: string): Uint8Array {
+export function indexEntryKey(prefix: Uint8Array, space: string, position: string): Uint8Array {
   return concat(prefix, Buffer.from(`${space}\0${position}`, "latin1"));
 }

@@ -2,7 +2,7 @@ import type { InvocationId, InvocationResult, InvocationStatus } from "#core/mod
 import { formatAllows } from "#core/records/formats";
 import type { InvocationTable } from "#core/state-machine/index";
 import type { CurrentMetadata } from "../metadata/current-metadata.ts";
-import { StatusCount } from "../reads/retained-count.ts";
+import { InvocationStatusCounter } from "../reads/retained-count.ts";
 import type { PartitionStoreOptions } from "../store-options.ts";
 import type { RecordObservers } from "../table-watcher.ts";
 import { RowTable } from "../tables/row-table.ts";
@@ -19,8 +19,8 @@ const LONG_WAIT_MS = 10_000;
 /** The statuses of invocations, and an index of the running ones for a new leader. */
 export class InvocationRows implements InvocationTable {
   readonly journals: JournalRows;
-  readonly retained = new StatusCount("completed");
-  readonly paused = new StatusCount("paused");
+  readonly retained = new InvocationStatusCounter("completed");
+  readonly paused = new InvocationStatusCounter("paused");
   readonly #statuses: RowTable<InvocationStatus>;
   readonly #metadata: CurrentMetadata;
   readonly #observers: RecordObservers;

@@ -2,14 +2,14 @@ import type { InvocationId, JournalEntry } from "#core/model/index";
 import type { JournalTables, StoredEvent } from "#core/state-machine/index";
 import { tablePrefixes } from "../keys.ts";
 import type { RecordObservers } from "../table-watcher.ts";
-import { EventTable } from "../tables/event-table.ts";
+import { InvocationEventTable } from "../tables/event-table.ts";
 import { JournalTable } from "../tables/journal-table.ts";
 import { rowAssertion } from "../tables/row-assertion.ts";
 import type { TableContext } from "../tables/table-registry.ts";
 
 /** The journals of invocations, and the events that are stored with them. */
 export class JournalRows extends JournalTable implements JournalTables {
-  readonly #events: EventTable;
+  readonly #events: InvocationEventTable;
   readonly #observers: RecordObservers;
 
   constructor(
@@ -27,7 +27,7 @@ export class JournalRows extends JournalTable implements JournalTables {
       entriesBudget: budgets.entries,
     });
     tables.add(this);
-    this.#events = tables.add(new EventTable(partitionId, undo));
+    this.#events = tables.add(new InvocationEventTable(partitionId, undo));
     this.#observers = observers;
   }
 

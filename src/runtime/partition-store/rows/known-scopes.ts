@@ -1,7 +1,7 @@
 import { decode, encode, message, repeated, string } from "#base/wire-codec";
 import { splitServiceInstanceKey } from "#core/model/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
-import { scopesKey } from "../keys.ts";
+import { scopeListKey } from "../keys.ts";
 import type { RowWriteListener, WrittenRow } from "../tables/row-table.ts";
 import type { StoredTable } from "../tables/table-registry.ts";
 import type { InstanceMetadata } from "./row-formats.ts";
@@ -30,7 +30,7 @@ export class KnownScopes implements RowWriteListener<InstanceMetadata>, StoredTa
   #isUnwritten = false;
 
   constructor(partitionId: number) {
-    this.#key = scopesKey(partitionId);
+    this.#key = scopeListKey(partitionId);
   }
 
   /** True if the list is complete, and the engine does not have it yet. */

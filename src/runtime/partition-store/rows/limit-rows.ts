@@ -26,7 +26,7 @@ import { rowAssertion } from "../tables/row-assertion.ts";
 import {
   KEYED_BY_ID,
   KEYED_BY_TEXT,
-  prefixOf,
+  prefixOfLayout,
   type RowLayout,
   valueFormOfCodec,
 } from "../tables/row-layout.ts";
@@ -86,7 +86,7 @@ class CachedRows<V extends object> implements CachedLimitRows<V> {
     readAhead?: (name: string) => Load,
   ) {
     const { partitionId, reader, undo, budgets, tables } = context;
-    const prefix = prefixOf(layout, partitionId);
+    const prefix = prefixOfLayout(layout, partitionId);
     const format = {
       assert: rowAssertion(partitionId, layout.table),
       budget: budgets.invocations,

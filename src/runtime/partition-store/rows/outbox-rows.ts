@@ -5,7 +5,7 @@ import type { PartitionMetadata } from "../metadata/partition-metadata.ts";
 import { type RowAssertion, rowAssertion } from "../tables/row-assertion.ts";
 import {
   KEYED_BY_NUMBER,
-  prefixOf,
+  prefixOfLayout,
   type RowLayout,
   valueFormOfCodec,
 } from "../tables/row-layout.ts";
@@ -32,7 +32,7 @@ export class OutboxRows implements OutboxTable {
 
   constructor({ partitionId, undo, metadata, tables }: TableContext) {
     this.#rows = tables.add(new WriteOnlyTable(undo, rowAssertion(partitionId, "outbox")));
-    this.#prefix = prefixOf(OUTBOX_LAYOUT, partitionId);
+    this.#prefix = prefixOfLayout(OUTBOX_LAYOUT, partitionId);
     this.#metadata = metadata;
     this.#assert = rowAssertion(partitionId, "sequence");
   }

@@ -28,7 +28,7 @@ const FORGOTTEN_PER_RECORD_MAX = 2;
 const TRIM_COUNT = 1_024;
 
 /** Remembered replies to requests that must not take effect twice. All are in memory. */
-export class ReplyRows implements ReplyTable {
+export class RememberedReplyRows implements ReplyTable {
   readonly #rows: ResidentTable<number, RememberedReply>;
   readonly #undo: UndoLog;
   readonly #assert: RowAssertion;

@@ -15,7 +15,7 @@ import type { RowGroupFormat } from "../tables/group-table.ts";
 import type { QueueFormat } from "../tables/queue-table.ts";
 import { rowAssertion } from "../tables/row-assertion.ts";
 import type { RowFormat, RowWriteListener } from "../tables/row-table.ts";
-import { encodeEndedRow } from "./ended-rows.ts";
+import { encodeStatusWithJournal } from "./ended-rows.ts";
 
 /**
  * The row of a keyed instance. An instance without this row has no lock, no state, no promises and
@@ -70,7 +70,7 @@ export function invocationFormat(
       const entries = value.kind === "completed" ? takeJournal(name as InvocationId) : undefined;
       return entries === undefined
         ? encodeToSharedChunk(statusCodec, value)
-        : encodeEndedRow(value, entries);
+        : encodeStatusWithJournal(value, entries);
     },
     decode: (bytes) => decode(statusCodec, bytes),
     // Indexes the running invocations, whose attempts a new leader starts.

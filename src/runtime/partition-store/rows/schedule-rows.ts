@@ -4,10 +4,15 @@ import type { ScheduleTable } from "#core/state-machine/index";
 import { CacheBudget } from "../cache/generational-cache.ts";
 import type { CurrentMetadata } from "../metadata/current-metadata.ts";
 import { rowAssertion } from "../tables/row-assertion.ts";
-import { KEYED_BY_ID, prefixOf, type RowLayout, valueFormOfCodec } from "../tables/row-layout.ts";
+import {
+  KEYED_BY_ID,
+  prefixOfLayout,
+  type RowLayout,
+  valueFormOfCodec,
+} from "../tables/row-layout.ts";
 import { type RowFormat, RowTable } from "../tables/row-table.ts";
 import type { TableContext } from "../tables/table-registry.ts";
-import { ScheduleSets } from "./schedule-sets.ts";
+import { ScheduleSetIndex } from "./schedule-sets.ts";
 
 export const SCHEDULE_LAYOUT: RowLayout<InvocationId, ScheduleStatus> = {
   table: "schedule",
@@ -28,12 +33,12 @@ const RESTING_MS = 60_000;
 
 /** The schedules of a partition. */
 export class ScheduleRows implements ScheduleTable {
-  readonly sets = new ScheduleSets();
+  readonly sets = new ScheduleSetIndex();
   readonly #rows: RowTable<ScheduleStatus>;
   readonly #metadata: CurrentMetadata;
 
   constructor({ partitionId, reader, undo, metadata, tables }: TableContext) {
-    const prefix = prefixOf(SCHEDULE_LAYOUT, partitionId);
+    const prefix = prefixOfLayout(SCHEDULE_LAYOUT, partitionId);
     const format: RowFormat<ScheduleStatus> = {
       follower: this.sets,
       assert: rowAssertion(partitionId, "schedule"),

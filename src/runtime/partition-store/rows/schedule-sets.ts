@@ -5,7 +5,7 @@ import type { RowWriteListener, WrittenRow } from "../tables/row-table.ts";
  * An index of schedules by set. It costs nothing until the first query, which reads all schedules
  * once. After that it follows the writes.
  */
-export class ScheduleSets implements RowWriteListener<ScheduleStatus> {
+export class ScheduleSetIndex implements RowWriteListener<ScheduleStatus> {
   /** The set of each schedule, by id. Undefined until the first query. */
   #setOf: Map<InvocationId, string> | undefined;
   readonly #members = new Map<string, Set<InvocationId>>();

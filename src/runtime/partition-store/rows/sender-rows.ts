@@ -27,7 +27,7 @@ const PRODUCERS: RowLayout<string, ProducerRow> = {
   ...valueFormOfCodec(producerRowCodec),
 };
 
-export class DeliveryRows implements DeliveredSequenceTable {
+export class DeliveredSequenceRows implements DeliveredSequenceTable {
   readonly #rows: ResidentTable<number, number>;
 
   constructor(context: TableContext) {

@@ -6,7 +6,7 @@ import type { CurrentMetadata } from "../metadata/current-metadata.ts";
 import { type RowAssertion, rowAssertion } from "../tables/row-assertion.ts";
 import {
   KEYED_BY_NUMBER,
-  prefixOf,
+  prefixOfLayout,
   type RowLayout,
   valueFormOfCodec,
 } from "../tables/row-layout.ts";
@@ -35,7 +35,7 @@ export class ResponseSinkPageRows implements SinkPageTable {
   readonly #assert: RowAssertion;
 
   constructor({ partitionId, reader, undo, metadata, tables }: TableContext) {
-    const prefix = prefixOf(RESPONSE_SINK_PAGE_LAYOUT, partitionId);
+    const prefix = prefixOfLayout(RESPONSE_SINK_PAGE_LAYOUT, partitionId);
     const format: RowFormat<StoredSinkPage> = {
       assert: rowAssertion(partitionId, "sinkPage"),
       budget: new CacheBudget(CACHED_MAX),

@@ -13,7 +13,7 @@ import { type RowAssertion, rowAssertion } from "../tables/row-assertion.ts";
 import {
   KEYED_BY_ID,
   KEYED_BY_TEXT,
-  prefixOf,
+  prefixOfLayout,
   type RowLayout,
   valueFormOfCodec,
 } from "../tables/row-layout.ts";
@@ -55,7 +55,7 @@ export class StreamRows implements StreamTables {
 
   constructor(context: TableContext) {
     const { partitionId, reader, undo, tables, budgets } = context;
-    const prefix = prefixOf(STREAM_HEAD_LAYOUT, partitionId);
+    const prefix = prefixOfLayout(STREAM_HEAD_LAYOUT, partitionId);
     this.#assert = rowAssertion(partitionId, "streamHead");
     const format: RowFormat<StreamHead> = {
       assert: this.#assert,

@@ -5,11 +5,11 @@ import { compareBytes, type InvocationId, writeInvocationId } from "#core/model/
 import type { AnyTimer } from "#core/state-machine/index";
 import {
   invocationIdOfKey,
+  leadingUint64OfKey,
   readUint32,
   readUint64,
   TABLE_PREFIX_BYTES,
   TABLES,
-  timeOfKey,
   writeUint32,
   writeUint64,
 } from "../keys.ts";
@@ -119,7 +119,7 @@ export function readTimerKey<T extends AnyTimer>(key: Uint8Array): T {
     run: key.length === RUN_AT ? 0 : readUint64(key, RUN_AT),
   };
   const fields = Object.entries(KINDS[kind].fields).map(([field, part]) => [field, parts[part]]);
-  return { kind, timeMs: timeOfKey(key), ...Object.fromEntries(fields) } as T;
+  return { kind, timeMs: leadingUint64OfKey(key), ...Object.fromEntries(fields) } as T;
 }
 
 /** Compares timers in the order of their stored keys. */

@@ -14,7 +14,7 @@ const REMOVED_ONE_BY_ONE_MAX = 1_024;
  * The table of invocations' events, such as failed attempts and pauses. They are no journal
  * entries, and are numbered per invocation.
  */
-export class EventTable extends WriteOnlyTable {
+export class InvocationEventTable extends WriteOnlyTable {
   readonly #prefix: Uint8Array;
 
   constructor(partitionId: number, undo: UndoLog) {

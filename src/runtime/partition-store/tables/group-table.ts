@@ -1,7 +1,11 @@
 import type { KeyValueReader, WriteBatch } from "#engine";
 import type { CacheBudget } from "../cache/generational-cache.ts";
 import { CacheMissSignal } from "../cache/miss.ts";
-import { type CachedUnit, NEW_UNIT_FLAGS, WriteBehindCache } from "../cache/write-behind-cache.ts";
+import {
+  type CachedUnit,
+  NEW_CACHED_UNIT_FLAGS,
+  WriteBehindCache,
+} from "../cache/write-behind-cache.ts";
 import { concat, keyAfter, prefixEnd, readTextKey, textKey } from "../keys.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
@@ -177,7 +181,7 @@ export class RowGroupTable<V> {
 
   #add(parent: string): Group<V> {
     return this.#cache.add({
-      ...NEW_UNIT_FLAGS,
+      ...NEW_CACHED_UNIT_FLAGS,
       name: parent,
       weight: GROUP_WEIGHT,
       prefix: undefined,

@@ -13,14 +13,14 @@ import {
 import type { KeyValueReader, WriteBatch } from "#engine";
 import { type CacheBudget, GenerationalCache } from "../cache/generational-cache.ts";
 import { CacheMissSignal } from "../cache/miss.ts";
-import { type InFlightLoad, SharedLoads } from "../cache/shared-loads.ts";
+import { type InFlightLoad, LoadDeduplicator } from "../cache/shared-loads.ts";
 import { type CachedUnit, WriteBehindCache } from "../cache/write-behind-cache.ts";
 import {
   invocationKey,
   keyAfter,
   numberedInvocationKey,
+  numberOfInvocationKey,
   prefixEnd,
-  sequenceNumberOfKey,
 } from "../keys.ts";
 import { journalEntriesInRow } from "../rows/ended-rows.ts";
 import type { RowAssertion } from "./row-assertion.ts";
@@ -107,7 +107,7 @@ export class JournalTable {
   /** Journals that the write in flight removes. */
   #deleting: ReadonlyMap<InvocationId, unknown> = new Map();
   /** Journals that are being read. */
-  readonly #loads = new SharedLoads();
+  readonly #loads = new LoadDeduplicator();
 
   constructor(
     prefixes: Readonly<Record<"journal" | "invocation", Uint8Array>>,
@@ -283,7 +283,7 @@ export class JournalTable {
     for (let from = start; ; ) {
       const page = await this.#reader.scan({ start: from, end }, { limit: PAGE_ROWS });
       for (const { key, value } of page) {
-        const first = sequenceNumberOfKey(key);
+        const first = numberOfInvocationKey(key);
         isWhole &&= first === entries.length;
         noteRow(rows, first);
         for (const entry of decode(journalChunkCodec, value).entries) entries.push(entry);
@@ -402,7 +402,7 @@ function withOwnMemory(entry: JournalEntry): JournalEntry {
 
 function emptyJournal(id: InvocationId): Journal {
   return {
-    // The flags are written out, since spreading `NEW_UNIT_FLAGS` here would slow down every
+    // The flags are written out, since spreading `NEW_CACHED_UNIT_FLAGS` here would slow down every
     // invocation.
     isDirty: false,
     isWriting: false,

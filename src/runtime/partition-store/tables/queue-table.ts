@@ -1,7 +1,11 @@
 import { type KeyValueReader, SCAN_LIMIT_MAX, type WriteBatch } from "#engine";
 import type { CacheBudget } from "../cache/generational-cache.ts";
 import { CacheMissSignal } from "../cache/miss.ts";
-import { type CachedUnit, NEW_UNIT_FLAGS, WriteBehindCache } from "../cache/write-behind-cache.ts";
+import {
+  type CachedUnit,
+  NEW_CACHED_UNIT_FLAGS,
+  WriteBehindCache,
+} from "../cache/write-behind-cache.ts";
 import { concat, prefixEnd, readUint64, uint64Key } from "../keys.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
@@ -165,7 +169,7 @@ export class QueueTable<V> {
 
   #add(name: string): Queue<V> {
     return this.#cache.add({
-      ...NEW_UNIT_FLAGS,
+      ...NEW_CACHED_UNIT_FLAGS,
       name,
       weight: QUEUE_WEIGHT,
       front: [],

@@ -1,5 +1,5 @@
 import type { KeyValueReader, WriteBatch } from "#engine";
-import { encodedRows, prefixOf, type RowLayout } from "./row-layout.ts";
+import { prefixOfLayout, type RowLayout, readEncodedRows } from "./row-layout.ts";
 import type { StoredTable, TableContext } from "./table-registry.ts";
 import type { UndoLog } from "./undo-log.ts";
 
@@ -31,7 +31,7 @@ export class ResidentTable<K, V> implements StoredTable {
   ) {
     this.#layout = layout;
     this.#partitionId = partitionId;
-    this.#prefix = prefixOf(layout, partitionId);
+    this.#prefix = prefixOfLayout(layout, partitionId);
     this.#undo = undo;
     this.#listeners = listeners;
   }
@@ -42,7 +42,7 @@ export class ResidentTable<K, V> implements StoredTable {
 
   async load(reader: KeyValueReader): Promise<void> {
     const layout = this.#layout;
-    for await (const row of encodedRows(reader, layout, this.#partitionId)) {
+    for await (const row of readEncodedRows(reader, layout, this.#partitionId)) {
       const key = layout.readKey(row.key);
       const value = layout.decode(row.value);
       this.#assign(key, value);

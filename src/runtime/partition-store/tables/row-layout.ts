@@ -6,6 +6,7 @@ import {
   concat,
   invocationIdOfKey,
   invocationKey,
+  leadingUint64OfKey,
   prefixEnd,
   readTextKey,
   readUint64,
@@ -14,7 +15,6 @@ import {
   TABLES,
   tablePrefix,
   textKey,
-  timeOfKey,
   uint64Key,
 } from "../keys.ts";
 
@@ -33,7 +33,7 @@ export interface RowLayout<K, V> extends KeyForm<K>, ValueForm<V> {
   readonly table: keyof typeof TABLES;
 }
 
-export const KEYED_BY_NUMBER: KeyForm<number> = { key: sequenceKey, readKey: timeOfKey };
+export const KEYED_BY_NUMBER: KeyForm<number> = { key: sequenceKey, readKey: leadingUint64OfKey };
 
 export const KEYED_BY_ID: KeyForm<InvocationId> = {
   key: invocationKey,
@@ -60,20 +60,20 @@ export function valueFormOfCodec<V>(codec: Codec<V>): ValueForm<V> {
 }
 
 /** The bytes that all keys of a table in a partition start with. */
-export function prefixOf<K, V>({ table }: RowLayout<K, V>, partitionId: number): Uint8Array {
+export function prefixOfLayout<K, V>({ table }: RowLayout<K, V>, partitionId: number): Uint8Array {
   return tablePrefix(partitionId, TABLES[table]);
 }
 
 /**
  * Reads the encoded rows of a table from the engine in key order, optionally starting after a key.
  */
-export function encodedRows<K, V>(
+export function readEncodedRows<K, V>(
   reader: KeyValueReader,
   layout: RowLayout<K, V>,
   partitionId: number,
   after?: K,
 ): AsyncIterable<KeyValueRow> {
-  const prefix = prefixOf(layout, partitionId);
+  const prefix = prefixOfLayout(layout, partitionId);
   const start = after === undefined ? prefix : concat(layout.key(prefix, after), Uint8Array.of(0));
   return reader.iterate({ start, end: prefixEnd(prefix) });
 }

@@ -4,7 +4,7 @@ import type { ByteWriter } from "#base/byte-writer";
 import type { CommittedEntry } from "#cluster";
 import { IMAGE_BLOCK_KINDS, type ImageBlock } from "#runtime/partition-store/index";
 
-export function writeEntries(writer: ByteWriter, entries: readonly CommittedEntry[]): void {
+export function encodeLogEntries(writer: ByteWriter, entries: readonly CommittedEntry[]): void {
   for (const { index, term, data } of entries) {
     writer.writeVarint(index);
     writer.writeVarint(term);
@@ -17,7 +17,7 @@ export function writeEntries(writer: ByteWriter, entries: readonly CommittedEntr
  *
  * @throws WireFormatError
  */
-export function readEntries({ kind, body }: ImageBlock): CommittedEntry[] {
+export function decodeLogEntries({ kind, body }: ImageBlock): CommittedEntry[] {
   if (kind !== IMAGE_BLOCK_KINDS.records)
     throw new WireFormatError("A block of records is of another kind");
   const reader = new ByteReader(body);

@@ -1,7 +1,7 @@
 import { ByteWriter } from "#base/byte-writer";
 import type { CommittedEntry } from "#cluster";
 import { encodeImageBlock, IMAGE_BLOCK_KINDS } from "#runtime/partition-store/index";
-import { writeEntries } from "./log-blocks.ts";
+import { encodeLogEntries } from "./log-blocks.ts";
 
 /** Most bytes that are buffered for the archive. Beyond this, the archive reads the log instead. */
 const BYTES_MAX = 4 * 1024 * 1024;
@@ -32,7 +32,7 @@ export class LogTap {
         [this.#indexes, this.#ends, this.#after] = [[], [], entry.index];
         continue;
       }
-      writeEntries(this.#writer, [entry]);
+      encodeLogEntries(this.#writer, [entry]);
       this.#indexes.push(entry.index);
       this.#ends.push(this.#writer.length);
     }

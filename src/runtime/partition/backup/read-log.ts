@@ -1,7 +1,7 @@
 import { ByteWriter } from "#base/byte-writer";
 import { encodeImageBlock, IMAGE_BLOCK_KINDS } from "#runtime/partition-store/index";
 import type { PartitionProcessor } from "../processor.ts";
-import { writeEntries } from "./log-blocks.ts";
+import { encodeLogEntries } from "./log-blocks.ts";
 import { LogTap } from "./log-tap.ts";
 
 export interface LogRange {
@@ -16,7 +16,7 @@ export interface LogRange {
  * Yields the records of a range as blocks. Ends with `undefined` if the log was compacted before
  * the records were read.
  */
-export function* readLog(
+export function* readLogBlocks(
   processor: Pick<PartitionProcessor, "log" | "tap">,
   { after, upTo, isFollowed }: LogRange,
 ): Generator<Uint8Array | undefined> {
@@ -32,7 +32,7 @@ export function* readLog(
   for (let index = after; index < end; ) {
     const page = processor.log.read(index, end);
     if (page === undefined) return yield undefined;
-    writeEntries(writer, page.entries);
+    encodeLogEntries(writer, page.entries);
     yield encodeImageBlock(IMAGE_BLOCK_KINDS.records, writer.finish());
     index = page.lastIndex;
   }

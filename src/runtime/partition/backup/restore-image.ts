@@ -12,13 +12,13 @@ import {
   type ImageBlock,
   PartitionStore,
   type PartitionStoreOptions,
-  readBlocks,
+  readImageBlocks,
   restorePartition,
   StoreFlusher,
 } from "#runtime/partition-store/index";
 import { preloadReferencedRows } from "../named-rows.ts";
-import { readAhead } from "../read-ahead.ts";
-import { readEntries } from "./log-blocks.ts";
+import { prefetchRowsForCommands } from "../read-ahead.ts";
+import { decodeLogEntries } from "./log-blocks.ts";
 
 type Target = Pick<PartitionStoreOptions, "engine" | "partitionId" | "isLocal">;
 
@@ -49,7 +49,7 @@ export async function restoreImage(
   { chunks, index }: { readonly chunks: AsyncIterable<Uint8Array>; readonly index: number },
 ): Promise<void> {
   const { engine, partitionId } = target;
-  const blocks = readBlocks(chunks);
+  const blocks = readImageBlocks(chunks);
   try {
     const first: ImageBlock | undefined = (await blocks.next()).value;
     const hasRecords = first?.kind === IMAGE_BLOCK_KINDS.base;
@@ -80,7 +80,7 @@ async function replay(
   let bytes = 0;
   for await (const block of blocks) {
     const isNext = ({ index }: CommittedEntry) => index > store.appliedIndex && index <= upTo;
-    const entries = readEntries(block).filter(isNext);
+    const entries = decodeLogEntries(block).filter(isNext);
     for (let from = 0; from < entries.length; from += BATCH_RECORDS) {
       await applyAll(store, entries.slice(from, from + BATCH_RECORDS));
     }
@@ -99,10 +99,10 @@ async function applyAll(store: PartitionStore, entries: readonly CommittedEntry[
   const records = entries.map((entry) => ({ ...entry, record: decodeRecord(entry.data) }));
   await preloadReferencedRows(records, store);
   const commands = records.map(({ record }) => record.command);
-  await readAhead(commands, store);
+  await prefetchRowsForCommands(commands, store);
   for (const { index, term, record } of records) {
     store.begin(index);
-    await applyRecord(store, record, { position: { logIndex: index, epoch: term }, index });
+    await applyRecordOffline(store, record, { position: { logIndex: index, epoch: term }, index });
   }
 }
 
@@ -111,7 +111,7 @@ async function applyAll(store: PartitionStore, entries: readonly CommittedEntry[
  *
  * @param index the store's applied index after this record
  */
-export async function applyRecord(
+export async function applyRecordOffline(
   store: PartitionStore,
   record: LogRecord,
   { position, index }: { readonly position: LogRecordPosition; readonly index: number },

@@ -14,7 +14,7 @@ import type { InvocationId } from "#core/model/index";
 import { invocationIdCodec } from "#core/records/model-codec";
 import type {
   ChangedInvocations,
-  ChangeReader,
+  InvocationChangeReader,
   InvocationNotifier,
 } from "./invocation-notifier.ts";
 
@@ -50,14 +50,14 @@ const UNUSED_MS = 60_000;
 /** The subscription of one other node. */
 interface Session {
   readonly name: string;
-  readonly reader: ChangeReader;
+  readonly reader: InvocationChangeReader;
   /** Pending read of the changes since the previous poll. */
   pendingChanges: Promise<ChangedInvocations | undefined> | undefined;
   unusedTimer: NodeJS.Timeout | undefined;
 }
 
-/** Serves the long polls of other nodes' `ClusterChanges`, with one session per node. */
-export class ChangeService {
+/** Serves the long polls of other nodes' `ClusterInvocationChanges`, with one session per node. */
+export class InvocationChangeService {
   readonly #feed: InvocationNotifier;
   readonly #sessions = new Map<number, Session>();
   #lastNumber: number;

@@ -4,12 +4,12 @@ import { decode, encode } from "#base/wire-codec";
 import { ClusterError, type NodeCalls } from "#cluster";
 import { CHANGES_SERVICE, changesReplyCodec, changesRequestCodec } from "./change-service.ts";
 import {
-  type ChangeReader,
+  type InvocationChangeReader,
   type InvocationChanges,
   InvocationNotifier,
 } from "./invocation-notifier.ts";
 
-export interface ClusterChangesOptions {
+export interface ClusterInvocationChangesOptions {
   readonly nodeId: number;
   readonly calls: NodeCalls;
   readonly scheduler: Scheduler;
@@ -35,16 +35,16 @@ const NODES_MS = 2_000;
  * Reports which invocations change anywhere in the cluster, as seen by the partition leaders. It
  * polls the other nodes only while it has readers, and all readers share those polls.
  */
-export class ClusterChanges implements Pick<InvocationChanges, "subscribe"> {
-  readonly #options: ClusterChangesOptions;
+export class ClusterInvocationChanges implements Pick<InvocationChanges, "subscribe"> {
+  readonly #options: ClusterInvocationChangesOptions;
   readonly #feed = new InvocationNotifier();
   #listening: AbortController | undefined;
 
-  constructor(options: ClusterChangesOptions) {
+  constructor(options: ClusterInvocationChangesOptions) {
     this.#options = options;
   }
 
-  subscribe(): ChangeReader {
+  subscribe(): InvocationChangeReader {
     const reader = this.#feed.subscribe();
     if (this.#listening === undefined) this.#begin();
     return {

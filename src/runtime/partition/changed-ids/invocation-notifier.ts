@@ -9,7 +9,7 @@ export interface ChangedInvocations {
 }
 
 /** Receives the changes that happen after it was opened. */
-export interface ChangeReader {
+export interface InvocationChangeReader {
   /**
    * Returns the changes since the last call, waiting until there is one. Returns undefined once the
    * reader is closed. Only one call may be pending at a time.
@@ -24,7 +24,7 @@ export interface ChangeReader {
 /** Lets other modules subscribe to the ids of changed invocations. */
 export interface InvocationChanges {
   /** Reads the changes of one invocation, or of all in partitions with a replica on this node. */
-  subscribe(invocationId?: InvocationId): ChangeReader;
+  subscribe(invocationId?: InvocationId): InvocationChangeReader;
 }
 
 /** Most ids buffered for one reader. Beyond this, the reader has to reread everything. */
@@ -46,7 +46,7 @@ export class InvocationNotifier implements InvocationChanges {
     );
   }
 
-  subscribe(invocationId?: InvocationId): ChangeReader {
+  subscribe(invocationId?: InvocationId): InvocationChangeReader {
     const readers = invocationId === undefined ? this.#readersOfAll : this.#readersOf(invocationId);
     const reader = new Reader(() => {
       readers.delete(reader);
@@ -58,7 +58,7 @@ export class InvocationNotifier implements InvocationChanges {
   }
 
   /** Subscribes to changes in the partitions that this node leads, and to changes of leadership. */
-  subscribeToLed(): ChangeReader {
+  subscribeToLed(): InvocationChangeReader {
     const reader = new Reader(() => this.#readersOfLed.delete(reader));
     this.#readersOfLed.add(reader);
     return reader;
@@ -95,7 +95,7 @@ export class InvocationNotifier implements InvocationChanges {
 
 const NO_READERS: readonly Reader[] = [];
 
-class Reader implements ChangeReader {
+class Reader implements InvocationChangeReader {
   readonly #onClose: () => void;
   #ids = new Set<InvocationId>();
   #isPartial = false;

@@ -3,7 +3,7 @@ import type { NodeCalls } from "#cluster";
 import type { VerifiedPartition, VerifyPartitionsReply } from "#core/api-types/operators";
 import type { DigestVerdict } from "./compare-digests.ts";
 
-export interface VerifyOptions {
+export interface VerifyServiceOptions {
   readonly calls: NodeCalls;
   /** Partitions that this node leads. */
   ledPartitions(): readonly number[];
@@ -20,7 +20,7 @@ const VERIFY_SERVICE = "partitions.verify";
  * Request and response are JSON. The request may select `partitionIds`. The response lists
  * `partitions` with their verdicts, and omits partitions without a verdict.
  */
-export function registerVerifyService({ calls, ledPartitions, check }: VerifyOptions): void {
+export function registerVerifyService({ calls, ledPartitions, check }: VerifyServiceOptions): void {
   calls.register(VERIFY_SERVICE, async (payload) => {
     const { partitionIds } = decodeJson(payload) as {
       readonly partitionIds?: unknown;

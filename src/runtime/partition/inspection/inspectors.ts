@@ -6,7 +6,7 @@
 import { decodeJson } from "#base/json-bytes";
 import type { InvocationId } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
-import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
 import {
   type LeaderQueryContext,
@@ -24,7 +24,7 @@ export interface InspectedPartition {
   readStored<T>(query: (state: PartitionState) => T): T | Promise<T>;
   /** Flushes, and returns the tables on disk with everything that was applied before the call. */
   tables(): Promise<PartitionTables>;
-  attemptOf(id: InvocationId): InvokerStatus | undefined;
+  attemptOf(id: InvocationId): InvocationAttemptStatus | undefined;
 }
 
 /**
@@ -43,7 +43,7 @@ export interface InspectionRequest extends PartitionQueryRequest {
   readonly request: unknown;
 }
 
-export interface LeaderTimeout {
+export interface LeaderTimeoutOption {
   /**
    * Timeout for finding a leader that responds. Defaults to the timeout that invocation requests
    * use. Not sent to the leader.
@@ -52,23 +52,23 @@ export interface LeaderTimeout {
 }
 
 /** Sends queries to the inspectors of partition leaders, on any node. */
-export interface PartitionInspection {
+export interface InspectorClient {
   readonly allPartitionIds: readonly number[];
   /** Ids of the partitions that have a replica on this node. */
   readonly partitionIds: readonly number[];
   partitionOf(id: InvocationId): number;
   partitionOfKey(partitionKey: bigint): number;
   /** Resolves with undefined if there is no result. Rejects like other requests to partitions. */
-  inspect(request: InspectionRequest & LeaderTimeout): Promise<Uint8Array | undefined>;
+  inspect(request: InspectionRequest & LeaderTimeoutOption): Promise<Uint8Array | undefined>;
 }
 
 /**
  * Sends a request to an inspector on the partition's leader, and decodes its JSON answer. The
  * inspector must always return a value: call `inspect` for one that returns bytes or undefined.
  */
-export async function askLeader<Answer>(
-  partitions: Pick<PartitionInspection, "inspect">,
-  request: InspectionRequest & LeaderTimeout,
+export async function queryInspector<Answer>(
+  partitions: Pick<InspectorClient, "inspect">,
+  request: InspectionRequest & LeaderTimeoutOption,
 ): Promise<Answer> {
   return decodeJson<Answer>((await partitions.inspect(request)) ?? new Uint8Array(0));
 }

@@ -6,14 +6,14 @@
 import { bool, bytes, field, message, optional, repeated, string, uint } from "#base/wire-codec";
 import type { InvocationId } from "#core/model/index";
 import { invocationIdCodec } from "#core/records/model-codec";
-import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import { attemptStatusCodec } from "../attempt-codec.ts";
 import { PROGRESS_QUERY } from "../progress/progress-query.ts";
 import {
-  type WatchReply,
-  type WatchRequest,
-  watchReplyCodec,
-  watchRequestCodec,
+  type IndexWatchReply,
+  type IndexWatchRequest,
+  indexWatchReplyCodec,
+  indexWatchRequestCodec,
 } from "../sql-index-feed/watch-codec.ts";
 import { type InspectionRequest, runInspector } from "./inspectors.ts";
 import type { LeaderQuery, PartitionQueryRequest } from "./leader-query.ts";
@@ -24,7 +24,7 @@ import { STREAM_QUERY } from "./stream-query.ts";
 /** Returns the attempt status from the leader's invoker, in the order of the requested ids. */
 export const ATTEMPTS_QUERY: LeaderQuery<
   PartitionQueryRequest & { readonly invocationIds: readonly InvocationId[] },
-  { readonly attempts: readonly { readonly attempt: InvokerStatus | undefined }[] }
+  { readonly attempts: readonly { readonly attempt: InvocationAttemptStatus | undefined }[] }
 > = {
   service: "partition.attempts",
   request: message({ partitionId: field(1, uint), invocationIds: repeated(2, invocationIdCodec) }),
@@ -56,11 +56,14 @@ export const SCOPES_QUERY: LeaderQuery<
  * Polls a partition's changes for another node's SQL index. Returns the changes since the last
  * poll, or undefined if the caller is the leader itself.
  */
-export const WATCH_QUERY: LeaderQuery<WatchRequest, WatchReply | undefined> = {
+export const INDEX_WATCH_QUERY: LeaderQuery<IndexWatchRequest, IndexWatchReply | undefined> = {
   service: "partition.watch",
-  request: watchRequestCodec,
+  request: indexWatchRequestCodec,
   // Only local calls return undefined, so the codec never has to encode it.
-  answer: watchReplyCodec as LeaderQuery<WatchRequest, WatchReply | undefined>["answer"],
+  answer: indexWatchReplyCodec as LeaderQuery<
+    IndexWatchRequest,
+    IndexWatchReply | undefined
+  >["answer"],
   find: async (request, { node, callerNodeId }) =>
     callerNodeId === node.nodeId ? undefined : node.watches.answer(callerNodeId, request),
 };
@@ -92,7 +95,7 @@ export const LEADER_QUERIES: readonly LeaderQuery<PartitionQueryRequest, unknown
   ROWS_QUERY,
   SCOPES_QUERY,
   STREAM_QUERY,
-  WATCH_QUERY,
+  INDEX_WATCH_QUERY,
 ];
 
 export { PROGRESS_QUERY };

@@ -4,12 +4,12 @@ import type { NodeRpcServiceName } from "#base/service-table";
 import type { Codec } from "#base/wire-codec";
 import { ServerError } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
-import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
 import type { InvocationChanges } from "../changed-ids/invocation-notifier.ts";
 import type { PartitionLeader } from "../leadership/partition-leader.ts";
 import type { PartitionProcessor } from "../processor.ts";
-import type { WatchService } from "../sql-index-feed/watch-service.ts";
+import type { IndexWatchService } from "../sql-index-feed/watch-service.ts";
 import type { Inspector } from "./inspectors.ts";
 
 /** Every query names its partition. */
@@ -39,8 +39,8 @@ export interface LeaderQueryNode {
   readonly changes: InvocationChanges;
   readonly inspectors: ReadonlyMap<string, Inspector>;
   /** Serves other nodes' polls for changes, with which they update their SQL index. */
-  readonly watches: WatchService;
-  attemptOf(id: InvocationId): InvokerStatus | undefined;
+  readonly watches: IndexWatchService;
+  attemptOf(id: InvocationId): InvocationAttemptStatus | undefined;
   tables(partitionId: number): PartitionTables;
   /** Flushes applied records, so that they can be read from the engine. */
   flush(): Promise<void>;

@@ -19,7 +19,7 @@ export interface SignedLinkTarget {
   readonly promise: string | undefined;
 }
 
-export interface LinkRequest extends SignedLinkTarget {
+export interface LinkStatusRequest extends SignedLinkTarget {
   /**
    * Creation time of the signed link. If set, the leader also checks whether the handler has
    * stopped waiting (`endedWait`).
@@ -49,45 +49,56 @@ export interface LinkStatus {
   readonly endedWait: LinkWaitEndReason | undefined;
 }
 
-export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkRequest, LinkStatus> = {
-  service: "partition.link",
-  request: message({
-    partitionId: field(1, uint),
-    invocationId: field(2, invocationIdCodec),
-    signal: optional(3, uint),
-    promise: optional(4, string),
-    madeAtMs: optional(5, uint),
-    digest: optional(6, string),
-  }),
-  answer: message({
-    state: field(1, stringEnum("open", "answered", "ended", "unknown")),
-    createdAtMs: optional(2, uint),
-    scope: optional(3, string),
-    service: optional(4, string),
-    key: optional(5, string),
-    isRepeat: optional(6, bool),
-    endedWait: optional(7, stringEnum("left", "busy")),
-  }),
-  async find(request, context) {
-    const { invocationId, madeAtMs, digest } = request;
-    const { processor } = context;
-    checkInvocationId(invocationId);
-    await requireLeader(processor).confirm();
-    const endedWait =
-      madeAtMs === undefined ? undefined : await findLinkWaitEndReason(request, madeAtMs, context);
-    const { state, metadata } = await processor.store.readStored((stored) => ({
-      state: stateOfAwakeableOrPromise(stored, request),
-      metadata: stored.invocations.get(invocationId)?.metadata,
-    }));
-    const mayRepeat = digest !== undefined && state !== "open";
-    const result = mayRepeat
-      ? await processor.store.read((decrypted) => resultOfAwakeableOrPromise(decrypted, request))
-      : undefined;
-    const { scope, service, key } = metadata?.target ?? {};
-    const isRepeat = result && digestOfResult(result) === digest;
-    return { state, createdAtMs: metadata?.createdAtMs, scope, service, key, isRepeat, endedWait };
-  },
-};
+export const SIGNED_LINK_QUERY: LeaderQuery<PartitionQueryRequest & LinkStatusRequest, LinkStatus> =
+  {
+    service: "partition.link",
+    request: message({
+      partitionId: field(1, uint),
+      invocationId: field(2, invocationIdCodec),
+      signal: optional(3, uint),
+      promise: optional(4, string),
+      madeAtMs: optional(5, uint),
+      digest: optional(6, string),
+    }),
+    answer: message({
+      state: field(1, stringEnum("open", "answered", "ended", "unknown")),
+      createdAtMs: optional(2, uint),
+      scope: optional(3, string),
+      service: optional(4, string),
+      key: optional(5, string),
+      isRepeat: optional(6, bool),
+      endedWait: optional(7, stringEnum("left", "busy")),
+    }),
+    async find(request, context) {
+      const { invocationId, madeAtMs, digest } = request;
+      const { processor } = context;
+      checkInvocationId(invocationId);
+      await requireLeader(processor).confirm();
+      const endedWait =
+        madeAtMs === undefined
+          ? undefined
+          : await findLinkWaitEndReason(request, madeAtMs, context);
+      const { state, metadata } = await processor.store.readStored((stored) => ({
+        state: stateOfAwakeableOrPromise(stored, request),
+        metadata: stored.invocations.get(invocationId)?.metadata,
+      }));
+      const mayRepeat = digest !== undefined && state !== "open";
+      const result = mayRepeat
+        ? await processor.store.read((decrypted) => resultOfAwakeableOrPromise(decrypted, request))
+        : undefined;
+      const { scope, service, key } = metadata?.target ?? {};
+      const isRepeat = result && digestOfResult(result) === digest;
+      return {
+        state,
+        createdAtMs: metadata?.createdAtMs,
+        scope,
+        service,
+        key,
+        isRepeat,
+        endedWait,
+      };
+    },
+  };
 
 /** Hashes a result, so that nodes can compare it without sending its body twice. */
 export function digestOfResult(result: InvocationResult): string {

@@ -27,7 +27,10 @@ const MESSAGE_LENGTH_MAX = 1_000;
  * the invocation must not run.
  * @throws ServerError `INVOCATION_NOT_FOUND` if the invocation is no longer running
  */
-export function attemptInput(state: PartitionState, id: InvocationId): AttemptInput | ServerError {
+export function readAttemptInput(
+  state: PartitionState,
+  id: InvocationId,
+): AttemptInput | ServerError {
   const status = state.invocations.get(id);
   if (status?.kind !== "invoked") {
     // The invocation ended after it was handed to the invoker, which is about to get the abort.
@@ -68,12 +71,12 @@ export function attemptInput(state: PartitionState, id: InvocationId): AttemptIn
  * Returns the input of an attempt, with its contents decrypted. Returns an error if the invocation
  * must not run, as when its encryption key was destroyed.
  */
-export function decryptedInput(
+export function readDecryptedAttemptInput(
   stored: PartitionState,
   id: InvocationId,
   encryption: Encryption,
 ): AttemptInput | ServerError {
-  const input = attemptInput(encryption.decrypt(stored), id);
+  const input = readAttemptInput(encryption.decrypt(stored), id);
   if (input instanceof Error) return input;
   const problem =
     encryption.problemOf(input.target.scope) ?? findEventDecryptionError(stored, id, encryption);

@@ -13,7 +13,7 @@ const STEP_MS_MAX = 1_000;
  * Runs the background work of a node's leaders one step at a time, with pauses, so that it barely
  * slows down calls.
  */
-export class BackgroundPace {
+export class BackgroundThrottle {
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #turns = new Semaphore();

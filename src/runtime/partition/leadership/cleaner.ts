@@ -6,18 +6,18 @@ import type { RetentionExpiry } from "#core/state-machine/index";
  * Selects the retained invocations that expire up to `upToMs`. The scan starts behind `after`,
  * because scanning past deleted rows is slow.
  */
-export interface ExpiryRange {
+export interface RetentionExpiryRange {
   readonly after: RetentionExpiry | undefined;
   readonly upToMs: number;
 }
 
-export interface CleanerOptions {
+export interface RetentionCleanerOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly intervalMs: number;
   /** Reads the next expiries in a range, oldest first. Flushes unwritten rows first. */
-  pages(range: ExpiryRange, limit: number): Promise<readonly RetentionExpiry[]>;
+  pages(range: RetentionExpiryRange, limit: number): Promise<readonly RetentionExpiry[]>;
   /**
    * Proposes the removal. Resolves when it is applied, or with false if it could not be proposed.
    */
@@ -31,12 +31,12 @@ const PAGE = 256;
  * Purges completed invocations and journals whose retention has expired, page by page. Each page is
  * proposed only after the previous page is applied, so live work never queues behind much cleanup.
  */
-export class Cleaner {
-  readonly #options: CleanerOptions;
+export class RetentionCleaner {
+  readonly #options: RetentionCleanerOptions;
   #next: ScheduledCall | undefined;
   #isClosed = false;
 
-  constructor(options: CleanerOptions) {
+  constructor(options: RetentionCleanerOptions) {
     this.#options = options;
   }
 

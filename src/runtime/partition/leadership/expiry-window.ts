@@ -6,7 +6,7 @@ const NEVER = Number.POSITIVE_INFINITY;
 /**
  * Caches the front of one service's expiry queue. All times are the timestamps of queue entries.
  */
-export class ExpiryWindow {
+export class ExpiryQueueCache {
   /** All entries up to and including this entry have been taken. */
   #after: ExpiryQueueEntry = { timeMs: 0, instance: "" };
   #page: ExpiryQueueEntry[] = [];

@@ -3,18 +3,18 @@ import type { Clock, Scheduler } from "#base/clock";
 import type { Random } from "#base/random";
 import type { InvocationId } from "#core/model/index";
 import type { CommandOf } from "#core/state-machine/index";
-import type { BuiltInCalls, NodeInvoker } from "#runtime/invoker/index";
+import type { BuiltInCallParser, NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { Encryption } from "#security/encryption/index";
 import type { InvocationNotifier } from "../changed-ids/invocation-notifier.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
-import type { PartitionInspection } from "../inspection/inspectors.ts";
+import type { InspectorClient } from "../inspection/inspectors.ts";
 import type { PartitionMetrics } from "../partition-metrics.ts";
 import type { PartitionTracer } from "../partition-tracer.ts";
-import type { BackgroundPace } from "./background-pace.ts";
+import type { BackgroundThrottle } from "./background-pace.ts";
 import type { PartitionRuleCache } from "./known-rules.ts";
-import type { DeliveryAcceptance, DeliveryOutcome } from "./outbox-shuffle.ts";
+import type { DeliveryAcceptance, DeliveryCallbacks } from "./outbox-shuffle.ts";
 
 /** Dependencies that all partition leaders on a node share. */
 export interface LeaderServices {
@@ -23,8 +23,8 @@ export interface LeaderServices {
   readonly random: Random;
   readonly invoker: NodeInvoker;
   /** Decodes the built-in stream calls in a journal, for a restart. */
-  readonly builtIn?: BuiltInCalls | undefined;
-  readonly pace: BackgroundPace;
+  readonly builtIn?: BuiltInCallParser | undefined;
+  readonly pace: BackgroundThrottle;
   readonly cleanupIntervalMs: number;
   readonly metrics: PartitionMetrics;
   /** Returns the encryption for contents, or undefined if the cluster stores them unencrypted. */
@@ -57,12 +57,12 @@ export interface LeaderServices {
   deliver(
     partitionId: number,
     command: CommandOf<"deliver">,
-    outcome: DeliveryOutcome,
+    outcome: DeliveryCallbacks,
   ): DeliveryAcceptance;
   /** Returns the invocations of a partition whose handlers are still running for other nodes. */
   busyElsewhere(partitionId: number): Promise<ReadonlySet<InvocationId>>;
   /** Queries the leader of any partition, without going through the log. */
-  readonly inspect: PartitionInspection["inspect"];
+  readonly inspect: InspectorClient["inspect"];
   /** Digest of a replica at a log index; undefined if it has none. */
   digestOf(
     node: number,

@@ -1,4 +1,4 @@
-export interface ExpiryProgress {
+export interface ObjectExpiryProgress {
   /**
    * Time at which the leader next checks objects for expiry. They may turn out to have been written
    * again, or to be in use.
@@ -15,7 +15,7 @@ export interface LeaderStatistics {
   /** Due time of the next timer; undefined if there is none. */
   readonly nextTimerMs: number | undefined;
   /** Undefined while no service has had an expiry or an index. */
-  readonly expiry?: ExpiryProgress | undefined;
+  readonly expiry?: ObjectExpiryProgress | undefined;
   /**
    * Outbox messages sent but not yet applied by their receiver. `outboxWaiting` counts unsent ones.
    */

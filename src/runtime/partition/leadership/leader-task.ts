@@ -4,7 +4,7 @@ import type { LeaderServices } from "./leader-services.ts";
 import type { PausedServices } from "./paused-services.ts";
 
 /** The interface through which a task uses its leader. */
-export interface TaskContext {
+export interface LeaderTaskContext {
   readonly partitionId: number;
   readonly store: PartitionStore;
   readonly services: LeaderServices;

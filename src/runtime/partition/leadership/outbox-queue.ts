@@ -6,7 +6,7 @@ import type { DeliveredMessage } from "#core/state-machine/index";
 /**
  * Most outbox messages in one delivery, which becomes one log record of the receiving partition.
  */
-export const BATCH_MAX = 64;
+export const OUTBOX_BATCH_MESSAGES_MAX = 64;
 /** Most payload bytes in one delivery, unless its only message is larger. */
 const BATCH_BYTES_MAX = 1024 * 1024;
 /** Limits on the messages that one queue keeps in memory. */
@@ -165,7 +165,7 @@ export class OutboxQueue {
   nextBatch(): readonly DeliveredMessage[] {
     const from = this.#start + this.#inFlightCount;
     let to = from;
-    for (let bytes = 0; to < this.#held.length && to - from < BATCH_MAX; to++) {
+    for (let bytes = 0; to < this.#held.length && to - from < OUTBOX_BATCH_MESSAGES_MAX; to++) {
       bytes += outboxPayloadBytesOf((this.#held[to] as DeliveredMessage).message);
       if (bytes > BATCH_BYTES_MAX && to > from) break;
     }
@@ -194,10 +194,12 @@ export class OutboxQueue {
     this.#inFlightCount = 0;
     if (!this.#memory.isTight || this.#isReading) return;
     let bytes = 0;
-    const kept = this.#held.slice(this.#start, this.#start + BATCH_MAX).filter((item, i) => {
-      bytes += bytesOf(item);
-      return i === 0 || bytes <= SURE_BYTES;
-    });
+    const kept = this.#held
+      .slice(this.#start, this.#start + OUTBOX_BATCH_MESSAGES_MAX)
+      .filter((item, i) => {
+        bytes += bytesOf(item);
+        return i === 0 || bytes <= SURE_BYTES;
+      });
     const dropped = this.#held.slice(this.#start + kept.length);
     this.#held = kept;
     this.#start = 0;
@@ -216,7 +218,8 @@ export class OutboxQueue {
   #keep(item: DeliveredMessage): boolean {
     const bytes = bytesOf(item);
     const count = this.#held.length - this.#start + (this.#recent?.length ?? 0);
-    const isSure = count === 0 || (count < BATCH_MAX && this.#bytes + bytes <= SURE_BYTES);
+    const isSure =
+      count === 0 || (count < OUTBOX_BATCH_MESSAGES_MAX && this.#bytes + bytes <= SURE_BYTES);
     if (isSure) this.#memory.hold(bytes);
     else {
       const hasCapacity = count < COUNT_MAX && this.#bytes + bytes <= BYTES_MAX;

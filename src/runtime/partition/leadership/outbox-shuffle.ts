@@ -3,7 +3,7 @@ import type { ByteBudget } from "#async/byte-budget";
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
 import { type DeliveredMessage, type OutboxMessage, receiverIdOf } from "#core/state-machine/index";
-import { BATCH_MAX, OutboxQueue } from "./outbox-queue.ts";
+import { OUTBOX_BATCH_MESSAGES_MAX, OutboxQueue } from "./outbox-queue.ts";
 
 export interface OutboxShuffleOptions {
   readonly scheduler: Scheduler;
@@ -19,7 +19,7 @@ export interface OutboxShuffleOptions {
   deliver(
     partitionId: number,
     items: readonly DeliveredMessage[],
-    outcome: DeliveryOutcome,
+    outcome: DeliveryCallbacks,
   ): DeliveryAcceptance;
   /** Called with the number of messages sent. */
   onSent(count: number): void;
@@ -31,7 +31,7 @@ export interface OutboxShuffleOptions {
 }
 
 /** Callbacks for the outcome of a delivery. At most one of them is called, and only once. */
-export interface DeliveryOutcome {
+export interface DeliveryCallbacks {
   /**
    * Called when the receiver has applied the messages. `cut` is the number of its latest backup
    * cut, if it has one.
@@ -185,7 +185,7 @@ export class OutboxShuffle {
       const wasReading = queue.isReading;
       queue.read(item, this.#isStarting);
       const isFull = wasReading && !queue.isReading;
-      if (isFull || queue.readyCount >= BATCH_MAX) this.#pump(queue);
+      if (isFull || queue.readyCount >= OUTBOX_BATCH_MESSAGES_MAX) this.#pump(queue);
       if (isFull && !this.#isStarting && !this.#isAnyReading()) return;
     }
   }

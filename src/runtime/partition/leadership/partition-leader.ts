@@ -22,46 +22,50 @@ import type {
 import { isTargetLimited } from "#core/state-machine/index";
 import type {
   AttemptInput,
-  AttemptToken,
   EagerState,
+  HandoverToken,
   InvokerHost,
   StateSelection,
 } from "#runtime/invoker/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
-import type { Caller } from "../caller.ts";
+import type { WaitingCaller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
 import type { DigestVerdict } from "../digest/compare-digests.ts";
-import { type BuiltCommand, buildCommand, type LoggedRequest } from "../rpc/build-command.ts";
-import { submitSignal } from "../rpc/encrypt-request.ts";
+import { type BuiltCommand, buildLogCommand, type LoggedRequest } from "../rpc/build-command.ts";
+import { submitSignalAndCheckKey } from "../rpc/encrypt-request.ts";
 import { serveReadRequest } from "../rpc/read-reply.ts";
 import { encryptRequest } from "../rpc/request-kinds.ts";
-import { attemptInput, decryptedInput, UNSCOPED_CONTENT_OWNER } from "./attempt-input.ts";
+import {
+  readAttemptInput,
+  readDecryptedAttemptInput,
+  UNSCOPED_CONTENT_OWNER,
+} from "./attempt-input.ts";
 import { decryptEffect } from "./decrypt-effect.ts";
 import type { DigestCheck } from "./digest-check.ts";
 import { dispatchToInvoker } from "./dispatch-to-invoker.ts";
 import { adaptEventsToFormat } from "./event-format.ts";
 import type { LeaderServices } from "./leader-services.ts";
 import type { LeaderStatistics } from "./leader-statistics.ts";
-import type { LeaderTask, TaskContext } from "./leader-task.ts";
-import type { DeliveryOutcome, OutboxShuffle } from "./outbox-shuffle.ts";
+import type { LeaderTask, LeaderTaskContext } from "./leader-task.ts";
+import type { DeliveryCallbacks, OutboxShuffle } from "./outbox-shuffle.ts";
 import { PausedServices, UnusedLimitGrants } from "./paused-services.ts";
 import { PendingReplies } from "./pending-replies.ts";
 import { LARGE_PROPOSAL_BYTES, ProposalBacklog } from "./proposal-backlog.ts";
 import {
   type AttemptRecoveryContext,
-  drainStoredQueues,
   recoverAttempts,
+  startAttemptsLeftInStore,
 } from "./recover-attempts.ts";
 import { notPausedError, proposalRefusalError, requestAbortedError } from "./refusals.ts";
 import { selectEagerState } from "./select-state.ts";
 import { LimitClaimReviewTask } from "./tasks/claim-review-task.ts";
-import { cleanerTask } from "./tasks/cleaner-task.ts";
+import { retentionCleanerTask } from "./tasks/cleaner-task.ts";
 import { digestTask } from "./tasks/digest-task.ts";
 import { LimitTimerTask } from "./tasks/limit-task.ts";
 import { ObjectMaintenanceTask } from "./tasks/object-task.ts";
 import { outboxTask } from "./tasks/outbox-task.ts";
 import { type ScheduleTask, scheduleTask } from "./tasks/schedule-task.ts";
-import { streamTask } from "./tasks/stream-task.ts";
+import { streamRefusalWarningTask } from "./tasks/stream-task.ts";
 import { TicketRepairTask } from "./tasks/ticket-repair-task.ts";
 import { TimerTask } from "./tasks/timer-task.ts";
 import { ObsoleteGroupFlushTask } from "./tasks/window-review-task.ts";
@@ -70,7 +74,7 @@ import { findHoldersToSuspend } from "./wanted-slots.ts";
 /** The caller of a request that needs a record. */
 interface RequestSource {
   readonly deduplicationId: string | undefined;
-  readonly caller: Caller | undefined;
+  readonly caller: WaitingCaller | undefined;
   /** If the outcome is still unknown after this time, the leader replies `accepted`. */
   readonly waitMs: number | undefined;
 }
@@ -117,7 +121,7 @@ export class PartitionLeader implements InvokerHost {
   readonly #unusedGrants = new UnusedLimitGrants();
   readonly #recovered = Promise.withResolvers<void>();
   #isClosed = false;
-  // `buildCommand` gets these members for every request, so they are created only once.
+  // `buildLogCommand` gets these members for every request, so they are created only once.
   readonly #read: PartitionStore["read"] = (query) => this.#options.store.read(query);
   readonly #triggers = { lastMs: 0 };
   readonly #isReplicated = () => this.#options.services.replicaNodes(this.partitionId).length > 1;
@@ -129,7 +133,7 @@ export class PartitionLeader implements InvokerHost {
     const { partitionId, store, services, epoch } = options;
     this.#hold = holdOf(options);
     this.#replies = new PendingReplies(partitionId, epoch);
-    const context: TaskContext = {
+    const context: LeaderTaskContext = {
       partitionId,
       store,
       services,
@@ -146,7 +150,7 @@ export class PartitionLeader implements InvokerHost {
     this.#timers = new TimerTask(context, this.#schedules.runner);
     this.#limits = new LimitTimerTask(context);
     this.#objects = new ObjectMaintenanceTask(context);
-    const cleaner = cleanerTask(context);
+    const cleaner = retentionCleanerTask(context);
     this.#tasks = [
       outbox,
       this.#digestCheck,
@@ -158,7 +162,7 @@ export class PartitionLeader implements InvokerHost {
       new TicketRepairTask(context),
       new LimitClaimReviewTask(context, this.#unusedGrants),
       new ObsoleteGroupFlushTask(context),
-      streamTask(context, options.logger),
+      streamRefusalWarningTask(context, options.logger),
     ];
     for (const task of this.#tasks) {
       for (const kind of task.effectKinds ?? []) this.#taskOfEffect.set(kind, task);
@@ -236,7 +240,7 @@ export class PartitionLeader implements InvokerHost {
   }
 
   /** Proposes messages from another partition's outbox, in the order in which they arrive. */
-  deliver(command: CommandOf<"deliver">, { onApplied, onLost }: DeliveryOutcome): void {
+  deliver(command: CommandOf<"deliver">, { onApplied, onLost }: DeliveryCallbacks): void {
     const acknowledge = () => onApplied(this.#options.store.cut?.number);
     const propose = () => this.#options.propose(command, acknowledge, onLost) === "accepted";
     this.#proposeInTurn(`partition ${command.producer}`, command, propose, onLost);
@@ -280,7 +284,7 @@ export class PartitionLeader implements InvokerHost {
   submit(
     request: PartitionRequest,
     deduplicationId: string | undefined,
-    caller: Caller | undefined,
+    caller: WaitingCaller | undefined,
   ): Promise<PartitionReply> {
     if (request.kind === "import-rows" && this.#hold?.released.size !== 0)
       return Promise.reject(notPausedError(this.partitionId));
@@ -291,7 +295,7 @@ export class PartitionLeader implements InvokerHost {
   #answer(
     request: PartitionRequest,
     deduplicationId: string | undefined,
-    caller: Caller | undefined,
+    caller: WaitingCaller | undefined,
   ): Promise<PartitionReply> {
     const { services, store } = this.#options;
     if (request.kind === "get-invocation-output" || request.kind === "peek-promise") {
@@ -304,7 +308,7 @@ export class PartitionLeader implements InvokerHost {
       const submit = (encrypted: LoggedRequest) => {
         const send = () => this.#submit(encrypted, deduplicationId, caller);
         if (encrypted.kind !== "append-signal") return send();
-        return submitSignal(encrypted, encryption, store, send);
+        return submitSignalAndCheckKey(encrypted, encryption, store, send);
       };
       const encrypted = encryptRequest(request, encryption, store);
       return encrypted instanceof Promise ? encrypted.then(submit) : submit(encrypted);
@@ -316,10 +320,10 @@ export class PartitionLeader implements InvokerHost {
   #submit(
     request: LoggedRequest,
     deduplicationId: string | undefined,
-    caller: Caller | undefined,
+    caller: WaitingCaller | undefined,
   ): Promise<PartitionReply> {
     const { services } = this.#options;
-    const command = buildCommand(request, {
+    const command = buildLogCommand(request, {
       read: this.#read,
       schema: services.schema(),
       encryption: services.encryption?.(),
@@ -346,9 +350,9 @@ export class PartitionLeader implements InvokerHost {
     const encryption = services.encryption?.();
     const input =
       encryption === undefined
-        ? store.read((state) => attemptInput(state, invocationId))
+        ? store.read((state) => readAttemptInput(state, invocationId))
         : store.readStored((stored) =>
-            decryptedInput(stored, invocationId, services.encryption?.() ?? encryption),
+            readDecryptedAttemptInput(stored, invocationId, services.encryption?.() ?? encryption),
           );
     if (!(input instanceof Promise)) return this.#requireInput(invocationId, input);
     return input.then((read) => this.#requireInput(invocationId, read));
@@ -394,7 +398,7 @@ export class PartitionLeader implements InvokerHost {
     const recovery = this.#recoveryOf((service) => this.#hold?.released.has(service) !== false);
     // Wait for recovery, since handlers started by an earlier leader may be running until then.
     this.#recovered.promise
-      .then(() => drainStoredQueues(recovery))
+      .then(() => startAttemptsLeftInStore(recovery))
       .catch((error: unknown) => this.#fail(error));
   }
 
@@ -418,7 +422,7 @@ export class PartitionLeader implements InvokerHost {
 
   report(
     invocationId: InvocationId,
-    token: AttemptToken,
+    token: HandoverToken,
     reported: readonly AttemptEvent[],
     owner: EncryptionContext = UNSCOPED_CONTENT_OWNER,
   ): void {

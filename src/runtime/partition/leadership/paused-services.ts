@@ -2,8 +2,8 @@ import type { InvocationId, LimitGrant } from "#core/model/index";
 import type { Effect, PartitionState, RetentionExpiry, Timer } from "#core/state-machine/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { PartitionRequest } from "../client.ts";
-import { requestKindOf } from "../rpc/request-kinds.ts";
-import { pausedRefusal } from "./refusals.ts";
+import { traitsOfRequest } from "../rpc/request-kinds.ts";
+import { clusterPausedError } from "./refusals.ts";
 
 /**
  * Decides what a leader holds back while the cluster is paused. For every service that has not been
@@ -27,7 +27,7 @@ export class PausedServices {
    * is still paused.
    */
   async admit(request: PartitionRequest): Promise<void> {
-    const kind = requestKindOf(request);
+    const kind = traitsOfRequest(request);
     const owner = kind.owner(request);
     if (!kind.isHeld || owner === "cluster") return;
     const service =
@@ -37,7 +37,7 @@ export class PausedServices {
     // A request for an unknown invocation gets the usual reply, unless the pause still holds all
     // services.
     if (service === undefined && this.released.size > 0) return;
-    if (!this.#runs(service)) throw pausedRefusal(this.#store.partitionId, service);
+    if (!this.#runs(service)) throw clusterPausedError(this.#store.partitionId, service);
   }
 
   /** Returns true if the effect would start an attempt of a service that is still paused. */

@@ -56,7 +56,7 @@ export async function recoverAttempts(recovery: AttemptRecoveryContext): Promise
  * Passes running invocations from the store to the invoker as it gains capacity. The invoker left
  * them in the store because it was full.
  */
-export async function drainStoredQueues(recovery: AttemptRecoveryContext): Promise<void> {
+export async function startAttemptsLeftInStore(recovery: AttemptRecoveryContext): Promise<void> {
   const { services, store, leader, isClosed } = recovery;
   const { invoker, scheduler, random } = services;
   // Add jitter. Otherwise the same partition would always come first and take all the capacity.

@@ -27,7 +27,7 @@ export function proposalRefusalError(
  * Returns the `CLUSTER_PAUSED` error for a request to a paused service. `service` is undefined if
  * it is unknown.
  */
-export function pausedRefusal(partitionId: number, service: string | undefined): ServerError {
+export function clusterPausedError(partitionId: number, service: string | undefined): ServerError {
   const advice =
     service === undefined
       ? 'and takes no calls. Resume it with "stet cluster resume"'

@@ -9,7 +9,10 @@ import {
 import { formatAllows } from "#core/records/formats";
 import { computeWakeUpPlan } from "#core/schedules/index";
 import type { CommandOf, ScheduleWakeUp, Timer } from "#core/state-machine/index";
-import { type CalleeDependencies, resolveCallee } from "#runtime/calls/scheduled-call";
+import {
+  resolveScheduleCallee,
+  type ScheduleCalleeDependencies,
+} from "#runtime/calls/scheduled-call";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { Encryption } from "#security/encryption/index";
@@ -128,7 +131,7 @@ export class ScheduleRunner {
 export function planScheduleWakeUp(
   status: ScheduleStatus,
   nowMs: number,
-  sources: CalleeDependencies,
+  sources: ScheduleCalleeDependencies,
 ): Omit<ScheduleWakeUp, "scheduleId" | "wakeMs"> {
   const { incarnation, definition, waiting } = status;
   const isStrict = formatAllows(sources.format, "strict-schedules") ? true : undefined;
@@ -137,7 +140,7 @@ export function planScheduleWakeUp(
   const plan = startsWaiting ? NO_PLAN : computeWakeUpPlan(status, nowMs, isStrict);
   // A plan contains at most one due time at which the schedule makes its call.
   const [firing] = startsWaiting ? waiting : plan.firings;
-  const callee = resolveCallee(sources, definition, firing?.dueMs);
+  const callee = resolveScheduleCallee(sources, definition, firing?.dueMs);
   return { incarnation, callee, ...plan, isStrict, revision, startsWaiting };
 }
 

@@ -5,12 +5,12 @@ import type { Timer } from "#core/state-machine/index";
 import { compareTimers, timerName } from "#runtime/partition-store/index";
 
 /** Reads, in order, the stored timers that follow `after`. Flushes unwritten rows first. */
-export type TimerPages = (after: Timer | undefined, limit: number) => Promise<readonly Timer[]>;
+export type ReadTimerPage = (after: Timer | undefined, limit: number) => Promise<readonly Timer[]>;
 
 export interface TimerQueueOptions {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
-  readonly pages: TimerPages;
+  readonly pages: ReadTimerPage;
   /** Filters a page to the timers that may fire. If undefined, all may fire. */
   readonly select?: ((page: readonly Timer[]) => Promise<readonly Timer[]>) | undefined;
   /** Proposes due timers. Returns false if they should be retried shortly. */

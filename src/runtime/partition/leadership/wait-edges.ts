@@ -12,7 +12,7 @@ import { findPausedQueuePath } from "#core/state-machine/flow-control/paused-que
 import { scopeAndLimitPaths } from "#core/state-machine/flow-control/ticket-plan";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
-import { invocationIdOf } from "#runtime/calls/call-subject";
+import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import type { Inspector } from "../inspection/inspectors.ts";
 import { awaitedCompletionIds, type OpenCall, OpenCallSearch } from "../lost-waits/open-calls.ts";
 
@@ -108,7 +108,9 @@ function edgesOf(state: PartitionState, reader: Reader): Edges | undefined {
   // The journal does not say whether an attach command inherited the caller's scope, so follow both
   // possible callees.
   const calleesOf = ({ calleeId, named }: OpenCall) =>
-    named && scope !== undefined ? [calleeId, invocationIdOf({ ...named, scope })] : [calleeId];
+    named && scope !== undefined
+      ? [calleeId, invocationIdOfLookupKey({ ...named, scope })]
+      : [calleeId];
   return {
     levels: [...new Set(permits.flatMap(({ path }) => levelsOf(path)))],
     next: openCallsOf(state, reader, status).filter(isAwaited).flatMap(calleesOf),

@@ -1,5 +1,5 @@
 import { ByteBudget } from "#async/byte-budget";
-import { BackgroundPace } from "./background-pace.ts";
+import { BackgroundThrottle } from "./background-pace.ts";
 
 /**
  * Bounds the large requests that wait for space in the log. The leader refuses further requests.
@@ -9,9 +9,11 @@ const REQUEST_BYTES_MAX = 256 * 1024 * 1024;
 const OUTBOX_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The budgets that all leaders of a node share. */
-export function createSharedLeaderBudgets(time: ConstructorParameters<typeof BackgroundPace>[0]) {
+export function createSharedLeaderBudgets(
+  time: ConstructorParameters<typeof BackgroundThrottle>[0],
+) {
   return {
-    pace: new BackgroundPace(time),
+    pace: new BackgroundThrottle(time),
     waitingRequests: new ByteBudget(REQUEST_BYTES_MAX),
     outboxMemory: new ByteBudget(OUTBOX_BYTES_MAX),
   };

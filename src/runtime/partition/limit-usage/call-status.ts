@@ -12,7 +12,7 @@ import {
 } from "#core/model/index";
 import type { Ticket } from "#core/state-machine/flow-control/tickets";
 import { type HeldSlots, type InvocationWait, waitOf } from "#core/state-machine/index";
-import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import type { InspectedPartition } from "../inspection/inspectors.ts";
 
 /** Something in the cluster that a call needs in order to continue. */
@@ -118,7 +118,7 @@ interface Call {
   readonly status: InvocationStatus;
   readonly wait: InvocationWait;
   readonly steps: StepReader;
-  readonly attempt: InvokerStatus | undefined;
+  readonly attempt: InvocationAttemptStatus | undefined;
 }
 
 const HELD: Activity = { doing: "waits for its service to be resumed" };

@@ -10,7 +10,7 @@ export interface GroupWaiter {
   readonly homeId: InvocationId;
 }
 
-export interface GroupWait {
+export interface GroupWaitStatus {
   /**
    * The invocation that runs, or will run, on behalf of the waiting call or ahead of it. Undefined
    * while a batch is still collecting calls.
@@ -34,8 +34,8 @@ const RUNS_MAX = 200;
 export async function readGroupWaits(
   coordinator: CoordinatorReader,
   waiters: readonly GroupWaiter[],
-): Promise<readonly (readonly [InvocationId, GroupWait])[]> {
-  const waits: [InvocationId, GroupWait][] = [];
+): Promise<readonly (readonly [InvocationId, GroupWaitStatus])[]> {
+  const waits: [InvocationId, GroupWaitStatus][] = [];
   for (const [groupId, members] of Map.groupBy(waiters, ({ homeId: groupId }) => groupId)) {
     const missing = new Set(members.map(({ id }) => id));
     for await (const { runner, followers, waiting, window } of rowsOf(coordinator, groupId)) {

@@ -8,17 +8,17 @@ import { type LimitLevel, limitLevelsWithRules } from "#core/state-machine/flow-
 import { blockRowName } from "#core/state-machine/flow-control/limit-tables";
 import { hasFairQueueing } from "#core/state-machine/flow-control/slots-and-rules";
 import { coordinatorIdOf } from "#core/state-machine/flow-control/tickets";
-import { askLeader, type Inspector, type PartitionInspection } from "../inspection/inspectors.ts";
+import { type Inspector, type InspectorClient, queryInspector } from "../inspection/inspectors.ts";
 import {
   type CallStatus,
   type CallStatusContext,
   type CallStatusQuery,
   readCallStatuses,
 } from "./call-status.ts";
-import { type GroupWait, type GroupWaiter, readGroupWaits } from "./group-wait.ts";
+import { type GroupWaiter, type GroupWaitStatus, readGroupWaits } from "./group-wait.ts";
 import { type LimitCoordinators, queryPartitionPages } from "./limit-queries.ts";
 import {
-  type LevelGrants,
+  type LimitLevelGrants,
   readSlotGrants,
   readTicketGrants,
   readTicketlessGrants,
@@ -66,7 +66,7 @@ export function holderInspectors(context: CallStatusContext): Readonly<Record<st
         requested.filter((level) => !onlyFull || limits.blocks.get(blockRowName(level, "slots"))),
       );
       const search = { grantsMax, rowsMax: Math.ceil(ROWS_MAX / levels.length) };
-      const found: [string, LevelGrants][] = [];
+      const found: [string, LimitLevelGrants][] = [];
       for (const level of levels)
         found.push([level, await readSlotGrants(coordinator, level, search)]);
       return found;
@@ -83,7 +83,7 @@ export function holderInspectors(context: CallStatusContext): Readonly<Record<st
  * respond.
  */
 async function queryEach<Item, Row>(
-  partitions: Pick<PartitionInspection, "inspect" | "partitionOf">,
+  partitions: Pick<InspectorClient, "inspect" | "partitionOf">,
   { name, items }: { readonly name: string; readonly items: readonly Item[] },
   ownerOf: (item: Item) => InvocationId,
   requestOf: (items: readonly Item[]) => unknown,
@@ -91,14 +91,14 @@ async function queryEach<Item, Row>(
   const byPartition = Map.groupBy(items, (item) => partitions.partitionOf(ownerOf(item)));
   const answers = Array.from(byPartition, async ([partitionId, own]) => {
     const inspection = { partitionId, name, request: requestOf(own), leaderTimeoutMs: TIMEOUT_MS };
-    return await askLeader<readonly Row[]>(partitions, inspection);
+    return await queryInspector<readonly Row[]>(partitions, inspection);
   });
   return (await Promise.all(answers)).flat();
 }
 
 /** Queries the status of calls in any partition. Omits calls that have ended. */
 export async function queryCallStatuses(
-  partitions: PartitionInspection,
+  partitions: InspectorClient,
   { ids, isBrief }: CallStatusQuery,
 ): Promise<ReadonlyMap<InvocationId, CallStatus>> {
   const calls = await queryEach<InvocationId, CallStatus>(
@@ -111,9 +111,9 @@ export async function queryCallStatuses(
 }
 
 export async function querySlotGrants(
-  partitions: Pick<PartitionInspection, "inspect" | "partitionOf">,
+  partitions: Pick<InspectorClient, "inspect" | "partitionOf">,
   query: GrantQuery,
-): Promise<ReadonlyMap<string, LevelGrants>> {
+): Promise<ReadonlyMap<string, LimitLevelGrants>> {
   const requested = { name: GRANTS, items: query.levels };
   return new Map(
     await queryEach(partitions, requested, coordinatorIdOf, (own) => ({ ...query, levels: own })),
@@ -121,9 +121,9 @@ export async function querySlotGrants(
 }
 
 export async function queryGroupWaits(
-  partitions: PartitionInspection,
+  partitions: InspectorClient,
   waiters: readonly GroupWaiter[],
-): Promise<ReadonlyMap<InvocationId, GroupWait>> {
+): Promise<ReadonlyMap<InvocationId, GroupWaitStatus>> {
   return new Map(
     await queryEach(
       partitions,
@@ -139,14 +139,14 @@ export async function queryGroupWaits(
  * see.
  */
 export async function querySlotHolders(
-  partitions: PartitionInspection,
+  partitions: InspectorClient,
   query: GrantQuery,
   isSeen: IsTargetVisible,
 ): Promise<ReadonlyMap<string, readonly SlotHolder[]>> {
   const found = [...(await querySlotGrants(partitions, query))];
   const ids = found.flatMap(([, { grants }]) => grants.map(({ invocationId }) => invocationId));
   const calls = await queryCallStatuses(partitions, { ids, isBrief: false });
-  const holdersOf = ({ grants }: LevelGrants) =>
+  const holdersOf = ({ grants }: LimitLevelGrants) =>
     grants.flatMap((grant) => {
       const call = calls.get(grant.invocationId);
       return call && isSeen(call.target)

@@ -20,7 +20,7 @@ import { LIMIT_METER_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import type { InspectedPartition } from "../inspection/inspectors.ts";
 
 /** A page of rows, sorted by name. */
-export interface UsagePage<Row> {
+export interface LimitUsagePage<Row> {
   readonly rows: readonly Row[];
   /** The name after which the next page begins; null at the end. */
   readonly next: string | null;
@@ -55,7 +55,7 @@ export async function readLimitLevelUsage(
   after: string,
   nowMs: number,
   pageRows = PAGE_ROWS,
-): Promise<UsagePage<LimitPathUsage>> {
+): Promise<LimitUsagePage<LimitPathUsage>> {
   const meters = new Map<string, Meter>();
   let end: string | undefined;
   for await (const [path, meter] of (await coordinator.tables()).scan(LIMIT_METER_LAYOUT, after)) {

@@ -17,8 +17,8 @@ import {
 } from "#core/state-machine/flow-control/tickets";
 import type { PartitionRule, PartitionState } from "#core/state-machine/index";
 import { QUEUED_TICKET_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
-import { askLeader, type Inspector, type PartitionInspection } from "../inspection/inspectors.ts";
-import { type CoordinatorReader, readLimitLevelUsage, type UsagePage } from "./level-use.ts";
+import { type Inspector, type InspectorClient, queryInspector } from "../inspection/inspectors.ts";
+import { type CoordinatorReader, type LimitUsagePage, readLimitLevelUsage } from "./level-use.ts";
 import { QueueForecast } from "./queue-forecast.ts";
 import { estimateTicketWait, type ForecastContext } from "./ticket-wait.ts";
 
@@ -34,7 +34,7 @@ export interface LimitWaitRow extends LimitQueuePosition {
  * A client for querying the coordinator partitions of limits, with the rules that determine which
  * partitions those are.
  */
-export type LimitCoordinators = PartitionInspection & {
+export type LimitCoordinators = InspectorClient & {
   readonly rules: { readonly known: readonly PartitionRule[] | undefined };
 };
 
@@ -94,7 +94,7 @@ async function readWaits(
   coordinator: CoordinatorReader,
   after: string,
   nowMs: number,
-): Promise<UsagePage<LimitWaitRow>> {
+): Promise<LimitUsagePage<LimitWaitRow>> {
   const waiting: Waiting[] = [];
   let next: string | null = null;
   for await (const [name, row] of (await coordinator.tables()).scan(QUEUED_TICKET_LAYOUT, after)) {
@@ -136,7 +136,7 @@ export async function* queryPartitionPages<Row>(
 ): AsyncIterable<readonly Row[]> {
   for (const partitionId of partitionIds) {
     for (let after: string | null = ""; after !== null; ) {
-      const page: UsagePage<Row> = await askLeader(coordinators, {
+      const page: LimitUsagePage<Row> = await queryInspector(coordinators, {
         partitionId,
         name,
         request: after,
@@ -172,7 +172,7 @@ export function scanLimitWaits(
  * and tickets whose coordinator does not respond.
  */
 export async function queryTicketPositions(
-  coordinators: PartitionInspection,
+  coordinators: InspectorClient,
   tickets: readonly Ticket[],
 ): Promise<ReadonlyMap<string, LimitWaitRow>> {
   const byCoordinator = Map.groupBy(tickets, ({ path }) =>
@@ -181,7 +181,7 @@ export async function queryTicketPositions(
   const responses = Array.from(byCoordinator, async ([partitionId, members]) => {
     const query = { partitionId, name: POSITIONS, request: members.map(ticketName) };
     try {
-      return await askLeader<[string, LimitWaitRow][]>(coordinators, {
+      return await queryInspector<[string, LimitWaitRow][]>(coordinators, {
         ...query,
         leaderTimeoutMs: POSITION_TIMEOUT_MS,
       });

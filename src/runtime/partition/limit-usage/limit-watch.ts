@@ -5,25 +5,25 @@ import type {
   LimitRuleUsage,
   LimitRuleUsageHistory,
 } from "#core/api-types/limit-usage";
-import { askLeader, type Inspector } from "../inspection/inspectors.ts";
+import { type Inspector, queryInspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
-import { readLimitLevelUsage, type UsagePage } from "./level-use.ts";
+import { type LimitUsagePage, readLimitLevelUsage } from "./level-use.ts";
 import { coordinatorPartitions } from "./limit-queries.ts";
 import { RuleUsageAggregator } from "./rule-use.ts";
-import { localCoordinator, Sampler } from "./sampler.ts";
+import { findLocalCoordinator, PacedSampler } from "./sampler.ts";
 
-export const HISTORY_STEP_MS = 10_000;
+export const LIMIT_HISTORY_STEP_MS = 10_000;
 const HISTORY_STEPS = 90;
 /**
  * Most rules in one sample of a partition, since every request for the history sends all samples.
  */
-export const HISTORY_RULES_MAX = 100;
+export const LIMIT_HISTORY_RULES_MAX = 100;
 const HISTORY = "limits.history";
 /**
  * Pauses between samples, so that sampling takes about 2 % of the time. A pause lasts at most a
  * minute.
  */
-const PACE = { restMsMin: HISTORY_STEP_MS / 2, restFactor: 50, restMsMax: 60_000 };
+const PACE = { restMsMin: LIMIT_HISTORY_STEP_MS / 2, restFactor: 50, restMsMax: 60_000 };
 /** A limit that has been backing off for this long is reported to operators. */
 const BACK_OFF_MS_MAX = 600_000;
 /** Most limit paths that one health condition lists. */
@@ -37,12 +37,12 @@ interface Sample {
 /**
  * Periodically samples the usage of limits, for metrics, conditions and the history in the console.
  */
-export class LimitWatch {
+export class LimitUsageMonitor {
   readonly #host: PartitionHost;
   readonly #clock: Clock;
   /** Samples by partition, oldest first. A new leader starts without any. */
   #samples = new Map<number, readonly Sample[]>();
-  readonly #sampler: Sampler;
+  readonly #sampler: PacedSampler;
   /** Usage by rule of all levels that this node coordinates, as of the last sample. */
   uses: readonly LimitRuleUsage[] = [];
   /** Some of the limit paths that have been backing off for too long. */
@@ -60,7 +60,7 @@ export class LimitWatch {
   constructor(host: PartitionHost, clock: Clock) {
     this.#host = host;
     this.#clock = clock;
-    this.#sampler = new Sampler(clock, PACE, (nowMs) => this.#sample(nowMs));
+    this.#sampler = new PacedSampler(clock, PACE, (nowMs) => this.#sample(nowMs));
   }
 
   /** Takes a sample if one is due. */
@@ -69,18 +69,18 @@ export class LimitWatch {
   }
 
   async #sample(nowMs: number): Promise<void> {
-    const step = Math.floor(nowMs / HISTORY_STEP_MS);
+    const step = Math.floor(nowMs / LIMIT_HISTORY_STEP_MS);
     const samples = new Map<number, readonly Sample[]>();
     const all = new RuleUsageAggregator(0);
     const stuck: string[] = [];
     const spent: string[] = [];
     let unnamed = 0;
     for (const partitionId of coordinatorPartitions(this.#host)) {
-      const coordinator = localCoordinator(this.#host, partitionId);
+      const coordinator = findLocalCoordinator(this.#host, partitionId);
       if (coordinator === undefined) continue;
       const own = new RuleUsageAggregator(0);
       for (let after: string | null = ""; after !== null; ) {
-        const { rows, next }: UsagePage<LimitPathUsage> = await readLimitLevelUsage(
+        const { rows, next }: LimitUsagePage<LimitPathUsage> = await readLimitLevelUsage(
           coordinator,
           after,
           nowMs,
@@ -97,7 +97,7 @@ export class LimitWatch {
       const kept = (this.#samples.get(partitionId) ?? []).filter(
         (each) => each.step > step - HISTORY_STEPS && each.step < step,
       );
-      samples.set(partitionId, [...kept, { step, uses: own.busiest(HISTORY_RULES_MAX) }]);
+      samples.set(partitionId, [...kept, { step, uses: own.busiest(LIMIT_HISTORY_RULES_MAX) }]);
     }
     this.#samples = samples;
     this.uses = all.all;
@@ -107,10 +107,10 @@ export class LimitWatch {
 
   /** Merges the samples of all coordinator partitions. Omits partitions without a leader. */
   async history(): Promise<readonly LimitRuleUsageHistory[]> {
-    const first = Math.floor(this.#clock.nowMs() / HISTORY_STEP_MS) - HISTORY_STEPS + 1;
+    const first = Math.floor(this.#clock.nowMs() / LIMIT_HISTORY_STEP_MS) - HISTORY_STEPS + 1;
     const answers = await Promise.allSettled(
       coordinatorPartitions(this.#host).map((partitionId) =>
-        askLeader<readonly Sample[]>(this.#host, {
+        queryInspector<readonly Sample[]>(this.#host, {
           partitionId,
           name: HISTORY,
           request: null,

@@ -16,7 +16,7 @@ export interface SamplingPace {
  * Runs a sampling function when it is due, never concurrently. Slow samples are spaced further
  * apart, so that they use only a small share of the node's time.
  */
-export class Sampler {
+export class PacedSampler {
   readonly #clock: Clock;
   readonly #pace: SamplingPace;
   readonly #sample: (nowMs: number) => Promise<void>;
@@ -52,7 +52,7 @@ export class Sampler {
 }
 
 /** Returns read access to a partition, or undefined unless this node leads it. */
-export function localCoordinator(
+export function findLocalCoordinator(
   host: PartitionHost,
   partitionId: number,
 ): (CoordinatorReader & { readonly store: object }) | undefined {

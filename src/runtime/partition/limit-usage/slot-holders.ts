@@ -4,7 +4,7 @@ import { type CoordinatorTicket, ticketName } from "#core/state-machine/flow-con
 import { coordinatorIdOf, hasLevelBit, levelsOf } from "#core/state-machine/flow-control/tickets";
 import { type PartitionState, waitOf } from "#core/state-machine/index";
 import { LIMIT_TICKET_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
-import type { CoordinatorReader, UsagePage } from "./level-use.ts";
+import type { CoordinatorReader, LimitUsagePage } from "./level-use.ts";
 
 /** The slots that one call holds through one ticket, or without a ticket. */
 export interface SlotGrant {
@@ -19,7 +19,7 @@ export interface SlotGrant {
   readonly sinceMs?: number;
 }
 
-export interface LevelGrants {
+export interface LimitLevelGrants {
   /** The slots that are held at the limit path, or only some if there are many. */
   readonly grants: readonly SlotGrant[];
   /** Time of the newest grant that was found; 0 if none has a time. */
@@ -47,7 +47,7 @@ export async function readSlotGrants(
   coordinator: CoordinatorReader,
   level: string,
   { grantsMax, rowsMax, recentMs }: GrantSearchOptions,
-): Promise<LevelGrants> {
+): Promise<LimitLevelGrants> {
   const grants: SlotGrant[] = [];
   let [missing, newestMs, rows] = [
     await coordinator.read(({ flow }) => flow.slotsInUse(level)),
@@ -106,7 +106,7 @@ export async function areSlotHoldersUnchanged(
 export async function readTicketGrants(
   coordinator: CoordinatorReader,
   after: string,
-): Promise<UsagePage<SlotGrant>> {
+): Promise<LimitUsagePage<SlotGrant>> {
   const rows: SlotGrant[] = [];
   let count = 0;
   for await (const [name, row] of (await coordinator.tables()).scan(LIMIT_TICKET_LAYOUT, after)) {
@@ -121,7 +121,7 @@ export async function readTicketGrants(
 export async function readTicketlessGrants(
   coordinator: CoordinatorReader,
   after: string,
-): Promise<UsagePage<SlotGrant>> {
+): Promise<LimitUsagePage<SlotGrant>> {
   const tables = await coordinator.tables();
   const ids = await tables.invokedAfter((after || undefined) as InvocationId, PAGE_ROWS);
   const found = await Promise.all(

@@ -8,12 +8,12 @@ import { lackedResourceOf } from "#core/state-machine/flow-control/limit-tables"
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
 import { CALL_GROUP_LAYOUT } from "#runtime/partition-store/rows/group-rows";
-import type { PartitionInspection } from "../inspection/inspectors.ts";
+import type { InspectorClient } from "../inspection/inspectors.ts";
 import type { CallStatus } from "./call-status.ts";
 import { queryCallStatuses } from "./holder-queries.ts";
 import { type CoordinatorReader, oldestWaitByLevel } from "./level-use.ts";
-import { areSlotHoldersUnchanged, type LevelGrants, readSlotGrants } from "./slot-holders.ts";
-import { EXAMINED_HOLDERS_MAX, findStalledCalls, STALL_MS } from "./standstill.ts";
+import { areSlotHoldersUnchanged, type LimitLevelGrants, readSlotGrants } from "./slot-holders.ts";
+import { EXAMINED_HOLDERS_MAX, findStalledCalls, STALL_THRESHOLD_MS } from "./standstill.ts";
 
 /** A limit path or a call group at which calls have made no progress for five minutes. */
 export interface Stall {
@@ -39,7 +39,7 @@ export interface StalledHolder {
 }
 
 /** Counts of one service's groups, and of the calls that wait in them. */
-export interface GroupUse {
+export interface CallGroupCounts {
   groups: number;
   waiting: number;
 }
@@ -73,19 +73,19 @@ const REUSE_MS = 60_000;
  * so a new leader finds a stall in its first round. The state kept between rounds only saves work.
  */
 export class StallSearch {
-  readonly #partitions: PartitionInspection;
+  readonly #partitions: InspectorClient;
   readonly #coordinator: CoordinatorReader;
   /**
    * For each limit without free slots, the result of the last search for its slot holders. A limit
    * that granted a slot recently is skipped for a while.
    */
-  #searched = new Map<string, LevelGrants & { readonly atMs: number }>();
+  #searched = new Map<string, LimitLevelGrants & { readonly atMs: number }>();
   readonly #after = { limit: "", group: 0 };
   stalls: readonly Stall[] = [];
   /** Group counts by service, as of the last round. */
-  groups: ReadonlyMap<string, GroupUse> = new Map();
+  groups: ReadonlyMap<string, CallGroupCounts> = new Map();
 
-  constructor(partitions: PartitionInspection, coordinator: CoordinatorReader) {
+  constructor(partitions: InspectorClient, coordinator: CoordinatorReader) {
     this.#partitions = partitions;
     this.#coordinator = coordinator;
   }
@@ -112,7 +112,7 @@ export class StallSearch {
     const full = await this.#coordinator.read((state) => longFullLevels(state, nowMs));
     this.#searched = new Map([...this.#searched].filter(([level]) => full.has(level)));
     const due = [...full.keys()].filter(
-      (level) => nowMs - (this.#searched.get(level)?.newestMs ?? 0) >= STALL_MS,
+      (level) => nowMs - (this.#searched.get(level)?.newestMs ?? 0) >= STALL_THRESHOLD_MS,
     );
     const next = due
       .filter((level) => level > this.#after.limit)
@@ -128,7 +128,7 @@ export class StallSearch {
   async #examineLevel(about: Omit<Candidate, "examine">, nowMs: number) {
     const { name: level } = about;
     const { grants, newestMs } = await this.#grantsAt(level, nowMs);
-    if (grants.length === 0 || nowMs - newestMs < STALL_MS) return undefined;
+    if (grants.length === 0 || nowMs - newestMs < STALL_THRESHOLD_MS) return undefined;
     const count = await this.#coordinator.read(({ flow }) => flow.slotsInUse(level));
     const ids = [...new Set(grants.map(({ invocationId }) => invocationId))];
     const holders = await this.#stillHolders({ ids, count }, nowMs);
@@ -137,7 +137,7 @@ export class StallSearch {
     return oldest && { ...about, ...holders, sinceMs: head.sinceMs, oldest };
   }
 
-  async #grantsAt(level: string, nowMs: number): Promise<LevelGrants> {
+  async #grantsAt(level: string, nowMs: number): Promise<LimitLevelGrants> {
     const last = this.#searched.get(level);
     if (last !== undefined) {
       if (last.grants.length === EXAMINED_HOLDERS_MAX && nowMs - last.atMs < REUSE_MS) return last;
@@ -146,7 +146,7 @@ export class StallSearch {
     const search = {
       grantsMax: EXAMINED_HOLDERS_MAX,
       rowsMax: Infinity,
-      recentMs: nowMs - STALL_MS,
+      recentMs: nowMs - STALL_THRESHOLD_MS,
     };
     const found = await readSlotGrants(this.#coordinator, level, search);
     this.#searched.set(level, { ...found, atMs: nowMs });
@@ -158,7 +158,7 @@ export class StallSearch {
    * invocation that has already started.
    */
   async #busyGroups(nowMs: number, known: ReadonlyMap<string, Stall>): Promise<Candidate[]> {
-    const uses = new Map<string, GroupUse>();
+    const uses = new Map<string, CallGroupCounts>();
     const candidates: Candidate[] = [];
     const first = this.#after.group;
     let count = 0;
@@ -176,7 +176,7 @@ export class StallSearch {
       const ids = [runner.id];
       const examine = async () => {
         const oldest = await this.#brief(oldestId);
-        if (oldest === undefined || nowMs - oldest.sinceMs < STALL_MS) return undefined;
+        if (oldest === undefined || nowMs - oldest.sinceMs < STALL_THRESHOLD_MS) return undefined;
         const holders = await this.#stillHolders({ ids, count: 1 }, nowMs);
         return holders && { ...about, ...holders, sinceMs: oldest.sinceMs, oldest };
       };
@@ -218,7 +218,10 @@ function longFullLevels(state: PartitionState, nowMs: number): ReadonlyMap<strin
     const refuses = ({ limits }: LimitLevel) =>
       limits.maxWaitMs !== undefined || limits.dropsOldest;
     if (sinceMs === undefined) return false;
-    return nowMs - sinceMs >= STALL_MS || limitLevelsWithRules(state.rules(), path).some(refuses);
+    return (
+      nowMs - sinceMs >= STALL_THRESHOLD_MS ||
+      limitLevelsWithRules(state.rules(), path).some(refuses)
+    );
   });
   return new Map(long.map(({ path }) => [path, order.waitingAt(path)]));
 }

@@ -3,12 +3,17 @@
  */
 import type { Clock } from "#base/clock";
 import { plural } from "#base/plural";
-import { askLeader, type Inspector } from "../inspection/inspectors.ts";
+import { type Inspector, queryInspector } from "../inspection/inspectors.ts";
 import type { PartitionHost } from "../partition-host.ts";
 import type { CallStatus } from "./call-status.ts";
 import { coordinatorPartitions } from "./limit-queries.ts";
-import { localCoordinator, Sampler } from "./sampler.ts";
-import { type GroupUse, type Stall, type StalledHolder, StallSearch } from "./stall-search.ts";
+import { findLocalCoordinator, PacedSampler } from "./sampler.ts";
+import {
+  type CallGroupCounts,
+  type Stall,
+  type StalledHolder,
+  StallSearch,
+} from "./stall-search.ts";
 
 const STALLS = "limits.stalls";
 /** A round begins every ten seconds, or less often if rounds take long. */
@@ -18,10 +23,10 @@ const PACE = { restMsMin: 10_000, restFactor: 20, restMsMax: 120_000 };
  * Periodically searches each partition that this node leads for stalls (calls that wait for a limit
  * or a group and make no progress), and keeps the findings for health checks.
  */
-export class StallWatch {
+export class StallMonitor {
   readonly #host: PartitionHost;
   readonly #hasGroups: () => boolean;
-  readonly #sampler: Sampler;
+  readonly #sampler: PacedSampler;
   /** Searches by partition. `store` is compared to detect that a replica was replaced. */
   #searches = new Map<number, { readonly store: object; readonly search: StallSearch }>();
 
@@ -35,7 +40,7 @@ export class StallWatch {
   constructor(host: PartitionHost, clock: Clock, hasGroups: () => boolean) {
     this.#host = host;
     this.#hasGroups = hasGroups;
-    this.#sampler = new Sampler(clock, PACE, (nowMs) => this.#search(nowMs));
+    this.#sampler = new PacedSampler(clock, PACE, (nowMs) => this.#search(nowMs));
   }
 
   /** Searches if a round is due. */
@@ -53,8 +58,8 @@ export class StallWatch {
    * Counts of call groups and their waiting calls by service, over the partitions that this node
    * leads, as of the last round.
    */
-  get groups(): ReadonlyMap<string, GroupUse> {
-    const sums = new Map<string, GroupUse>();
+  get groups(): ReadonlyMap<string, CallGroupCounts> {
+    const sums = new Map<string, CallGroupCounts>();
     for (const { search } of this.#searches.values()) {
       for (const [service, { groups, waiting }] of search.groups) {
         const sum = sums.get(service) ?? { groups: 0, waiting: 0 };
@@ -71,7 +76,7 @@ export class StallWatch {
       : coordinatorPartitions(this.#host);
     const answers = await Promise.allSettled(
       partitionIds.map((partitionId) =>
-        askLeader<Stall[]>(this.#host, {
+        queryInspector<Stall[]>(this.#host, {
           partitionId,
           name: STALLS,
           request: null,
@@ -86,7 +91,7 @@ export class StallWatch {
     const searches = new Map<number, { readonly store: object; readonly search: StallSearch }>();
     const hasGroups = this.#hasGroups();
     for (const partitionId of this.#host.partitionIds) {
-      const coordinator = localCoordinator(this.#host, partitionId);
+      const coordinator = findLocalCoordinator(this.#host, partitionId);
       if (coordinator === undefined) continue;
       const known = this.#searches.get(partitionId);
       const isKnown = known?.store === coordinator.store;

@@ -11,7 +11,7 @@
 import type { InvocationId } from "#core/model/index";
 import { ticketName } from "#core/state-machine/flow-control/limit-tables";
 import { levelsOf } from "#core/state-machine/flow-control/tickets";
-import type { PartitionInspection } from "../inspection/inspectors.ts";
+import type { InspectorClient } from "../inspection/inspectors.ts";
 import type { CallDependency, CallStatus } from "./call-status.ts";
 import { queryCallStatuses, queryGroupWaits, querySlotGrants } from "./holder-queries.ts";
 import { queryTicketPositions } from "./limit-queries.ts";
@@ -19,7 +19,7 @@ import { queryTicketPositions } from "./limit-queries.ts";
 /**
  * A stall requires that calls have waited this long, and that nothing has progressed in that time.
  */
-export const STALL_MS = 300_000;
+export const STALL_THRESHOLD_MS = 300_000;
 /** Most slot holders of one limit path that the stall search examines. */
 export const EXAMINED_HOLDERS_MAX = 200;
 /**
@@ -33,7 +33,7 @@ const CALLS_MAX = 1_000;
  * partition does not respond.
  */
 export async function findStalledCalls(
-  partitions: PartitionInspection,
+  partitions: InspectorClient,
   holders: readonly InvocationId[],
   nowMs: number,
 ): Promise<ReadonlyMap<InvocationId, CallStatus> | undefined> {
@@ -63,9 +63,9 @@ export async function findStalledCalls(
  */
 function moves(call: CallStatus, nowMs: number, isUnderPermit: boolean): boolean {
   const { progressMs = 0, wakesAtMs, needs = [] } = call;
-  if (call.moves === true || nowMs - progressMs < STALL_MS) return true;
+  if (call.moves === true || nowMs - progressMs < STALL_THRESHOLD_MS) return true;
   if (wakesAtMs === undefined || needs.length > 0) return false;
-  return !isUnderPermit || wakesAtMs - nowMs < STALL_MS;
+  return !isUnderPermit || wakesAtMs - nowMs < STALL_THRESHOLD_MS;
 }
 
 /**
@@ -73,7 +73,7 @@ function moves(call: CallStatus, nowMs: number, isUnderPermit: boolean): boolean
  * dependency will resolve with time alone.
  */
 async function callsBehind(
-  partitions: PartitionInspection,
+  partitions: InspectorClient,
   needs: readonly CallDependency[],
   nowMs: number,
   isUnderPermit: boolean,
@@ -93,7 +93,8 @@ async function callsBehind(
     const position = positions.get(ticketName(ticket));
     // Waiting for a budget to reset is like waiting for a timer: in a call that holds a permit, it
     // counts as progress only if the reset is due soon.
-    if (isUnderPermit && Date.parse(position?.resets_at ?? "") - nowMs >= STALL_MS) continue;
+    if (isUnderPermit && Date.parse(position?.resets_at ?? "") - nowMs >= STALL_THRESHOLD_MS)
+      continue;
     if (position?.held_in !== undefined) wanted.push(levelsOf(position.path));
     else if (position?.cause === "concurrency") wanted.push([position.path]);
     else return undefined;
@@ -108,7 +109,7 @@ async function callsBehind(
   for (const { grants, newestMs } of full.values()) {
     // The query may find no slot holders if their rows are stored behind a long queue. That limit's
     // coordinator partition scans further, and reports the stall itself.
-    if (grants.length === 0 || nowMs - newestMs < STALL_MS) return undefined;
+    if (grants.length === 0 || nowMs - newestMs < STALL_THRESHOLD_MS) return undefined;
     ids.push(...grants.map(({ invocationId }) => invocationId));
   }
   return ids;

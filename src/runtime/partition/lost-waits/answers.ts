@@ -9,7 +9,7 @@ import {
 import { statusCodec } from "#core/records/row-codec";
 import type { OutboxMessage } from "#core/state-machine/index";
 import type { PartitionTables } from "#runtime/partition-store/index";
-import { type CallWait, receiverNameOf, receiverNameOfSink } from "./wait.ts";
+import { type CallWait, resultReceiverKeyOf, resultReceiverKeyOfSink } from "./wait.ts";
 
 /**
  * Returns the waits whose callee in this partition does not list the caller as waiting for its
@@ -27,8 +27,10 @@ export async function filterUnknownToCallee(
     if (status.kind !== "completed") sinksOf.set(invocationIdFromBytes(id), status.sinks);
   }
   return waits.filter((wait) => {
-    const name = receiverNameOf(wait);
-    return sinksOf.get(wait.calleeId)?.some((sink) => receiverNameOfSink(sink) === name) !== true;
+    const name = resultReceiverKeyOf(wait);
+    return (
+      sinksOf.get(wait.calleeId)?.some((sink) => resultReceiverKeyOfSink(sink) === name) !== true
+    );
   });
 }
 
@@ -40,20 +42,20 @@ export async function filterNotInTransit(
   tables: PartitionTables,
   waits: readonly CallWait[],
 ): Promise<readonly CallWait[]> {
-  const rest = new Map(waits.map((wait) => [receiverNameOf(wait), wait]));
+  const rest = new Map(waits.map((wait) => [resultReceiverKeyOf(wait), wait]));
   // Read the stored pages of waiting callers before the outbox, since responses pass through them
   // in this order.
   for await (const sinks of tables.sinkPages()) {
-    for (const sink of sinks) rest.delete(receiverNameOfSink(sink) ?? "");
+    for (const sink of sinks) rest.delete(resultReceiverKeyOfSink(sink) ?? "");
   }
   for await (const { message } of tables.outbox()) rest.delete(nameInMessage(message) ?? "");
   return [...rest.values()];
 }
 
 function nameInMessage(message: OutboxMessage): string | undefined {
-  if (message.kind === "invoke") return message.sink && receiverNameOfSink(message.sink);
-  if (message.kind === "attach") return receiverNameOfSink(message.sink);
+  if (message.kind === "invoke") return message.sink && resultReceiverKeyOfSink(message.sink);
+  if (message.kind === "attach") return resultReceiverKeyOfSink(message.sink);
   if (message.kind !== "complete") return undefined;
   const { targetId: callerId, completionId } = message;
-  return receiverNameOf({ callerId, completionId });
+  return resultReceiverKeyOf({ callerId, completionId });
 }

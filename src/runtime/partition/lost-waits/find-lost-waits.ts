@@ -1,5 +1,5 @@
 import { type InvocationId, partitionKeyHigh32 } from "#core/model/index";
-import { askLeader, type PartitionInspection } from "../inspection/inspectors.ts";
+import { type InspectorClient, queryInspector } from "../inspection/inspectors.ts";
 import {
   NOT_IN_TRANSIT_QUERY,
   STILL_OPEN_WAITS_QUERY,
@@ -28,7 +28,7 @@ const CHECKED_MAX = 2_000;
  * @returns the ids of the callers, possibly with duplicates
  */
 export async function* findLostWaits(
-  inspection: PartitionInspection,
+  inspection: InspectorClient,
   onProgress: (part: number) => void,
 ): AsyncGenerator<InvocationId> {
   for (const partitionId of inspection.allPartitionIds) {
@@ -48,12 +48,12 @@ export async function* findLostWaits(
 }
 
 async function* pagesOf(
-  inspection: PartitionInspection,
+  inspection: InspectorClient,
   partitionId: number,
 ): AsyncGenerator<WaitsPage> {
   let after: InvocationId | undefined;
   do {
-    const page = await askLeader<WaitsPage>(inspection, {
+    const page = await queryInspector<WaitsPage>(inspection, {
       partitionId,
       name: WAITS_PAGE_QUERY,
       request: { after },
@@ -64,7 +64,7 @@ async function* pagesOf(
 }
 
 async function confirm(
-  inspection: PartitionInspection,
+  inspection: InspectorClient,
   partitionId: number,
   suspects: readonly CallWait[],
 ): Promise<readonly InvocationId[]> {
@@ -88,7 +88,7 @@ async function confirm(
  * that pass.
  */
 async function askCallees(
-  inspection: PartitionInspection,
+  inspection: InspectorClient,
   name: string,
   all: readonly CallWait[],
 ): Promise<readonly CallWait[]> {
@@ -100,14 +100,16 @@ async function askCallees(
 }
 
 async function filter(
-  inspection: PartitionInspection,
+  inspection: InspectorClient,
   { partitionId, name, waits }: { partitionId: number; name: string; waits: readonly CallWait[] },
 ): Promise<readonly CallWait[]> {
   const found: CallWait[] = [];
   // Send the waits in chunks, since one invocation may wait for any number of others.
   for (let start = 0; start < waits.length; start += CHECKED_MAX) {
     const request: WaitList = { waits: waits.slice(start, start + CHECKED_MAX) };
-    found.push(...(await askLeader<WaitList>(inspection, { partitionId, name, request })).waits);
+    found.push(
+      ...(await queryInspector<WaitList>(inspection, { partitionId, name, request })).waits,
+    );
   }
   return found;
 }

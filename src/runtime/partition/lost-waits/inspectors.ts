@@ -2,7 +2,7 @@
 import type { InvocationId } from "#core/model/index";
 import type { Inspector } from "../inspection/inspectors.ts";
 import { filterNotInTransit, filterUnknownToCallee } from "./answers.ts";
-import { filterStillOpen, readWaits, type WaitsPage } from "./pending-waits.ts";
+import { filterStillOpen, readCallWaitsPage, type WaitsPage } from "./pending-waits.ts";
 import type { CallWait } from "./wait.ts";
 
 /**
@@ -30,7 +30,7 @@ export const WAIT_INSPECTORS: ReadonlyMap<string, Inspector> = new Map<string, I
     WAITS_PAGE_QUERY,
     async (partition, request) => {
       const { after } = request as WaitsPageRequest;
-      return readWaits(await partition.tables(), after);
+      return readCallWaitsPage(await partition.tables(), after);
     },
   ],
   [UNKNOWN_TO_CALLEE_QUERY, filtered(filterUnknownToCallee)],

@@ -1,18 +1,18 @@
 import type { Clock } from "#base/clock";
 import { type InvocationId, invocationIdToBytes } from "#core/model/index";
-import type { Inspector, PartitionInspection } from "../inspection/inspectors.ts";
+import type { Inspector, InspectorClient } from "../inspection/inspectors.ts";
 import { findLostWaits } from "./find-lost-waits.ts";
 import { WAIT_INSPECTORS } from "./inspectors.ts";
 
 /** Invocations that wait for a result that will never arrive. */
-export interface LostCallers {
+export interface CallersWithLostWaits {
   readonly ids: ReadonlySet<InvocationId>;
   /** Fraction of the search that is done. Below 1, `ids` may be incomplete. */
   readonly part: number;
 }
 
-export interface LostWaitsOptions {
-  readonly inspection: PartitionInspection;
+export interface LostWaitsCacheOptions {
+  readonly inspection: InspectorClient;
   readonly clock: Pick<Clock, "monotonicMs">;
 }
 
@@ -21,23 +21,23 @@ const CALLERS_MAX = 1_000_000;
 /** Fraction of the time that may be spent searching. */
 const SEARCH_SHARE = 0.05;
 const SEARCH_PAUSE_MS = 500;
-const NO_CALLERS: LostCallers = { ids: new Set(), part: 0 };
+const NO_CALLERS: CallersWithLostWaits = { ids: new Set(), part: 0 };
 
 /**
  * Caches which invocations wait for a lost result; see `findLostWaits`. It searches on demand,
  * concurrent requests share one search, and later requests refresh the result. Caching is safe
  * because a wait stays lost until its invocation ends.
  */
-export class LostWaits {
-  readonly #options: LostWaitsOptions;
+export class LostWaitsCache {
+  readonly #options: LostWaitsCacheOptions;
   /** Result of the last complete search. */
-  #known: LostCallers | undefined;
+  #known: CallersWithLostWaits | undefined;
   #growing = NO_CALLERS;
   #searching: Promise<void> | undefined;
   #failure: unknown;
   #freshUntilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(options: LostWaitsOptions) {
+  constructor(options: LostWaitsCacheOptions) {
     this.#options = options;
   }
 
@@ -47,7 +47,7 @@ export class LostWaits {
    *
    * @throws ServerError if a partition does not respond
    */
-  async find(timeout: Promise<unknown>): Promise<LostCallers> {
+  async find(timeout: Promise<unknown>): Promise<CallersWithLostWaits> {
     if (this.#options.clock.monotonicMs() >= this.#freshUntilMs) this.#searching ??= this.#search();
     await Promise.race([this.#searching, timeout]);
     const failure = this.#failure;
@@ -81,15 +81,15 @@ export class LostWaits {
 }
 
 /**
- * Registers the search's inspectors on this node, and returns a `LostWaits` that queries the whole
+ * Registers the search's inspectors on this node, and returns a `LostWaitsCache` that queries the whole
  * cluster.
  */
-export function openLostWaits(
-  host: PartitionInspection & { addInspector(name: string, inspector: Inspector): void },
-  clock: LostWaitsOptions["clock"],
-): LostWaits {
+export function openLostWaitsCache(
+  host: InspectorClient & { addInspector(name: string, inspector: Inspector): void },
+  clock: LostWaitsCacheOptions["clock"],
+): LostWaitsCache {
   for (const [name, inspector] of WAIT_INSPECTORS) host.addInspector(name, inspector);
-  return new LostWaits({ inspection: host, clock });
+  return new LostWaitsCache({ inspection: host, clock });
 }
 
 /** Concatenates ids, 24 bytes each, for transfer to another thread. */

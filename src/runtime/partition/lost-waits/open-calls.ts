@@ -10,7 +10,7 @@ import {
   parseInvocationId,
 } from "#core/model/index";
 import { type AttachTarget, decodeCommand } from "#core/service-protocol/index";
-import { type InvocationLookupKey, invocationIdOf } from "#runtime/calls/call-subject";
+import { type InvocationLookupKey, invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import type { CallWait } from "./wait.ts";
 
 export interface OpenCall extends Pick<CallWait, "completionId" | "calleeId"> {
@@ -83,7 +83,7 @@ function readCall(
 function idOfTarget(target: AttachTarget): InvocationId | undefined {
   return target.kind === "invocation"
     ? idOf(target.invocationId)
-    : invocationIdOf({ ...target, scope: target.scope === "" ? undefined : target.scope });
+    : invocationIdOfLookupKey({ ...target, scope: target.scope === "" ? undefined : target.scope });
 }
 
 function idOf(text: string | undefined): InvocationId | undefined {

@@ -8,7 +8,7 @@ import {
   type JournalEntry,
 } from "#core/model/index";
 import { statusCodec } from "#core/records/row-codec";
-import { invocationIdOf } from "#runtime/calls/call-subject";
+import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import type { PartitionTables, StoredInvocation } from "#runtime/partition-store/index";
 import { filterUnknownToCallee } from "./answers.ts";
 import { awaitedCompletionIds, type OpenCall, OpenCallSearch } from "./open-calls.ts";
@@ -32,7 +32,7 @@ const JOURNALS = 32;
  * Reads a page of the calls whose results the partition's invocations are waiting for, starting
  * behind the invocation `after`.
  */
-export async function readWaits(
+export async function readCallWaitsPage(
   tables: PartitionTables,
   after: InvocationId | undefined,
 ): Promise<WaitsPage> {
@@ -94,7 +94,8 @@ async function waitsOf(
     const wait = { callerId, ...started, ...call };
     // The journal does not say whether an attach command inherited the caller's scope. If it did,
     // the callee is in this partition and lists the caller as waiting.
-    const inScope = scope && named && { ...wait, calleeId: invocationIdOf({ ...named, scope }) };
+    const inScope = scope &&
+      named && { ...wait, calleeId: invocationIdOfLookupKey({ ...named, scope }) };
     waits.push(
       inScope && (await filterUnknownToCallee(tables, [inScope])).length === 0 ? inScope : wait,
     );

@@ -15,7 +15,7 @@ export interface CallWait {
  * Returns a key for the receiver of a call's result: the calling invocation and its completion id.
  * The caller's wait and the callee's response sink get the same key.
  */
-export function receiverNameOf({
+export function resultReceiverKeyOf({
   callerId,
   completionId,
 }: Pick<CallWait, "callerId" | "completionId">): string {
@@ -23,10 +23,10 @@ export function receiverNameOf({
 }
 
 /**
- * Returns the `receiverNameOf` name for a response sink (a waiting caller), or undefined if the
+ * Returns the `resultReceiverKeyOf` name for a response sink (a waiting caller), or undefined if the
  * sink is an external client or refers to a page of further sinks.
  */
-export function receiverNameOfSink(sink: ResponseSink): string | undefined {
+export function resultReceiverKeyOfSink(sink: ResponseSink): string | undefined {
   if (sink.kind !== "invocation") return undefined;
-  return receiverNameOf({ callerId: sink.invocationId, completionId: sink.completionId });
+  return resultReceiverKeyOf({ callerId: sink.invocationId, completionId: sink.completionId });
 }

@@ -10,7 +10,7 @@ import type {
   JournalEntry,
 } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
-import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 
 /** The progress that a caller has already received. */
 export interface KnownProgress {
@@ -85,7 +85,7 @@ export function progressTokenOf({ state, attemptCount }: InvocationProgress): st
 export function readProgress(
   state: PartitionState,
   { invocationId, known }: ProgressRequest,
-  attempt: InvokerStatus | undefined,
+  attempt: InvocationAttemptStatus | undefined,
 ): InvocationProgress | undefined {
   const status = state.invocations.get(invocationId);
   if (status === undefined) return undefined;
@@ -138,7 +138,10 @@ function pageOf(
   return { entries: journal.slice(from, end), hasMore: end < journal.length };
 }
 
-function stateOf(status: InvocationStatus, attempt: InvokerStatus | undefined): ProgressState {
+function stateOf(
+  status: InvocationStatus,
+  attempt: InvocationAttemptStatus | undefined,
+): ProgressState {
   const visible = restateStatusOf(status, attempt);
   // `ready` means that the invocation has started before, and waits for a slot to continue.
   return visible === "ready" ? "running" : visible;

@@ -251,7 +251,7 @@ export function encodeNotLeader(notLeader: NotLeaderResponse): Uint8Array {
  * Encodes the response with which a leader refuses a request. The calling node throws the error
  * again.
  */
-export function encodeRefusal(error: ServerError): Uint8Array {
+export function encodeLeaderRefusal(error: ServerError): Uint8Array {
   return encodeTagged(REFUSED, refusalCodec, { code: error.code, message: error.message });
 }
 
@@ -276,7 +276,7 @@ export function decodeLeaderResponse<T>(
  * Returns true for an error with which a leader refuses a request: any `ServerError` except
  * `PARTITION_NOT_LEADER`, which makes the caller try another node.
  */
-export function isRefusal(error: unknown): error is ServerError {
+export function isLeaderRefusal(error: unknown): error is ServerError {
   return error instanceof ServerError && !hasCode(error, "PARTITION_NOT_LEADER");
 }
 

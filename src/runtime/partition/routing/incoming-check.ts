@@ -7,20 +7,20 @@ import { WireFormatError } from "#base/byte-reader";
 import { type InvocationId, NOTIFICATION_TYPES, type ResponseSink } from "#core/model/index";
 import { type CommandOf, type OutboxMessage, receiverIdOf } from "#core/state-machine/index";
 import type { PartitionRequest } from "../client.ts";
-import { requestKindOf } from "../rpc/request-kinds.ts";
+import { traitsOfRequest } from "../rpc/request-kinds.ts";
 
 const INVOCATION_ID = /^inv_1[0-9A-Za-z]{33}$/;
 /** Upper bound of the message types of journal commands. Notifications have higher types. */
 const COMMAND_TYPE_MAX = 0x8000;
 
 /** Checks messages of another partition; throws `WireFormatError`. */
-export function checkDelivery({ items }: CommandOf<"deliver">): void {
+export function checkOutboxDelivery({ items }: CommandOf<"deliver">): void {
   for (const { message } of items) checkMessage(message);
 }
 
 /** Checks a request that another node has forwarded; throws `WireFormatError`. */
-export function checkRequest(request: PartitionRequest): void {
-  for (const id of requestKindOf(request).ids(request)) checkInvocationId(id);
+export function checkForwardedRequest(request: PartitionRequest): void {
+  for (const id of traitsOfRequest(request).ids(request)) checkInvocationId(id);
 }
 
 function checkMessage(message: OutboxMessage): void {

@@ -3,7 +3,7 @@ import { errorMessage } from "#base/error-message";
 import type { Codec } from "#base/wire-codec";
 import { ClusterError, type NodeCalls } from "#cluster";
 import { hasCode, ServerError } from "#core/errors/index";
-import type { Caller } from "../caller.ts";
+import type { WaitingCaller } from "../caller.ts";
 import { requestAbortedError } from "../leadership/refusals.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import { decodeLeaderResponse } from "./call-codec.ts";
@@ -36,7 +36,7 @@ export interface LeaderOperation<T> {
    * The client that waits for the result. If it disconnects, the operation is abandoned, but only
    * after a leader has accepted it.
    */
-  readonly caller?: Caller | undefined;
+  readonly caller?: WaitingCaller | undefined;
   /** Payload size, set only for a new call. Only new calls are refused when too much is waiting. */
   readonly callBytes?: number | undefined;
 }

@@ -5,17 +5,17 @@ import type { DecryptedContentCaches } from "#core/model/index";
 import { partitionReplyCodec } from "#core/records/reply-codec";
 import type { CommandOf } from "#core/state-machine/index";
 import type { ContentDecryptor, PartitionTables } from "#runtime/partition-store/index";
-import type { Admission } from "../admission.ts";
-import type { Caller } from "../caller.ts";
+import type { AdmissionControl } from "../admission.ts";
+import type { WaitingCaller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
-import type { LeaderTimeout } from "../inspection/inspectors.ts";
+import type { LeaderTimeoutOption } from "../inspection/inspectors.ts";
 import type {
   LeaderQuery,
   LeaderQueryNode,
   PartitionQueryRequest,
 } from "../inspection/leader-query.ts";
 import { ROWS_QUERY, type RowsRequest } from "../inspection/rows-query.ts";
-import type { DeliveryAcceptance, DeliveryOutcome } from "../leadership/outbox-shuffle.ts";
+import type { DeliveryAcceptance, DeliveryCallbacks } from "../leadership/outbox-shuffle.ts";
 import type { PartitionMetrics } from "../partition-metrics.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import {
@@ -28,9 +28,9 @@ import {
 import { LeaderDirectory } from "./leader-directory.ts";
 import { LeaderRoute } from "./leader-route.ts";
 import { LocalBuckets, type LocalBucketsOptions } from "./local-buckets.ts";
-import { PartitionService, withoutFreshFlag } from "./partition-service.ts";
+import { PartitionRpcService, withoutFreshFlag } from "./partition-service.ts";
 import { RemoteOutboxSender } from "./remote-deliveries.ts";
-import { ForwardScanTables, RemoteTables } from "./remote-tables.ts";
+import { RemotePartitionTables, RemoteRowReader } from "./remote-tables.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
 /** The view of the other nodes that partitions need. */
@@ -53,7 +53,7 @@ export interface PartitionPeers {
   nodesOf(partitionId: number): readonly number[];
   load?(): NodeLoads;
   /** Paces the invocations that other nodes forward. Without it, all start immediately. */
-  readonly admission?: Admission;
+  readonly admission?: AdmissionControl;
   readonly observer: RoutingObserver;
 }
 
@@ -108,7 +108,7 @@ export class PartitionRouter {
       isLedHere: (partitionId) => options.processor(partitionId)?.isLeader === true,
     });
     this.#deliveries = new RemoteOutboxSender(calls, directory);
-    const service = new PartitionService({
+    const service = new PartitionRpcService({
       ...options,
       nodeId,
       build: () => options.peers.build,
@@ -185,7 +185,7 @@ export class PartitionRouter {
   /** Sends a query to the leader of a partition, on this node or another. */
   ask<Request extends PartitionQueryRequest, Answer>(
     query: LeaderQuery<Request, Answer>,
-    request: Request & LeaderTimeout,
+    request: Request & LeaderTimeoutOption,
     signal: AbortSignal = new AbortController().signal,
   ): Promise<Answer> {
     const { node, peers } = this.#options;
@@ -206,7 +206,7 @@ export class PartitionRouter {
   deliver(
     partitionId: number,
     command: CommandOf<"deliver">,
-    outcome: DeliveryOutcome,
+    outcome: DeliveryCallbacks,
   ): DeliveryAcceptance {
     const processor = this.#options.processor(partitionId);
     if (processor?.isLeader) return processor.deliver(command, outcome) ? "ordered" : "refused";
@@ -216,7 +216,7 @@ export class PartitionRouter {
   /** Returns the tables of a partition that another node leads. */
   remoteTables(partitionId: number, contents?: ContentDecryptor): PartitionTables {
     const read = (request: RowsRequest) => this.ask(ROWS_QUERY, request);
-    return new ForwardScanTables(new RemoteTables(partitionId, read), partitionId, contents);
+    return new RemotePartitionTables(new RemoteRowReader(partitionId, read), partitionId, contents);
   }
 
   /** Digest of a replica at an index; undefined if it has none, or cannot be reached. */
@@ -259,7 +259,7 @@ export class PartitionRouter {
 export interface SubmissionOptions {
   readonly deduplicationId: string | undefined;
   readonly isRepeated: boolean;
-  readonly caller: Caller | undefined;
+  readonly caller: WaitingCaller | undefined;
 }
 
 /** Longest time between two checks of whether a partition has a leader. */

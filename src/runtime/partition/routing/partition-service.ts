@@ -4,34 +4,34 @@ import type { NodeCalls } from "#cluster";
 import { ServerError } from "#core/errors/index";
 import { type DecryptedContentCaches, deriveInvocationId } from "#core/model/index";
 import { partitionReplyCodec } from "#core/records/reply-codec";
-import type { Admission } from "../admission.ts";
-import type { Caller } from "../caller.ts";
+import type { AdmissionControl } from "../admission.ts";
+import type { WaitingCaller } from "../caller.ts";
 import type { PartitionRequest } from "../client.ts";
 import { LEADER_QUERIES } from "../inspection/leader-queries.ts";
 import type { LeaderQueryNode } from "../inspection/leader-query.ts";
 import { proposalRefusalError } from "../leadership/refusals.ts";
-import { type PartitionMetrics, requestStatusOf } from "../partition-metrics.ts";
+import { type PartitionMetrics, requestOutcomeOfError } from "../partition-metrics.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import {
   digestReplyCodec,
   digestRequestCodec,
+  encodeLeaderRefusal,
   encodeLeaderResponse,
   encodeNotLeader,
-  encodeRefusal,
   type ForwardedRequest,
   forwardedRequestCodec,
-  isRefusal,
+  isLeaderRefusal,
   type OutboxDeliveryResponse,
   outboxDeliveryCodec,
   outboxDeliveryResponseCodec,
   PARTITION_SERVICES,
 } from "./call-codec.ts";
-import { checkDelivery, checkRequest } from "./incoming-check.ts";
+import { checkForwardedRequest, checkOutboxDelivery } from "./incoming-check.ts";
 import type { LeaderDirectory } from "./leader-directory.ts";
 import { ReplyCache } from "./reply-cache.ts";
 import type { RoutingObserver } from "./routing-observer.ts";
 
-export interface PartitionServiceOptions {
+export interface PartitionRpcServiceOptions {
   readonly nodeId: number;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -41,7 +41,7 @@ export interface PartitionServiceOptions {
   readonly metrics: PartitionMetrics;
   readonly node: LeaderQueryNode;
   readonly caches?: DecryptedContentCaches | undefined;
-  readonly admission?: Admission | undefined;
+  readonly admission?: AdmissionControl | undefined;
   processor(partitionId: number): PartitionProcessor | undefined;
   /**
    * Applies backpressure while a response of this size waits to be sent. Call the returned function
@@ -54,11 +54,11 @@ export interface PartitionServiceOptions {
 const TAKEOVER_WAIT_MS = 1_000;
 
 /** Handles other nodes' requests and queries to the partitions that this node leads. */
-export class PartitionService {
-  readonly #options: PartitionServiceOptions;
+export class PartitionRpcService {
+  readonly #options: PartitionRpcServiceOptions;
   readonly #answers: ReplyCache;
 
-  constructor(options: PartitionServiceOptions) {
+  constructor(options: PartitionRpcServiceOptions) {
     this.#options = options;
     this.#answers = new ReplyCache(options);
     options.caches?.onDrop((isDestroyed) => this.#answers.forgetDestroyed(isDestroyed));
@@ -87,9 +87,9 @@ export class PartitionService {
   }
 
   /** Applies admission control to new invocations. All other requests bypass it. */
-  #admit(forwarded: ForwardedRequest, caller: Caller): Promise<Uint8Array> {
+  #admit(forwarded: ForwardedRequest, caller: WaitingCaller): Promise<Uint8Array> {
     const { partitionId, request } = forwarded;
-    checkRequest(request);
+    checkForwardedRequest(request);
     const { admission, processor, metrics } = this.#options;
     const leader = processor(partitionId)?.leader;
     if (admission === undefined || leader === undefined) return this.#request(forwarded, caller);
@@ -98,7 +98,7 @@ export class PartitionService {
       if (admission.refuses("node")) {
         metrics.onRequest(partitionId, "overloaded_error");
         const refusal = proposalRefusalError("overloaded", { partitionId, isAlone: false });
-        return Promise.resolve(encodeRefusal(refusal));
+        return Promise.resolve(encodeLeaderRefusal(refusal));
       }
       turn = admission.enterCall(request.request.payload.length);
     } else if (request.kind === "ingest" && request.calls.length > 0) {
@@ -115,7 +115,7 @@ export class PartitionService {
     });
   }
 
-  #request(forwarded: ForwardedRequest, caller: Caller): Promise<Uint8Array> {
+  #request(forwarded: ForwardedRequest, caller: WaitingCaller): Promise<Uint8Array> {
     const { partitionId, request: received } = forwarded;
     // A new invocation may come without a deduplication id. Its invocation id then identifies its
     // retries.
@@ -139,7 +139,7 @@ export class PartitionService {
         metrics.onRequest(partitionId, "completed");
         return reply;
       } catch (error) {
-        metrics.onRequest(partitionId, requestStatusOf(error));
+        metrics.onRequest(partitionId, requestOutcomeOfError(error));
         throw error;
       }
     });
@@ -147,7 +147,7 @@ export class PartitionService {
 
   #deliver(payload: Uint8Array): Promise<Uint8Array> {
     const { partitionId, command } = decode(outboxDeliveryCodec, payload);
-    checkDelivery(command);
+    checkOutboxDelivery(command);
     return this.#asLeader(partitionId, outboxDeliveryResponseCodec, (processor) => {
       const { promise, resolve } = Promise.withResolvers<OutboxDeliveryResponse>();
       const isTaken = processor.deliver(command, {
@@ -184,7 +184,7 @@ export class PartitionService {
     try {
       return encodeLeaderResponse(codec, await run(processor));
     } catch (error) {
-      if (isRefusal(error)) return encodeRefusal(error);
+      if (isLeaderRefusal(error)) return encodeLeaderRefusal(error);
       if (error instanceof ServerError) return this.#notLeader(processor, true);
       throw error;
     }

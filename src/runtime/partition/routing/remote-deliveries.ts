@@ -1,7 +1,7 @@
 import { encode } from "#base/wire-codec";
 import type { NodeCalls } from "#cluster";
 import type { CommandOf } from "#core/state-machine/index";
-import type { DeliveryOutcome } from "../leadership/outbox-shuffle.ts";
+import type { DeliveryCallbacks } from "../leadership/outbox-shuffle.ts";
 import {
   decodeLeaderResponse,
   outboxDeliveryCodec,
@@ -23,7 +23,7 @@ export class RemoteOutboxSender {
   }
 
   /** Sends messages to the likely leader of a partition. Returns false if no candidate is left. */
-  deliver(partitionId: number, command: CommandOf<"deliver">, outcome: DeliveryOutcome): boolean {
+  deliver(partitionId: number, command: CommandOf<"deliver">, outcome: DeliveryCallbacks): boolean {
     const tried = this.#tried.get(partitionId);
     const node = this.#directory.candidate(partitionId, tried ?? NONE);
     if (node === undefined) {
@@ -43,7 +43,7 @@ export class RemoteOutboxSender {
     from: {
       readonly node: number;
       readonly answer: Uint8Array;
-      readonly outcome: DeliveryOutcome;
+      readonly outcome: DeliveryCallbacks;
     },
   ): void {
     const { node, answer, outcome } = from;
@@ -62,7 +62,7 @@ export class RemoteOutboxSender {
     else outcome.onLost();
   }
 
-  #takeFailure(partitionId: number, node: number, outcome: DeliveryOutcome): void {
+  #takeFailure(partitionId: number, node: number, outcome: DeliveryCallbacks): void {
     this.#directory.forget(partitionId, node);
     const tried = this.#tried.get(partitionId) ?? new Set();
     this.#tried.set(partitionId, tried.add(node));

@@ -13,10 +13,10 @@ const LATEST_ENTRIES_MAX = 2_048;
 const LATEST_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Typed access to the tables of a partition that another node leads. The underlying `RemoteTables`
+ * Typed access to the tables of a partition that another node leads. The underlying `RemoteRowReader`
  * can only scan forwards.
  */
-export class ForwardScanTables extends PartitionTables {
+export class RemotePartitionTables extends PartitionTables {
   /** Reads the whole journal, and yields only its last entries, newest first. */
   override async *latestEntries(id: Uint8Array): AsyncIterable<JournalEntry> {
     const latest: JournalEntry[] = [];
@@ -37,7 +37,7 @@ export class ForwardScanTables extends PartitionTables {
  * pages are read at different times and possibly from different leaders, so each row is merely
  * recent.
  */
-export class RemoteTables implements KeyValueReader {
+export class RemoteRowReader implements KeyValueReader {
   readonly #partitionId: number;
   readonly #read: (request: RowsRequest) => Promise<RowsPage>;
 

@@ -1,7 +1,7 @@
 import type { Clock, Scheduler } from "#base/clock";
 import type { IsScopeKeyDestroyed } from "#core/model/index";
 import { partitionReplyCodec } from "#core/records/reply-codec";
-import type { Caller } from "../caller.ts";
+import type { WaitingCaller } from "../caller.ts";
 import type { PartitionReply, PartitionRequest } from "../client.ts";
 import { encodeLeaderResponse } from "./call-codec.ts";
 
@@ -50,7 +50,7 @@ export class ReplyCache {
    * Wraps a caller so that its disconnect is reported only after `KEPT_MS`. The node thus keeps
    * waiting for the reply, since the caller may only have lost its connection.
    */
-  outwait(caller: Caller): Caller {
+  outwait(caller: WaitingCaller): WaitingCaller {
     return {
       onAbandoned: (callback) =>
         caller.onAbandoned(() => void this.#scheduler.after(KEPT_MS, callback)),

@@ -16,7 +16,7 @@ import {
 } from "#core/model/index";
 import { formatAllows } from "#core/records/formats";
 import type { Command, PartitionState, PinChange, RequestId } from "#core/state-machine/index";
-import type { BuiltInCalls } from "#runtime/invoker/index";
+import type { BuiltInCallParser } from "#runtime/invoker/index";
 import type { SchemaView } from "#runtime/schema/index";
 import { lacksScope } from "#runtime/schema/scope-rule";
 import type { Encryption } from "#security/encryption/index";
@@ -35,7 +35,7 @@ export interface CommandBuildContext {
   read<T>(query: (state: PartitionState) => T): T | Promise<T>;
   readonly schema: SchemaView;
   readonly encryption?: Encryption | undefined;
-  readonly builtIn?: BuiltInCalls | undefined;
+  readonly builtIn?: BuiltInCallParser | undefined;
   readonly clock: Clock;
   readonly random: Random;
   /** The storage format in which records may be written. */
@@ -70,7 +70,7 @@ export type LoggedRequest = Exclude<PartitionRequest, ReadRequest>;
  * Turns a request into a log command. The leader resolves everything that depends on its clock, the
  * registry or randomness, so that all replicas apply the same command.
  */
-export function buildCommand(
+export function buildLogCommand(
   request: LoggedRequest,
   context: CommandBuildContext,
 ): BuiltCommand | Promise<BuiltCommand> {

@@ -3,7 +3,7 @@ import { scheduleIdOf, unusedTriggerTime } from "#core/model/index";
 import { formatAllows } from "#core/records/formats";
 import { dueTimeRangeBetween, nextDueOf, planBackfill } from "#core/schedules/index";
 import type { ScheduleChange, ScheduleRefusal } from "#core/state-machine/index";
-import { resolveCallee } from "#runtime/calls/scheduled-call";
+import { resolveScheduleCallee } from "#runtime/calls/scheduled-call";
 import type { PartitionRequest } from "../client.ts";
 import type { BuiltCommand, CommandBuildContext } from "./build-command.ts";
 
@@ -20,7 +20,7 @@ export function buildPutSchedule(
   const next = nextDueOf(definition, clock.nowMs());
   const put = { kind: "put-schedule", scheduleId, definition, next, expected } as const;
   if (!formatAllows(format, "strict-schedules")) return (origin) => ({ ...put, ...origin });
-  const callee = resolveCallee({ schema, encryption, format }, definition, undefined);
+  const callee = resolveScheduleCallee({ schema, encryption, format }, definition, undefined);
   return (origin) => ({ ...put, isStrict: true, callee, ...origin });
 }
 
@@ -44,12 +44,12 @@ export function buildScheduleChange(
     case "resume":
       return built({
         ...planResume(status, clock.nowMs()),
-        callee: isStrict && resolveCallee(context, definition, undefined),
+        callee: isStrict && resolveScheduleCallee(context, definition, undefined),
       });
     case "trigger":
       return built({
         kind: "trigger",
-        callee: resolveCallee(context, definition, takeTriggerTime(context, status)),
+        callee: resolveScheduleCallee(context, definition, takeTriggerTime(context, status)),
         revision: formatAllows(format, "read-firings") ? status.revision : undefined,
       });
     case "backfill": {

@@ -37,7 +37,7 @@ export function encryptSignal(
  * signal's value is unreadable then, but its log record still wakes the handler, which fails and so
  * unblocks its callers.
  */
-export async function submitSignal<Reply>(
+export async function submitSignalAndCheckKey<Reply>(
   request: RequestOf<"append-signal">,
   encryption: Encryption,
   store: Pick<PartitionStore, "readStored">,
@@ -55,7 +55,10 @@ function scopeOf(
   return store.readStored((state) => state.invocations.get(invocationId)?.metadata.target.scope);
 }
 
-export function encryptPromise(request: RequestOf<"complete-promise">, encryption: Encryption) {
+export function encryptPromiseResult(
+  request: RequestOf<"complete-promise">,
+  encryption: Encryption,
+) {
   const { scope } = request.instance;
   encryption.requireKey(scope);
   return { ...request, result: encryption.for(scope).result(request.result) };

@@ -10,7 +10,7 @@ import type { Permit } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
 import { readPermitRequest } from "#runtime/invoker/index";
 import type { PartitionRequest } from "../client.ts";
-import { decodeCall } from "./decode-call.ts";
+import { decodeCallEntry } from "./decode-call.ts";
 
 type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }>;
 
@@ -45,7 +45,7 @@ export function findOpenPermits(
 }
 
 function readPermitCall(entry: JournalEntry) {
-  const command = decodeCall(entry);
+  const command = decodeCallEntry(entry);
   if (command?.request.service !== LIMITS_SERVICE) return undefined;
   if (command.kind === "call") {
     const { request, completionId } = command;

@@ -9,10 +9,10 @@ import {
   type StreamRequest,
 } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
-import type { BuiltInCalls } from "#runtime/invoker/index";
+import type { BuiltInCallParser } from "#runtime/invoker/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { PartitionRequest } from "../client.ts";
-import { decodeCall } from "./decode-call.ts";
+import { decodeCallEntry } from "./decode-call.ts";
 
 type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }>;
 
@@ -25,7 +25,7 @@ type Restart = Extract<PartitionRequest, { readonly kind: "restart-invocation" }
 export function findOpenStreamWriters(
   state: PartitionState,
   { invocationId, from }: Restart,
-  { builtIn, schema }: { readonly builtIn: BuiltInCalls; readonly schema: SchemaView },
+  { builtIn, schema }: { readonly builtIn: BuiltInCallParser; readonly schema: SchemaView },
 ): readonly StreamRequest[] {
   const status = state.invocations.get(invocationId);
   if (status?.kind !== "completed" || status.journalLength === 0) return [];
@@ -44,7 +44,7 @@ export function findOpenStreamWriters(
   };
   const open = new Map<string, StreamRequest>();
   for (const entry of entries.slice(0, from + 1)) {
-    const command = decodeCall(entry);
+    const command = decodeCallEntry(entry);
     if (command === undefined) continue;
     const calleeId = calleeIds.get(command.invocationIdCompletionId);
     const { request } = command;

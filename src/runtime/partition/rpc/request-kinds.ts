@@ -12,7 +12,7 @@ import { encryptImport } from "./encrypt-import.ts";
 import {
   encryptCall,
   encryptOperatorValues,
-  encryptPromise,
+  encryptPromiseResult,
   encryptSchedule,
   encryptSignal,
   encryptStatePatch,
@@ -35,7 +35,10 @@ type Need = readonly [feature: FormatFeature, what: string];
  * The subject of a request, against which a token's restrictions are checked: a call target, an
  * invocation, or the whole cluster. Restricted tokens may not make requests to the whole cluster.
  */
-export type RequestOwner = RestrictedTarget | { readonly invocationId: InvocationId } | "cluster";
+export type RequestAccessSubject =
+  | RestrictedTarget
+  | { readonly invocationId: InvocationId }
+  | "cluster";
 
 interface RequestKind<Of> {
   /** Encrypts the user data in the request. `"none"` if the request carries no user data. */
@@ -49,7 +52,7 @@ interface RequestKind<Of> {
   readonly format: ((request: Of) => Need | undefined) | "first" | "leader";
   /** Returns the ids to validate before a request from another node goes into the log. */
   ids(request: Of): readonly InvocationId[];
-  owner(request: Of): RequestOwner;
+  owner(request: Of): RequestAccessSubject;
   /**
    * True if a paused cluster refuses the request, because it calls, signals or waits for a handler.
    */
@@ -150,7 +153,7 @@ const REQUEST_KINDS: { readonly [Kind in PartitionRequest["kind"]]: RequestKind<
     },
     "complete-promise": {
       ...CHANGE,
-      contents: encryptPromise,
+      contents: encryptPromiseResult,
       format: ({ ifOpen }) => (ifOpen ? LINKS : PROMISES()),
       owner: ({ instance }) => instance,
       isHeld: true,
@@ -191,7 +194,7 @@ interface AnyKind extends Omit<RequestKind<PartitionRequest>, "contents"> {
   readonly contents: Encrypt<PartitionRequest> | "none";
 }
 
-export function requestKindOf({ kind }: PartitionRequest): AnyKind {
+export function traitsOfRequest({ kind }: PartitionRequest): AnyKind {
   return REQUEST_KINDS[kind] as AnyKind;
 }
 
@@ -200,7 +203,7 @@ export function requestKindOf({ kind }: PartitionRequest): AnyKind {
  * @throws ServerError `KEY_DESTROYED`
  */
 export const encryptRequest: Encrypt<LoggedRequest> = (request, encryption, store) => {
-  const { contents } = requestKindOf(request);
+  const { contents } = traitsOfRequest(request);
   return contents === "none" ? request : contents(request, encryption, store);
 };
 
@@ -209,8 +212,8 @@ export const encryptRequest: Encrypt<LoggedRequest> = (request, encryption, stor
  *
  * @throws ServerError `UPGRADE_UNFINISHED`
  */
-export function requireFormat(request: PartitionRequest, released: number): void {
-  const { format } = requestKindOf(request);
+export function requireFormatForRequest(request: PartitionRequest, released: number): void {
+  const { format } = traitsOfRequest(request);
   const need = typeof format === "string" ? undefined : format(request);
   if (need === undefined || formatAllows(released, need[0])) return;
   throw new ServerError("UPGRADE_UNFINISHED", `${need[1]} after "stet cluster finish-upgrade"`);

@@ -1,17 +1,17 @@
 import type { InvocationId } from "#core/model/index";
-import type { InvokerStatus, TrackedAttempt } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus, TrackedInvocation } from "#runtime/invoker/index";
 
 /** The invoker's status of an invocation. `status` is undefined if the invoker no longer has it. */
 export interface AttemptChange {
   readonly invocationId: InvocationId;
   readonly partitionId: number;
-  readonly status: InvokerStatus | undefined;
+  readonly status: InvocationAttemptStatus | undefined;
 }
 
 /** Lists the attempts that an invoker is tracking. */
 export interface AttemptSource {
   /** Returns the attempts of one partition, or of all partitions. */
-  attempts(partitionId?: number): Iterable<TrackedAttempt>;
+  attempts(partitionId?: number): Iterable<TrackedInvocation>;
 }
 
 /** Number of attempts examined before yielding to the event loop. */
@@ -83,7 +83,7 @@ export class AttemptWatch {
 }
 
 /** Returns the next page of attempts, with their current status. */
-function nextPage(attempts: Iterator<TrackedAttempt>): AttemptChange[] {
+function nextPage(attempts: Iterator<TrackedInvocation>): AttemptChange[] {
   const page: AttemptChange[] = [];
   for (let next = attempts.next(); next.done !== true; next = attempts.next()) {
     if (page.push(toAttemptChange(next.value)) === ATTEMPTS_AT_ONCE) break;
@@ -91,12 +91,15 @@ function nextPage(attempts: Iterator<TrackedAttempt>): AttemptChange[] {
   return page;
 }
 
-export function toAttemptChange(attempt: TrackedAttempt): AttemptChange {
+export function toAttemptChange(attempt: TrackedInvocation): AttemptChange {
   const { invocationId, partitionId } = attempt;
   return { invocationId, partitionId, status: attempt.status() };
 }
 
-function isSame(left: InvokerStatus | undefined, right: InvokerStatus | undefined): boolean {
+function isSame(
+  left: InvocationAttemptStatus | undefined,
+  right: InvocationAttemptStatus | undefined,
+): boolean {
   return (
     left?.phase === right?.phase &&
     left?.retryCount === right?.retryCount &&

@@ -39,7 +39,7 @@ const INITIAL_BYTES = 64 * 1024;
 const EMPTY = new Uint8Array(0);
 
 /** Collects changes, and hands them over in buffers that can be sent without a copy. */
-export class ChangeWriter {
+export class RowChangeWriter {
   #bytes = EMPTY;
   #view = new DataView(EMPTY.buffer);
   #length = 0;
@@ -89,7 +89,7 @@ export class ChangeWriter {
  * A change that is read in place from its buffer. Tens of thousands may be pending, and three
  * arrays for each would burden the garbage collector, so the getters create views on demand.
  */
-export class BufferedChange implements RowChange {
+export class BufferedRowChange implements RowChange {
   readonly #bytes: Uint8Array;
   readonly #view: DataView;
   readonly #start: number;
@@ -122,7 +122,7 @@ export class BufferedChange implements RowChange {
   }
 
   /** True if both have the same partition and id. */
-  isOfSameRow(other: BufferedChange): boolean {
+  isOfSameRow(other: BufferedRowChange): boolean {
     for (let at = 1; at < ID_END; at++) {
       if (this.#bytes[this.#start + at] !== other.#bytes[other.#start + at]) return false;
     }
@@ -157,22 +157,25 @@ export class BufferedChange implements RowChange {
 }
 
 /** Calls back for each change in a buffer. */
-export function readChanges(bytes: Uint8Array, onChange: (change: BufferedChange) => void): void {
+export function forEachRowChange(
+  bytes: Uint8Array,
+  onChange: (change: BufferedRowChange) => void,
+): void {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
   // Views of a Node.js Buffer are slower to make than those of a plain array.
   const plain = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
   for (let start = 0; start < bytes.length; ) {
-    const change = new BufferedChange(plain, view, start);
+    const change = new BufferedRowChange(plain, view, start);
     onChange(change);
     start = change.end;
   }
 }
 
 /** Splits a buffer at change boundaries into views of about the given size. */
-export function splitChanges(bytes: Uint8Array, pieceBytes: number): Uint8Array[] {
+export function splitRowChanges(bytes: Uint8Array, pieceBytes: number): Uint8Array[] {
   const pieces: Uint8Array[] = [];
   let start = 0;
-  readChanges(bytes, ({ end }) => {
+  forEachRowChange(bytes, ({ end }) => {
     if (end - start < pieceBytes && end < bytes.length) return;
     pieces.push(bytes.subarray(start, end));
     start = end;

@@ -7,11 +7,11 @@ import {
   type JournalEntry,
 } from "#core/model/index";
 import { statusCodec } from "#core/records/row-codec";
-import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import {
   type ChangeNotePosition,
+  isJournalRetained,
   journalEntriesInRow,
-  keepsJournal,
   type PartitionTables,
   rowHasJournal,
   type WrittenRow,
@@ -20,7 +20,7 @@ import { attemptStatusCodec } from "../attempt-codec.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import { type AttemptChange, type AttemptSource, AttemptWatch } from "./attempt-watch.ts";
 import { findAwaitKindBits } from "./awaited.ts";
-import { ChangeWriter } from "./change-buffer.ts";
+import { RowChangeWriter } from "./change-buffer.ts";
 import { encodeIndexRow, WHOLE_ROW_BYTES_MAX } from "./index-rows.ts";
 import { readAwaitKindBits } from "./stored-rows.ts";
 
@@ -41,7 +41,7 @@ const EMPTY = new Uint8Array(0);
 export class IndexRowEncoder {
   readonly #options: IndexRowEncoderOptions;
   readonly #watch: AttemptWatch;
-  readonly writer = new ChangeWriter();
+  readonly writer = new RowChangeWriter();
 
   constructor(options: IndexRowEncoderOptions) {
     this.#options = options;
@@ -78,7 +78,7 @@ export class IndexRowEncoder {
     if (rowHasJournal(bytes))
       return isShort ? bytes : encodeIndexRow(value, journalEntriesInRow(bytes)[0]);
     const isFirst = before?.metadata.createdAtMs !== value.metadata.createdAtMs;
-    const hasInput = isFirst && keepsJournal(value);
+    const hasInput = isFirst && isJournalRetained(value);
     const input = hasInput ? this.#journalOf(name as InvocationId, partitionId)?.[0] : undefined;
     return isShort && input === undefined ? bytes : encodeIndexRow(value, input);
   }
@@ -176,7 +176,7 @@ export class IndexRowEncoder {
 }
 
 /** Rounds the times in a status down to whole milliseconds, as the codec requires. */
-export function floorStatusTimes(status: InvokerStatus): InvokerStatus {
+export function floorStatusTimes(status: InvocationAttemptStatus): InvocationAttemptStatus {
   const { lastStartAtMs, nextRetryAtMs, failingSinceMs } = status;
   return {
     ...status,

@@ -11,16 +11,16 @@ import {
   type JournalEntry,
 } from "#core/model/index";
 import { journalChunkCodec, journalEntryCodec, statusCodec } from "#core/records/row-codec";
-import { encodeEndedRow, keepsJournal } from "#runtime/partition-store/index";
-import { RowReader } from "./row-reader.ts";
+import { encodeStatusWithJournal, isJournalRetained } from "#runtime/partition-store/index";
+import { InterningRowReader } from "./row-reader.ts";
 
 /** The SQL index's text search covers only this many bytes of each input and each result. */
-export const SEARCHED_BYTES_MAX = 4 * 1024;
+export const SEARCHED_PAYLOAD_BYTES_MAX = 4 * 1024;
 /**
  * A stored row of up to this size goes to the SQL index unchanged. A longer row is encoded anew,
  * since its result or input may have to be truncated.
  */
-export const WHOLE_ROW_BYTES_MAX = SEARCHED_BYTES_MAX;
+export const WHOLE_ROW_BYTES_MAX = SEARCHED_PAYLOAD_BYTES_MAX;
 
 /**
  * Encodes an invocation for the SQL index, with its input and result truncated.
@@ -32,7 +32,7 @@ export function encodeIndexRow(status: InvocationStatus, input: JournalEntry | u
   // Encode only the status. Any bytes after it would be read as the input, even those of an empty
   // journal.
   if (input === undefined) return encodeToSharedChunk(statusCodec, short);
-  return encodeEndedRow(short, [shortInput(input)]);
+  return encodeStatusWithJournal(short, [shortInput(input)]);
 }
 
 /** Appends the input to a stored status, without decoding the status. */
@@ -45,14 +45,14 @@ export function appendInputToStatus(status: Uint8Array, input: JournalEntry): Ui
 
 function withShortResult(status: InvocationStatus): InvocationStatus {
   if (status.kind !== "completed" || status.result.kind !== "success") return status;
-  const value = status.result.value.subarray(0, SEARCHED_BYTES_MAX);
+  const value = status.result.value.subarray(0, SEARCHED_PAYLOAD_BYTES_MAX);
   return { ...status, result: { kind: "success", value } };
 }
 
 function shortInput(entry: JournalEntry): JournalEntry {
-  if (entry.body.length <= SEARCHED_BYTES_MAX) return entry;
+  if (entry.body.length <= SEARCHED_PAYLOAD_BYTES_MAX) return entry;
   const payload = decodeInputPayload(entry.body);
-  return { ...entry, body: encodeInput([], payload.subarray(0, SEARCHED_BYTES_MAX)) };
+  return { ...entry, body: encodeInput([], payload.subarray(0, SEARCHED_PAYLOAD_BYTES_MAX)) };
 }
 
 /** The status and the searchable payloads of a row for the SQL index. */
@@ -66,26 +66,26 @@ export interface IndexRowPayloads {
 }
 
 export function readIndexRow(row: Uint8Array, wantsInput = false): IndexRowPayloads {
-  const reader = new RowReader(row);
+  const reader = new InterningRowReader(row);
   const status = statusCodec.read(reader);
   const result = status.kind === "completed" ? status.result : undefined;
   return {
     status,
     result: result?.kind === "success" ? searchedPart(result.value) : undefined,
     input: wantsInput ? readInput(reader) : undefined,
-    keepsInput: keepsJournal(status),
+    keepsInput: isJournalRetained(status),
   };
 }
 
 /** Returns the input in a row, or undefined if the row has none. */
 export function readIndexRowInput(row: Uint8Array): Uint8Array | undefined {
-  const reader = new RowReader(row);
+  const reader = new InterningRowReader(row);
   reader.readBytes();
   return readInput(reader);
 }
 
 /** Reads only the first entry of the journal that follows a status. */
-function readInput(reader: RowReader): Uint8Array | undefined {
+function readInput(reader: InterningRowReader): Uint8Array | undefined {
   if (reader.hasMore) reader.enter();
   if (!reader.hasMore) return undefined;
   reader.readTag();
@@ -93,5 +93,7 @@ function readInput(reader: RowReader): Uint8Array | undefined {
 }
 
 function searchedPart(payload: Uint8Array): Uint8Array {
-  return payload.length > SEARCHED_BYTES_MAX ? payload.subarray(0, SEARCHED_BYTES_MAX) : payload;
+  return payload.length > SEARCHED_PAYLOAD_BYTES_MAX
+    ? payload.subarray(0, SEARCHED_PAYLOAD_BYTES_MAX)
+    : payload;
 }

@@ -1,19 +1,19 @@
 import type { InvocationId } from "#core/model/index";
-import type { InvokerStatus, TrackedAttempt } from "#runtime/invoker/index";
-import type { WatchReply, WatchRequest } from "./watch-codec.ts";
+import type { InvocationAttemptStatus, TrackedInvocation } from "#runtime/invoker/index";
+import type { IndexWatchReply, IndexWatchRequest } from "./watch-codec.ts";
 
 /** Polls the leader of a partition. Resolves with undefined if this node has become the leader. */
-export type PollLeader = (request: WatchRequest) => Promise<WatchReply | undefined>;
+export type PollLeader = (request: IndexWatchRequest) => Promise<IndexWatchReply | undefined>;
 
 /** A partition that another node leads. */
 interface Watched {
-  readonly attempts: Map<InvocationId, InvokerStatus>;
+  readonly attempts: Map<InvocationId, InvocationAttemptStatus>;
   readonly hasRows: boolean;
   session: string;
 }
 
 /** The result of polling a partition that another node leads. */
-export interface LeaderUpdate {
+export interface IndexWatchUpdate {
   readonly partitionId: number;
   /** Index of the last record that the leader had applied. */
   readonly appliedIndex: number;
@@ -25,9 +25,9 @@ export interface LeaderUpdate {
 
 /**
  * Polls the leaders on other nodes for data that this node lacks: attempt status, and the rows of
- * partitions without a local replica. `WatchService` is the server side.
+ * partitions without a local replica. `IndexWatchService` is the server side.
  */
-export class LeaderWatch {
+export class IndexWatchClient {
   readonly #ask: PollLeader;
   readonly #watched = new Map<number, Watched>();
 
@@ -36,7 +36,7 @@ export class LeaderWatch {
   }
 
   /** Returns the attempts of partitions that have a local replica and a remote leader. */
-  attempts(): readonly TrackedAttempt[] {
+  attempts(): readonly TrackedInvocation[] {
     return [...this.#watched].flatMap(([partitionId, { attempts }]) =>
       [...attempts].map(([invocationId, status]) => ({
         invocationId,
@@ -61,7 +61,7 @@ export class LeaderWatch {
    *
    * @param wantsRows true if this node has no replica of the partition
    */
-  async learn(partitionId: number, wantsRows: boolean): Promise<LeaderUpdate | undefined> {
+  async learn(partitionId: number, wantsRows: boolean): Promise<IndexWatchUpdate | undefined> {
     const known = this.#watched.get(partitionId);
     const watched =
       known?.hasRows === wantsRows

@@ -15,7 +15,7 @@ const codesByLength = Array.from({ length: CACHED_LENGTH_MAX + 1 }, (_, length) 
  * deployments repeat, so reusing the string from an earlier row saves memory and speeds up
  * comparisons.
  */
-export class RowReader extends ByteReader {
+export class InterningRowReader extends ByteReader {
   readonly #row: Uint8Array;
 
   constructor(row: Uint8Array) {

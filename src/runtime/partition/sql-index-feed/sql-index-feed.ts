@@ -4,7 +4,7 @@ import type { InvocationStatus } from "#core/model/index";
 import type { KeyValueEngine, WriteBatch } from "#engine";
 import type {
   ChangeNotes,
-  CollectedWrite,
+  FlushedLogRange,
   InvocationWriteListener,
   PartitionTables,
   WrittenRow,
@@ -12,14 +12,14 @@ import type {
 import type { PartitionProcessor } from "../processor.ts";
 import type { AttemptSource } from "./attempt-watch.ts";
 import { toAttemptChange } from "./attempt-watch.ts";
-import { splitChanges } from "./change-buffer.ts";
+import { splitRowChanges } from "./change-buffer.ts";
 import { IndexRowEncoder } from "./index-row-encoder.ts";
-import { type LeaderUpdate, LeaderWatch, type PollLeader } from "./leader-watch.ts";
-import { readStoredRows } from "./stored-rows.ts";
-import type { WatchService } from "./watch-service.ts";
+import { IndexWatchClient, type IndexWatchUpdate, type PollLeader } from "./leader-watch.ts";
+import { readStoredIndexRows } from "./stored-rows.ts";
+import type { IndexWatchService } from "./watch-service.ts";
 
 /** Receives the feed's changes and keeps the SQL index up to date. */
-export interface FeedListener {
+export interface SqlIndexFeedListener {
   /** Receives changes in order, to be decoded with `readChanges`. The listener owns the memory. */
   onChanges(bytes: Uint8Array<ArrayBuffer>): void;
   /**
@@ -39,7 +39,7 @@ export interface SqlIndexFeedOptions {
   tables(partitionId: number): PartitionTables;
   readonly pollLeader: PollLeader;
   /** Answers polls from the SQL index feeds of other nodes. */
-  readonly watches: WatchService;
+  readonly watches: IndexWatchService;
   /**
    * The stored ids of changed invocations, which let a saved SQL index catch up after a restart.
    */
@@ -75,16 +75,16 @@ const EMPTY = new Uint8Array(0);
  */
 export class SqlIndexFeed implements InvocationWriteListener {
   readonly #options: SqlIndexFeedOptions;
-  #listener: FeedListener | undefined;
+  #listener: SqlIndexFeedListener | undefined;
   #encoder: IndexRowEncoder;
-  #leaders: LeaderWatch;
+  #leaders: IndexWatchClient;
   #fetchTimer: NodeJS.Timeout | undefined;
   /** Serializes the polling of leaders: only one round runs at a time. */
   #polling: Promise<unknown> = Promise.resolve();
 
   constructor(options: SqlIndexFeedOptions) {
     this.#options = options;
-    this.#leaders = new LeaderWatch(options.pollLeader);
+    this.#leaders = new IndexWatchClient(options.pollLeader);
     this.#encoder = this.#newEncoder();
   }
 
@@ -119,7 +119,7 @@ export class SqlIndexFeed implements InvocationWriteListener {
    *
    * @param isResumed the listener has a saved SQL index, and reads what changed since it was saved
    */
-  async begin(listener: FeedListener, isResumed = false): Promise<void> {
+  async begin(listener: SqlIndexFeedListener, isResumed = false): Promise<void> {
     this.end();
     if (!isResumed) await this.forget();
     this.#listener = listener;
@@ -131,7 +131,7 @@ export class SqlIndexFeed implements InvocationWriteListener {
   end(): void {
     clearInterval(this.#fetchTimer);
     this.#listener = undefined;
-    this.#leaders = new LeaderWatch(this.#options.pollLeader);
+    this.#leaders = new IndexWatchClient(this.#options.pollLeader);
     this.#encoder = this.#newEncoder();
   }
 
@@ -158,7 +158,7 @@ export class SqlIndexFeed implements InvocationWriteListener {
     if (watches.isFollowing) watches.onWritten(row);
   }
 
-  onCollected(batch: WriteBatch, write: CollectedWrite): void {
+  onCollected(batch: WriteBatch, write: FlushedLogRange): void {
     const { notes } = this.#options;
     if (!notes.isNoting && !this.hasListener) return;
     const state = notes.collect(batch, write);
@@ -228,7 +228,7 @@ export class SqlIndexFeed implements InvocationWriteListener {
     return isListening();
   }
 
-  #isBehind(listener: FeedListener | undefined): boolean {
+  #isBehind(listener: SqlIndexFeedListener | undefined): boolean {
     return this.#listener === listener && listener?.isBehind() === true;
   }
 
@@ -236,7 +236,7 @@ export class SqlIndexFeed implements InvocationWriteListener {
   async sendAllRows(partitionId: number): Promise<void> {
     await this.#options.flush();
     const { writer } = this.#encoder;
-    const pages = readStoredRows(this.#options.tables(partitionId), { withInputs: true });
+    const pages = readStoredIndexRows(this.#options.tables(partitionId), { withInputs: true });
     for await (const page of pages) {
       for (const row of page) {
         writer.add({ kind: "found", partitionId, beforeMs: 0, attempt: EMPTY, ...row });
@@ -277,7 +277,7 @@ export class SqlIndexFeed implements InvocationWriteListener {
     return found.every((each) => each.status === "fulfilled" && each.value);
   }
 
-  async #follow({ partitionId, appliedIndex, rows, isNew }: LeaderUpdate): Promise<boolean> {
+  async #follow({ partitionId, appliedIndex, rows, isNew }: IndexWatchUpdate): Promise<boolean> {
     const replica = this.#options.processor(partitionId);
     if (replica !== undefined) {
       const giveUpAtMs = performance.now() + BEHIND_MS_MAX;
@@ -290,7 +290,7 @@ export class SqlIndexFeed implements InvocationWriteListener {
     if (isNew) this.#encoder.reset(partitionId);
     this.#handOver();
     const listener = this.#listener;
-    for (const bytes of rows.flatMap((all) => splitChanges(all, HAND_OVER_BYTES))) {
+    for (const bytes of rows.flatMap((all) => splitRowChanges(all, HAND_OVER_BYTES))) {
       while (this.#isBehind(listener)) await sleep(LISTENER_CHECK_MS);
       // Stop if the listener has changed or this node has got a replica, since the partition is
       // then read again from the start.
@@ -300,7 +300,7 @@ export class SqlIndexFeed implements InvocationWriteListener {
     return true;
   }
 
-  async #fetch(listener: FeedListener): Promise<void> {
+  async #fetch(listener: SqlIndexFeedListener): Promise<void> {
     const { partitionIds, processor } = this.#options;
     const elsewhere = partitionIds.filter((partitionId) => processor(partitionId) === undefined);
     // A failed poll is retried at the next interval.

@@ -9,16 +9,16 @@ import { invocationRow } from "../invocation-row.ts";
 import { AWAIT_KIND_BITS } from "./awaited.ts";
 import type { RowChange } from "./change-buffer.ts";
 import {
-  readStoredRows,
-  readStoredRowsById,
-  type StoredRow,
-  type StoredRowOptions,
+  readStoredIndexRows,
+  readStoredIndexRowsById,
+  type StoredIndexRow,
+  type StoredIndexRowOptions,
 } from "./stored-rows.ts";
 
 export { rowHasJournal as hasInput } from "#runtime/partition-store/index";
-export { type BufferedChange, type RowChange, readChanges } from "./change-buffer.ts";
+export { type BufferedRowChange, forEachRowChange, type RowChange } from "./change-buffer.ts";
 export { type IndexRowPayloads, readIndexRow, readIndexRowInput } from "./index-rows.ts";
-export type { ChangeNotePosition, StoredRow };
+export type { ChangeNotePosition, StoredIndexRow };
 export { AWAIT_KIND_BITS };
 
 /** Builds an invocation's introspection row from its stored status and its attempt status. */
@@ -41,10 +41,10 @@ export function toInvocationRow(
 }
 
 /** Reads, in pages, the current invocations in a store that another process writes. */
-export interface StoredInvocations {
-  of(partitionId: number): AsyncIterable<readonly StoredRow[]>;
+export interface StoredInvocationReader {
+  of(partitionId: number): AsyncIterable<readonly StoredIndexRow[]>;
   /** Reads the invocations with these ids, skipping those that do not exist. */
-  some(partitionId: number, ids: readonly Uint8Array[]): AsyncIterable<readonly StoredRow[]>;
+  some(partitionId: number, ids: readonly Uint8Array[]): AsyncIterable<readonly StoredIndexRow[]>;
   /**
    * Returns the partition's log position, which is saved with the SQL index so that a restart can
    * update the index from there. Returns undefined if such an update would not be possible.
@@ -62,15 +62,15 @@ export interface StoredInvocations {
 }
 
 /** Opens a second, read-only handle on the store in a directory. */
-export async function openStoredInvocations(
+export async function openStoredInvocationReader(
   directory: string,
-  wanted: StoredRowOptions,
-): Promise<StoredInvocations> {
+  wanted: StoredIndexRowOptions,
+): Promise<StoredInvocationReader> {
   const reader = await openRocksDbReader(directory);
   const tables = (partitionId: number) => new PartitionTables(reader, partitionId);
   return {
-    of: (partitionId) => readStoredRows(tables(partitionId), wanted),
-    some: (partitionId, ids) => readStoredRowsById(tables(partitionId), ids, wanted),
+    of: (partitionId) => readStoredIndexRows(tables(partitionId), wanted),
+    some: (partitionId, ids) => readStoredIndexRowsById(tables(partitionId), ids, wanted),
     stateOf: (partitionId) => tables(partitionId).notedState(),
     changedSince: (partitionId, state) => tables(partitionId).changedSince(state),
     close: () => reader.close(),

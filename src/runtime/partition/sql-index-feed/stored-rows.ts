@@ -14,17 +14,17 @@ import { appendInputToStatus, encodeIndexRow, WHOLE_ROW_BYTES_MAX } from "./inde
  * An invocation read from the store for the SQL index: its encoded status, optionally followed by
  * its input, and what it waits for.
  */
-export interface StoredRow extends Omit<StoredInvocation, "row"> {
+export interface StoredIndexRow extends Omit<StoredInvocation, "row"> {
   /** The `AWAIT_KIND_BITS` flags of a suspended invocation; 0 for any other. */
   readonly awaits: number;
 }
 
 /** Selects what the SQL index needs besides statuses. */
-export interface StoredRowOptions {
+export interface StoredIndexRowOptions {
   readonly withInputs: boolean;
 }
 
-type Page = readonly StoredRow[];
+type Page = readonly StoredIndexRow[];
 
 /** A page, whose journals are read together, ends at this many rows or at `PAGE_BYTES`. */
 const PAGE_ROWS = 1_000;
@@ -34,9 +34,9 @@ const JOURNALS_AT_ONCE = 64;
 const SOME_ROWS = 256;
 
 /** Yields all invocations of a partition, with what they wait for. Reads one page ahead. */
-export async function* readStoredRows(
+export async function* readStoredIndexRows(
   tables: PartitionTables,
-  wanted: StoredRowOptions,
+  wanted: StoredIndexRowOptions,
 ): AsyncIterable<Page> {
   let [page, bytes]: [StoredInvocation[], number] = [[], 0];
   let ahead: Promise<Page> = Promise.resolve([]);
@@ -63,10 +63,10 @@ export async function* readStoredRows(
  * Yields, in pages, the stored invocations with these ids, with what they wait for. Skips ids that
  * do not exist.
  */
-export async function* readStoredRowsById(
+export async function* readStoredIndexRowsById(
   tables: PartitionTables,
   ids: readonly Uint8Array[],
-  wanted: StoredRowOptions,
+  wanted: StoredIndexRowOptions,
 ): AsyncIterable<Page> {
   for (let start = 0; start < ids.length; start += SOME_ROWS) {
     const rows = await tables.someInvocations(ids.slice(start, start + SOME_ROWS));
@@ -77,7 +77,7 @@ export async function* readStoredRowsById(
 async function complete(
   tables: PartitionTables,
   rows: readonly StoredInvocation[],
-  { withInputs }: StoredRowOptions,
+  { withInputs }: StoredIndexRowOptions,
 ): Promise<Page> {
   const lacking = withInputs ? rows.filter(({ row }) => !rowHasJournal(row)) : [];
   const apart = new Map(lacking.map(({ id, row }) => [id, row]));

@@ -11,11 +11,11 @@ import {
 } from "#base/wire-codec";
 import type { InvocationId } from "#core/model/index";
 import { invocationIdCodec } from "#core/records/model-codec";
-import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import { attemptStatusCodec } from "../attempt-codec.ts";
 
 /** Polls the leader of a partition for the changes since the last reply. */
-export interface WatchRequest {
+export interface IndexWatchRequest {
   readonly partitionId: number;
   /** `session` of the last reply; empty in the first request. */
   readonly session: string;
@@ -26,11 +26,11 @@ export interface WatchRequest {
 /** An attempt at the leader. `status` is undefined if the invoker no longer has the invocation. */
 export interface WatchedAttempt {
   readonly invocationId: InvocationId;
-  readonly status: InvokerStatus | undefined;
+  readonly status: InvocationAttemptStatus | undefined;
 }
 
 /** The leader's changes: attempt status, which replicas lack, and rows if they were requested. */
-export interface WatchReply {
+export interface IndexWatchReply {
   readonly session: string;
   /** True if a new session has begun, which invalidates everything in earlier replies. */
   readonly isNew: boolean;
@@ -46,13 +46,13 @@ export interface WatchReply {
   readonly isMore: boolean;
 }
 
-export const watchRequestCodec: Codec<WatchRequest> = message<WatchRequest>({
+export const indexWatchRequestCodec: Codec<IndexWatchRequest> = message<IndexWatchRequest>({
   partitionId: field(1, uint),
   session: field(2, string),
   wantsRows: field(3, bool),
 });
 
-export const watchReplyCodec: Codec<WatchReply> = message<WatchReply>({
+export const indexWatchReplyCodec: Codec<IndexWatchReply> = message<IndexWatchReply>({
   session: field(1, string),
   isNew: field(2, bool),
   appliedIndex: field(3, uint),

@@ -4,9 +4,9 @@ import type { PartitionTables, RowWriteListener, WrittenRow } from "#runtime/par
 import type { PartitionProcessor } from "../processor.ts";
 import { type AttemptChange, type AttemptSource, AttemptWatch } from "./attempt-watch.ts";
 import { floorStatusTimes, IndexRowEncoder } from "./index-row-encoder.ts";
-import type { WatchedAttempt, WatchReply, WatchRequest } from "./watch-codec.ts";
+import type { IndexWatchReply, IndexWatchRequest, WatchedAttempt } from "./watch-codec.ts";
 
-export interface WatchServiceOptions {
+export interface IndexWatchServiceOptions {
   readonly nodeId: number;
   readonly clock: Clock;
   readonly invoker: AttemptSource;
@@ -36,17 +36,17 @@ interface Session {
 }
 
 /**
- * Serves other nodes' `LeaderWatch`. For the partitions that this node leads, it sends attempt
+ * Serves other nodes' `IndexWatchClient`. For the partitions that this node leads, it sends attempt
  * status, and also rows to nodes that have no replica.
  */
-export class WatchService implements RowWriteListener<InvocationStatus> {
-  readonly #options: WatchServiceOptions;
+export class IndexWatchService implements RowWriteListener<InvocationStatus> {
+  readonly #options: IndexWatchServiceOptions;
   readonly #sessions = new Map<string, Session>();
   #sendsRows = false;
   #lastNumber: number;
   #unusedTimer: NodeJS.Timeout | undefined;
 
-  constructor(options: WatchServiceOptions) {
+  constructor(options: IndexWatchServiceOptions) {
     this.#options = options;
     // Seeding with the time keeps session names distinct from those of earlier processes.
     this.#lastNumber = options.clock.nowMs();
@@ -66,7 +66,7 @@ export class WatchService implements RowWriteListener<InvocationStatus> {
   }
 
   /** Handles a node's poll of a partition that this node leads. */
-  async answer(node: number, request: WatchRequest): Promise<WatchReply> {
+  async answer(node: number, request: IndexWatchRequest): Promise<IndexWatchReply> {
     const { partitionId, wantsRows } = request;
     this.#forgetUnused();
     // Expire sessions on a timer: they hold a copy of each attempt, and the next request may be

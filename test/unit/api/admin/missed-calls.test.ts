@@ -3,7 +3,11 @@ import { expect, test } from "vitest";
 import { withCallsOnOldLimits } from "#api/admin/missed-calls";
 import { formatMetadataReports } from "#core/api-types/registry";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { findFlowChanges, SchemaSnapshot, type StoredDeployment } from "#runtime/schema/index";
+import {
+  findFlowControlChanges,
+  SchemaSnapshot,
+  type StoredDeployment,
+} from "#runtime/schema/index";
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -30,7 +34,7 @@ test.each<[Texts, Texts, string | undefined]>([
   [{}, { cost: "tokens={$.max}" }, "stet.cost"],
   [{ priority: "1" }, {}, "stet.priority"],
 ])("a change from %j to %j leaves calls with their %s", (before, after, kept) => {
-  const changes = findFlowChanges(schemaOf(before), schemaOf(after));
+  const changes = findFlowControlChanges(schemaOf(before), schemaOf(after));
 
   expect(changes.flatMap(({ metadata }) => metadata)).toEqual(kept === undefined ? [] : [kept]);
 });

@@ -13,7 +13,7 @@ import { findTemplateMismatches } from "#node/partition-rules";
 import { buildRetentionAndFlow } from "#runtime/calls/build-call";
 import { readUsedUnits } from "#runtime/calls/call-flow";
 import { HandlerCache } from "#runtime/calls/handler-cache";
-import { SchemaRegistry, ServiceReports } from "#runtime/schema/index";
+import { SchemaRegistry, ServiceMetadataReports } from "#runtime/schema/index";
 import {
   CountingRandom,
   FakeClock,
@@ -221,7 +221,7 @@ describe("the check against the contract", () => {
     expect(findTemplateMismatches(registry.view())).toEqual([]);
     await set();
     const schema = registry.view();
-    const reports = new ServiceReports(schema, undefined);
+    const reports = new ServiceMetadataReports(schema, undefined);
     expect(schema.latestRevisions().map((each) => reports.of(each).warnings)).toEqual([[named]]);
     expect(findTemplateMismatches(schema)).toEqual([{ service: "Orders", detail: named }]);
   });

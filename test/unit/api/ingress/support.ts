@@ -17,13 +17,13 @@ import type { IngressResponse, ServerExchange } from "#platform/listener/server-
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type {
-  Admission,
-  Caller,
+  AdmissionControl,
   InvocationProgress,
   PartitionClient,
   PartitionReply,
   PartitionRequest,
   ProgressRequest,
+  WaitingCaller,
 } from "#runtime/partition/index";
 import type { InputRule, ResolvedHandler, SchemaView } from "#runtime/schema/index";
 
@@ -137,13 +137,15 @@ export class FakePartitions implements PartitionClient {
 
   readonly requests: PartitionRequest[] = [];
   /** Replaces the default answers. */
-  reply: (request: PartitionRequest, caller?: Caller) => PartitionReply | Promise<PartitionReply> =
-    defaultReply;
+  reply: (
+    request: PartitionRequest,
+    caller?: WaitingCaller,
+  ) => PartitionReply | Promise<PartitionReply> = defaultReply;
 
   async request(
     _id: InvocationId,
     request: PartitionRequest,
-    caller?: Caller,
+    caller?: WaitingCaller,
   ): Promise<PartitionReply> {
     this.requests.push(request);
     return this.reply(request, caller);
@@ -220,7 +222,7 @@ export interface HarnessOptions {
   readonly route?: Route;
   readonly concurrentRequestsMax?: number;
   readonly metrics?: IngressMetrics;
-  readonly admission?: Admission;
+  readonly admission?: AdmissionControl;
 }
 
 /** A request handler with everything around it faked. */

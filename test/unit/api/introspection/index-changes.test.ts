@@ -6,11 +6,11 @@ import { lowerPlainText } from "#api/introspection/sql-index/plain-text";
 import { encode, string } from "#base/wire-codec";
 import { toSearchableText } from "#core/model/index";
 import {
-  BufferedChange,
-  ChangeWriter,
+  BufferedRowChange,
   type RowChange,
+  RowChangeWriter,
 } from "#runtime/partition/sql-index-feed/change-buffer";
-import { RowReader } from "#runtime/partition/sql-index-feed/row-reader";
+import { InterningRowReader } from "#runtime/partition/sql-index-feed/row-reader";
 
 test("every byte at every place is lowered as a search expects, or left to the slow way", () => {
   const texts = Array.from({ length: 256 * 5 }, (_, n) =>
@@ -25,14 +25,14 @@ test("every byte at every place is lowered as a search expects, or left to the s
 
 test("names that share a slot of the cache stay apart", () => {
   const names = ["Aa", "BB", "Aa", "", "Müller", "x".repeat(64), "x".repeat(65), "x".repeat(200)];
-  const reader = new RowReader(Buffer.concat(names.map((name) => encode(string, name))));
+  const reader = new InterningRowReader(Buffer.concat(names.map((name) => encode(string, name))));
 
   expect(names.map(() => reader.readString())).toEqual(names);
-  expect(() => new RowReader(Uint8Array.of(3, 65)).readString()).toThrow("ends early");
+  expect(() => new InterningRowReader(Uint8Array.of(3, 65)).readString()).toThrow("ends early");
 });
 
 function add(pending: PendingChanges, kind: RowChange["kind"], number: number): Uint8Array {
-  const writer = new ChangeWriter();
+  const writer = new RowChangeWriter();
   const id = new Uint8Array(24).fill(number, 23);
   const rest = { beforeMs: 0, awaits: 0, status: Uint8Array.of(0), attempt: new Uint8Array(0) };
   writer.add({ kind, partitionId: number % 2, id, ...rest });
@@ -47,7 +47,7 @@ function take(pending: PendingChanges, partitionId: number): string[] {
 }
 
 test("rows with the same hash stay apart, also after others were removed or taken", () => {
-  const hash = vi.spyOn(BufferedChange.prototype, "idHash", "get").mockReturnValue(7);
+  const hash = vi.spyOn(BufferedRowChange.prototype, "idHash", "get").mockReturnValue(7);
   onTestFinished(() => hash.mockRestore());
   const pending = new PendingChanges();
   for (const number of [1, 2, 3, 4]) add(pending, "new", number);

@@ -2,10 +2,10 @@ import { expect, test } from "vitest";
 
 import type { CommittedEntry, PartitionLog } from "#cluster";
 import type { Entry } from "#raft";
-import { readEntries } from "#runtime/partition/backup/log-blocks";
+import { decodeLogEntries } from "#runtime/partition/backup/log-blocks";
 import type { LogTap } from "#runtime/partition/backup/log-tap";
-import { readLog } from "#runtime/partition/backup/read-log";
-import { readBlocks } from "#runtime/partition-store/index";
+import { readLogBlocks } from "#runtime/partition/backup/read-log";
+import { readImageBlocks } from "#runtime/partition-store/index";
 import { GroupLog } from "../../../../cluster/log-store/group-log.ts";
 import { readCommittedPage } from "../../../../cluster/multiraft/read-committed.ts";
 
@@ -37,10 +37,10 @@ class Leader {
   }
 
   async read(after: number, upTo: number): Promise<string[]> {
-    const blocks = [...readLog(this, { after, upTo, isFollowed: true })];
+    const blocks = [...readLogBlocks(this, { after, upTo, isFollowed: true })];
     const entries: CommittedEntry[] = [];
-    for await (const block of readBlocks(ReadableStream.from(blocks as Uint8Array[]))) {
-      entries.push(...readEntries(block));
+    for await (const block of readImageBlocks(ReadableStream.from(blocks as Uint8Array[]))) {
+      entries.push(...decodeLogEntries(block));
     }
     return entries.map(({ index, data }) => `${index}${Buffer.from(data)}`);
   }

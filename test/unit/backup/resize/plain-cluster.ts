@@ -7,7 +7,7 @@ import type { Command } from "#core/state-machine/index";
 import { MemoryEngine } from "#engine";
 import { PARTITION_ID, ROOMY, START_MS, TestPartition } from "#fixtures/partition";
 import { uniformPartitionOfKey } from "#partitioning";
-import { PartitionImage, readBlocks, restorePartition } from "#runtime/partition-store/index";
+import { PartitionImage, readImageBlocks, restorePartition } from "#runtime/partition-store/index";
 
 export async function all<T>(rows: AsyncIterable<T>): Promise<T[]> {
   const found: T[] = [];
@@ -36,7 +36,7 @@ export class PlainCluster {
       if (image)
         await restorePartition(engine, PARTITION_ID, {
           ...image,
-          blocks: readBlocks(image.chunks()),
+          blocks: readImageBlocks(image.chunks()),
         });
       const isLocal = (id: InvocationId) =>
         uniformPartitionOfKey(partitionKeyOf(id), seed.partitionCount) === partitionId;

@@ -10,7 +10,7 @@ import { encodeJson } from "#base/json-bytes";
 import type { ClusterSeedData } from "#cluster";
 import { encodeRecord } from "#core/records/command-codec";
 import { loadConfiguration } from "#platform/config/index";
-import { writeEntries } from "#runtime/partition/backup/log-blocks";
+import { encodeLogEntries } from "#runtime/partition/backup/log-blocks";
 import { encodeImageBlock, IMAGE_BLOCK_KINDS } from "#runtime/partition-store/index";
 import { FakeLogger } from "../../api/ingress/support.ts";
 import { MemoryStore } from "../snapshots/memory-store.ts";
@@ -34,7 +34,7 @@ async function storeWithLongArchive(): Promise<MemoryStore> {
   };
   const writer = new ByteWriter();
   const mark = encodeRecord({ timeMs: 1, command: { kind: "mark-cut", cut: 1 } });
-  writeEntries(writer, [{ index: 2, term: 1, data: mark }]);
+  encodeLogEntries(writer, [{ index: 2, term: 1, data: mark }]);
   const first = encodeImageBlock(IMAGE_BLOCK_KINDS.records, writer.finish());
   const parts = [inline(first), inline(new Uint8Array(ARCHIVED_BYTES - first.length))];
   const segment = { format: 4, hasKeys: false, after: [1, 1], cuts: [cutAt(2)] };

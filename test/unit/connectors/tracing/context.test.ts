@@ -8,7 +8,7 @@ import {
 } from "#core/model/index";
 import { adaptEventsToFormat } from "#runtime/partition/leadership/event-format";
 import {
-  buildCommand,
+  buildLogCommand,
   type CommandBuildContext,
   type LoggedRequest,
 } from "#runtime/partition/rpc/build-command";
@@ -45,7 +45,7 @@ test.for([
     const context = { format, isReplicated: () => false } as CommandBuildContext;
 
     const [noted] = adaptEventsToFormat([event as AttemptEvent], format) as readonly unknown[];
-    const built = await buildCommand(request as LoggedRequest, context);
+    const built = await buildLogCommand(request as LoggedRequest, context);
 
     expect((noted as typeof event).command.call.traceParent).toBe(ofCall);
     const command =

@@ -14,7 +14,7 @@ import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { findInvalidFlowMetadata, limitRulesFromMetadata } from "#node/partition-rules";
 import { readUsedUnits } from "#runtime/calls/call-flow";
 import { HandlerCache } from "#runtime/calls/handler-cache";
-import { resolveCallee } from "#runtime/calls/scheduled-call";
+import { resolveScheduleCallee } from "#runtime/calls/scheduled-call";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { planAttempt } from "#runtime/invoker/execution/attempt-plan";
 import { CallResolver } from "#runtime/invoker/execution/call-resolver";
@@ -367,7 +367,7 @@ test("in format 5, the call of a schedule says that it asks its scope first", as
   await register({ "stet.limit": "openai" });
   const call = { ...schedule("a").call, service: "Model", handler: "ask", key: "k" };
   const flowIn = (scope: string) =>
-    resolveCallee(
+    resolveScheduleCallee(
       { schema: registry.view(), format: 5 },
       { name: "a", call: { ...call, scope } },
       0,
@@ -386,7 +386,7 @@ test("a schedule with a damaged input does not stop the leader of its partition"
   const call = { ...schedule("a").call, service: "Model", handler: "ask", key: "k" };
   const sources = { schema: registry.view(), encryption, format: 6 };
   const costOf = (payload: Uint8Array) =>
-    resolveCallee(sources, { name: "a", call: { ...call, payload } }, 0)?.flow?.cost;
+    resolveScheduleCallee(sources, { name: "a", call: { ...call, payload } }, 0)?.flow?.cost;
   const whole = encryption.for(undefined).value(json({ max: 7 }));
 
   expect(costOf(whole)).toEqual([["tokens", 7]]);

@@ -9,9 +9,9 @@ import type { WireCommand } from "#core/service-protocol/index";
 import { schedule } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { findInvalidFlowMetadata } from "#node/partition-rules";
-import { invocationIdOf } from "#runtime/calls/call-subject";
+import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
 import { HandlerCache } from "#runtime/calls/handler-cache";
-import { resolveCallee } from "#runtime/calls/scheduled-call";
+import { resolveScheduleCallee } from "#runtime/calls/scheduled-call";
 import { ALL_FLOW_FEATURES } from "#runtime/calls/scope-checks";
 import { CallResolver } from "#runtime/invoker/execution/call-resolver";
 import { SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
@@ -151,7 +151,7 @@ test.each([
   const target = { kind: "idempotent-request", ...names, scope } as const;
   const attach = { kind: "attach-invocation", target, completionId: 1 } as const;
   expect(resolve(await register(rule), attach)).toMatchObject({
-    command: { targetId: invocationIdOf({ ...target, scope: expected }) },
+    command: { targetId: invocationIdOfLookupKey({ ...target, scope: expected }) },
   });
 });
 
@@ -159,9 +159,10 @@ test("a schedule from before the rule is told that it lacks its scope", async ()
   const { name, call } = schedule("report");
   const [schema, early] = [await register("required"), await stored("required", false)];
   expect([
-    resolveCallee({ schema, format: 6 }, { name, call }, 0)?.lacksScope,
-    resolveCallee({ schema, format: 6 }, { name, call: { ...call, scope: "acme" } }, 0)?.lacksScope,
-    resolveCallee({ schema: early, format: 4 }, { name, call }, 0)?.lacksScope,
+    resolveScheduleCallee({ schema, format: 6 }, { name, call }, 0)?.lacksScope,
+    resolveScheduleCallee({ schema, format: 6 }, { name, call: { ...call, scope: "acme" } }, 0)
+      ?.lacksScope,
+    resolveScheduleCallee({ schema: early, format: 4 }, { name, call }, 0)?.lacksScope,
   ]).toEqual([true, undefined, undefined]);
 });
 

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { compileTemplate } from "#core/model/flow/call-template";
-import { findSharedLimits } from "#runtime/calls/shared-limits";
+import { sharedLimitMatcher } from "#runtime/calls/shared-limits";
 import type { SchemaView } from "#runtime/schema/index";
 
 test.each([
@@ -17,7 +17,7 @@ test.each([
     resolveHandler: () => ({ flow: { limit: first.ok && [first.value] } }),
   } as unknown as SchemaView;
 
-  const isShared = findSharedLimits(schema);
+  const isShared = sharedLimitMatcher(schema);
 
   expect(["acme", "model-7", "openai", "scope"].filter(isShared)).toEqual(shared);
 });

@@ -19,20 +19,20 @@ import {
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import {
   type AttemptInput,
-  type AttemptToken,
   createInvoker,
   type EagerState,
+  type HandoverToken,
   type InvokerHost,
   type InvokerOptions,
   type NodeInvoker,
   type StateSelection,
 } from "#runtime/invoker/index";
 import {
-  type OpenRequest,
   type StreamHandlers,
   type Transport,
   TransportError,
   type TransportErrorCode,
+  type TransportRequest,
   type TransportStats,
 } from "#runtime/invoker/transport/transport";
 import type {
@@ -160,14 +160,14 @@ const NO_STATS: TransportStats = {
 
 /** One opened stream, driven by the test as the deployment. */
 export class FakeStream {
-  readonly request: OpenRequest;
+  readonly request: TransportRequest;
   readonly #handlers: StreamHandlers;
   readonly #sent: Uint8Array[] = [];
   isEnded = false;
   isReset = false;
   isReading = true;
 
-  constructor(request: OpenRequest, handlers: StreamHandlers) {
+  constructor(request: TransportRequest, handlers: StreamHandlers) {
     this.request = request;
     this.#handlers = handlers;
   }
@@ -248,7 +248,7 @@ export function message(type: number, body: Uint8Array = new Uint8Array(0), flag
 /** A report of the invoker. */
 export interface Report {
   readonly id: InvocationId;
-  readonly token: AttemptToken;
+  readonly token: HandoverToken;
   readonly events: readonly AttemptEvent[];
 }
 
@@ -335,7 +335,7 @@ export class FakeNode implements InvokerHost {
   }
 
   /** Hands an invocation to the invoker, for another host if one is named. */
-  handOver(id: InvocationId, token: AttemptToken, host: InvokerHost = this): void {
+  handOver(id: InvocationId, token: HandoverToken, host: InvokerHost = this): void {
     const { target } = this.inputs.get(id) as AttemptInput;
     this.invoker.invoke(host, { invocationId: id, token, target });
   }
@@ -386,7 +386,7 @@ export class FakeNode implements InvokerHost {
     return this.state;
   }
 
-  report(id: InvocationId, token: AttemptToken, events: readonly AttemptEvent[]): void {
+  report(id: InvocationId, token: HandoverToken, events: readonly AttemptEvent[]): void {
     this.reports.push({ id, token, events });
   }
 

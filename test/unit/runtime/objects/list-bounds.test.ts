@@ -2,9 +2,12 @@
 import { expect, test, vi } from "vitest";
 import { fieldsOf, listsOf, noteRule, ObjectPartition } from "#fixtures/object-partition";
 import { PARTITION_ID, TestPartition } from "#fixtures/partition";
-import { type ListInspectorOptions, listInspector } from "#runtime/objects/list-inspector";
+import {
+  createObjectListInspector,
+  type ObjectListInspectorOptions,
+} from "#runtime/objects/list-inspector";
 import type { PartitionListResponse } from "#runtime/objects/list-query";
-import { readQuery } from "#runtime/objects/read-query";
+import { validateListQuery } from "#runtime/objects/read-query";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { Encryption } from "#security/encryption/encryption";
 
@@ -16,9 +19,9 @@ function leaderOf({ partition }: ObjectPartition, encryption?: Encryption) {
   const host = { processor: () => ({ store: partition.store }), flush: () => partition.flush() };
   const clock = { monotonicMs: () => time.nowMs };
   const options = { host, clock, engine: partition.engine, encryption: () => encryption };
-  const inspector = listInspector(options as unknown as ListInspectorOptions);
+  const inspector = createObjectListInspector(options as unknown as ObjectListInspectorOptions);
   const ask = (space: string, asked: object = {}) => {
-    const query = { ...readQuery(asked, fieldsOf("a, b")), service: "Note", space };
+    const query = { ...validateListQuery(asked, fieldsOf("a, b")), service: "Note", space };
     const inspected = { partitionId: PARTITION_ID } as InspectedPartition;
     return inspector(inspected, query) as Promise<PartitionListResponse>;
   };

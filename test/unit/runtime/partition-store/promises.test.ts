@@ -6,7 +6,7 @@ import { CRAMPED, effectsOf, PARTITION_ID, TestPartition } from "#fixtures/parti
 import { command, invoke, local, objectTarget, output, PIN } from "#fixtures/partition-commands";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import { TABLES, tablePrefix } from "#runtime/partition-store/keys";
-import { putMarker } from "#runtime/partition-store/metadata/marker";
+import { putPartitionMarker } from "#runtime/partition-store/metadata/marker";
 
 const id = local("one");
 const KEY = "/Object/k";
@@ -154,7 +154,7 @@ describe("a promise of the tables", () => {
   test("tables are whole when they are opened", async () => {
     const engine = new MemoryEngine();
     const batch = new WriteBatch();
-    putMarker(batch, PARTITION_ID, { isRestoring: true, replicaId: 1, rollbacks: [] });
+    putPartitionMarker(batch, PARTITION_ID, { isRestoring: true, replicaId: 1, rollbacks: [] });
     await engine.write(batch);
     const message = "tables are whole when they are opened (partition 3)";
     await expect(TestPartition.open(CRAMPED, engine)).rejects.toThrow(message);

@@ -1,7 +1,7 @@
 // Method: a model of an event loop under virtual time. Each turn takes what has arrived during the
 // turn before, and lasts as long as the calls that start in it cost.
 import { expect, test } from "vitest";
-import { Admission } from "#runtime/partition/index";
+import { AdmissionControl } from "#runtime/partition/index";
 
 const CALL_MS = 0.25;
 const REFUSAL_MS = 0.01;
@@ -20,7 +20,7 @@ class Loop {
   #due: { readonly atMs: number; readonly run: () => void }[] = [];
   #arrivedToMs = 0;
   #arrivals = 0;
-  readonly admission = new Admission({
+  readonly admission = new AdmissionControl({
     clock: { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs },
     scheduler: {
       after: (delayMs, run) => {

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { callerOf } from "#runtime/partition/caller";
+import { waitingCallerOfSignal } from "#runtime/partition/caller";
 
 test("a caller that leaves is told to whoever asked last, once", () => {
   const leaving = new AbortController();
-  const caller = callerOf(leaving.signal);
+  const caller = waitingCallerOfSignal(leaving.signal);
   const told: string[] = [];
   caller.onAbandoned(() => told.push("first try"));
   caller.onAbandoned(() => told.push("second try"));

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { request } from "#fixtures/partition-commands";
 import type { PartitionReply } from "#runtime/partition/index";
-import { createScanner } from "#runtime/partition/index";
+import { createPartitionScanner } from "#runtime/partition/index";
 
 const HOUR_MS = 3_600_000;
 
@@ -23,7 +23,7 @@ function send(name: string, executionTimeMs?: number): Promise<PartitionReply> {
 }
 
 async function statusOf(name: string): Promise<string | undefined> {
-  const scanner = createScanner(cluster.node(1).host);
+  const scanner = createPartitionScanner(cluster.node(1).host);
   for await (const rows of scanner.invocations({ invocationId: idIn(0, name) })) {
     return rows[0]?.status;
   }

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from "vitest";
 import type { InvocationId } from "#core/model/index";
 import { FakeCluster, idIn, until } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
-import type { ChangeReader } from "#runtime/partition/index";
+import type { InvocationChangeReader } from "#runtime/partition/index";
 
 const NODES = [1, 2, 3];
 const SERVICE = "partition.changes";
@@ -25,7 +25,7 @@ async function send(partition: number, name: string): Promise<InvocationId> {
 }
 
 /** Reads until an invocation is named; false if anything may have changed before, this one too. */
-async function hear(reader: ChangeReader, id: InvocationId): Promise<boolean> {
+async function hear(reader: InvocationChangeReader, id: InvocationId): Promise<boolean> {
   for (;;) {
     const changes = await reader.next();
     if (changes === undefined) throw new Error("The reader was closed");
@@ -34,7 +34,7 @@ async function hear(reader: ChangeReader, id: InvocationId): Promise<boolean> {
 }
 
 /** Resolves when nodes wait for news of each other; what was before is not known. */
-async function begin(readers: readonly ChangeReader[], questions: number): Promise<void> {
+async function begin(readers: readonly InvocationChangeReader[], questions: number): Promise<void> {
   await until(() => (cluster.network.counts.get(SERVICE) ?? 0) >= questions);
   const id = await send(0, "begun");
   expect(await Promise.all(readers.map((reader) => hear(reader, id)))).not.toContain(true);

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { ExpiryQueueEntry } from "#core/state-machine/objects/catalogue";
-import { ExpiryWindow } from "#runtime/partition/leadership/expiry-window";
+import { ExpiryQueueCache } from "#runtime/partition/leadership/expiry-window";
 
 const time = fc.nat(12);
 /** Some batches are larger than a page. */
@@ -22,7 +22,7 @@ function compare(left: ExpiryQueueEntry, right: ExpiryQueueEntry): number {
 
 test("a window gives out the first entries of its queue, each once, and misses none", async () => {
   const property = fc.asyncProperty(fc.array(turn, { minLength: 5 }), async (turns) => {
-    const window = new ExpiryWindow();
+    const window = new ExpiryQueueCache();
     const queue: ExpiryQueueEntry[] = [];
     let number = 0;
     const add = (added: readonly { timeMs: number; count: number }[]) => {

@@ -4,7 +4,7 @@ import { decodeInput, encryptedKindOf } from "#core/model/index";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
 import type { PartitionRequest } from "#runtime/partition/index";
-import { requireFormat } from "#runtime/partition/rpc/request-kinds";
+import { requireFormatForRequest } from "#runtime/partition/rpc/request-kinds";
 import { Encryption } from "#security/encryption/encryption";
 import { createKeyDocument, keyRingOf } from "#security/encryption/key-document";
 
@@ -18,14 +18,16 @@ test.each<PartitionRequest>([
   { ...restart, given },
   { kind: "resume-invocation", ...kept, given },
 ])("$kind with more than earlier builds read waits for the end of the upgrade", (asked) => {
-  expect(() => requireFormat(asked, 3)).toThrow("finish-upgrade");
-  expect(() => requireFormat(asked, 4)).not.toThrow();
-  expect(() => requireFormat(restart, 3)).not.toThrow();
+  expect(() => requireFormatForRequest(asked, 3)).toThrow("finish-upgrade");
+  expect(() => requireFormatForRequest(asked, 4)).not.toThrow();
+  expect(() => requireFormatForRequest(restart, 3)).not.toThrow();
 });
 
 test("a rerun notes its check of the state only when all nodes would keep the note", () => {
-  expect(() => requireFormat({ ...restart, checksState: true }, 4)).toThrow("finish-upgrade");
-  expect(() => requireFormat({ ...restart, checksState: true }, 5)).not.toThrow();
+  expect(() => requireFormatForRequest({ ...restart, checksState: true }, 4)).toThrow(
+    "finish-upgrade",
+  );
+  expect(() => requireFormatForRequest({ ...restart, checksState: true }, 5)).not.toThrow();
 });
 
 test("a new input is encrypted, with the headers of the old one", async () => {

@@ -2,13 +2,13 @@
 import { expect, test } from "vitest";
 import { CRAMPED, PARTITION_ID, ROOMY, TestPartition } from "#fixtures/partition";
 import { command, invoke, local, PIN, workflowTarget } from "#fixtures/partition-commands";
-import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import { AWAIT_KIND_BITS } from "#runtime/partition/sql-index-feed/awaited";
-import { type RowChange, readChanges } from "#runtime/partition/sql-index-feed/change-buffer";
+import { forEachRowChange, type RowChange } from "#runtime/partition/sql-index-feed/change-buffer";
 import { IndexRowEncoder } from "#runtime/partition/sql-index-feed/index-row-encoder";
 import { readIndexRow, toInvocationRow } from "#runtime/partition/sql-index-feed/sql-index-source";
 
-const WAITING: InvokerStatus = {
+const WAITING: InvocationAttemptStatus = {
   phase: "running",
   retryCount: 1,
   lastStartAtMs: 1,
@@ -47,7 +47,7 @@ test.each([
   await teller.addAttempts([{ invocationId: id, partitionId: PARTITION_ID, status: WAITING }]);
 
   const told: RowChange[] = [];
-  readChanges(teller.writer.take(), (change) => told.push(change));
+  forEachRowChange(teller.writer.take(), (change) => told.push(change));
   expect(partition.store.journals.isLoaded(id)).toBe(limits === ROOMY);
   expect(told).toMatchObject([{ awaits: AWAIT_KIND_BITS.step | AWAIT_KIND_BITS.promise }]);
   expect(

@@ -1,8 +1,11 @@
 // Looking at the use of limits must not grow faster than their keys and rules.
 import { expect, test, vi } from "vitest";
 import { LimitPartitions, limitRule } from "#fixtures/limit-partitions";
-import { readLimitLevelUsage, type UsagePage } from "#runtime/partition/limit-usage/level-use";
-import { HISTORY_RULES_MAX, LimitWatch } from "#runtime/partition/limit-usage/limit-watch";
+import { type LimitUsagePage, readLimitLevelUsage } from "#runtime/partition/limit-usage/level-use";
+import {
+  LIMIT_HISTORY_RULES_MAX,
+  LimitUsageMonitor,
+} from "#runtime/partition/limit-usage/limit-watch";
 
 test("a scan lists the levels in memory once, however many pages it has", async () => {
   const rates = [{ unit: "calls", count: 100, periodMs: 60_000 }];
@@ -15,7 +18,7 @@ test("a scan lists the levels in memory once, however many pages it has", async 
   const scan = async () => {
     const found: string[] = [];
     for (let after: string | null = ""; after !== null; ) {
-      const page: UsagePage<{ path: string }> = await readLimitLevelUsage(
+      const page: LimitUsagePage<{ path: string }> = await readLimitLevelUsage(
         home,
         after,
         home.nowMs,
@@ -34,7 +37,7 @@ test("a scan lists the levels in memory once, however many pages it has", async 
 });
 
 test("a home keeps the history of its busiest rules only, and metrics have all", async () => {
-  const names = Array.from({ length: HISTORY_RULES_MAX + 5 }, (_, at) => `a/k${1_000 + at}`);
+  const names = Array.from({ length: LIMIT_HISTORY_RULES_MAX + 5 }, (_, at) => `a/k${1_000 + at}`);
   const rules = names.map((name) => limitRule(name, { concurrency: 1 }));
   const limits = await LimitPartitions.open(rules, { isApart: false });
   for (const limit of names) await limits.call(limit, { limit });
@@ -49,11 +52,14 @@ test("a home keeps the history of its busiest rules only, and metrics have all",
     inspect: async ({ name }: { name: string }): Promise<Uint8Array> =>
       Buffer.from(JSON.stringify(await watch.inspectors[name]?.({ partitionId: 0 } as never, 0))),
   };
-  const watch = new LimitWatch(host as never, { nowMs: () => home.nowMs, monotonicMs: () => 0 });
+  const watch = new LimitUsageMonitor(host as never, {
+    nowMs: () => home.nowMs,
+    monotonicMs: () => 0,
+  });
 
   await watch.sampleIfDue();
 
   const history = await watch.history();
-  expect([watch.uses.length, history.length]).toEqual([names.length, HISTORY_RULES_MAX]);
+  expect([watch.uses.length, history.length]).toEqual([names.length, LIMIT_HISTORY_RULES_MAX]);
   expect(history.find(({ pattern }) => pattern === names.at(-1))?.waiting.at(-1)).toBe(1);
 });

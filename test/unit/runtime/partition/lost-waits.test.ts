@@ -3,11 +3,11 @@ import { describe, expect, test } from "vitest";
 import { COMMAND_TYPES, type InvocationId, invocationIdFromBytes } from "#core/model/index";
 import { TestPartition } from "#fixtures/partition";
 import { invoke, local, PIN, suspend, target, workflowTarget } from "#fixtures/partition-commands";
-import { invocationIdOf } from "#runtime/calls/call-subject";
-import type { InspectionRequest, PartitionInspection } from "#runtime/partition/index";
+import { invocationIdOfLookupKey } from "#runtime/calls/call-subject";
+import type { InspectionRequest, InspectorClient } from "#runtime/partition/index";
 import { findLostWaits } from "#runtime/partition/lost-waits/find-lost-waits";
-import { LostWaits } from "#runtime/partition/lost-waits/lost-waits";
-import { readWaits } from "#runtime/partition/lost-waits/pending-waits";
+import { LostWaitsCache } from "#runtime/partition/lost-waits/lost-waits";
+import { readCallWaitsPage } from "#runtime/partition/lost-waits/pending-waits";
 import type { CallWait } from "#runtime/partition/lost-waits/wait";
 
 const WAIT: CallWait = {
@@ -22,7 +22,7 @@ const PLACES = ["caller's outbox", "callee", "callee's outbox", "caller's journa
 type Place = (typeof PLACES)[number] | "nowhere";
 
 /** The caller is in partition 0, the callee in partition 1. */
-function inspectionOf(placeAt: (question: number) => Place): PartitionInspection & {
+function inspectionOf(placeAt: (question: number) => Place): InspectorClient & {
   readonly asked: string[];
 } {
   const asked: string[] = [];
@@ -46,7 +46,7 @@ function inspectionOf(placeAt: (question: number) => Place): PartitionInspection
   };
 }
 
-async function found(inspection: PartitionInspection): Promise<readonly string[]> {
+async function found(inspection: InspectorClient): Promise<readonly string[]> {
   const ids: string[] = [];
   for await (const id of findLostWaits(inspection, () => undefined)) ids.push(id);
   return ids;
@@ -85,7 +85,7 @@ describe("those who ask", () => {
   test("share one search, and are told the same until it is old", async () => {
     let nowMs = 0;
     const inspection = inspectionOf(() => "nowhere");
-    const lostWaits = new LostWaits({ inspection, clock: { monotonicMs: () => nowMs } });
+    const lostWaits = new LostWaitsCache({ inspection, clock: { monotonicMs: () => nowMs } });
 
     const answers = await Promise.all([lostWaits.find(forever), lostWaits.find(forever)]);
     await lostWaits.find(forever);
@@ -115,7 +115,7 @@ describe("those who ask", () => {
         return Buffer.from(JSON.stringify({ waits: [], next }));
       },
     };
-    const lostWaits = new LostWaits({ inspection: slow, clock: { monotonicMs: () => 0 } });
+    const lostWaits = new LostWaitsCache({ inspection: slow, clock: { monotonicMs: () => 0 } });
     const soon = new Promise((resolve) => setImmediate(() => setImmediate(resolve)));
 
     expect(await lostWaits.find(soon)).toMatchObject({ part: 0.5 });
@@ -135,7 +135,7 @@ describe("those who ask", () => {
         return inspect(request);
       },
     };
-    const lostWaits = new LostWaits({ inspection: failing, clock: { monotonicMs: () => 0 } });
+    const lostWaits = new LostWaitsCache({ inspection: failing, clock: { monotonicMs: () => 0 } });
     await expect(lostWaits.find(forever)).rejects.toThrow("gone");
 
     isReachable = true;
@@ -149,7 +149,7 @@ test.each(["acme", undefined])(
   async (scope) => {
     const partition = await TestPartition.open(undefined, undefined, () => true);
     const runIn = (within?: string) =>
-      invocationIdOf({ kind: "workflow", workflow: "W", key: "k", scope: within });
+      invocationIdOfLookupKey({ kind: "workflow", workflow: "W", key: "k", scope: within });
     for (const within of ["acme", undefined]) {
       const run = { ...workflowTarget(), service: "W", scope: within };
       await partition.apply(invoke(runIn(within), { target: run }));
@@ -163,7 +163,7 @@ test.each(["acme", undefined])(
     const attach = { kind: "command", type, body, requiresAck: false, command } as const;
     await partition.attempt(id, PIN, attach, suspend(1));
 
-    const { waits } = await readWaits(await partition.tables(), undefined);
+    const { waits } = await readCallWaitsPage(await partition.tables(), undefined);
 
     expect(waits).toMatchObject([{ callerId: id, calleeId: runIn(scope) }]);
   },

@@ -7,7 +7,7 @@ import type { DeliveredMessage } from "#core/state-machine/index";
 import { request } from "#fixtures/partition-commands";
 import {
   type DeliveryAcceptance,
-  type DeliveryOutcome,
+  type DeliveryCallbacks,
   OutboxShuffle,
 } from "#runtime/partition/leadership/outbox-shuffle";
 import { SimRandom } from "../../../simulation/sim-random.ts";
@@ -18,7 +18,7 @@ const SEEDS = Number(process.env["OUTBOX_RUNS"] ?? 15);
 interface Sent {
   readonly to: number;
   readonly sequences: readonly number[];
-  readonly outcome: DeliveryOutcome;
+  readonly outcome: DeliveryCallbacks;
 }
 
 /** An invocation of one of the receiving partitions. */
@@ -125,7 +125,7 @@ class Lab {
   #deliver(
     to: number,
     items: readonly DeliveredMessage[],
-    outcome: DeliveryOutcome,
+    outcome: DeliveryCallbacks,
   ): DeliveryAcceptance {
     const handover = this.handovers.get(to) ?? "ordered";
     if (handover === "refused") return handover;

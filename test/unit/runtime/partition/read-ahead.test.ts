@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import type { Command } from "#core/state-machine/index";
 import { TestPartition } from "#fixtures/partition";
 import { END, invoke, local, objectTarget, output, PIN } from "#fixtures/partition-commands";
-import { readAhead } from "#runtime/partition/read-ahead";
+import { prefetchRowsForCommands } from "#runtime/partition/read-ahead";
 
 const KEYS = Array.from({ length: 20 }, (_, index) => `k${index}`);
 
@@ -25,7 +25,7 @@ async function openWithQueues() {
 test("calls that end pass their keys on without a further read", async () => {
   const { partition, ends } = await openWithQueues();
 
-  await readAhead(ends, partition.store);
+  await prefetchRowsForCommands(ends, partition.store);
   for (const end of ends) await partition.apply(end);
 
   expect(partition.misses).toBe(0);
@@ -43,7 +43,7 @@ test("reading ahead changes no result, also for calls that have ended or are unk
   const commands = [...ahead.ends, stray, ...ahead.ends];
 
   for (const [index, command] of commands.entries()) {
-    await readAhead(commands.slice(index), ahead.partition.store);
+    await prefetchRowsForCommands(commands.slice(index), ahead.partition.store);
     await ahead.partition.apply(command);
     await plain.partition.apply(command);
   }

@@ -4,7 +4,7 @@ import { payloadBytesOf } from "#core/records/command-kinds";
 import type { Command } from "#core/state-machine/index";
 import { ingest, listProducers } from "#fixtures/partition-producers";
 import type { PartitionRequest } from "#runtime/partition/index";
-import { requestKindOf, requireFormat } from "#runtime/partition/rpc/request-kinds";
+import { requireFormatForRequest, traitsOfRequest } from "#runtime/partition/rpc/request-kinds";
 
 test("a type has contents wherever bytes or a failure are in it", () => {
   type Has<T> = IfHasUserContents<T, "yes", "no">;
@@ -22,9 +22,9 @@ test.each([ingest([1]), listProducers(1, {})])(
   (command) => {
     const request = command as PartitionRequest;
 
-    expect(() => requireFormat(request, 3)).toThrow("finish-upgrade");
-    expect(() => requireFormat(request, 4)).not.toThrow();
-    expect(requestKindOf(request).owner(request)).toBe("cluster");
+    expect(() => requireFormatForRequest(request, 3)).toThrow("finish-upgrade");
+    expect(() => requireFormatForRequest(request, 4)).not.toThrow();
+    expect(traitsOfRequest(request).owner(request)).toBe("cluster");
   },
 );
 

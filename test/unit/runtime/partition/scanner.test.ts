@@ -4,7 +4,7 @@ import { type InvocationId, serviceInstanceKeyOf } from "#core/model/index";
 import { eventually } from "#fixtures/eventually";
 import { FakeCluster, idIn } from "#fixtures/partition-cluster";
 import { bytes, objectTarget, request, target } from "#fixtures/partition-commands";
-import { createScanner, type PartitionScanner } from "#runtime/partition/index";
+import { createPartitionScanner, type PartitionScanner } from "#runtime/partition/index";
 import { instancePartitionKey } from "#runtime/partition-store/index";
 
 let cluster: FakeCluster;
@@ -24,7 +24,7 @@ async function send(id: InvocationId, payload: string, handler: string): Promise
 }
 
 function scannerOf(nodeId: number): PartitionScanner {
-  return createScanner(cluster.node(nodeId).host);
+  return createPartitionScanner(cluster.node(nodeId).host);
 }
 
 async function all<Row>(pages: AsyncIterable<readonly Row[]>): Promise<Row[]> {

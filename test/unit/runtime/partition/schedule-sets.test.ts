@@ -3,7 +3,7 @@ import { expect, test, vi } from "vitest";
 import { scheduleIdOf } from "#core/model/index";
 import { FakeCluster } from "#fixtures/partition-cluster";
 import { schedule } from "#fixtures/partition-commands";
-import { createScanner } from "#runtime/partition/index";
+import { createPartitionScanner } from "#runtime/partition/index";
 import { PartitionTables } from "#runtime/partition-store/index";
 
 test("every node finds the schedules of a set; its leader reads all of them only once", async () => {
@@ -17,7 +17,7 @@ test("every node finds the schedules of a set; its leader reads all of them only
     };
     const membersOf = async (node: number, set: string) => {
       const names: string[] = [];
-      for await (const page of createScanner(cluster.node(node).host).schedules({ set })) {
+      for await (const page of createPartitionScanner(cluster.node(node).host).schedules({ set })) {
         names.push(...page.map(({ definition }) => definition.name));
       }
       return names.sort();

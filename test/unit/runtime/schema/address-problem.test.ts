@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { readDeploymentAddress } from "#runtime/schema/index";
+import { checkDeploymentAddress } from "#runtime/schema/index";
 
 function read(text: string): string {
-  const result = readDeploymentAddress(text);
+  const result = checkDeploymentAddress(text);
   return result.ok ? result.address.uri : `refused: ${result.problem}`;
 }
 

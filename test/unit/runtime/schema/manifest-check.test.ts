@@ -1,15 +1,15 @@
 /** Messages are those that the original answered to the same manifests. */
 import { describe, expect, test } from "vitest";
 import type { ManifestHandler, ManifestService } from "#core/model/index";
-import { checkServices } from "#runtime/schema/manifest-check";
+import { checkManifestServices } from "#runtime/schema/manifest-check";
 
 function check(
   type: ManifestService["type"],
   handler: Partial<ManifestHandler>,
   service: Partial<ManifestService> = {},
-): ReturnType<typeof checkServices> {
+): ReturnType<typeof checkManifestServices> {
   const handlers = [{ name: "h", type: undefined, options: {}, ...handler }];
-  return checkServices([{ name: "T", type, options: {}, handlers, ...service }], () => 1);
+  return checkManifestServices([{ name: "T", type, options: {}, handlers, ...service }], () => 1);
 }
 
 function nestedSchema(levels: number): unknown {
@@ -117,7 +117,10 @@ describe("manifest check", () => {
       documentation,
     }));
     const service = { name: "T", type: "service", options: {}, handlers } as const;
-    const [checked, ...others] = checkServices([{ ...service, handlers: [] }, service], () => 1);
+    const [checked, ...others] = checkManifestServices(
+      [{ ...service, handlers: [] }, service],
+      () => 1,
+    );
     expect(others).toEqual([]);
     expect(checked?.handlers).toMatchObject([{ documentation: "second" }]);
   });

@@ -8,11 +8,11 @@ import { findUnknownMetadata, unmatchedLimitFindings } from "#node/partition-rul
 import {
   type FlowRule,
   SchemaSnapshot,
-  ServiceReports,
+  ServiceMetadataReports,
   type StoredDeployment,
   type StoredService,
 } from "#runtime/schema/index";
-import { findUpgradeEffects } from "#runtime/schema/upgrade-effects";
+import { findServicesChangedByUpgrade } from "#runtime/schema/upgrade-effects";
 
 type Texts = Readonly<Record<string, string>>;
 
@@ -46,7 +46,7 @@ function schemaOf(services: readonly StoredService[], metadata: Texts = {}): Sch
 
 function reportOf(one: StoredService, rules?: readonly FlowRule[], metadata?: Texts) {
   const schema = schemaOf([one], metadata);
-  const reports = new ServiceReports(schema, rules);
+  const reports = new ServiceMetadataReports(schema, rules);
   const { in_force = [], warnings = [] } =
     schema.latestRevisions().map((each) => reports.of(each))[0] ?? {};
   return { inForce: in_force.map(({ subject, text }) => `${subject}: ${text}`), warnings };
@@ -54,7 +54,7 @@ function reportOf(one: StoredService, rules?: readonly FlowRule[], metadata?: Te
 
 const jobs = (metadata: Texts) => service("Jobs", {}, { fetch: metadata });
 const unmatched = (services: readonly StoredService[], ...rules: readonly FlowRule[]) =>
-  new ServiceReports(schemaOf(services), rules).ofAllRules() ?? [];
+  new ServiceMetadataReports(schemaOf(services), rules).ofAllRules() ?? [];
 
 describe("a name without effect", () => {
   test.each([
@@ -457,7 +457,7 @@ describe("finishing an upgrade", () => {
     [5, ["Chat/run: its calls before an expiry count against the limit model", ...CONFINED]],
     [6, []],
   ])("from format %i lists the metadata that has had no effect", (format, lines) => {
-    const effects = findUpgradeEffects(schema, format).flatMap(({ effects }) => effects);
+    const effects = findServicesChangedByUpgrade(schema, format).flatMap(({ effects }) => effects);
 
     expect(effects.map(({ subject, text }) => `${subject}: ${text}`)).toEqual(lines);
   });

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { createBatchScheduler } from "#runtime/streams/batch-pace";
+import { createStreamBatchScheduler } from "#runtime/streams/batch-pace";
 
 test("batches leave at once, but together while the node is busy", () => {
   let [nowMs, sent] = [0, 0];
   const timers: (() => void)[] = [];
-  const pace = createBatchScheduler({
+  const pace = createStreamBatchScheduler({
     clock: { nowMs: () => nowMs, monotonicMs: () => nowMs },
     scheduler: { after: (_delayMs, run) => ({ cancel() {}, number: timers.push(run) }) },
     defer: (run) => run(),

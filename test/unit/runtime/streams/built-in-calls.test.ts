@@ -4,13 +4,19 @@ import type { CallingHandler } from "#core/model/services/calling-handler";
 import type { CallRequest } from "#core/service-protocol/index";
 import { bytes, remote } from "#fixtures/partition-commands";
 import { BOUNDS } from "#fixtures/stream-commands";
-import { type BuiltInCallsOptions, builtInCalls } from "#runtime/streams/built-in-calls";
+import {
+  type BuiltInCallParserOptions,
+  createBuiltInCallParser,
+} from "#runtime/streams/built-in-calls";
 
 type Change = Partial<CallRequest> &
-  Partial<BuiltInCallsOptions> & { readonly isSend?: boolean; readonly caller?: CallingHandler };
+  Partial<BuiltInCallParserOptions> & {
+    readonly isSend?: boolean;
+    readonly caller?: CallingHandler;
+  };
 
 function read(handler: string, parameter: string, change: Change = {}) {
-  const calls = builtInCalls({
+  const calls = createBuiltInCallParser({
     bounds: { ...BOUNDS, bytesMax: 100 },
     appendBytesMax: 32,
     clock: { nowMs: () => 0, monotonicMs: () => 0 },

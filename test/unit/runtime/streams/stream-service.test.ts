@@ -5,7 +5,7 @@ import type { StreamBatch, StreamWrite } from "#core/model/index";
 import { TestPartition } from "#fixtures/partition";
 import { appendOf, BOUNDS, batchOf, CHAT, createOf } from "#fixtures/stream-commands";
 import { StreamPartition } from "#fixtures/stream-partition";
-import { requireFormat } from "#runtime/partition/rpc/request-kinds";
+import { requireFormatForRequest } from "#runtime/partition/rpc/request-kinds";
 import { StreamService, type StreamServiceOptions } from "#runtime/streams/stream-service";
 import { SimRandom } from "../../../simulation/sim-random.ts";
 
@@ -107,6 +107,6 @@ test("before the upgrade is finished, neither the node nor a leader takes anythi
 
   await expect(service.write(CHAT, createOf())).rejects.toThrow("stet cluster finish-upgrade");
   await expect(service.read(read)).rejects.toThrow("stet cluster finish-upgrade");
-  expect(() => requireFormat(batch, 4)).toThrow("stet cluster finish-upgrade");
+  expect(() => requireFormatForRequest(batch, 4)).toThrow("stet cluster finish-upgrade");
   expect(sizes).toEqual([]);
 });

@@ -1,19 +1,19 @@
 /** Speaks to deployments over gRPC: each request is a call of `stet.deployment.v1.Deployment`. */
 import {
-  type OpenRequest,
   type RequestStream,
   type ResponseHeaders,
   type StreamHandlers,
   type Transport,
   TransportError,
+  type TransportRequest,
   type TransportStats,
 } from "../transport.ts";
 import { GrpcPayloadReader, grpcPayloadPrefix } from "./payload-reader.ts";
 
 /** Path of the service's only method. */
-export const EXCHANGE_PATH = "/stet.deployment.v1.Deployment/Exchange";
+export const GRPC_EXCHANGE_METHOD_PATH = "/stet.deployment.v1.Deployment/Exchange";
 
-type Headers = NonNullable<OpenRequest["staticHeaders"]>;
+type Headers = NonNullable<TransportRequest["staticHeaders"]>;
 
 /** Headers that gRPC uses itself, so ours are sent with the prefix `stet-`. */
 const OWN_NAMES: ReadonlySet<string> = new Set(["content-type", "accept"]);
@@ -41,13 +41,13 @@ export class GrpcTransport implements Transport {
     this.#inner = inner;
   }
 
-  open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
+  open(request: TransportRequest, handlers: StreamHandlers): RequestStream {
     const { method, path, headers, staticHeaders = [] } = request;
     const response = new GrpcResponse(handlers);
     const inner = this.#inner.open(
       {
         method: "POST",
-        path: EXCHANGE_PATH,
+        path: GRPC_EXCHANGE_METHOD_PATH,
         staticHeaders: this.#mapped(staticHeaders),
         headers: [["stet-method", method], ["stet-path", path], ...headers.map(renamed)],
       },

@@ -2,7 +2,7 @@
 import { promisify } from "node:util";
 import { zstdCompress, zstdDecompress } from "node:zlib";
 import type { FetchedResponse } from "../fetch-once.ts";
-import { type OpenRequest, TransportError } from "../transport.ts";
+import { TransportError, type TransportRequest } from "../transport.ts";
 
 /** The largest payload of a synchronous call in either direction, including base64 and JSON. */
 export const LAMBDA_PAYLOAD_BYTES_MAX = 6 * 1024 * 1024;
@@ -15,8 +15,8 @@ export const LAMBDA_BODY_BYTES_MAX = 128 * 1024 * 1024;
  *   decompress
  * @throws TransportError BODY_TOO_LARGE if AWS would refuse the event
  */
-export async function encodeEvent(
-  { method, path, staticHeaders = [], headers }: OpenRequest,
+export async function encodeLambdaEvent(
+  { method, path, staticHeaders = [], headers }: TransportRequest,
   body: Buffer,
   compressFromBytes: number | undefined,
 ): Promise<Buffer> {
@@ -56,7 +56,7 @@ function tooLarge(bytes: number, canCompress: boolean): TransportError {
  * Decodes the function's result.
  * @throws TransportError LAMBDA_FAILED if the result is not in an SDK's format
  */
-export async function decodeResult(payload: Uint8Array): Promise<FetchedResponse> {
+export async function decodeLambdaResult(payload: Uint8Array): Promise<FetchedResponse> {
   try {
     const result = Object(JSON.parse(new TextDecoder().decode(payload))) as Record<string, unknown>;
     const { statusCode: status, isBase64Encoded } = result;

@@ -1,6 +1,6 @@
 /** Builds errors for Lambda responses without a result. The messages begin like Restate's. */
 import type { FetchedResponse } from "../fetch-once.ts";
-import { REFUSAL_STATUSES, TransportError } from "../transport.ts";
+import { HANDLER_NEVER_RAN_STATUSES, TransportError } from "../transport.ts";
 import { LAMBDA_PAYLOAD_BYTES_MAX } from "./lambda-event.ts";
 
 const PRINTED_BYTES_MAX = 2_000;
@@ -38,7 +38,7 @@ const FUNCTION_ADVICE: readonly (readonly [RegExp, string])[] = [
 ];
 
 /** The name of the error with which Lambda has refused a call. */
-export function errorNameOf({ status, headers }: FetchedResponse): string {
+export function lambdaErrorNameOf({ status, headers }: FetchedResponse): string {
   return headers.get(ERROR_HEADER)?.split(":", 1)[0] ?? `status ${status}`;
 }
 
@@ -52,7 +52,7 @@ export function lambdaFailureOf(answer: FetchedResponse): TransportError | undef
     const reason = `function returned an error during execution: ${text}`;
     return new TransportError("LAMBDA_FAILED", withAdvice(reason, advice));
   }
-  const name = errorNameOf(answer);
+  const name = lambdaErrorNameOf(answer);
   // Keep only the first line: after a wrong signature, AWS quotes the request with its session
   // token.
   const [message = ""] = (messageOf(body) ?? text).split(/\n|\\n/, 1);
@@ -62,7 +62,10 @@ export function lambdaFailureOf(answer: FetchedResponse): TransportError | undef
   return new TransportError(
     isLasting ? "LAMBDA_REFUSED" : "LAMBDA_FAILED",
     withAdvice(reason, SERVICE_ADVICE.get(name)),
-    { retrySafe: REFUSAL_STATUSES.has(status) || (status < 500 && headers.has(ERROR_HEADER)) },
+    {
+      retrySafe:
+        HANDLER_NEVER_RAN_STATUSES.has(status) || (status < 500 && headers.has(ERROR_HEADER)),
+    },
   );
 }
 

@@ -6,19 +6,19 @@ import { errorMessage } from "#base/error-message";
 import { urlPath } from "#base/url-path";
 import { type CredentialProvider, CredentialsError, signRequest } from "#platform/aws/index";
 import { deploymentPath, deploymentTargetOf } from "../deployment-target.ts";
-import { type FetchedResponse, fetchOnce } from "../fetch-once.ts";
+import { type FetchedResponse, fetchWholeResponse } from "../fetch-once.ts";
 import {
-  type OpenRequest,
   provesHandlerNeverRan,
   type RequestStream,
   type StreamHandlers,
   type Transport,
   TransportError,
+  type TransportRequest,
   type TransportStats,
 } from "../transport.ts";
 import { BufferedStream } from "./buffered-stream.ts";
-import { decodeResult, encodeEvent, LAMBDA_PAYLOAD_BYTES_MAX } from "./lambda-event.ts";
-import { errorNameOf, lambdaFailureOf } from "./lambda-failure.ts";
+import { decodeLambdaResult, encodeLambdaEvent, LAMBDA_PAYLOAD_BYTES_MAX } from "./lambda-event.ts";
+import { lambdaErrorNameOf, lambdaFailureOf } from "./lambda-failure.ts";
 import { LambdaThrottle } from "./throttle.ts";
 
 export interface LambdaTransportOptions {
@@ -77,11 +77,11 @@ export class LambdaTransport implements Transport {
     this.#throttle = new LambdaThrottle(options.scheduler, options.jitter);
   }
 
-  open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
+  open(request: TransportRequest, handlers: StreamHandlers): RequestStream {
     const stream: BufferedStream = new BufferedStream({
       handlers,
       exchange: (body) =>
-        encodeEvent(request, body, this.#options.compressFromBytes)
+        encodeLambdaEvent(request, body, this.#options.compressFromBytes)
           .then((event) => this.#invoke(event, stream))
           .catch((error: unknown) => Promise.reject(this.#explain(error, stream))),
       onOver: () => this.#streams.delete(stream),
@@ -116,7 +116,7 @@ export class LambdaTransport implements Transport {
         this.#throttle.leave(answer?.status === THROTTLED);
       }
       const failure = lambdaFailureOf(answer);
-      if (failure === undefined) return await decodeResult(answer.body);
+      if (failure === undefined) return await decodeLambdaResult(answer.body);
       if (answer.status !== THROTTLED) throw failure;
       // Reset the count of throttled sends if Lambda finished other calls meanwhile, since this
       // call was then just unlucky.
@@ -147,7 +147,7 @@ export class LambdaTransport implements Transport {
     );
     stream.hidesSteps = true;
     stream.isSent = true;
-    const answer = await fetchOnce(transport, {
+    const answer = await fetchWholeResponse(transport, {
       ...{ method: "POST", path, headers: Object.entries(signed), body, signal, scheduler },
       timeoutMs: CALL_MS_MAX,
       // AWS lets a result exceed the payload limit by a few bytes.
@@ -155,7 +155,7 @@ export class LambdaTransport implements Transport {
     });
     stream.hidesSteps = answer.status === 200;
     stream.isSent = answer.status !== THROTTLED;
-    if (errorNameOf(answer) === "ExpiredTokenException") provider.forget(credentials);
+    if (lambdaErrorNameOf(answer) === "ExpiredTokenException") provider.forget(credentials);
     return answer;
   }
 

@@ -1,5 +1,5 @@
 import type { ScheduledCall, Scheduler } from "#base/clock";
-import { CONNECTIONS_MAX } from "../http1-transport.ts";
+import { HTTP1_CONNECTIONS_MAX } from "../http1-transport.ts";
 
 const FIRST_PAUSE_MS = 50;
 const PAUSE_MS_MAX = 2_000;
@@ -88,7 +88,7 @@ export class LambdaThrottle {
   #admit(): void {
     for (const queue of [this.#refused, this.#fresh]) {
       for (const waiter of queue) {
-        if (this.#running >= Math.min(this.#limit, CONNECTIONS_MAX)) return;
+        if (this.#running >= Math.min(this.#limit, HTTP1_CONNECTIONS_MAX)) return;
         queue.delete(waiter);
         this.#running++;
         waiter.resolve();

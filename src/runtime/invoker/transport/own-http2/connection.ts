@@ -45,7 +45,7 @@ import {
   type SocketWriterOwner,
 } from "#platform/http2/socket-writer";
 import { WaitingSenders } from "#platform/http2/waiting-senders";
-import { describeCause, TransportError, type TransportErrorCode } from "../transport.ts";
+import { describeNetworkError, TransportError, type TransportErrorCode } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
 import { KeepAlive } from "./keep-alive.ts";
 import { type ResponseHead, responseHeadDecoder } from "./response-head.ts";
@@ -78,7 +78,7 @@ export interface ConnectionOwner {
 }
 
 /** Opens the socket; `onRead` is given every chunk, in a buffer that is reused. */
-export type OpenSocket = (hooks: {
+export type SocketOpener = (hooks: {
   readonly onRead: (buffer: Buffer, bytes: number) => void;
   readonly onConnect: (error?: TransportError) => void;
 }) => ByteSocket;
@@ -122,7 +122,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   constructor(options: {
     readonly owner: ConnectionOwner;
     readonly transport: TransportOptions;
-    readonly openSocket: OpenSocket;
+    readonly openSocket: SocketOpener;
     /** The connection's number, which staggers the keep-alive pings of different connections. */
     readonly serial: number;
     readonly nowMs: () => number;
@@ -508,7 +508,7 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
       return;
     }
     const isConnecting = this.#state === "connecting";
-    const detail = cause === undefined ? "peer closed it" : describeCause(cause);
+    const detail = cause === undefined ? "peer closed it" : describeNetworkError(cause);
     const code: TransportErrorCode = isConnecting ? "CONNECT_FAILED" : "CONNECTION_LOST";
     const message = isConnecting
       ? `Connection to the deployment could not be opened: ${detail}`

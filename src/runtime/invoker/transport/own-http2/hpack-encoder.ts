@@ -4,7 +4,7 @@
  */
 
 import { HeaderBlockWriter, InvalidHeadError } from "#platform/http2/field-writer";
-import type { OpenRequest } from "../transport.ts";
+import type { TransportRequest } from "../transport.ts";
 
 /** Maximum of cached heads. When the cache is full, it is cleared. */
 const CACHED_HEADS_MAX = 4096;
@@ -18,7 +18,7 @@ const PATH = 4;
 
 interface CachedHead {
   readonly method: string;
-  readonly staticHeaders: OpenRequest["staticHeaders"];
+  readonly staticHeaders: TransportRequest["staticHeaders"];
   readonly bytes: Buffer;
 }
 
@@ -40,14 +40,14 @@ export class HpackEncoder {
    * @returns a view of the encoder's own memory, valid until the next call
    * @throws InvalidHeadError if a field is not allowed or the block is too large
    */
-  encode(request: OpenRequest): Buffer {
+  encode(request: TransportRequest): Buffer {
     const head = this.#cachedHead(request);
     this.#fields.start(head);
     for (const [name, value] of request.headers) this.#fields.writeField(name, value);
     return this.#fields.bytes;
   }
 
-  #cachedHead(request: OpenRequest): Buffer {
+  #cachedHead(request: TransportRequest): Buffer {
     const cached = this.#heads.get(request.path);
     if (
       cached !== undefined &&
@@ -63,7 +63,7 @@ export class HpackEncoder {
     return bytes;
   }
 
-  #encodeHead(request: OpenRequest): Buffer {
+  #encodeHead(request: TransportRequest): Buffer {
     if (!request.path.startsWith("/") || !/^[\x21-\x7e]*$/.test(request.path)) {
       throw new InvalidHeadError(`Request path "${request.path}" is not a valid path`);
     }

@@ -12,11 +12,11 @@ import type { ScheduledCall } from "#base/clock";
 import { InvalidHeadError } from "#platform/http2/field-writer";
 import type { DeploymentTarget } from "../deployment-target.ts";
 import {
-  type OpenRequest,
   type RequestStream,
   type StreamHandlers,
   type Transport,
   TransportError,
+  type TransportRequest,
   type TransportStats,
 } from "../transport.ts";
 import type { TransportOptions } from "../transport-options.ts";
@@ -72,7 +72,7 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     });
   }
 
-  open(request: OpenRequest, handlers: StreamHandlers): RequestStream {
+  open(request: TransportRequest, handlers: StreamHandlers): RequestStream {
     const stream = new Http2Stream({
       request,
       handlers,

@@ -11,7 +11,7 @@ import {
 } from "node:tls";
 
 import type { ByteSocket } from "#platform/http2/socket-writer";
-import { guardedLookup } from "../address-guard.ts";
+import { checkedDnsLookupOption } from "../address-guard.ts";
 import type { DeploymentTarget } from "../deployment-target.ts";
 import { connectToProxy, isForwardingProxy, ProxyTunnel } from "../proxy-tunnel.ts";
 import { TransportError } from "../transport.ts";
@@ -49,9 +49,9 @@ export function openSocket(
     proxy === undefined
       ? connectTcp({
           ...{ host, port, noDelay: true, onread: directReads(hooks) },
-          ...guardedLookup(options.addresses),
+          ...checkedDnsLookupOption(options.addresses),
         })
-      : readFrom(openPlain(target, proxy), hooks);
+      : readFrom(openPlainViaProxy(target, proxy), hooks);
   socket.once("connect", () => hooks.onConnect());
   return socket;
 }
@@ -60,7 +60,7 @@ export function openSocket(
  * Opens a connection to an http deployment through a proxy. The socket emits "connect" when it is
  * ready.
  */
-export function openPlain(target: DeploymentTarget, proxy: URL): ByteSocket {
+export function openPlainViaProxy(target: DeploymentTarget, proxy: URL): ByteSocket {
   return isForwardingProxy(proxy) ? connectToProxy(proxy) : new ProxyTunnel(target, proxy);
 }
 
@@ -74,7 +74,7 @@ export function openTls(
   const { host, port } = target;
   const way =
     proxy === undefined
-      ? { host, port, noDelay: true, ...guardedLookup(options.addresses) }
+      ? { host, port, noDelay: true, ...checkedDnsLookupOption(options.addresses) }
       : { socket: new ProxyTunnel(target, proxy) };
   return connectTls({ ...tlsOptions(target, options), ...more, ...way });
 }

@@ -17,10 +17,10 @@ import type { BufferedFramePosition } from "#platform/http2/output-buffer";
 import { FRAME_PAYLOAD_BYTES_MAX, HTTP2_ERROR, http2ErrorName } from "#platform/http2/protocol";
 import { nextReceiveWindowBytes } from "#platform/http2/receive-window";
 import {
-  type OpenRequest,
   type RequestStream,
   type StreamHandlers,
   TransportError,
+  type TransportRequest,
 } from "../transport.ts";
 import { WRITE_HIGH_WATER_BYTES } from "../transport-options.ts";
 import type { Http2Connection } from "./connection.ts";
@@ -37,7 +37,7 @@ export interface StreamQueue {
 }
 
 export class Http2Stream implements RequestStream {
-  readonly request: OpenRequest;
+  readonly request: TransportRequest;
   /** The HTTP/2 stream id, or 0 until a connection has taken the stream. */
   id = 0;
   /** Bytes that the peer allows us to send on this stream. May be negative (section 6.9.2). */
@@ -96,7 +96,7 @@ export class Http2Stream implements RequestStream {
   #creditTo: Http2Connection | undefined;
 
   constructor(options: {
-    readonly request: OpenRequest;
+    readonly request: TransportRequest;
     readonly handlers: StreamHandlers;
     readonly queue: StreamQueue;
     readonly sendQueueBytesMax: number;

@@ -5,7 +5,7 @@ import type { Claims } from "#core/state-machine/flow-control/tickets";
 import { hasWaitsFeature } from "#core/state-machine/flow-control/wait-rule";
 import { isTargetLimited } from "#core/state-machine/index";
 import { LIMIT_CLAIMS_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
-import type { LeaderTask, TaskContext } from "../leader-task.ts";
+import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 import type { UnusedLimitGrants } from "../paused-services.ts";
 
 /**
@@ -28,7 +28,7 @@ type Row = readonly [InvocationId, Claims | undefined];
  */
 export class LimitClaimReviewTask implements LeaderTask {
   readonly effectKinds = ["limits-changed"] as const;
-  readonly #context: TaskContext;
+  readonly #context: LeaderTaskContext;
   readonly #unusedGrants: UnusedLimitGrants;
   #isWalking = false;
   /**
@@ -38,7 +38,7 @@ export class LimitClaimReviewTask implements LeaderTask {
   #isDue = false;
   #isClosed = false;
 
-  constructor(context: TaskContext, unusedGrants: UnusedLimitGrants) {
+  constructor(context: LeaderTaskContext, unusedGrants: UnusedLimitGrants) {
     this.#context = context;
     this.#unusedGrants = unusedGrants;
   }

@@ -1,10 +1,10 @@
-import { Cleaner } from "../cleaner.ts";
-import type { LeaderTask, TaskContext } from "../leader-task.ts";
+import { RetentionCleaner } from "../cleaner.ts";
+import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 
 /** Removes invocations whose retention has ended, unless their service is paused. */
-export function cleanerTask(context: TaskContext): LeaderTask {
+export function retentionCleanerTask(context: LeaderTaskContext): LeaderTask {
   const { partitionId, services, onError } = context;
-  const cleaner = new Cleaner({
+  const cleaner = new RetentionCleaner({
     clock: services.clock,
     scheduler: services.scheduler,
     random: services.random,

@@ -1,8 +1,8 @@
 import { DigestCheck } from "../digest-check.ts";
-import type { TaskContext } from "../leader-task.ts";
+import type { LeaderTaskContext } from "../leader-task.ts";
 
 /** Creates the leader task that periodically compares the digests of the partition's replicas. */
-export function digestTask(context: TaskContext): DigestCheck {
+export function digestTask(context: LeaderTaskContext): DigestCheck {
   const { partitionId, store, services, onError } = context;
   return new DigestCheck({
     scheduler: services.scheduler,

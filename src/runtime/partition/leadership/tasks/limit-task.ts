@@ -2,7 +2,7 @@ import type { ScheduledCall } from "#base/clock";
 import { isMeterIdle } from "#core/state-machine/flow-control/coordinator/meter";
 import type { Effect } from "#core/state-machine/index";
 import { LIMIT_METER_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
-import type { LeaderTask, TaskContext } from "../leader-task.ts";
+import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 
 /** Longest delay of a system timer. For later due times, the timer is re-armed. */
 const DELAY_MAX_MS = 60_000;
@@ -16,14 +16,14 @@ const IDLE_MAX = 256;
  */
 export class LimitTimerTask implements LeaderTask {
   readonly effectKinds = ["limits-due", "limit-refused"] as const;
-  readonly #context: TaskContext;
+  readonly #context: LeaderTaskContext;
   #timer: ScheduledCall | undefined;
   #sweep: ScheduledCall | undefined;
   /** The time for which the timer is armed; 0 while a record is in flight. */
   #armedForMs = Number.POSITIVE_INFINITY;
   #isClosed = false;
 
-  constructor(context: TaskContext) {
+  constructor(context: LeaderTaskContext) {
     this.#context = context;
   }
 

@@ -14,9 +14,9 @@ import { findUnappliedRules } from "#core/state-machine/objects/follow-rules";
 import { buildCall } from "#runtime/calls/build-call";
 import { findHandler, type HandlerEntry } from "#runtime/calls/handler-cache";
 import { preloadObjectRows } from "../../read-ahead.ts";
-import { ExpiryWindow } from "../expiry-window.ts";
-import type { ExpiryProgress } from "../leader-statistics.ts";
-import type { LeaderTask, TaskContext } from "../leader-task.ts";
+import { ExpiryQueueCache } from "../expiry-window.ts";
+import type { ObjectExpiryProgress } from "../leader-statistics.ts";
+import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 
 /** Most objects that one log record visits or expires. */
 const STEP_OBJECTS = 32;
@@ -47,7 +47,7 @@ const EXPIRY_CALL = {
 
 /** The leader's in-memory state for one service, in addition to its stored catalogue row. */
 class ServiceState {
-  window = new ExpiryWindow();
+  window = new ExpiryQueueCache();
   /**
    * Monotonic time since which the maximum of running expiry handlers has kept further ones from
    * starting. Undefined if expiry is not blocked.
@@ -66,7 +66,7 @@ class ServiceState {
  */
 export class ObjectMaintenanceTask implements LeaderTask {
   readonly effectKinds = ["objects-due", "object-expired"] as const;
-  readonly #context: TaskContext;
+  readonly #context: LeaderTaskContext;
   readonly #tended = new Map<string, ServiceState>();
   readonly #closed = new AbortController();
   #timer: ScheduledCall | undefined;
@@ -75,11 +75,11 @@ export class ObjectMaintenanceTask implements LeaderTask {
   #doneCount = 0;
   #refreshed: Promise<boolean> | undefined;
 
-  constructor(context: TaskContext) {
+  constructor(context: LeaderTaskContext) {
     this.#context = context;
   }
 
-  get progress(): ExpiryProgress | undefined {
+  get progress(): ObjectExpiryProgress | undefined {
     if (this.#tended.size === 0 && !this.#isWorking) return undefined;
     const nextMs = this.#isWorking ? 0 : this.#armedForMs;
     return { nextMs: nextMs === NEVER ? undefined : nextMs, doneCount: this.#doneCount };

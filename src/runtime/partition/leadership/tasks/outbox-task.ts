@@ -1,8 +1,10 @@
-import type { LeaderTask, TaskContext } from "../leader-task.ts";
+import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 import { OutboxShuffle } from "../outbox-shuffle.ts";
 
 /** Sends the messages of the outbox to their partitions. */
-export function outboxTask(context: TaskContext): LeaderTask & { readonly shuffle: OutboxShuffle } {
+export function outboxTask(
+  context: LeaderTaskContext,
+): LeaderTask & { readonly shuffle: OutboxShuffle } {
   const { partitionId, store, services, onError } = context;
   const shuffle = new OutboxShuffle({
     scheduler: services.scheduler,

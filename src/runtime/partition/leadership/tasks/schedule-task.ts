@@ -1,4 +1,4 @@
-import type { LeaderTask, TaskContext } from "../leader-task.ts";
+import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 import { ScheduleProblems } from "../schedule-problems.ts";
 import { ScheduleRunner } from "../schedule-runner.ts";
 
@@ -8,7 +8,7 @@ export interface ScheduleTask extends LeaderTask {
 }
 
 /** Makes the calls of schedules whose timers fire, and tracks the schedules that cannot call. */
-export function scheduleTask(context: TaskContext): ScheduleTask {
+export function scheduleTask(context: LeaderTaskContext): ScheduleTask {
   const { partitionId, store, services, onError } = context;
   const problems = new ScheduleProblems();
   const runner = new ScheduleRunner({

@@ -1,5 +1,5 @@
 import type { Logger } from "#base/logger";
-import type { LeaderTask, TaskContext } from "../leader-task.ts";
+import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 
 /**
  * Minimum time between warnings, since a handler may send thousands of appends to a closed stream.
@@ -7,7 +7,10 @@ import type { LeaderTask, TaskContext } from "../leader-task.ts";
 const QUIET_MS = 10_000;
 
 /** Logs a warning when a stream refuses a one-way send, since the sending handler gets no error. */
-export function streamTask({ services }: TaskContext, logger: Logger): LeaderTask {
+export function streamRefusalWarningTask(
+  { services }: LeaderTaskContext,
+  logger: Logger,
+): LeaderTask {
   let quietUntilMs = 0;
   return {
     effectKinds: ["stream-send-refused"],

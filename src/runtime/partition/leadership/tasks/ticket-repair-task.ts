@@ -3,7 +3,7 @@ import type { InvocationId } from "#core/model/index";
 import { coordinatorIdOf } from "#core/state-machine/flow-control/tickets";
 import { LIMIT_CLAIMS_LAYOUT, LIMIT_TICKET_LAYOUT } from "#runtime/partition-store/rows/limit-rows";
 import type { RowLayout } from "#runtime/partition-store/tables/row-layout";
-import type { LeaderTask, TaskContext } from "../leader-task.ts";
+import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 
 const FIRST_ROUND_MS = 5_000;
 /**
@@ -29,13 +29,13 @@ interface Cursor<Name> {
  * if the limit's coordinator and the invocation are in the same partition.
  */
 export class TicketRepairTask implements LeaderTask {
-  readonly #context: TaskContext;
+  readonly #context: LeaderTaskContext;
   #claims: Cursor<InvocationId> = { after: undefined, isAtEnd: false };
   #tickets: Cursor<string> = { after: undefined, isAtEnd: false };
   #timer: ScheduledCall | undefined;
   #isClosed = false;
 
-  constructor(context: TaskContext) {
+  constructor(context: LeaderTaskContext) {
     this.#context = context;
   }
 

@@ -1,16 +1,16 @@
 import type { Effect, Timer } from "#core/state-machine/index";
-import type { LeaderTask, TaskContext } from "../leader-task.ts";
+import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 import type { ScheduleRunner } from "../schedule-runner.ts";
 import { TimerQueue } from "../timer-queue.ts";
 
 /** Fires the timers that are due, unless their service is paused. */
 export class TimerTask implements LeaderTask {
   readonly effectKinds = ["set-timer"] as const;
-  readonly #context: TaskContext;
+  readonly #context: LeaderTaskContext;
   readonly #schedules: ScheduleRunner;
   queue: TimerQueue;
 
-  constructor(context: TaskContext, schedules: ScheduleRunner) {
+  constructor(context: LeaderTaskContext, schedules: ScheduleRunner) {
     this.#context = context;
     this.#schedules = schedules;
     this.queue = this.#newQueue();

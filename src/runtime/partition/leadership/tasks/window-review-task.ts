@@ -1,7 +1,7 @@
 import { sleep } from "#async/sleep";
 import type { Effect, Timer } from "#core/state-machine/index";
 import { CALL_GROUP_LAYOUT } from "#runtime/partition-store/rows/group-rows";
-import type { LeaderTask, TaskContext } from "../leader-task.ts";
+import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 
 const TIMERS_MAX = 256;
 const RETRY_MS = 20;
@@ -15,13 +15,13 @@ const RETRY_MS = 20;
  */
 export class ObsoleteGroupFlushTask implements LeaderTask {
   readonly effectKinds = ["window-opened"] as const;
-  readonly #context: TaskContext;
+  readonly #context: LeaderTaskContext;
   /** The registry version for which the last scan of the call groups was queued. */
   #version: number | undefined;
   #walks = Promise.resolve();
   #isClosed = false;
 
-  constructor(context: TaskContext) {
+  constructor(context: LeaderTaskContext) {
     this.#context = context;
   }
 

@@ -7,7 +7,7 @@ import { listPermittedObjects, type ObjectsQuery } from "#api/admin/views/object
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ObjectList } from "#core/api-types/views";
 import { serviceInstanceKeyOf } from "#core/model/index";
-import type { PartitionInspection } from "#runtime/partition/index";
+import type { InspectorClient } from "#runtime/partition/index";
 
 const KEYS = ["a-other", "b-other", "c-own", "d-other", "e-other", "f-other", "g-own", "h-other"];
 const nameOf = (key: string) => serviceInstanceKeyOf({ service: "Orders", key, scope: undefined });
@@ -19,11 +19,11 @@ const leader = {
     const next = rest.length > limit ? nameOf(rest[limit - 1] ?? "") : null;
     return encodeJson({ objects: rest.slice(0, limit).map((key) => ({ key, scope: null })), next });
   },
-} as PartitionInspection;
+} as InspectorClient;
 
 async function readPage(limit: number, after: string | undefined): Promise<ObjectList> {
   const { signal } = new AbortController();
-  const inspection: Partial<PartitionInspection> = {
+  const inspection: Partial<InspectorClient> = {
     allPartitionIds: [0],
     inspect: (asked) => listPermittedObjects(leader, asked, { keys: ["*-own"] }),
   };

@@ -2,7 +2,7 @@ import { describe, expect, test } from "vitest";
 import { ServerError } from "#core/errors/index";
 import { failureOf, type InvocationId } from "#core/model/index";
 import { BodyError } from "#platform/listener/server-exchange";
-import { Admission } from "#runtime/partition/index";
+import { AdmissionControl } from "#runtime/partition/index";
 import { Harness, handlerOf, JSON_TYPE, NOW_MS } from "../support.ts";
 
 const DAY_MS = 86_400_000;
@@ -366,7 +366,7 @@ describe("failures on the way", () => {
   });
 
   test("a node without time refuses calls over HTTP and gRPC, and submits none", async () => {
-    const admission = new Admission({
+    const admission = new AdmissionControl({
       clock: { nowMs: () => 0, monotonicMs: () => 0 },
       scheduler: { after: () => ({ cancel: () => undefined }) },
       defer: () => undefined,

@@ -1,6 +1,6 @@
 import { createPublicKey, generateKeyPairSync, verify } from "node:crypto";
 import { expect, test } from "vitest";
-import { RequestIdentity } from "#runtime/invoker/index";
+import { RequestIdentitySigner } from "#runtime/invoker/index";
 
 const BASE58 = "123456789ABCDEFGHJKLMNPQRSTUVWXYZabcdefghijkmnopqrstuvwxyz";
 
@@ -17,10 +17,10 @@ function identityAt(pem: string, start: number, expirationMs?: number) {
   const time = { nowMs: start };
   const clock = { nowMs: () => time.nowMs, monotonicMs: () => 0 };
   const options = expirationMs === undefined ? { clock } : { clock, expirationMs };
-  return { time, identity: new RequestIdentity(pem, options) };
+  return { time, identity: new RequestIdentitySigner(pem, options) };
 }
 
-function tokenOf(identity: RequestIdentity, audience: string, subject?: string): string {
+function tokenOf(identity: RequestIdentitySigner, audience: string, subject?: string): string {
   const headers = new Map(identity.headersFor(audience, subject));
   expect([...headers.keys()]).toEqual(["x-restate-signature-scheme", "x-restate-jwt-v1"]);
   expect(headers.get("x-restate-signature-scheme")).toBe("v1");

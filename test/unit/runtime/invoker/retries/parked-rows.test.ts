@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
 import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
-import { FLOAT_COLUMNS, ParkedRows } from "#runtime/invoker/retries/parked-rows";
+import { PARKED_FLOAT_COLUMNS, ParkedRows } from "#runtime/invoker/retries/parked-rows";
 
 const idOf = (number: number): InvocationId =>
   invocationIdFromBytes(createHash("sha256").update(`${number}`).digest().subarray(0, 24));
@@ -13,7 +13,7 @@ test("rows are found and keep their order, through growth, removals and an empty
     const [first, second] = [rows.addList(), rows.addList()];
     for (const [number, id] of ids.entries()) {
       const row = rows.add(number < 5_000 ? first : second, id, number);
-      rows.setNumber(row, FLOAT_COLUMNS.token, 2 ** 40 + number);
+      rows.setNumber(row, PARKED_FLOAT_COLUMNS.token, 2 ** 40 + number);
       if (number % 3 === 2) rows.remove(rows.find(ids[number - 1] as InvocationId) as number);
     }
     const kept = ids.filter((_, number) => number % 3 !== 1);
@@ -23,7 +23,7 @@ test("rows are found and keep their order, through growth, removals and an empty
     rows.moveAll(second, first);
     const taken: InvocationId[] = [];
     for (let row = rows.firstOf(first); row !== undefined; row = rows.firstOf(first)) {
-      if (rows.number(row, FLOAT_COLUMNS.token) === 2 ** 40 + rows.valueAt(row))
+      if (rows.number(row, PARKED_FLOAT_COLUMNS.token) === 2 ** 40 + rows.valueAt(row))
         taken.push(rows.idOf(row));
       rows.remove(row);
     }

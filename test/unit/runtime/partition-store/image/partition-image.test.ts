@@ -10,8 +10,8 @@ import {
   PartitionImage,
   partitionDigest,
   partitionRange,
-  preparePartition,
-  readBlocks,
+  preparePartitionTables,
+  readImageBlocks,
   restorePartition,
   wipePartition,
 } from "#runtime/partition-store/index";
@@ -81,7 +81,7 @@ describe("an image of a partition", () => {
 
         const engine = new MemoryEngine();
         await restorePartition(engine, PARTITION_ID, {
-          blocks: readBlocks(recut(blocks, size)),
+          blocks: readImageBlocks(recut(blocks, size)),
           index,
         });
         expect(await digestOf(engine)).toBe(await digestOf(partition.engine));
@@ -97,7 +97,7 @@ describe("an image of a partition", () => {
     const { index, blocks } = await imageOf((await filled()).engine);
     const engine = new WatchedEngine();
     await restorePartition(engine, PARTITION_ID, {
-      blocks: readBlocks(recut(blocks, 70_000)),
+      blocks: readImageBlocks(recut(blocks, 70_000)),
       index,
     });
     expect(engine.steps.at(-1)).toBe("flush");
@@ -109,7 +109,7 @@ describe("an image of a partition", () => {
     for (let i = 0; i < 90; i++) await other.apply(invoke(local(`other${i}`)));
     await other.flush();
     const chunks = recut(blocks, 1_000);
-    await restorePartition(other.engine, PARTITION_ID, { blocks: readBlocks(chunks), index });
+    await restorePartition(other.engine, PARTITION_ID, { blocks: readImageBlocks(chunks), index });
     expect(await rowCount(other.engine)).toBe(await rowCount((await filled()).engine));
   });
 
@@ -122,7 +122,7 @@ describe("an image of a partition", () => {
     await partition.flush();
     const copy = new MemoryEngine();
     await restorePartition(copy, PARTITION_ID, {
-      blocks: readBlocks(image.chunks()),
+      blocks: readImageBlocks(image.chunks()),
       index: image.index,
     });
     await image.close();
@@ -133,7 +133,10 @@ describe("an image of a partition", () => {
   test("of an empty partition can be restored", async () => {
     const { index, blocks } = await imageOf(new MemoryEngine());
     const engine = (await filled()).engine;
-    await restorePartition(engine, PARTITION_ID, { blocks: readBlocks(recut(blocks, 100)), index });
+    await restorePartition(engine, PARTITION_ID, {
+      blocks: readImageBlocks(recut(blocks, 100)),
+      index,
+    });
     expect(index).toBe(0);
     expect(await rowCount(engine)).toBe(0);
   });
@@ -148,7 +151,10 @@ describe("an image of a partition", () => {
 describe("a damaged image", () => {
   async function refused(chunks: AsyncIterable<Uint8Array>, index: number): Promise<string> {
     const engine = (await filled()).engine;
-    const restored = restorePartition(engine, PARTITION_ID, { blocks: readBlocks(chunks), index });
+    const restored = restorePartition(engine, PARTITION_ID, {
+      blocks: readImageBlocks(chunks),
+      index,
+    });
     return restored.then(
       () => "restored",
       (error: unknown) => (error as Error).name,
@@ -190,17 +196,17 @@ describe("a restore that is interrupted", () => {
     for (let kept = 0; kept < blocks.length; kept++) {
       const chunks = recut(blocks.slice(0, kept), 70_000);
       await expect(
-        restorePartition(engine, PARTITION_ID, { blocks: readBlocks(chunks), index }),
+        restorePartition(engine, PARTITION_ID, { blocks: readImageBlocks(chunks), index }),
       ).rejects.toThrow();
-      expect(await preparePartition(engine, PARTITION_ID, undefined)).toBe(true);
+      expect(await preparePartitionTables(engine, PARTITION_ID, undefined)).toBe(true);
       expect((await TestPartition.open(CRAMPED, engine)).store.appliedIndex).toBe(0);
     }
     await restorePartition(engine, PARTITION_ID, {
-      blocks: readBlocks(recut(blocks, 70_000)),
+      blocks: readImageBlocks(recut(blocks, 70_000)),
       index,
     });
     expect(await digestOf(engine)).toBe(await digestOf(source));
-    expect(await preparePartition(engine, PARTITION_ID, undefined)).toBe(false);
+    expect(await preparePartitionTables(engine, PARTITION_ID, undefined)).toBe(false);
   });
 
   test("counts for nothing when the machine stops before its last batch", async () => {
@@ -213,13 +219,13 @@ describe("a restore that is interrupted", () => {
     // What a crash leaves is some first batches of those that were written.
     const engine = new BatchedEngine();
     await restorePartition(engine, PARTITION_ID, {
-      blocks: readBlocks(recut(blocks, 9_000)),
+      blocks: readImageBlocks(recut(blocks, 9_000)),
       index,
     });
     for (let count = 1; count < engine.batches.length; count++) {
       const crashed = new MemoryEngine();
       for (const batch of engine.batches.slice(0, count)) await crashed.write(batch);
-      expect(await preparePartition(crashed, PARTITION_ID, undefined)).toBe(true);
+      expect(await preparePartitionTables(crashed, PARTITION_ID, undefined)).toBe(true);
       expect(await rowCount(crashed)).toBe(0);
     }
     expect(engine.batches.length).toBeGreaterThan(3);
@@ -238,10 +244,10 @@ class BatchedEngine extends MemoryEngine {
 describe("tables of a partition", () => {
   test("belong to one replica", async () => {
     const { engine } = await filled();
-    expect(await preparePartition(engine, PARTITION_ID, 7)).toBe(false);
-    expect(await preparePartition(engine, PARTITION_ID, 7)).toBe(false);
+    expect(await preparePartitionTables(engine, PARTITION_ID, 7)).toBe(false);
+    expect(await preparePartitionTables(engine, PARTITION_ID, 7)).toBe(false);
     expect(await rowCount(engine)).toBeGreaterThan(0);
-    expect(await preparePartition(engine, PARTITION_ID, 8)).toBe(true);
+    expect(await preparePartitionTables(engine, PARTITION_ID, 8)).toBe(true);
     expect(await rowCount(engine)).toBe(0);
   });
 

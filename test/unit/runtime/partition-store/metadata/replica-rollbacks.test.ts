@@ -7,8 +7,8 @@ import {
   emptyImageAfterLoss,
   imageAfterLoss,
   PartitionImage,
-  preparePartition,
-  readBlocks,
+  preparePartitionTables,
+  readImageBlocks,
   restorePartition,
 } from "#runtime/partition-store/index";
 import { outboxSequenceAfterLoss } from "#runtime/partition-store/metadata/replica-rollbacks";
@@ -22,7 +22,7 @@ let partition: TestPartition;
 
 beforeEach(async () => {
   engine = new MemoryEngine();
-  await preparePartition(engine, PARTITION_ID, REPLICA);
+  await preparePartitionTables(engine, PARTITION_ID, REPLICA);
   partition = await TestPartition.open(ROOMY, engine);
 });
 
@@ -38,7 +38,7 @@ function send(upTo: number, store = partition.store): number[] {
 }
 
 async function crash(): Promise<void> {
-  await preparePartition(engine, PARTITION_ID, REPLICA);
+  await preparePartitionTables(engine, PARTITION_ID, REPLICA);
   partition = await partition.crash();
 }
 
@@ -99,10 +99,13 @@ describe("a replica that goes on alone", () => {
     await partition.flush();
     const image = await PartitionImage.take(engine, PARTITION_ID);
     const other = new MemoryEngine();
-    await preparePartition(other, PARTITION_ID, REPLICA);
+    await preparePartitionTables(other, PARTITION_ID, REPLICA);
     const { store } = await TestPartition.open(ROOMY, other);
     await store.recordRollback(6, NOW_MS);
-    await restorePartition(other, PARTITION_ID, { blocks: readBlocks(image.chunks()), index: 5 });
+    await restorePartition(other, PARTITION_ID, {
+      blocks: readImageBlocks(image.chunks()),
+      index: 5,
+    });
     await image.close();
     const restored = await TestPartition.open(ROOMY, other);
     const [inLog, behind] = send(7, restored.store);
@@ -112,7 +115,7 @@ describe("a replica that goes on alone", () => {
 
   test("leaves nothing of that to another replica", async () => {
     await partition.store.recordRollback(3, NOW_MS);
-    await preparePartition(engine, PARTITION_ID, REPLICA + 1);
+    await preparePartitionTables(engine, PARTITION_ID, REPLICA + 1);
     partition = await TestPartition.open(ROOMY, engine);
     expect(send(5)).toEqual([1, 2, 3, 4, 5]);
   });
@@ -124,7 +127,10 @@ describe("a partition that is restored from an image", () => {
     const image = await PartitionImage.take(engine, PARTITION_ID);
     const chunks = imageAfterLoss(image.chunks(), timeMs);
     const copy = new MemoryEngine();
-    await restorePartition(copy, PARTITION_ID, { blocks: readBlocks(chunks), index: image.index });
+    await restorePartition(copy, PARTITION_ID, {
+      blocks: readImageBlocks(chunks),
+      index: image.index,
+    });
     await image.close();
     return TestPartition.open(ROOMY, copy);
   }
@@ -150,7 +156,7 @@ describe("a partition that is restored from an image", () => {
   test("goes on above all others where no image was left", async () => {
     const copy = new MemoryEngine();
     const chunks = emptyImageAfterLoss(1, NOW_MS);
-    await restorePartition(copy, PARTITION_ID, { blocks: readBlocks(chunks), index: 1 });
+    await restorePartition(copy, PARTITION_ID, { blocks: readImageBlocks(chunks), index: 1 });
     const { store } = await TestPartition.open(ROOMY, copy);
     expect(store.appliedIndex).toBe(1);
     expect(send(2, store)[0]).toBeGreaterThan(1_000_000);

@@ -1,12 +1,12 @@
 // Pages of a range follow the size of its rows, also from one range to the next.
 import { expect, test } from "vitest";
 import { MemoryEngine, WriteBatch } from "#engine";
-import { PageSize, readRange } from "#runtime/partition-store/reads/large-rows";
+import { AdaptivePageSize, readRangeInPages } from "#runtime/partition-store/reads/large-rows";
 
 /** Reads ranges with so many rows of so many bytes; returns the rows of each page, by range. */
 async function pagesOf(...ranges: readonly [count: number, bytes: number][]): Promise<number[][]> {
   const engine = new MemoryEngine();
-  const size = new PageSize(1_000);
+  const size = new AdaptivePageSize(1_000);
   const pages: number[][] = [];
   for (const [first, [count, bytes]] of ranges.entries()) {
     const batch = new WriteBatch();
@@ -15,7 +15,7 @@ async function pagesOf(...ranges: readonly [count: number, bytes: number][]): Pr
     await engine.write(batch);
     const range = { start: Uint8Array.of(first), end: Uint8Array.of(first + 1) };
     const counts: number[] = [];
-    for await (const rows of readRange(engine, range, { size })) counts.push(rows.length);
+    for await (const rows of readRangeInPages(engine, range, { size })) counts.push(rows.length);
     pages.push(counts);
   }
   return pages;

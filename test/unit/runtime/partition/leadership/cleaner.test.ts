@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import type { RetentionExpiry } from "#core/state-machine/index";
 import { local } from "#fixtures/partition-commands";
-import { Cleaner } from "#runtime/partition/leadership/cleaner";
+import { RetentionCleaner } from "#runtime/partition/leadership/cleaner";
 
 test("a pass removes all that has expired, and looks at each row once", async () => {
   const count = 2_000;
@@ -15,7 +15,7 @@ test("a pass removes all that has expired, and looks at each row once", async ()
   let lookedAt = 0;
   const ended = Promise.withResolvers<void>();
   const starts: (() => void)[] = [];
-  const cleaner = new Cleaner({
+  const cleaner = new RetentionCleaner({
     clock: { nowMs: () => 1_799, monotonicMs: () => 0 },
     scheduler: {
       after: (_delayMs, run) => {

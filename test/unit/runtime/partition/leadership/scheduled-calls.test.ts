@@ -14,7 +14,7 @@ import { ROOMY, repliesOf, TestPartition } from "#fixtures/partition";
 import { bytes, requestId, schedule } from "#fixtures/partition-commands";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { ScheduleRunner } from "#runtime/partition/leadership/schedule-runner";
-import { buildCommand, type CommandBuildContext } from "#runtime/partition/rpc/build-command";
+import { buildLogCommand, type CommandBuildContext } from "#runtime/partition/rpc/build-command";
 import { SchemaRegistry } from "#runtime/schema/index";
 import { Encryption } from "#security/encryption/encryption";
 import { activateKeys, createKeyDocument, keyRingOf } from "#security/encryption/key-document";
@@ -26,7 +26,7 @@ import {
 } from "../../../../integration/admin/admin-harness.ts";
 
 type Metadata = Readonly<Record<string, string>>;
-type Request = Parameters<typeof buildCommand>[0];
+type Request = Parameters<typeof buildLogCommand>[0];
 
 const MINUTE_MS = 60_000;
 const JOIN = { "stet.singleton": "join" };
@@ -68,7 +68,7 @@ async function start(metadata: Metadata, { format = 6, isEncrypted = false } = {
   const build = async (request: Request) => {
     const read: CommandBuildContext["read"] = (question) => partition.read(question);
     const context = { read, schema: registry.view(), encryption, clock, format, triggers };
-    const built = await buildCommand(request, context as unknown as CommandBuildContext);
+    const built = await buildLogCommand(request, context as unknown as CommandBuildContext);
     if (typeof built !== "function") throw new Error(built.reply.kind);
     return built({ requestId: requestId(1), deduplicationId: undefined });
   };

@@ -6,15 +6,15 @@ import { partitionReplyCodec } from "#core/records/reply-codec";
 import { EVERY_ROW } from "#fixtures/imported-rows";
 import { bytes, DEPLOYMENT, local, request, schedule } from "#fixtures/partition-commands";
 import { appendOf, batchOf } from "#fixtures/stream-commands";
-import type { InvokerStatus } from "#runtime/invoker/index";
+import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
 import { ATTEMPTS_QUERY } from "#runtime/partition/inspection/leader-queries";
 import { ROWS_QUERY } from "#runtime/partition/inspection/rows-query";
 import {
   decodeLeaderResponse,
+  encodeLeaderRefusal,
   encodeLeaderResponse,
   encodeNotLeader,
-  encodeRefusal,
   forwardedRequestCodec,
 } from "#runtime/partition/routing/call-codec";
 
@@ -170,7 +170,7 @@ const REPLIES: Readonly<Record<PartitionReply["kind"], PartitionReply>> = {
   "schedule-refused": { kind: "schedule-refused", reason: "busy" },
   "state-changed": { kind: "state-changed" },
 };
-const ATTEMPT: InvokerStatus = {
+const ATTEMPT: InvocationAttemptStatus = {
   phase: "backing-off",
   retryCount: 3,
   lastStartAtMs: 1,
@@ -224,13 +224,13 @@ describe("between nodes", () => {
       details: { partitionId: 9 },
     });
     expect(() =>
-      decodeLeaderResponse(partitionReplyCodec, encodeRefusal(overloaded), 3),
+      decodeLeaderResponse(partitionReplyCodec, encodeLeaderRefusal(overloaded), 3),
     ).toThrowError(
       expect.objectContaining({ code: "PARTITION_OVERLOADED", details: { partitionId: 3 } }),
     );
     const other = new ServerError("INVOCATION_NOT_FOUND", "Gone", { details: { invocationId } });
-    expect(() => decodeLeaderResponse(partitionReplyCodec, encodeRefusal(other), 3)).toThrowError(
-      expect.objectContaining({ code: "INTERNAL" }),
-    );
+    expect(() =>
+      decodeLeaderResponse(partitionReplyCodec, encodeLeaderRefusal(other), 3),
+    ).toThrowError(expect.objectContaining({ code: "INTERNAL" }));
   });
 });

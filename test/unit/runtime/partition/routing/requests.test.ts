@@ -4,7 +4,11 @@ import type { InvocationId } from "#core/model/index";
 import { decodeRecord } from "#core/records/command-codec";
 import { FakeCluster, idIn, until } from "#fixtures/partition-cluster";
 import { bytes, request, target } from "#fixtures/partition-commands";
-import { callerOf, type PartitionReply, type PartitionRequest } from "#runtime/partition/index";
+import {
+  type PartitionReply,
+  type PartitionRequest,
+  waitingCallerOfSignal,
+} from "#runtime/partition/index";
 import { PARTITION_SERVICES } from "#runtime/partition/routing/call-codec";
 
 let cluster: FakeCluster;
@@ -126,7 +130,7 @@ describe("a request", () => {
       const id = idIn(0, "left");
       const client = new AbortController();
       const { host } = cluster.node(place === "at the leader" ? 1 : 2);
-      const answer = host.request(id, invocation(id, "hold"), callerOf(client.signal));
+      const answer = host.request(id, invocation(id, "hold"), waitingCallerOfSignal(client.signal));
       const outcome = expect(answer).rejects.toMatchObject({ code: "REQUEST_ABORTED" });
       await cluster.node(1).invoker.whenRunning(id);
 
@@ -147,7 +151,7 @@ describe("a request", () => {
       // The election below has to be over by then, also on a busy machine.
       cluster.acceptMs = 1_000;
       const id = idIn(0, "early");
-      const gone = callerOf(AbortSignal.abort());
+      const gone = waitingCallerOfSignal(AbortSignal.abort());
       const answer = cluster.node(nodeId).host.request(id, invocation(id, "hold"), gone);
       const outcome = expect(answer).rejects.toMatchObject({ code: "REQUEST_ABORTED" });
       await until(() => cluster.waiting.has(nodeId));

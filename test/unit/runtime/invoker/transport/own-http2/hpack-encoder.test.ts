@@ -2,9 +2,9 @@ import { describe, expect, test } from "vitest";
 import { InvalidHeadError } from "#platform/http2/field-writer";
 import { HpackDecoder } from "#platform/http2/hpack-decoder";
 import { HpackEncoder } from "#runtime/invoker/transport/own-http2/hpack-encoder";
-import type { OpenRequest } from "#runtime/invoker/transport/transport";
+import type { TransportRequest } from "#runtime/invoker/transport/transport";
 
-function encode(encoder: HpackEncoder, request: Partial<OpenRequest>): Record<string, string> {
+function encode(encoder: HpackEncoder, request: Partial<TransportRequest>): Record<string, string> {
   const block = encoder.encode({ method: "POST", path: "/", headers: [], ...request });
   const { pairs } = new HpackDecoder({ listBytesMax: 1 << 20 }).decode(block, 0, block.length);
   const fields: Record<string, string> = {};
@@ -62,7 +62,7 @@ describe("request heads", () => {
     }
   });
 
-  test.each<[string, Partial<OpenRequest>]>([
+  test.each<[string, Partial<TransportRequest>]>([
     ["a path without its slash", { path: "a" }],
     ["a path with a space", { path: "/a b" }],
     ["a value with a line break", { headers: [["x", "a\nb"]] }],
