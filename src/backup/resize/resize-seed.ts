@@ -3,7 +3,7 @@
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { ClusterSeedData } from "#cluster";
-import { FEED_DOCUMENT_FORMAT, sinkNames } from "#connectors/change-feed/settings";
+import { changeSinkNames, FEED_DOCUMENT_FORMAT } from "#connectors/change-feed/settings";
 import type { LogRecordPosition } from "#core/state-machine/index";
 import type { KeyValueEngine } from "#engine";
 import { restoreImage } from "#runtime/partition/backup/restore-image";
@@ -146,5 +146,7 @@ async function transferAll(
 async function destinationsOf({ documents }: ClusterSeedData): Promise<FeedDestinations> {
   const document = documents.find(({ name }) => name === FEED_DOCUMENT_FORMAT.name);
   const settings = document && (await FEED_DOCUMENT_FORMAT.decode(document.contents))?.settings;
-  return settings === undefined ? { kafka: undefined, export: undefined } : sinkNames(settings);
+  return settings === undefined
+    ? { kafka: undefined, export: undefined }
+    : changeSinkNames(settings);
 }

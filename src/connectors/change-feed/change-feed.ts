@@ -8,8 +8,8 @@ import { formatAllows } from "#core/records/formats";
 import { type ChangePosition, changeLogEndPosition } from "#core/state-machine/index";
 import { type DocumentStore, VersionedDocument } from "#platform/documents/versioned-document";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { encodeFeedCursor, parseCursor } from "./cursor.ts";
-import { type ExportTask, exportFile } from "./export-files.ts";
+import { encodeFeedCursor, parseFeedCursor } from "./cursor.ts";
+import { type ExportTask, exportNextFile } from "./export-files.ts";
 import { FeedController, type FeedControllerOptions } from "./feed-controller.ts";
 import {
   changeSinkAtPosition,
@@ -23,12 +23,12 @@ import {
 import { FeedReader, type FollowRequest } from "./feed-reader.ts";
 import { computeFeedStatus } from "./feed-status.ts";
 import {
+  changeSinkNames,
   DEFAULT_FEED_SETTINGS,
   FEED_DOCUMENT_FORMAT,
   type FeedSettings,
+  type FeedSettingsDocument,
   type FeedUserSettings,
-  type SettingsDocument,
-  sinkNames,
 } from "./settings.ts";
 
 const READERS_MAX = 64;
@@ -54,9 +54,9 @@ export interface ChangeFeedOptions extends FeedPartitionsOptions, FeedController
 export class ChangeFeed {
   readonly partitions: FeedPartitions;
   /** This node's cached copy of the settings. */
-  document: SettingsDocument = FEED_DOCUMENT_FORMAT.empty;
+  document: FeedSettingsDocument = FEED_DOCUMENT_FORMAT.empty;
   readonly #options: ChangeFeedOptions;
-  readonly #stored: VersionedDocument<SettingsDocument>;
+  readonly #stored: VersionedDocument<FeedSettingsDocument>;
   readonly #closing = new AbortController();
   readonly #readers = new Set<AbortController>();
   /** The feed exports one file at a time, because it holds each file in memory. */
@@ -177,7 +177,7 @@ export class ChangeFeed {
     const until =
       untilCursor === undefined
         ? { feedId, positions: (await this.partitions.heads(feedId)).map(changeLogEndPosition) }
-        : parseCursor(untilCursor);
+        : parseFeedCursor(untilCursor);
     if (until.feedId !== feedId) throw foreignCursorError();
     const endMs = clock.monotonicMs() + EXPORT_SLICE_MS;
     const files: ExportedFile[] = [];
@@ -209,7 +209,7 @@ export class ChangeFeed {
       }
       const task = { partitions: this.partitions, feedId, sinkName: to.destination, until };
       const file = await this.#withStore(to.destination, (store) =>
-        exportFile(id, { ...task, store }),
+        exportNextFile(id, { ...task, store }),
       );
       if (typeof file === "string") return file === "again";
       this.#options.metrics.delivered.with("export").add(file.changes);
@@ -224,7 +224,7 @@ export class ChangeFeed {
    */
   async skipLost(): Promise<number> {
     const settings = await this.settings();
-    const names = Object.values(sinkNames(settings)).filter((name) => name !== undefined);
+    const names = Object.values(changeSinkNames(settings)).filter((name) => name !== undefined);
     const { partitions } = this;
     let skipped = 0;
     for (const id of partitions.ids) {
@@ -254,7 +254,7 @@ export class ChangeFeed {
   }
 
   /** Reads the settings again, to include what other nodes have just changed. */
-  async latest(): Promise<SettingsDocument> {
+  async latest(): Promise<FeedSettingsDocument> {
     await this.#stored.refresh();
     return this.document;
   }

@@ -23,7 +23,7 @@ export function encodeFeedCursor({ feedId, positions }: FeedCursor): string {
 }
 
 /** @throws ServerError `INVALID_ARGUMENT` */
-export function parseCursor(text: string): FeedCursor {
+export function parseFeedCursor(text: string): FeedCursor {
   const reader = new ByteReader(Buffer.from(text, "base64url"));
   try {
     reader.readVarint();

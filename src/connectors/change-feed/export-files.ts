@@ -42,7 +42,7 @@ export interface ExportTask {
  * @returns the file, `done` if nothing is left, or `again` if another node moved the position and
  *   the caller should try again
  */
-export async function exportFile(
+export async function exportNextFile(
   partitionId: number,
   task: ExportTask,
 ): Promise<ExportedFile | "again" | "done"> {

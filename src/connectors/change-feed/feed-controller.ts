@@ -12,9 +12,9 @@ import { hasCode } from "#core/errors/index";
 import type { ChangeLogHead } from "#core/state-machine/index";
 import { type ExportTask, isExportUrgent, lastExportDueMs } from "./export-files.ts";
 import { type FeedPartitions, untrackedChangeSinks } from "./feed-partitions.ts";
-import { destinationStatus, type FeedMetrics, storedBytes } from "./feed-status.ts";
-import { publishPage } from "./publish-to-kafka.ts";
-import { type FeedSettings, type SettingsDocument, sinkNames } from "./settings.ts";
+import { destinationStatus, type FeedMetrics, storedChangeBytes } from "./feed-status.ts";
+import { publishPageToKafka } from "./publish-to-kafka.ts";
+import { changeSinkNames, type FeedSettings, type FeedSettingsDocument } from "./settings.ts";
 
 const TICK_MS = 1_000;
 /** Delay before a failed job is retried. An export reads a whole file again, so it waits longer. */
@@ -37,7 +37,7 @@ export interface FeedControllerOptions {
 interface ControlledFeed {
   readonly partitions: FeedPartitions;
   readonly closing: AbortSignal;
-  readonly document: SettingsDocument;
+  readonly document: FeedSettingsDocument;
   converge(partitionId: number): Promise<void>;
   /** Writes the next file. Returns false if nothing is left. */
   exportNext(partitionId: number, until: ExportTask["until"]): Promise<boolean>;
@@ -86,11 +86,11 @@ export class FeedController {
   async #publish(id: number, settings: FeedSettings): Promise<void> {
     const { producer, metrics } = this.#options;
     const { feedId, kafka: to } = settings;
-    const { kafka: sinkName } = sinkNames(settings);
+    const { kafka: sinkName } = changeSinkNames(settings);
     if (to === undefined || sinkName === undefined) return;
     const publication = { partitions: this.#feed.partitions, producer, feedId, sinkName, to };
     while (this.#mayWork(id) && this.#feed.document.settings === settings) {
-      metrics.delivered.with("kafka").add(await publishPage(id, publication));
+      metrics.delivered.with("kafka").add(await publishPageToKafka(id, publication));
       this.#failures.delete(`kafka ${id}`);
     }
   }
@@ -144,7 +144,7 @@ export class FeedController {
   #report(heads: readonly ChangeLogHead[]): void {
     const { conditions, metrics } = this.#options;
     const { settings } = this.#feed.document;
-    const names = settings && sinkNames(settings);
+    const names = settings && changeSinkNames(settings);
     for (const [name, { job, partition }] of this.#failures) {
       const isWanted = job !== "settings" && names?.[job] !== undefined;
       if (!isWanted || !this.#mayWork(partition)) this.#failures.delete(name);
@@ -154,7 +154,7 @@ export class FeedController {
       detail,
     }));
     conditions.replace("CHANGE_FEED_STALLED", findings);
-    metrics.bytes.set(storedBytes(heads));
+    metrics.bytes.set(storedChangeBytes(heads));
     for (const job of ["kafka", "export"] as const) {
       const name = names?.[job];
       metrics.waiting

@@ -17,9 +17,9 @@ import {
   type FeedReadQuery,
   type FeedReadResponse,
   feedReadResponseCodec,
-  readPartition,
+  serveFeedRead,
 } from "./read-partition.ts";
-import { type FeedUserSettings, type SettingsDocument, sinkNames } from "./settings.ts";
+import { changeSinkNames, type FeedSettingsDocument, type FeedUserSettings } from "./settings.ts";
 
 /** Maximum time for which a leader holds a long poll while there is no change. */
 export const LONG_POLL_MS = 3_000;
@@ -46,10 +46,10 @@ export interface ChangePage {
 export class FeedPartitions {
   readonly ids: readonly number[];
   readonly #options: FeedPartitionsOptions;
-  readonly #latest: () => Promise<SettingsDocument>;
+  readonly #latest: () => Promise<FeedSettingsDocument>;
 
   /** @param latest reads the settings from the metadata leader */
-  constructor(options: FeedPartitionsOptions, latest: () => Promise<SettingsDocument>) {
+  constructor(options: FeedPartitionsOptions, latest: () => Promise<FeedSettingsDocument>) {
     const { host, partitionKeys, scheduler } = options;
     this.#options = options;
     this.#latest = latest;
@@ -59,7 +59,7 @@ export class FeedPartitions {
       if (table === undefined) throw new ServerError("PARTITION_NOT_LEADER", "The replica is gone");
       return encode(
         feedReadResponseCodec,
-        await readPartition(table, query as FeedReadQuery, scheduler),
+        await serveFeedRead(table, query as FeedReadQuery, scheduler),
       );
     });
   }
@@ -113,7 +113,10 @@ export class FeedPartitions {
    * Applies the settings to a partition, which also removes expired changes. Returns false if the
    * partition has newer settings.
    */
-  async configure(partitionId: number, { revision, settings }: SettingsDocument): Promise<boolean> {
+  async configure(
+    partitionId: number,
+    { revision, settings }: FeedSettingsDocument,
+  ): Promise<boolean> {
     const isTaken = await this.#request(partitionId, {
       kind: "configure-changes",
       revision,
@@ -170,7 +173,7 @@ export function untrackedChangeSinks(
   head: ChangeLogHead,
   choices: FeedUserSettings,
 ): readonly ChangeSink[] {
-  const names = Object.values(sinkNames(choices)).filter((name) => name !== undefined);
+  const names = Object.values(changeSinkNames(choices)).filter((name) => name !== undefined);
   return names
     .map((name) => findChangeSink(head, name))
     .filter((sink) => !head.sinks.includes(sink));

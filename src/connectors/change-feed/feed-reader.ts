@@ -13,7 +13,7 @@ import {
   isWithinRestrictions,
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
-import { encodeFeedCursor, parseCursor } from "./cursor.ts";
+import { encodeFeedCursor, parseFeedCursor } from "./cursor.ts";
 import type { FeedEvent } from "./feed-event.ts";
 import { type FeedPartitions, foreignCursorError, LONG_POLL_MS } from "./feed-partitions.ts";
 
@@ -59,7 +59,7 @@ export class FeedReader {
   static async open(parts: ReaderParts, request: FollowRequest): Promise<FeedReader> {
     const { partitions, feedId } = parts;
     const { cursor } = request;
-    const given = cursor === "oldest" || cursor === "now" ? undefined : parseCursor(cursor);
+    const given = cursor === "oldest" || cursor === "now" ? undefined : parseFeedCursor(cursor);
     if (given && (given.feedId !== feedId || given.positions.length !== partitions.ids.length)) {
       throw foreignCursorError();
     }

@@ -8,7 +8,7 @@ import type { FeedDestinationStatus, FeedStatus } from "#core/api-types/change-f
 import { type ChangeLogHead, changeLogEndPosition } from "#core/state-machine/index";
 import { encodeFeedCursor } from "./cursor.ts";
 import { findChangeSink } from "./feed-partitions.ts";
-import { type FeedSettings, sinkNames } from "./settings.ts";
+import { changeSinkNames, type FeedSettings } from "./settings.ts";
 
 export interface FeedMetrics {
   readonly bytes: Gauge;
@@ -22,7 +22,7 @@ export function computeFeedStatus(
   heads: readonly ChangeLogHead[],
 ): FeedStatus {
   const { kafka, export: files, feedId } = settings;
-  const names = sinkNames(settings);
+  const names = changeSinkNames(settings);
   const starts = heads.flatMap(({ segments }) => segments[0]?.startMs ?? []);
   return {
     enabled: true,
@@ -31,7 +31,7 @@ export function computeFeedStatus(
     max_bytes: settings.bytesMax,
     open_ingress: settings.isIngressOpen,
     changes: sum(heads, (head) => changeLogEndPosition(head).number - head.start.number),
-    bytes: storedBytes(heads),
+    bytes: storedChangeBytes(heads),
     oldest_time: starts.length === 0 ? null : new Date(Math.min(...starts)).toISOString(),
     cursor: encodeFeedCursor({ feedId, positions: heads.map(changeLogEndPosition) }),
     kafka: kafka ? { ...kafka, ...destinationStatus(heads, names.kafka ?? "") } : null,
@@ -51,7 +51,7 @@ export function destinationStatus(
   };
 }
 
-export function storedBytes(heads: readonly ChangeLogHead[]): number {
+export function storedChangeBytes(heads: readonly ChangeLogHead[]): number {
   return sum(heads, ({ segments }) => sum(segments, ({ bytes }) => bytes));
 }
 

@@ -22,7 +22,7 @@ export interface KafkaPublishTask {
 /**
  * Waits for changes, sends one page, and stores the position. Returns the number of changes sent.
  */
-export async function publishPage(
+export async function publishPageToKafka(
   partitionId: number,
   publication: KafkaPublishTask,
 ): Promise<number> {

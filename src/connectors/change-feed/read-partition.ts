@@ -55,7 +55,7 @@ export const feedReadResponseCodec = message<FeedReadResponse>({
  * Serves a read on the partition's leader. It never forces a flush of the store: a change becomes
  * readable with the next regular write.
  */
-export async function readPartition(
+export async function serveFeedRead(
   table: ChangeFeedRows,
   query: FeedReadQuery,
   scheduler: Scheduler,

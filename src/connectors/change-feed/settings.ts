@@ -34,7 +34,7 @@ export interface FeedSettings extends FeedUserSettings {
   readonly feedId: number;
 }
 
-export interface SettingsDocument {
+export interface FeedSettingsDocument {
   readonly version: 1;
   /**
    * Increases with each change. It is derived from the clock, so that it also increases across a
@@ -45,12 +45,12 @@ export interface SettingsDocument {
   readonly settings?: FeedSettings | undefined;
 }
 
-export const FEED_DOCUMENT_FORMAT: DocumentFormat<SettingsDocument> = {
+export const FEED_DOCUMENT_FORMAT: DocumentFormat<FeedSettingsDocument> = {
   name: FEED_DOCUMENT_NAME,
   empty: { version: 1, revision: 0 },
   bytesMax: 256 * 1024,
   encode: encodeJson,
-  decode: (contents) => decodeJson<SettingsDocument>(contents),
+  decode: (contents) => decodeJson<FeedSettingsDocument>(contents),
 };
 
 export const DEFAULT_FEED_SETTINGS: FeedUserSettings = {
@@ -60,7 +60,7 @@ export const DEFAULT_FEED_SETTINGS: FeedUserSettings = {
 };
 
 /** Returns the names under which partitions store the destinations' positions. */
-export function sinkNames({ kafka, export: files }: FeedUserSettings) {
+export function changeSinkNames({ kafka, export: files }: FeedUserSettings) {
   return {
     kafka: kafka && `kafka://${kafka.cluster}/${kafka.topic}`,
     export: files?.destination,

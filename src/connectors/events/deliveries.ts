@@ -10,21 +10,21 @@ import type { KafkaSender } from "#connectors/kafka/index";
 import { hasCode } from "#core/errors/index";
 import { DEAD_LETTER_RESPONSE_KEY, failureOf } from "#core/model/index";
 import type { Transport } from "#runtime/invoker/index";
-import { type DeliveryOutcome, deliveryTransport } from "./delivery-transport.ts";
+import { createDeliveryTransport, type DeliveryOutcome } from "./delivery-transport.ts";
 import {
   type EventDestination,
   type EventsDocument,
   findDestination,
-  type KafkaTopic,
-  validSecrets,
+  type KafkaEventReceiver,
+  unexpiredSecrets,
   type Webhook,
 } from "./events-document.ts";
 import type { DeliveryFailure, OutgoingEvent } from "./outgoing-event.ts";
-import { nextDelayMs, type RetryProgress } from "./retry.ts";
+import { type EventRetryState, nextRetryDelayMs } from "./retry.ts";
 import { postWebhook } from "./webhook.ts";
 
 /** The outcome of one delivery attempt, for metrics. */
-export interface AttemptReport {
+export interface DeliveryAttemptReport {
   readonly destination: string;
   readonly outcome: DeliveryOutcome["kind"];
   readonly durationMs: number;
@@ -38,7 +38,7 @@ export interface DeliveryOptions {
   readonly kafka: KafkaSender;
   /** Opens a connection pool that obeys the node's allowed addresses, proxies and trust anchors. */
   connect(origin: string): Transport;
-  onAttempt(report: AttemptReport): void;
+  onAttempt(report: DeliveryAttemptReport): void;
 }
 
 export class EventDeliverer {
@@ -56,7 +56,7 @@ export class EventDeliverer {
 
   /** Returns the transport through which the invoker delivers a destination's events. */
   transportTo(name: string): Transport {
-    return deliveryTransport((event, progress, signal) =>
+    return createDeliveryTransport((event, progress, signal) =>
       this.#attempt(findDestination(this.#document(), name), event, { progress, signal }),
     );
   }
@@ -74,7 +74,7 @@ export class EventDeliverer {
   async #attempt(
     destination: EventDestination,
     event: OutgoingEvent,
-    { progress, signal }: { readonly progress: RetryProgress; readonly signal: AbortSignal },
+    { progress, signal }: { readonly progress: EventRetryState; readonly signal: AbortSignal },
   ): Promise<DeliveryOutcome> {
     const { clock, random, onAttempt } = this.#options;
     const { name, receiver, timeoutMs } = destination;
@@ -87,7 +87,7 @@ export class EventDeliverer {
     let outcome: DeliveryOutcome = { kind: "delivered" };
     if (refusal !== undefined) {
       const failure = failureOf(refusal.code, `Not delivered to '${name}': ${refusal.message}`);
-      const delayMs = nextDelayMs(refusal, { ...progress, ageMs }, destination, random);
+      const delayMs = nextRetryDelayMs(refusal, { ...progress, ageMs }, destination, random);
       // Put the receiver's response body into the failure's metadata. That is visible only in the
       // journal, which requires permission to read payloads.
       const metadata = refusal.answer
@@ -113,13 +113,13 @@ export class EventDeliverer {
     const transport = this.#pools.get(name)?.transport ?? connect(url.origin);
     this.#pools.set(name, { url: webhook.url, transport });
     const headers = revealHeaders(webhook.headers);
-    const secrets = validSecrets(webhook, clock.nowMs()).map(({ text }) => text.reveal());
+    const secrets = unexpiredSecrets(webhook, clock.nowMs()).map(({ text }) => text.reveal());
     const attempt = { transport, url, headers, secrets, timeoutMs, signal };
     return postWebhook(event, attempt, this.#options);
   }
 
   async #produce(
-    { cluster, topic }: KafkaTopic,
+    { cluster, topic }: KafkaEventReceiver,
     { id, key, headers, body }: OutgoingEvent,
   ): Promise<DeliveryFailure | undefined> {
     const fields = { ...Object.fromEntries(headers), "stet-event-id": id };

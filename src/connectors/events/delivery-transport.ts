@@ -32,7 +32,7 @@ import type {
 } from "#runtime/invoker/index";
 import { EVENTS_PROTOCOL_VERSION } from "./built-in-deployment.ts";
 import { type OutgoingEvent, toOutgoingEvent } from "./outgoing-event.ts";
-import type { RetryProgress } from "./retry.ts";
+import type { EventRetryState } from "./retry.ts";
 
 /** The result of one delivery attempt. */
 export type DeliveryOutcome =
@@ -41,9 +41,9 @@ export type DeliveryOutcome =
   | { readonly kind: "dead_letter"; readonly failure: Failure };
 
 /** Makes one delivery attempt. The signal aborts when the invoker abandons the attempt. */
-export type AttemptDelivery = (
+export type DeliverEvent = (
   event: OutgoingEvent,
-  progress: RetryProgress,
+  progress: EventRetryState,
   signal: AbortSignal,
 ) => Promise<DeliveryOutcome>;
 
@@ -53,7 +53,7 @@ const END = encodeFrame(CONTROL_TYPES.end, new Uint8Array(0));
 const DELIVERED = encodeFrame(COMMAND_TYPES.output, Uint8Array.of(0x72, 0));
 
 /** Creates the in-process transport for one destination. */
-export function deliveryTransport(deliver: AttemptDelivery): Transport {
+export function createDeliveryTransport(deliver: DeliverEvent): Transport {
   const running = new Set<AbortController>();
   return {
     open: (request, handlers) => openStream({ request, handlers, deliver, running }),
@@ -73,7 +73,7 @@ export function deliveryTransport(deliver: AttemptDelivery): Transport {
 interface StreamParts {
   readonly request: TransportRequest;
   readonly handlers: StreamHandlers;
-  readonly deliver: AttemptDelivery;
+  readonly deliver: DeliverEvent;
   readonly running: Set<AbortController>;
 }
 
@@ -140,7 +140,7 @@ function isCancel({ type, body }: Frame): boolean {
   return id.kind === "signal" && id.signal === CANCEL_SIGNAL;
 }
 
-function readStart(body: Uint8Array): Pick<OutgoingEvent, "id" | "key"> & RetryProgress {
+function readStart(body: Uint8Array): Pick<OutgoingEvent, "id" | "key"> & EventRetryState {
   const reader = new ByteReader(body);
   const start = { id: "", key: "", retryCount: 0, ageMs: 0 };
   while (reader.hasMore) {

@@ -17,14 +17,14 @@ import type { StoredDeployment } from "#runtime/schema/index";
 import { deploymentForDestination } from "./built-in-deployment.ts";
 import { type DeliveryOptions, EventDeliverer } from "./deliveries.ts";
 import {
-  changeSecrets,
   DEFAULT_DELIVERY_SETTINGS,
   type DeliverySettings,
   EVENTS_DOCUMENT_FORMAT,
   type EventDestination,
   type EventsDocument,
   findDestination,
-  type KafkaTopic,
+  type KafkaEventReceiver,
+  mapWebhookSecrets,
   partitionRulesOf,
   rotateSecrets,
   type StoredEventRule,
@@ -34,7 +34,7 @@ import {
   withoutRule,
   withRule,
 } from "./events-document.ts";
-import { generateSecret } from "./webhook.ts";
+import { generateSigningSecret } from "./webhook.ts";
 
 export interface EventServiceOptions extends DeliveryOptions {
   readonly documents: DocumentStore;
@@ -57,11 +57,11 @@ export interface DestinationChange {
   readonly url?: string | undefined;
   readonly headers?: readonly Header[] | undefined;
   readonly secret?: string | undefined;
-  readonly kafka?: Omit<KafkaTopic, "type"> | undefined;
+  readonly kafka?: Omit<KafkaEventReceiver, "type"> | undefined;
   readonly settings: Partial<DeliverySettings>;
 }
 
-export interface ChangedDestination {
+export interface DestinationChangeResult {
   readonly destination: EventDestination;
   readonly isNew: boolean;
   /** The secret, if this change generated one. It is never shown again. */
@@ -78,7 +78,7 @@ export class EventService {
   constructor(options: EventServiceOptions) {
     this.#options = options;
     this.#deliveries = new EventDeliverer(options, () => this.#current);
-    const codec = options.secrets.codecFor(options.documentName, changeSecrets);
+    const codec = options.secrets.codecFor(options.documentName, mapWebhookSecrets);
     options.secrets.onRenew(() => this.#document.renew());
     this.#document = new VersionedDocument<EventsDocument>({
       store: options.documents,
@@ -134,7 +134,7 @@ export class EventService {
   }
 
   /** Creates or changes a destination. Pending events are delivered with the new settings. */
-  async setDestination(name: string, change: DestinationChange): Promise<ChangedDestination> {
+  async setDestination(name: string, change: DestinationChange): Promise<DestinationChangeResult> {
     const { format, isRegistered, kafka, random } = this.#options;
     if (!formatAllows(format(), "outgoing-events")) {
       const text = 'Events can be sent after "stet cluster finish-upgrade"';
@@ -147,7 +147,7 @@ export class EventService {
       const text = `There is no Kafka cluster '${change.kafka.cluster}'`;
       throw new ServerError("KAFKA_CLUSTER_NOT_FOUND", text);
     }
-    const secret = change.secret ?? generateSecret(random);
+    const secret = change.secret ?? generateSigningSecret(random);
     return await this.#document.change((document) => {
       const old = document.destinations.find((each) => each.name === name);
       const receiver = this.#receiverOf(old?.receiver, change, secret);
@@ -172,9 +172,9 @@ export class EventService {
   rotateSecret(
     name: string,
     { secret, overlapMs }: { readonly secret: string | undefined; readonly overlapMs: number },
-  ): Promise<ChangedDestination> {
+  ): Promise<DestinationChangeResult> {
     const { clock, random } = this.#options;
-    const text = secret ?? generateSecret(random);
+    const text = secret ?? generateSigningSecret(random);
     return this.#document.change((document) => {
       const old = findDestination(document, name);
       if (old.receiver.type !== "webhook") throw invalid(`'${name}' is no webhook`);

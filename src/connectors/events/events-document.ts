@@ -27,7 +27,7 @@ export interface Webhook {
   readonly secrets: readonly SigningSecret[];
 }
 
-export interface KafkaTopic {
+export interface KafkaEventReceiver {
   readonly type: "kafka";
   readonly cluster: string;
   readonly topic: string;
@@ -57,7 +57,7 @@ export const DEFAULT_DELIVERY_SETTINGS: DeliverySettings = {
 
 export interface EventDestination extends DeliverySettings {
   readonly name: string;
-  readonly receiver: Webhook | KafkaTopic;
+  readonly receiver: Webhook | KafkaEventReceiver;
 }
 
 export interface StoredEventRule extends Omit<EventRule, "kind" | "retentionMs"> {
@@ -81,7 +81,7 @@ export const EVENTS_DOCUMENT_FORMAT = {
 };
 
 /** Returns a copy of the document with `change` applied to every webhook secret. */
-export function changeSecrets(
+export function mapWebhookSecrets(
   document: EventsDocument,
   change: (secret: Secret) => Secret,
 ): EventsDocument {
@@ -184,7 +184,7 @@ export function keepLatestWebhookSecrets(restored: Uint8Array, newest: Uint8Arra
 }
 
 /** Returns the signing secrets that have not expired. */
-export function validSecrets({ secrets }: Webhook, nowMs: number): readonly SigningSecret[] {
+export function unexpiredSecrets({ secrets }: Webhook, nowMs: number): readonly SigningSecret[] {
   return secrets.filter(({ expiresAtMs = Number.POSITIVE_INFINITY }) => expiresAtMs > nowMs);
 }
 

@@ -13,7 +13,7 @@ const ATTEMPTS_MIN = 3;
 const JITTER_PERCENT_MAX = 20;
 
 /** The retry count and the age of an event. */
-export interface RetryProgress {
+export interface EventRetryState {
   /** Number of failed attempts before this one. A new leader of the partition counts from 0. */
   readonly retryCount: number;
   /** Time since the event was created, by a handler or a rule. */
@@ -21,9 +21,9 @@ export interface RetryProgress {
 }
 
 /** Returns the delay before the next attempt, or undefined if the event becomes a dead letter. */
-export function nextDelayMs(
+export function nextRetryDelayMs(
   { isFinal, retryAfterMs = 0 }: DeliveryFailure,
-  { retryCount, ageMs }: RetryProgress,
+  { retryCount, ageMs }: EventRetryState,
   { retryInitialMs, retryMaxMs, retryForMs }: DeliverySettings,
   random: Random,
 ): number | undefined {

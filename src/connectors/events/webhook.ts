@@ -29,7 +29,7 @@ export interface WebhookAttempt {
   readonly signal: AbortSignal;
 }
 
-export function generateSecret(random: Random): string {
+export function generateSigningSecret(random: Random): string {
   return SECRET_PREFIX + Buffer.from(random.nextBytes(SECRET_BYTES.generated)).toString("base64");
 }
 

@@ -38,7 +38,7 @@ interface Content {
   readonly clusters: readonly StoredKafkaCluster[];
 }
 
-export interface KafkaClustersOptions {
+export interface KafkaClusterRegistryOptions {
   readonly documents: DocumentStore;
   readonly configured: readonly Pick<StoredKafkaCluster, "name" | "properties">[];
   /** If this is omitted, secrets are stored unencrypted. */
@@ -48,13 +48,13 @@ export interface KafkaClustersOptions {
 }
 
 /** The registry of named Kafka clusters, from the node's configuration and from the admin API. */
-export class KafkaClusters {
-  readonly #options: KafkaClustersOptions;
+export class KafkaClusterRegistry {
+  readonly #options: KafkaClusterRegistryOptions;
   readonly #configured: readonly StoredKafkaCluster[];
   readonly #document: VersionedDocument<Content>;
   #stored: readonly StoredKafkaCluster[] = [];
 
-  private constructor(options: KafkaClustersOptions) {
+  private constructor(options: KafkaClusterRegistryOptions) {
     this.#options = options;
     const createdAtMs = options.clock.nowMs();
     this.#configured = options.configured.map((each) => {
@@ -86,8 +86,8 @@ export class KafkaClusters {
   }
 
   /** Loads the clusters, and watches for changes. */
-  static async open(options: KafkaClustersOptions): Promise<KafkaClusters> {
-    const clusters = new KafkaClusters(options);
+  static async open(options: KafkaClusterRegistryOptions): Promise<KafkaClusterRegistry> {
+    const clusters = new KafkaClusterRegistry(options);
     await clusters.#document.open();
     return clusters;
   }

@@ -101,7 +101,7 @@ export function enumProperty<Key extends keyof typeof CHOICES>(
   if (choice !== undefined) return choice;
   const hint = given === "AWS_MSK_IAM" ? MSK_HINT : "";
   const supported = choices.filter(Boolean).join(", ");
-  throw invalidProperty(name, `is '${given}'; Stet supports ${supported}${hint}`);
+  throw invalidPropertyError(name, `is '${given}'; Stet supports ${supported}${hint}`);
 }
 
 /**
@@ -113,7 +113,7 @@ export function numberProperty(properties: KafkaProperties, name: keyof typeof N
   const given = textProperty(properties, name);
   const number = Number(given ?? usual);
   if (Number.isInteger(number) && number >= min && number <= max) return number;
-  throw invalidProperty(name, `is '${given}'; it takes a whole number from ${min} to ${max}`);
+  throw invalidPropertyError(name, `is '${given}'; it takes a whole number from ${min} to ${max}`);
 }
 
 /**
@@ -135,7 +135,7 @@ export function parseBootstrapBrokers(
   const listed = (textProperty(properties, "bootstrap.servers") ?? "")
     .split(/[\s,]+/)
     .filter(Boolean);
-  if (listed.length === 0) throw invalidProperty("bootstrap.servers", "names no broker");
+  if (listed.length === 0) throw invalidPropertyError("bootstrap.servers", "names no broker");
   return listed.map((text) => {
     const [, bracketed, name, port = "9092"] =
       /^(?:\w+:\/\/)?(?:\[([\da-f:.]+)\]|([\w.-]+))(?::(\d{1,5}))?\/?$/i.exec(text) ?? [];
@@ -145,7 +145,7 @@ export function parseBootstrapBrokers(
     }
     // The address may contain a password, which must not appear in the error.
     const shown = text.replace(/[^/]*@/, "");
-    throw invalidProperty("bootstrap.servers", `has '${shown}', which is not host:port`);
+    throw invalidPropertyError("bootstrap.servers", `has '${shown}', which is not host:port`);
   });
 }
 
@@ -194,13 +194,13 @@ export function unmaskSecrets(edited: KafkaProperties, stored: KafkaProperties):
     if (value !== SECRET_MASK) return value;
     const secret = stored[name];
     if (secret !== undefined) return secret;
-    throw invalidProperty(
+    throw invalidPropertyError(
       name,
       `is ${SECRET_MASK}, which only hides a secret; give the secret itself`,
     );
   });
 }
 
-export function invalidProperty(name: string, problem: string): ServerError {
+export function invalidPropertyError(name: string, problem: string): ServerError {
   return new ServerError("KAFKA_PROPERTIES_INVALID", `The Kafka property ${name} ${problem}`);
 }

@@ -1,6 +1,6 @@
 /** Enforces `channel_binding` and `require_auth`, which `pg` does not. */
 import pg from "pg";
-import { invalidSubscription } from "#connectors/subscriptions/sink";
+import { invalidSubscriptionError } from "#connectors/subscriptions/sink";
 
 const SCRAM = "scram-sha-256";
 const METHODS = ["none", "password", "md5", SCRAM, "gss", "sspi", "oauth"];
@@ -22,7 +22,7 @@ export function parseAuthMethods(requireAuth = ""): readonly string[] {
   if (items.every((item) => item.startsWith("!") && METHODS.includes(item.slice(1)))) {
     return METHODS.filter((method) => !items.includes(`!${method}`));
   }
-  throw invalidSubscription(
+  throw invalidSubscriptionError(
     `require_auth must list some of ${METHODS.join(", ")}, either all or none of them after a "!"`,
   );
 }

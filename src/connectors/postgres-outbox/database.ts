@@ -4,7 +4,7 @@ import { type ConnectionOptions, checkServerIdentity, type PeerCertificate } fro
 import pg from "pg";
 import { errorMessage } from "#base/error-message";
 import { authEnforcingClientClass } from "./authentication.ts";
-import type { OutboxSettings, Server } from "./outbox-settings.ts";
+import type { DatabaseServerAddress, OutboxSettings } from "./outbox-settings.ts";
 
 /**
  * The client's timeout for a query. It exceeds the server's statement timeout, so it applies only
@@ -43,7 +43,7 @@ export interface OutboxNetwork {
  * Runs statements without any session state, so that a connection pooler can sit in between. A
  * connection that fails is dropped, and the next one resolves the host again.
  */
-export class Database {
+export class DatabaseClient {
   /** The pools with and without TLS, in the order in which `sslmode` tries them. */
   readonly #pools: readonly pg.Pool[];
   readonly #sockets = new Set<Socket>();
@@ -51,7 +51,11 @@ export class Database {
   #hasReachedServer = false;
   #ended: Promise<unknown> | undefined;
 
-  constructor(settings: OutboxSettings, { host, port }: Server, network: OutboxNetwork) {
+  constructor(
+    settings: OutboxSettings,
+    { host, port }: DatabaseServerAddress,
+    network: OutboxNetwork,
+  ) {
     const { user, database, options, sslMode } = settings;
     const guard = network.guard(host);
     if (sslMode !== "disable") network.trustSystem();
@@ -97,7 +101,7 @@ export class Database {
 
   /**
    * Returns the first pool whose TLS mode the server accepts. After a failure, callers open a new
-   * `Database`.
+   * `DatabaseClient`.
    */
   async #choose(): Promise<pg.Pool> {
     const reasons = new Set<string>();

@@ -1,4 +1,4 @@
-import { invalidSubscription } from "#connectors/subscriptions/sink";
+import { invalidSubscriptionError } from "#connectors/subscriptions/sink";
 import type { SourceKind } from "#connectors/subscriptions/source";
 import { ServerError } from "#core/errors/index";
 import { formatAllows } from "#core/records/formats";
@@ -7,12 +7,12 @@ import { OUTBOX_STREAM, type OutboxOptions, OutboxReader } from "./outbox-reader
 import { type OutboxSettings, parseOutboxSettings } from "./outbox-settings.ts";
 import { OutboxTable } from "./outbox-table.ts";
 import { FORMAT_GATED_OPTIONS } from "./parameters.ts";
-import { findPrimary } from "./primary.ts";
+import { connectToPrimary } from "./primary.ts";
 
 /** Creates the source kind for outboxes: PostgreSQL tables whose rows become calls. */
 export function createOutboxSourceKind(options: OutboxOptions): SourceKind {
   const count = async (settings: OutboxSettings) => {
-    const primary = await findPrimary(settings, options.network);
+    const primary = await connectToPrimary(settings, options.network);
     try {
       const table = await OutboxTable.open(primary, settings);
       const hiding = await table.findHiding(settings);
@@ -42,13 +42,15 @@ export function createOutboxSourceKind(options: OutboxOptions): SourceKind {
         throw tooEarly(`Options such as ${later.join(" and ")}`);
       }
       if (sslMode === "verify-ca" && settings.options["sslrootcert"] === undefined) {
-        throw invalidSubscription(
+        throw invalidSubscriptionError(
           "sslmode=verify-ca needs sslrootcert, since anyone can get a certificate from a public " +
             "authority. Give the certificate of your authority, or use verify-full",
         );
       }
       await count(settings).catch((error: unknown) => {
-        throw invalidSubscription(`cannot use ${settings.source}: ${databaseErrorMessage(error)}`);
+        throw invalidSubscriptionError(
+          `cannot use ${settings.source}: ${databaseErrorMessage(error)}`,
+        );
       });
       return settings;
     },

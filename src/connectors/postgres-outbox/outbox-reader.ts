@@ -10,8 +10,8 @@ import type {
 import { databaseErrorMessage, type OutboxNetwork } from "./database.ts";
 import { type OutboxRow, recordOfRow } from "./outbox-row.ts";
 import type { OutboxSettings } from "./outbox-settings.ts";
-import { type OutboxPoll, OutboxTable } from "./outbox-table.ts";
-import { findPrimary, type Primary } from "./primary.ts";
+import { type OutboxPollResult, OutboxTable } from "./outbox-table.ts";
+import { connectToPrimary, type PrimaryConnection } from "./primary.ts";
 
 /**
  * The stream name of an outbox subscription. An outbox table is read as a single ordered stream of
@@ -58,10 +58,10 @@ export class OutboxReader implements RunningSource {
    * The connection to the primary server. Undefined until the database responds, and after each
    * failure.
    */
-  #primary: Primary | undefined;
+  #primary: PrimaryConnection | undefined;
   #table: OutboxTable | undefined;
   /** A former primary: new connections lead to a different server. */
-  #formerPrimary: Primary | undefined;
+  #formerPrimary: PrimaryConnection | undefined;
   /** The reason why new connections find no primary, although the open connection still works. */
   #noPrimaryReason: string | undefined;
   /** The reason why row-level security may hide rows of the table. */
@@ -116,7 +116,7 @@ export class OutboxReader implements RunningSource {
 
   async #open(): Promise<OutboxTable> {
     const { signal } = this.#intake;
-    this.#primary = await findPrimary(this.#settings, this.#options.network, signal);
+    this.#primary = await connectToPrimary(this.#settings, this.#options.network, signal);
     signal.throwIfAborted();
     this.#noPrimaryReason = undefined;
     return OutboxTable.open(this.#primary, this.#settings);
@@ -144,7 +144,9 @@ export class OutboxReader implements RunningSource {
       await sleep(scheduler, Math.min(polls * this.#settings.pollMs, msMax), signal);
       const known = this.#primary;
       if (known === undefined) continue;
-      const found = await findPrimary(this.#settings, network, signal).catch(databaseErrorMessage);
+      const found = await connectToPrimary(this.#settings, network, signal).catch(
+        databaseErrorMessage,
+      );
       this.#noPrimaryReason = typeof found === "string" ? found : undefined;
       if (typeof found === "string") continue;
       await found.database.close();
@@ -153,7 +155,7 @@ export class OutboxReader implements RunningSource {
   }
 
   /** Polls the table, and adjusts the delay between polls to the cost of this one. */
-  async #poll(table: OutboxTable): Promise<OutboxPoll> {
+  async #poll(table: OutboxTable): Promise<OutboxPollResult> {
     const { pagesMin, msPerPage, msMax } = SLOW_POLLS;
     let poll = await table.poll();
     // Poll again before slowing down: the first poll after a batch is expensive anyway, since

@@ -1,13 +1,13 @@
 /** Reads the source and the options of an outbox subscription. */
 import { revealSecretOptions } from "#base/secret-options";
-import { invalidSubscription } from "#connectors/subscriptions/sink";
+import { invalidSubscriptionError } from "#connectors/subscriptions/sink";
 import type { NewSubscription, SourceOptions } from "#connectors/subscriptions/source";
 import { type AuthenticationRules, parseAuthMethods } from "./authentication.ts";
 import { classifyUrlParameters, PEM_OPTIONS } from "./parameters.ts";
-import { parseDatabaseUrl, type Server } from "./source-url.ts";
+import { type DatabaseServerAddress, parseDatabaseUrl } from "./source-url.ts";
 import { DEFAULT_TABLE, quoteTable, TABLE_NAME_RULE } from "./table-definition.ts";
 
-export type { Server };
+export type { DatabaseServerAddress };
 
 const SSL_MODES = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"] as const;
 const CHOICES = {
@@ -27,7 +27,7 @@ export interface OutboxSettings {
   /** Messages for the user about parameters that were dropped because they have no effect. */
   readonly notes: readonly string[];
   /** One of these servers has to be the primary. */
-  readonly servers: readonly Server[];
+  readonly servers: readonly DatabaseServerAddress[];
   readonly user: string;
   readonly database: string;
   /** The table's name as the user wrote it. `table` is the same name, quoted for SQL. */
@@ -65,17 +65,19 @@ export function parseOutboxSettings(
     ...rest
   }: SourceOptions = root === SYSTEM ? others : given;
   const table = quoteTable(tableName);
-  if (table === undefined) throw invalidSubscription(TABLE_NAME_RULE);
+  if (table === undefined) throw invalidSubscriptionError(TABLE_NAME_RULE);
   const sslMode = SSL_MODES.find((mode) => mode === sslmode);
   if (sslMode === undefined) {
-    throw invalidSubscription(`sslmode must be one of ${SSL_MODES.join(", ")}`);
+    throw invalidSubscriptionError(`sslmode must be one of ${SSL_MODES.join(", ")}`);
   }
   if (root === SYSTEM && sslMode !== "verify-full") {
-    throw invalidSubscription(`sslrootcert=${SYSTEM} needs sslmode=verify-full`);
+    throw invalidSubscriptionError(`sslrootcert=${SYSTEM} needs sslmode=verify-full`);
   }
   const pollMs = Number(rest["poll.interval.ms"] ?? POLL_MS.usual);
   if (!(pollMs >= POLL_MS.min && pollMs <= POLL_MS.max)) {
-    throw invalidSubscription(`poll.interval.ms must be from ${POLL_MS.min} to ${POLL_MS.max}`);
+    throw invalidSubscriptionError(
+      `poll.interval.ms must be from ${POLL_MS.min} to ${POLL_MS.max}`,
+    );
   }
   return {
     ...{ ...location, tableName, table, sslMode, pollMs },
@@ -88,7 +90,8 @@ export function parseOutboxSettings(
 }
 
 function readConnectSeconds(text = `${CONNECT_S.usual}`): number {
-  if (!/^-?\d+$/.test(text)) throw invalidSubscription("connect_timeout must be whole seconds");
+  if (!/^-?\d+$/.test(text))
+    throw invalidSubscriptionError("connect_timeout must be whole seconds");
   // For psql, 0 and less mean no limit. Stet uses its maximum instead.
   return Number(text) > 0 ? Math.min(Number(text), CONNECT_S.max) : CONNECT_S.max;
 }
@@ -98,17 +101,19 @@ function checkValues(options: SourceOptions): void {
     const value = options[name];
     if (value === undefined || (name === "sslrootcert" && value === SYSTEM)) continue;
     if (!value.includes("-----BEGIN ")) {
-      throw invalidSubscription(`${name} must be the PEM text itself, not the name of a file`);
+      throw invalidSubscriptionError(`${name} must be the PEM text itself, not the name of a file`);
     }
   }
   for (const [name, choices] of Object.entries(CHOICES)) {
     const value = options[name];
     if (value !== undefined && !choices.includes(value)) {
-      throw invalidSubscription(`${name} must be one of ${choices.join(", ")}`);
+      throw invalidSubscriptionError(`${name} must be one of ${choices.join(", ")}`);
     }
   }
   // A NUL would end the value in the startup message, and so inject another setting.
   if (`${options["options"]}${options["application_name"]}`.includes("\0")) {
-    throw invalidSubscription("options and application_name cannot contain the character zero");
+    throw invalidSubscriptionError(
+      "options and application_name cannot contain the character zero",
+    );
   }
 }

@@ -1,8 +1,8 @@
 import type { PoisonRecord } from "#connectors/subscriptions/source";
-import type { Database } from "./database.ts";
+import type { DatabaseClient } from "./database.ts";
 import type { OutboxRow } from "./outbox-row.ts";
 import type { OutboxSettings } from "./outbox-settings.ts";
-import { IS_WRITABLE_SQL, type Primary, SERVER_ID_SQL } from "./primary.ts";
+import { IS_WRITABLE_SQL, type PrimaryConnection, SERVER_ID_SQL } from "./primary.ts";
 
 /** Maximum number of rows in one batch. `BYTES_MAX` limits the bytes that are read for it. */
 const ROWS_MAX = 2_000;
@@ -53,7 +53,7 @@ interface TableInfo {
   readonly is_permitted: boolean;
 }
 
-export interface OutboxPoll {
+export interface OutboxPollResult {
   /** False after a switchover or a restart of the server. */
   readonly isPrimary: boolean;
   readonly hasRowSecurity: boolean;
@@ -71,7 +71,7 @@ export interface OutboxPoll {
  * that is the same for every reader. Rows are deleted from its front once they have become calls.
  */
 export class OutboxTable {
-  readonly #database: Database;
+  readonly #database: DatabaseClient;
   readonly #table: string;
   /**
    * An SQL condition that holds while the connection leads to the server on which the table was
@@ -86,7 +86,7 @@ export class OutboxTable {
    */
   #rowsMax = ROWS_MAX;
 
-  private constructor({ database, id }: Primary, table: string, isBinary: boolean) {
+  private constructor({ database, id }: PrimaryConnection, table: string, isBinary: boolean) {
     this.#database = database;
     this.#isSameServer = `${SERVER_ID_SQL} = ${id}`;
     this.#table = table;
@@ -94,7 +94,7 @@ export class OutboxTable {
   }
 
   /** @throws Error that says what is wrong with the table or with the user's privileges */
-  static async open(primary: Primary, settings: OutboxSettings): Promise<OutboxTable> {
+  static async open(primary: PrimaryConnection, settings: OutboxSettings): Promise<OutboxTable> {
     const { database } = primary;
     const { table, tableName, user } = settings;
     const [info] = await database.query<TableInfo>(
@@ -127,9 +127,11 @@ export class OutboxTable {
   }
 
   /** Polls the table for waiting rows, without writing anything. */
-  async poll(): Promise<OutboxPoll> {
+  async poll(): Promise<OutboxPollResult> {
     const pages = `pg_stat_get_xact_blocks_fetched('${this.#table}'::regclass)::float8`;
-    const [result] = await this.#database.query<OutboxPoll & { before: number; after: number }>(
+    const [result] = await this.#database.query<
+      OutboxPollResult & { before: number; after: number }
+    >(
       `SELECT ${IS_WRITABLE_SQL} AND ${this.#isSameServer} AS "isPrimary",
          row_security_active('${this.#table}') AS "hasRowSecurity", ${pages} AS before,
          (SELECT true FROM ${this.#table} WHERE error IS NULL ORDER BY stet_offset, id LIMIT 1)

@@ -1,5 +1,5 @@
 /** The parameters that `psql`, hosting providers, Prisma and JDBC put into a database's URL. */
-import { invalidSubscription } from "#connectors/subscriptions/sink";
+import { invalidSubscriptionError } from "#connectors/subscriptions/sink";
 import type { SourceOptions } from "#connectors/subscriptions/source";
 import { DEFAULT_TABLE } from "./table-definition.ts";
 
@@ -109,14 +109,14 @@ export function classifyUrlParameters(
     else if (OPTIONS.includes(name) || name === "schema") options[name] = value;
     else if (WITHOUT_EFFECT.has(name) || harmless.includes(value)) withoutEffect.push(written);
     else
-      throw invalidSubscription(
+      throw invalidSubscriptionError(
         reason ? `cannot use ${written}: ${reason}` : unknown(written, value),
       );
   }
   const { schema, sslmode: given, ...rest } = options;
   const table = rest["table"] ?? DEFAULT_TABLE;
   if (schema && table.includes(".")) withoutEffect.push("schema");
-  else if (schema?.includes(",")) throw invalidSubscription(ONE_SCHEMA);
+  else if (schema?.includes(",")) throw invalidSubscriptionError(ONE_SCHEMA);
   else if (schema) rest["table"] = `${schema}.${table}`;
   const sslmode = chooseMode(given === "no-verify" ? "require" : given, modes);
   return { options: { ...rest, ...(sslmode !== undefined && { sslmode }) }, withoutEffect };
@@ -127,7 +127,7 @@ function chooseMode(given: string | undefined, others: readonly string[]): strin
   const all = given === undefined ? others : [given, ...others];
   const order = ["verify-full", "verify-ca", "require", "prefer", "allow", "disable"];
   if (all.includes("disable") && all.some((mode) => order.indexOf(mode) <= 2)) {
-    throw invalidSubscription("the source turns TLS both on and off. Give only sslmode");
+    throw invalidSubscriptionError("the source turns TLS both on and off. Give only sslmode");
   }
   return all.toSorted((left, right) => order.indexOf(left) - order.indexOf(right))[0];
 }

@@ -1,6 +1,6 @@
 /** Finds the server of an outbox that accepts writes. */
-import { Database, databaseErrorMessage, type OutboxNetwork } from "./database.ts";
-import type { OutboxSettings, Server } from "./outbox-settings.ts";
+import { DatabaseClient, databaseErrorMessage, type OutboxNetwork } from "./database.ts";
+import type { DatabaseServerAddress, OutboxSettings } from "./outbox-settings.ts";
 
 /**
  * An SQL condition that holds on a writable server. `transaction_read_only` is also on in every
@@ -10,9 +10,9 @@ export const IS_WRITABLE_SQL = "current_setting('transaction_read_only') = 'off'
 /** An SQL expression that identifies a server, even behind a proxy or a pooler. */
 export const SERVER_ID_SQL = "(extract(epoch FROM pg_postmaster_start_time()) * 1e6)::bigint";
 
-export interface Primary {
+export interface PrimaryConnection {
   /** The caller must close this database. */
-  readonly database: Database;
+  readonly database: DatabaseClient;
   /** The server's `SERVER_ID_SQL`. */
   readonly id: bigint;
 }
@@ -22,19 +22,19 @@ export interface Primary {
  * connection, since a name or a proxy may now lead to a different server.
  * @throws Error unless exactly one server accepts writes
  */
-export async function findPrimary(
+export async function connectToPrimary(
   settings: OutboxSettings,
   network: OutboxNetwork,
   signal?: AbortSignal,
-): Promise<Primary> {
+): Promise<PrimaryConnection> {
   signal?.throwIfAborted();
   const { servers } = settings;
-  const opened: Database[] = [];
-  const close = (kept?: Database) =>
+  const opened: DatabaseClient[] = [];
+  const close = (kept?: DatabaseClient) =>
     Promise.all(opened.filter((each) => each !== kept).map((each) => each.close()));
   const abort = () => void close();
-  const ask = async (server: Server) => {
-    const database = new Database(settings, server, network);
+  const ask = async (server: DatabaseServerAddress) => {
+    const database = new DatabaseClient(settings, server, network);
     opened.push(database);
     const [status] = await database.query<{
       id: string;

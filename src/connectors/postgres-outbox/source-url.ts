@@ -1,5 +1,5 @@
 /** Splits the URL of a database, as `psql` does. */
-import { invalidSubscription } from "#connectors/subscriptions/sink";
+import { invalidSubscriptionError } from "#connectors/subscriptions/sink";
 import type { SourceOptions } from "#connectors/subscriptions/source";
 
 const FORM = "postgres://<user>@<host>:<port>/<database>?table=<table>";
@@ -11,18 +11,18 @@ const SERVERS_MAX = 8;
  */
 const PARTS = /^[^/]*\/\/(?:((?:[^/?]|\?(?![\w.]+=))*)@)?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/s;
 
-export interface Server {
+export interface DatabaseServerAddress {
   readonly host: string;
   readonly port: number;
   /** `host:port`, as in a URL. */
   readonly name: string;
 }
 
-export interface SourceUrl {
+export interface ParsedDatabaseUrl {
   /** The URL with only user, hosts and database. */
   readonly address: string;
   /** One of these servers has to be the primary. */
-  readonly servers: readonly Server[];
+  readonly servers: readonly DatabaseServerAddress[];
   readonly user: string;
   readonly database: string;
   /** The password, and all parameters that are not part of the address. */
@@ -34,7 +34,7 @@ export interface SourceUrl {
  * @param options override the URL's parameters, which in turn override its other parts
  * @throws ServerError `SUBSCRIPTION_INVALID`, whose message contains no part of the URL
  */
-export function parseDatabaseUrl(source: string, options: SourceOptions): SourceUrl {
+export function parseDatabaseUrl(source: string, options: SourceOptions): ParsedDatabaseUrl {
   const [, login = "", hosts = "", path = "", query = ""] = PARTS.exec(source.trim()) ?? [];
   // An unescaped "/" in a password would move the rest of the password into the path.
   if (/[/@#]/.test(path)) throw malformed();
@@ -55,7 +55,7 @@ export function parseDatabaseUrl(source: string, options: SourceOptions): Source
   const servers = readServers(hosts, host, port);
   const url = new URL("postgres://host");
   url.username = user ? encodeURIComponent(user) : name;
-  if (url.username === "") throw invalidSubscription(`the source must name a user: ${FORM}`);
+  if (url.username === "") throw invalidSubscriptionError(`the source must name a user: ${FORM}`);
   url.pathname = `/${dbname ? encodeURIComponent(dbname) : path || url.username}`;
   const address = `postgres://${url.username}@${servers.map((each) => each.name)}${url.pathname}`;
   const database = decode(url.pathname.slice(1));
@@ -67,19 +67,19 @@ export function parseDatabaseUrl(source: string, options: SourceOptions): Source
  * Parses the hosts and ports of a URL. `hosts` and `ports` are the comma-separated `host` and
  * `port` parameters, which override the authority.
  */
-function readServers(authority: string, hosts = "", ports = ""): Server[] {
+function readServers(authority: string, hosts = "", ports = ""): DatabaseServerAddress[] {
   const written = authority.split(",").map((each) => /^(.*?)(?::(\d*))?$/s.exec(each) ?? []);
   const names = hosts === "" ? written.map(([, name = ""]) => name) : hosts.split(",");
   const numbers = ports === "" ? written.map(([, , port = ""]) => port) : ports.split(",");
   if (names.length > SERVERS_MAX) {
-    throw invalidSubscription(`the source may name at most ${SERVERS_MAX} hosts`);
+    throw invalidSubscriptionError(`the source may name at most ${SERVERS_MAX} hosts`);
   }
   if (numbers.length !== 1 && numbers.length !== names.length) {
-    throw invalidSubscription("the source must name one port, or one for each host");
+    throw invalidSubscriptionError("the source must name one port, or one for each host");
   }
   return names.map((name, index) => {
     if (/^(\/|%2f|$)/i.test(name)) {
-      throw invalidSubscription(`the source must name a host, not a Unix socket: ${FORM}`);
+      throw invalidSubscriptionError(`the source must name a host, not a Unix socket: ${FORM}`);
     }
     const port = numbers[index] ?? numbers[0] ?? "";
     const bracketed = name.includes(":") && !name.startsWith("[") ? `[${name}]` : name;
@@ -101,7 +101,7 @@ function decode(part: string): string {
 }
 
 function malformed(): Error {
-  return invalidSubscription(
+  return invalidSubscriptionError(
     `the source must have the form ${FORM}, with special characters percent-encoded`,
   );
 }

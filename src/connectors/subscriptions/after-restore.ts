@@ -31,7 +31,7 @@ export function adaptRestoredSubscription<Stored extends Subscription>(
 /**
  * Returns a note for the operator about a subscription that came from a backup, if one is needed.
  */
-export function noteOnRestore(subscription: Subscription): string | undefined {
+export function restoredSubscriptionNote(subscription: Subscription): string | undefined {
   const { id, source, options, restoredIn, pauseReason } = subscription;
   if (pauseReason === SHARED_SOURCE) {
     return (

@@ -17,9 +17,9 @@ import {
   withRecordPosition,
 } from "#runtime/submit/record-gate";
 import { type PartitionAccess, PartitionBatchSender } from "./producer-link.ts";
-import { type ReaderOptions, RecordReader } from "./record-reader.ts";
+import { RecordCallBuilder, type RecordCallBuilderOptions } from "./record-reader.ts";
 import {
-  nameOfStream,
+  displayNameOfStream,
   type PoisonRecord,
   type StreamProgress,
   type StreamRecord,
@@ -59,7 +59,7 @@ const UNREGISTERED = new Set(["SERVICE_NOT_FOUND", "HANDLER_NOT_FOUND"]);
 
 export interface SourceRecordIngesterOptions {
   readonly wayIn: CallEntryPoint;
-  readonly reader: ReaderOptions;
+  readonly reader: RecordCallBuilderOptions;
   readonly partitions: PartitionAccess;
   readonly leaders: RecordGatePartitions;
   readonly scheduler: Scheduler;
@@ -103,7 +103,7 @@ interface BatchQueue {
 export class SourceRecordIngester {
   readonly #subscription: StoredSubscription;
   readonly #options: SourceRecordIngesterOptions;
-  readonly #reader: RecordReader;
+  readonly #reader: RecordCallBuilder;
   readonly #link: PartitionBatchSender;
   readonly #gate: RecordGate;
   readonly #cutOff = new AbortController();
@@ -112,7 +112,7 @@ export class SourceRecordIngester {
   constructor(subscription: StoredSubscription, options: SourceRecordIngesterOptions) {
     this.#subscription = subscription;
     this.#options = options;
-    this.#reader = new RecordReader(subscription, options.wayIn, options.reader);
+    this.#reader = new RecordCallBuilder(subscription, options.wayIn, options.reader);
     this.#gate = new RecordGate(options.leaders, options.reader.clock, { mayReuseOffsets: false });
     this.#link = new PartitionBatchSender(subscription, options.partitions);
     setMaxListeners(0, this.#cutOff.signal);
@@ -143,7 +143,10 @@ export class SourceRecordIngester {
     const { wayIn, reader: options, refreshSchema } = this.#options;
     await refreshSchema();
     // These calls are built only for validation and never sent, so they are not traced.
-    const reader = new RecordReader(this.#subscription, wayIn, { ...options, tracer: undefined });
+    const reader = new RecordCallBuilder(this.#subscription, wayIn, {
+      ...options,
+      tracer: undefined,
+    });
     const [poison, calls]: [PoisonRecord[], CallWithOffset[]] = [[], []];
     for (const record of records) {
       const request = reader.read(record);
@@ -263,7 +266,7 @@ export class SourceRecordIngester {
         this.#cutOff.signal.throwIfAborted();
         const { takenCount } = await this.#link.send(partitionId, { stream, calls });
         for (const { offset } of calls) durable.add(offset);
-        this.#options.onTaken(nameOfStream(stream), takenCount);
+        this.#options.onTaken(displayNameOfStream(stream), takenCount);
       }
     });
     // Even after a failure, wait for all partitions, so that nothing is in flight during the next
@@ -280,7 +283,7 @@ export class SourceRecordIngester {
     if (request.flow?.group === undefined) return request;
     if (!admitted.has(offset)) {
       const { id, epoch, soughtStreams } = this.#subscription;
-      const source = [id, epoch, soughtStreams[nameOfStream(stream)] ?? 0, stream].join("/");
+      const source = [id, epoch, soughtStreams[displayNameOfStream(stream)] ?? 0, stream].join("/");
       admitted.set(offset, this.#gate.admit(request, source, offset));
     }
     return withRecordPosition(request, admitted.get(offset));
@@ -289,7 +292,7 @@ export class SourceRecordIngester {
   /** Retries until the attempt succeeds or the subscription stops. */
   async #retry<Result>(stream: string, attempt: () => Promise<Result>): Promise<Result> {
     const { scheduler, signal, onProblem } = this.#options;
-    const name = nameOfStream(stream);
+    const name = displayNameOfStream(stream);
     for (let tries = 1; ; tries++) {
       signal.throwIfAborted();
       try {

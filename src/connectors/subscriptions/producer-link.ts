@@ -2,7 +2,7 @@ import type { InvocationId } from "#core/model/index";
 import { type IngestBatch, LIST_SOURCE_STREAMS } from "#core/state-machine/index";
 import type { PartitionReply, PartitionRequest } from "#runtime/partition/index";
 import {
-  nameOfStream,
+  displayNameOfStream,
   type ProgressQueries,
   type SourceStreamPosition,
   type StreamProgress,
@@ -37,7 +37,7 @@ export class PartitionBatchSender implements ProgressQueries {
 
   async send(partitionId: number, batch: Batch) {
     const { id: subscriptionId, epoch, soughtStreams } = this.#subscription;
-    const generation = soughtStreams[nameOfStream(batch.stream)] ?? 0;
+    const generation = soughtStreams[displayNameOfStream(batch.stream)] ?? 0;
     const request = { kind: "ingest", subscriptionId, epoch, generation, ...batch } as const;
     const reply = await this.#partitions.request(partitionId, request);
     if (reply.kind === "ingested") return reply;

@@ -10,19 +10,23 @@ import { requestOfRecord, type SourceCallContext } from "./source-call.ts";
 /** Error messages are truncated, because they may quote the record. */
 const MESSAGE_LENGTH_MAX = 1_000;
 
-export interface ReaderOptions extends SourceCallContext {
+export interface RecordCallBuilderOptions extends SourceCallContext {
   schema(): SchemaView;
 }
 
 /** Finds the handler for each record of a subscription, and builds the call. */
-export class RecordReader {
+export class RecordCallBuilder {
   readonly #subscription: Subscription;
   readonly #wayIn: CallEntryPoint;
   readonly #sink: SubscriptionTarget;
-  readonly #options: ReaderOptions;
+  readonly #options: RecordCallBuilderOptions;
   readonly #handlers: HandlerCache;
 
-  constructor(subscription: Subscription, wayIn: CallEntryPoint, options: ReaderOptions) {
+  constructor(
+    subscription: Subscription,
+    wayIn: CallEntryPoint,
+    options: RecordCallBuilderOptions,
+  ) {
     this.#wayIn = wayIn;
     this.#subscription = subscription;
     this.#sink = parseSink(subscription.sink);

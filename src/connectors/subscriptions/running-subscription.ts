@@ -6,7 +6,7 @@ import type { RecordGatePartitions } from "#runtime/submit/record-gate";
 import { SourceRecordIngester } from "./feeder.ts";
 import { LowWatermarkReporter } from "./low-watermarks.ts";
 import { type PartitionAccess, PartitionBatchSender } from "./producer-link.ts";
-import type { ReaderOptions } from "./record-reader.ts";
+import type { RecordCallBuilderOptions } from "./record-reader.ts";
 import type {
   RunningSource,
   SourceKind,
@@ -31,7 +31,7 @@ export interface SubscriptionReport {
 }
 
 export interface RunningSubscriptionOptions {
-  readonly reader: ReaderOptions;
+  readonly reader: RecordCallBuilderOptions;
   readonly partitions: PartitionAccess;
   readonly leaders: RecordGatePartitions;
   readonly clock: Clock;

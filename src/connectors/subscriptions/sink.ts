@@ -14,7 +14,7 @@ export interface SubscriptionTarget {
 
 const SINK = /^service:\/\/([^/?#]+)\/([^/?#]+)$/;
 
-export function invalidSubscription(reason: string): ServerError {
+export function invalidSubscriptionError(reason: string): ServerError {
   return new ServerError("SUBSCRIPTION_INVALID", `invalid subscription: ${reason}`);
 }
 
@@ -22,7 +22,9 @@ export function invalidSubscription(reason: string): ServerError {
 export function parseSink(uri: string): SubscriptionTarget {
   const [, service, handler] = SINK.exec(uri) ?? [];
   if (service === undefined || handler === undefined) {
-    throw invalidSubscription(`the sink '${uri}' must have the form service://<service>/<handler>`);
+    throw invalidSubscriptionError(
+      `the sink '${uri}' must have the form service://<service>/<handler>`,
+    );
   }
   return { service, handler };
 }
@@ -33,7 +35,7 @@ export function parseSink(uri: string): SubscriptionTarget {
  *
  * @throws ServerError `SUBSCRIPTION_INVALID` if the sink is not registered
  */
-export function typeOfSink(
+export function serviceTypeOfSink(
   uri: string,
   schema: SchemaView,
   namesTargets: boolean,
@@ -46,13 +48,13 @@ export function typeOfSink(
   // Refuse a service that requires a scope, unless the source's records can name their own target,
   // which includes the scope.
   if (found !== undefined && !namesTargets && lacksScope(schema, { service, scope: undefined })) {
-    throw invalidSubscription(
+    throw invalidSubscriptionError(
       `${describeMissingScope(service)}, and the records of this source have none. ` +
         "Let them call a service that passes each one on to its scope",
     );
   }
   if (found !== undefined) return found.serviceType;
-  throw invalidSubscription(
+  throw invalidSubscriptionError(
     `cannot find the service and handler of the sink '${uri}'. Register its deployment first`,
   );
 }

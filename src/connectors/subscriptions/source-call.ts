@@ -22,7 +22,7 @@ export interface SourceCallContext extends Omit<CallEntryContext, "partitions"> 
   readonly recordBytesMax: number;
 }
 
-export interface SourceCall {
+export interface SourceCallInput {
   readonly subscriptionId: string;
   readonly wayIn: CallEntryPoint;
   readonly entry: HandlerEntry;
@@ -48,7 +48,7 @@ export function bytesOfRecord({ payload, key, headers }: StreamRecord): number {
  * @throws IngressError if the record cannot become a call
  */
 export function requestOfRecord(
-  { subscriptionId, wayIn, entry, record, isChosen }: SourceCall,
+  { subscriptionId, wayIn, entry, record, isChosen }: SourceCallInput,
   entrance: SourceCallContext,
 ): InvocationRequest {
   const { offset, headers, payload, scope } = record;

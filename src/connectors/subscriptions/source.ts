@@ -150,7 +150,7 @@ export interface StreamStatus {
  * Returns the name of a stream as users see it. If a stream's offsets can start again, as in a
  * recreated topic, the source delivers it as `name@identity`.
  */
-export function nameOfStream(stream: string): string {
+export function displayNameOfStream(stream: string): string {
   return stream.replace(/@.*/s, "");
 }
 

@@ -11,7 +11,7 @@ import { formatAllows } from "#core/records/formats";
 import type { SchemaView } from "#runtime/schema/index";
 import { GROUP_ID_OPTION } from "./after-restore.ts";
 import { type NodeSubscriptionReport, toSubscriptionStatus } from "./describe.ts";
-import { SINK_WILDCARD, typeOfSink } from "./sink.ts";
+import { SINK_WILDCARD, serviceTypeOfSink } from "./sink.ts";
 import type {
   CheckedSubscription,
   ProgressQueries,
@@ -104,7 +104,7 @@ export class SubscriptionService {
       sink = `service://${SINK_WILDCARD}/${SINK_WILDCARD}`,
     } = request;
     const kind = await kindOf(request.source);
-    const sinkType = typeOfSink(sink, await schema(), kind.namesTargets);
+    const sinkType = serviceTypeOfSink(sink, await schema(), kind.namesTargets);
     const { source, options, notes } = await kind.check({ ...request, id, sink }, format());
     const start = await kind.begin?.({ id, source, sink, options });
     const created = await registry.change((document) => {
@@ -207,7 +207,7 @@ export class SubscriptionService {
       throw new ServerError("NOT_SUPPORTED", `${before.source} keeps no records to seek in`);
     }
     const { stream } = target;
-    const sinkType = typeOfSink(before.sink, await schema(), kind.namesTargets);
+    const sinkType = serviceTypeOfSink(before.sink, await schema(), kind.namesTargets);
     try {
       const paused = before.isPaused ? before : await this.pause(id);
       await this.#whenStopped(id);

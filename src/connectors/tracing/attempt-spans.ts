@@ -18,10 +18,10 @@ import { deriveSpanId, randomSpanId, randomTraceId } from "./ids.ts";
 import { type SpanRecorder, spanFailureMessage } from "./recorder.ts";
 import {
   type Attributes,
+  buildInvocationSpan,
   clipUserText,
   type Span,
   type SpanEvent,
-  spanOf,
   type TracedInvocation,
 } from "./span.ts";
 
@@ -206,8 +206,8 @@ class SampledAttempt implements AttemptTrace {
     return { error: spanFailureMessage(failure, this.#recorder) };
   }
 
-  #record(own: Parameters<typeof spanOf>[1]): void {
-    this.#recorder.record(spanOf(this.#traced, own));
+  #record(own: Parameters<typeof buildInvocationSpan>[1]): void {
+    this.#recorder.record(buildInvocationSpan(this.#traced, own));
   }
 
   #nowMs(): number {

@@ -3,7 +3,7 @@ import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
 import type { Counter } from "#base/metric";
 import { type Collector, CollectorThrottledError, PermanentExportError } from "./collector.ts";
 import type { OtlpCodec } from "./otlp.ts";
-import type { QueueSettings } from "./settings.ts";
+import type { ExportQueueSettings } from "./settings.ts";
 import type { Attributes, Span } from "./span.ts";
 
 export interface ExportCounters {
@@ -11,7 +11,7 @@ export interface ExportCounters {
   readonly dropped: Readonly<Record<"queueFull" | "refused", Counter>>;
 }
 
-export interface ExportQueueOptions extends QueueSettings {
+export interface ExportQueueOptions extends ExportQueueSettings {
   readonly collector: Collector;
   readonly codec: OtlpCodec;
   readonly clock: Clock;

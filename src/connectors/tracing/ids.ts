@@ -4,7 +4,7 @@ import type { Random } from "#base/random";
 const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, "0"));
 
 /** Returns a 32-bit hash of a text: FNV-1a, with a final mixing step for an even distribution. */
-export function hashOf(text: string, seed = 0): number {
+export function hashText(text: string, seed = 0): number {
   let hash = 0x811c9dc5 ^ mix(seed);
   for (let i = 0; i < text.length; i++) hash = Math.imul(hash ^ text.charCodeAt(i), 0x01000193);
   return mix(hash);
@@ -26,7 +26,7 @@ function hexOf(word: number): string {
  * zero.
  */
 export function deriveSpanId(name: string, number: number): string {
-  return hexOf(hashOf(name, number) || 1) + hexOf(hashOf(name, ~number));
+  return hexOf(hashText(name, number) || 1) + hexOf(hashText(name, ~number));
 }
 
 export function deriveTraceId(name: string, number: number): string {

@@ -16,7 +16,7 @@ export interface OtlpCodec {
   countRejected(answer: Uint8Array): number;
 }
 
-export function createCodec(isJson: boolean, attributes: Attributes): OtlpCodec {
+export function createOtlpCodec(isJson: boolean, attributes: Attributes): OtlpCodec {
   const serializer = isJson ? JsonTraceSerializer : ProtobufTraceSerializer;
   // The serializers read only the attributes of a resource.
   const resource = { attributes } as SdkSpan["resource"];

@@ -17,7 +17,7 @@ import { queueKindOf } from "#core/state-machine/index";
 import type { RecordTrace } from "#runtime/partition/partition-tracer";
 import { deriveSpanId } from "./ids.ts";
 import { type SpanRecorder, spanFailureMessage } from "./recorder.ts";
-import { clipUserText, type Span, spanOf, type TracedInvocation } from "./span.ts";
+import { buildInvocationSpan, clipUserText, type Span, type TracedInvocation } from "./span.ts";
 
 /** Maps a notification type to the command that waits for it, and to the name of its span. */
 const WAITS: ReadonlyMap<number, { readonly type: number; readonly name: string }> = new Map([
@@ -117,7 +117,7 @@ function isWaiting({ kind }: InvocationStatus): boolean {
 }
 
 function startSpan(traced: TracedInvocation, timeMs: number): Span {
-  return spanOf(traced, {
+  return buildInvocationSpan(traced, {
     scope: "services",
     name: `invocation-start ${traced.title}`,
     kind: "consumer",
@@ -137,7 +137,7 @@ const QUEUES = { key: "key", group: "group", tickets: "limit", arrival: "limit" 
  */
 function waitSpan(traced: TracedInvocation, status: InvocationStatus, endMs: number): Span {
   const queue = queueKindOf(status);
-  return spanOf(traced, {
+  return buildInvocationSpan(traced, {
     scope: "stet",
     name: `invocation-${queue === undefined ? status.kind : "queued"} ${traced.title}`,
     spanId: deriveSpanId(`${traced.startId} wait`, status.modifiedAtMs),
@@ -162,14 +162,14 @@ function endSpan(
   } as const;
   const outcome = { "restate.invocation.result": result.kind };
   if (result.kind === "success")
-    return spanOf(traced, { ...own, attributes: outcome, status: "ok" });
+    return buildInvocationSpan(traced, { ...own, attributes: outcome, status: "ok" });
   const error = spanFailureMessage(result.failure, recorder);
   const attributes = {
     ...outcome,
     "restate.invocation.error.code": formatFailureCode(result.failure.code),
     "error.message": error,
   };
-  return spanOf(traced, { ...own, attributes, status: { error } });
+  return buildInvocationSpan(traced, { ...own, attributes, status: { error } });
 }
 
 /** Returns the span from a command to its notification, which may cover several attempts. */
@@ -189,7 +189,7 @@ function commandSpan(
     );
   if (wait === undefined || command === undefined) return undefined;
   const { name } = decodeEntryDetails(id, command);
-  return spanOf(traced, {
+  return buildInvocationSpan(traced, {
     scope: "stet",
     name: wait.name,
     spanId: deriveSpanId(`${traced.startId} entry`, index),

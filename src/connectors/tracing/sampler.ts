@@ -5,10 +5,10 @@ import {
   parseTraceContext,
   traceIdIn,
 } from "#core/model/index";
-import { deriveSpanId, deriveTraceId, hashOf } from "./ids.ts";
+import { deriveSpanId, deriveTraceId, hashText } from "./ids.ts";
 import { invocationSpanAttributes, spanTargetName, type TracedInvocation } from "./span.ts";
 
-export interface Sampling {
+export interface SamplingSettings {
   /** Share of the traces that are recorded, from 0 to 1. */
   readonly ratio: number;
   /** If true, the sampled flag in a caller's `traceparent` decides. */
@@ -16,7 +16,10 @@ export interface Sampling {
 }
 
 /** The fields of an invocation that determine its trace. */
-export type TraceOrigin = Pick<InvocationMetadata, "target" | "traceParent" | "createdAtMs"> & {
+export type InvocationTraceFields = Pick<
+  InvocationMetadata,
+  "target" | "traceParent" | "createdAtMs"
+> & {
   readonly invokedBy?: InvocationMetadata["invokedBy"] | undefined;
 };
 
@@ -29,7 +32,7 @@ export class Sampler {
   readonly #threshold: number;
   readonly #followsCaller: boolean;
 
-  constructor({ ratio, followsCaller }: Sampling) {
+  constructor({ ratio, followsCaller }: SamplingSettings) {
     this.#threshold = ratio * 2 ** 32;
     this.#followsCaller = followsCaller;
   }
@@ -37,11 +40,11 @@ export class Sampler {
   /** Returns whether to sample a call that enters the cluster, given its caller's trace context. */
   admits(id: InvocationId, context: string | undefined): boolean {
     if (context !== undefined && this.#followsCaller) return isTraceSampled(context);
-    return hashOf(context === undefined ? id : traceIdIn(context)) < this.#threshold;
+    return hashText(context === undefined ? id : traceIdIn(context)) < this.#threshold;
   }
 
   /** Returns the trace of a stored invocation, or undefined if it is not sampled. */
-  find(id: InvocationId, origin: TraceOrigin): TracedInvocation | undefined {
+  find(id: InvocationId, origin: InvocationTraceFields): TracedInvocation | undefined {
     const { traceParent, target, createdAtMs } = origin;
     if (!this.#isSampled(id, origin)) return undefined;
     const context = traceParent === undefined ? undefined : parseTraceContext(traceParent);
@@ -56,7 +59,7 @@ export class Sampler {
     };
   }
 
-  #isSampled(id: InvocationId, { traceParent, invokedBy }: TraceOrigin): boolean {
+  #isSampled(id: InvocationId, { traceParent, invokedBy }: InvocationTraceFields): boolean {
     if (traceParent !== undefined) return isTraceSampled(traceParent);
     // A call from a handler that has no trace context is not sampled, since a traced handler would
     // have passed one. Calls without any parent, as from schedules, are sampled by id.

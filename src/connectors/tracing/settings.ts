@@ -2,11 +2,11 @@
  * Determines what to export, and where. The node's settings take precedence over OpenTelemetry's
  * environment variables.
  */
-import type { Sampling } from "./sampler.ts";
+import type { SamplingSettings } from "./sampler.ts";
 import {
   decodePercents,
   type Environment,
-  isHeader,
+  isValidHeader,
   OtelVariables,
   type Warn,
 } from "./variables.ts";
@@ -31,7 +31,7 @@ export interface CollectorSettings {
   readonly files: Readonly<Record<"ca" | "cert" | "key", string | undefined>>;
 }
 
-export interface QueueSettings {
+export interface ExportQueueSettings {
   readonly spansMax: number;
   readonly batchSpansMax: number;
   readonly delayMs: number;
@@ -39,8 +39,8 @@ export interface QueueSettings {
 
 export interface TracingSettings {
   readonly collector: CollectorSettings;
-  readonly queue: QueueSettings;
-  readonly sampling: Sampling;
+  readonly queue: ExportQueueSettings;
+  readonly sampling: SamplingSettings;
   /** Resource attributes that override the node's defaults. */
   readonly resource: Readonly<Record<string, string>>;
 }
@@ -74,7 +74,7 @@ function option(name: string): readonly [string, string] {
  *
  * @throws TracingSettingError
  */
-export function readSettings(
+export function readTracingSettings(
   given: ConfiguredTracing,
   environment: Environment,
   warn: Warn,
@@ -165,7 +165,7 @@ function headersOf(given: Readonly<Record<string, string>>, url: URL): Record<st
     url.password = "";
   }
   for (const [name, value] of Object.entries(given)) {
-    if (!isHeader(name, value)) {
+    if (!isValidHeader(name, value)) {
       throw new TracingSettingError("Each header for the collector", "printable ASCII");
     }
     headers[name.toLowerCase()] = value;
@@ -173,7 +173,7 @@ function headersOf(given: Readonly<Record<string, string>>, url: URL): Record<st
   return headers;
 }
 
-function samplingOfVariables(variables: OtelVariables): Sampling {
+function samplingOfVariables(variables: OtelVariables): SamplingSettings {
   const plain = ["always_on", "always_off", "traceidratio"];
   const names = [...plain, ...plain.map((name) => `parentbased_${name}`)];
   const sampler = variables.oneOf("OTEL_TRACES_SAMPLER", names) ?? "parentbased_always_on";

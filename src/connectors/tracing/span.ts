@@ -79,7 +79,7 @@ export function invocationSpanAttributes(id: InvocationId, target: InvocationTar
 type OwnFields = Omit<Span, "traceId" | "traceState" | "parentId" | "attributes">;
 
 /** Builds a span of an invocation. Its parent is `invocation-start`, unless `own` names another. */
-export function spanOf(
+export function buildInvocationSpan(
   { traceId, traceState, startId, attributes }: TracedInvocation,
   own: OwnFields & Partial<Pick<Span, "parentId" | "attributes">>,
 ): Span {

@@ -12,11 +12,11 @@ import { traceAttempt } from "./attempt-spans.ts";
 import { openCollector } from "./collector.ts";
 import { type ExportCounters, ExportQueue } from "./export-queue.ts";
 import { traceIncomingCall } from "./ingress-span.ts";
-import { createCodec } from "./otlp.ts";
+import { createOtlpCodec } from "./otlp.ts";
 import { LogRecordTracer } from "./record-spans.ts";
 import type { SpanRecorder } from "./recorder.ts";
 import { Sampler } from "./sampler.ts";
-import { type ConfiguredTracing, readSettings } from "./settings.ts";
+import { type ConfiguredTracing, readTracingSettings } from "./settings.ts";
 
 export interface Tracer extends CallTracer, AttemptTracer, PartitionTracer {
   /** Returns the trace id of an invocation, or undefined if it is not sampled. */
@@ -42,7 +42,7 @@ export interface TracerOptions {
 /** @throws Error if the address or a setting cannot be used, or a certificate cannot be read */
 export async function openTracer(options: TracerOptions): Promise<Tracer> {
   const { node, clock, random, logger, conditions, hidesMessages } = options;
-  const settings = readSettings(options.settings, options.environment, (variable, problem) =>
+  const settings = readTracingSettings(options.settings, options.environment, (variable, problem) =>
     logger.warn(`${variable} ${problem}`),
   );
   const { protocol, url } = settings.collector;
@@ -50,7 +50,7 @@ export async function openTracer(options: TracerOptions): Promise<Tracer> {
     ...settings.queue,
     collector: await openCollector(settings.collector, options.route, clock),
     // Use Restate's names, by which existing dashboards and searches find these spans.
-    codec: createCodec(protocol === "http/json", {
+    codec: createOtlpCodec(protocol === "http/json", {
       "service.name": "Restate",
       "service.namespace": "Restate",
       "service.instance.id": node.instance,

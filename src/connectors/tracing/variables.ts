@@ -70,7 +70,9 @@ export class OtelVariables {
   headers(names: Names): Record<string, string> | undefined {
     return this.#read(names, `${PAIRS}, in printable ASCII`, (text, name) => {
       const pairs = membersOf(text).map(pairOf);
-      const usable = pairs.filter((pair) => pair !== undefined).filter((pair) => isHeader(...pair));
+      const usable = pairs
+        .filter((pair) => pair !== undefined)
+        .filter((pair) => isValidHeader(...pair));
       if (usable.length === 0) return undefined;
       if (usable.length < pairs.length) {
         const count = `${pairs.length - usable.length} of ${pairs.length}`;
@@ -97,7 +99,7 @@ export class OtelVariables {
 }
 
 /** Returns whether a header is valid in both HTTP and gRPC. */
-export function isHeader(name: string, value: string): boolean {
+export function isValidHeader(name: string, value: string): boolean {
   return /^[\w.-]+$/.test(name) && /^[\x20-\x7e]*$/.test(value);
 }
 

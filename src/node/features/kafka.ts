@@ -5,7 +5,7 @@
 import { systemScheduler } from "#async/timers";
 import { systemClock } from "#cluster";
 import type { ProducerPool } from "#connectors/kafka/client/producer-pool";
-import { KafkaClusters, type KafkaSender } from "#connectors/kafka/index";
+import { KafkaClusterRegistry, type KafkaSender } from "#connectors/kafka/index";
 import type { SourceKind } from "#connectors/subscriptions/source";
 import { outboundOptions } from "#platform/config/outbound-options";
 import type { NodeParts } from "../feature.ts";
@@ -22,7 +22,7 @@ export async function openKafka(parts: NodeParts) {
     documents,
     secrets,
   } = parts;
-  const clusters = await KafkaClusters.open({
+  const clusters = await KafkaClusterRegistry.open({
     documents,
     configured: configuration.ingress.kafkaClusters,
     secrets,

@@ -1,6 +1,6 @@
 import { registerResumeServices } from "#backup/restore/pause";
 import { registerRestoreReport } from "#backup/restore/report";
-import { noteOnRestore } from "#connectors/subscriptions/after-restore";
+import { restoredSubscriptionNote } from "#connectors/subscriptions/after-restore";
 import { describeRestoredRelease } from "#runtime/releases/after-restore";
 import type { Feature, NodeParts } from "../feature.ts";
 import { findRestoredReleases } from "./releases.ts";
@@ -20,7 +20,7 @@ export function openRestoreReport(
     const subscriptions = await parts.subscriptions.service.list();
     const { releases = [] } = (await parts.registry.latest()).document;
     return [
-      ...subscriptions.flatMap((each) => noteOnRestore(each) ?? []),
+      ...subscriptions.flatMap((each) => restoredSubscriptionNote(each) ?? []),
       ...(await findRestoredReleases(parts, releases)).map(describeRestoredRelease),
     ];
   });

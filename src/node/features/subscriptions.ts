@@ -9,7 +9,7 @@ import {
 } from "#connectors/subscriptions/producer-link";
 import { SubscriptionRunner } from "#connectors/subscriptions/runner";
 import type { SubscriptionReport } from "#connectors/subscriptions/running-subscription";
-import { invalidSubscription, parseSink } from "#connectors/subscriptions/sink";
+import { invalidSubscriptionError, parseSink } from "#connectors/subscriptions/sink";
 import type { SourceKind, Subscription } from "#connectors/subscriptions/source";
 import { SubscriptionRegistry } from "#connectors/subscriptions/subscription-registry";
 import {
@@ -100,7 +100,7 @@ function kindFinder(kinds: SourceKinds): SubscriptionServiceOptions["kindOf"] {
     if (load === undefined) {
       // The error omits the source, which may contain a password.
       const known = Object.keys(kinds).map((each) => `${each}://`);
-      throw invalidSubscription(`the source must begin with one of ${known.join(", ")}`);
+      throw invalidSubscriptionError(`the source must begin with one of ${known.join(", ")}`);
     }
     const kind = loaded.get(scheme) ?? load();
     loaded.set(scheme, kind);

@@ -14,7 +14,7 @@ import { Admin } from "@platformatic/kafka";
 import { systemScheduler } from "#async/timers";
 import { systemClock } from "#cluster";
 import type { KafkaRecord } from "#connectors/kafka/client/batch-reader";
-import { Brokers } from "#connectors/kafka/client/brokers";
+import { KafkaClient } from "#connectors/kafka/client/brokers";
 import { fetchRecords } from "#connectors/kafka/client/fetch-records";
 import {
   EARLIEST_TIMESTAMP,
@@ -197,9 +197,9 @@ export class TestBroker {
   }
 
   /** The caller closes it. */
-  connect(): Brokers {
+  connect(): KafkaClient {
     const bootstrap = parseBootstrapBrokers({ "bootstrap.servers": this.address });
-    return new Brokers({ clientId: "tests", bootstrap, world: REAL_TIME });
+    return new KafkaClient({ clientId: "tests", bootstrap, world: REAL_TIME });
   }
 
   async write(topic: string, messages: readonly KafkaMessage[]): Promise<void> {

@@ -11,7 +11,7 @@ import { ContractRegistry, ContractService } from "#api/contracts/index";
 import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
-import { KafkaClusters } from "#connectors/kafka/index";
+import { KafkaClusterRegistry } from "#connectors/kafka/index";
 import { SubscriptionRegistry } from "#connectors/subscriptions/subscription-registry";
 import { SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import { ServerError } from "#core/errors/index";
@@ -239,7 +239,7 @@ export async function startAdmin(
     queryTimeoutMs: 60_000,
     registry,
     contracts,
-    kafkaClusters: await KafkaClusters.open({ documents, configured: [], clock, logger }),
+    kafkaClusters: await KafkaClusterRegistry.open({ documents, configured: [], clock, logger }),
     tokens: await TokenRegistry.open({ documents, clock, logger }),
     signing: {
       keys: await SigningKeys.open({

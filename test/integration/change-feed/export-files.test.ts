@@ -5,7 +5,11 @@ import { dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from "vitest";
 import { backgroundScheduler } from "#async/timers";
 import { ChangeFeed, type ChangeFeedOptions } from "#connectors/change-feed/change-feed";
-import { type ExportTask, exportFile, lastExportDueMs } from "#connectors/change-feed/export-files";
+import {
+  type ExportTask,
+  exportNextFile,
+  lastExportDueMs,
+} from "#connectors/change-feed/export-files";
 import {
   FeedPartitions,
   type FeedPartitionsOptions,
@@ -80,7 +84,7 @@ async function change(): Promise<void> {
 }
 
 async function exportAll(until = task.until): Promise<void> {
-  while ((await exportFile(PARTITION_ID, { ...task, until })) !== "done");
+  while ((await exportNextFile(PARTITION_ID, { ...task, until })) !== "done");
 }
 
 const numbers = async () =>

@@ -6,9 +6,12 @@ import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
 import { systemScheduler } from "#async/timers";
 import type { Scheduler } from "#base/clock";
 import { systemClock } from "#cluster";
-import { Database } from "#connectors/postgres-outbox/database";
+import { DatabaseClient } from "#connectors/postgres-outbox/database";
 import { createOutboxSourceKind } from "#connectors/postgres-outbox/outbox-kind";
-import { parseOutboxSettings, type Server } from "#connectors/postgres-outbox/outbox-settings";
+import {
+  type DatabaseServerAddress,
+  parseOutboxSettings,
+} from "#connectors/postgres-outbox/outbox-settings";
 import { createOutboxTableSql } from "#connectors/postgres-outbox/table-definition";
 import type { StreamRecord } from "#connectors/subscriptions/source";
 import { PASSWORD, Postgres } from "#fixtures/postgres";
@@ -39,7 +42,11 @@ afterAll(() => postgres?.dispose());
 async function ask(user: string, query: string, sql = "SELECT 'connected' AS answer") {
   const source = `postgres://${user}@127.0.0.1:${postgres.port}/postgres?${query}`;
   const settings = parseOutboxSettings({ source, options: { password: PASSWORD } });
-  const database = new Database(settings, settings.servers[0] as Server, network);
+  const database = new DatabaseClient(
+    settings,
+    settings.servers[0] as DatabaseServerAddress,
+    network,
+  );
   onTestFinished(() => database.close());
   return database.query<{ answer: string }>(sql).then(([row]) => row?.answer, String);
 }

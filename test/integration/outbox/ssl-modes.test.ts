@@ -5,9 +5,12 @@ import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { Database } from "#connectors/postgres-outbox/database";
+import { DatabaseClient } from "#connectors/postgres-outbox/database";
 import { createOutboxSourceKind } from "#connectors/postgres-outbox/outbox-kind";
-import { parseOutboxSettings, type Server } from "#connectors/postgres-outbox/outbox-settings";
+import {
+  type DatabaseServerAddress,
+  parseOutboxSettings,
+} from "#connectors/postgres-outbox/outbox-settings";
 import { Postgres } from "#fixtures/postgres";
 
 const MODES = ["disable", "allow", "prefer", "require", "verify-ca", "verify-full"];
@@ -68,7 +71,11 @@ function wanted(sslmode: string, { user = "both", host = NAMED, root }: Case) {
 /** Whether the connection has TLS, or `refused`. */
 async function askStet(sslmode: string, given: Case): Promise<string | undefined> {
   const settings = parseOutboxSettings(wanted(sslmode, given));
-  const database = new Database(settings, settings.servers[0] as Server, network);
+  const database = new DatabaseClient(
+    settings,
+    settings.servers[0] as DatabaseServerAddress,
+    network,
+  );
   const rows = await database.query<{ ssl: string }>(SQL).catch(() => [{ ssl: "refused" }]);
   await database.close();
   return rows[0]?.ssl;

@@ -1,6 +1,6 @@
 /** Reads the change feed of one cluster after the other, and holds it to `docs/change-feed.md`. */
 
-import { parseCursor } from "#connectors/change-feed/cursor";
+import { parseFeedCursor } from "#connectors/change-feed/cursor";
 import type { FeedPageTrailer } from "#core/api-types/change-feed";
 import type { BackedUpBank } from "../nodes/backed-up-bank.ts";
 import type { Moves } from "../nodes/sim-bank.ts";
@@ -196,7 +196,7 @@ async function pageAfter(bank: BackedUpBank, cursor: string) {
 
 /** Only to know which cursors are past a restored moment; Stet decides that by their marks. */
 function numbersOf(cursor: string): readonly number[] {
-  return parseCursor(cursor).positions.map(({ number }) => number);
+  return parseFeedCursor(cursor).positions.map(({ number }) => number);
 }
 
 function isLasting({ scope }: Change): boolean {

@@ -1,12 +1,12 @@
 /** The coordinator of one consumer group. Answers are as those of `SimBroker`. */
 import type { ScheduledCall } from "#base/clock";
-import type { Request } from "#connectors/kafka/client/wire";
+import type { BrokerRequest } from "#connectors/kafka/client/wire";
 import type { OffsetCommit } from "#connectors/kafka/consumer/group";
 import type { SimWorld } from "../sim-world.ts";
 
 /** A request without the id of its group. */
 type Asked<Name extends "JoinGroup" | "SyncGroup" | "OffsetCommit"> =
-  Request<Name> extends [string, ...infer Rest] ? Rest : never;
+  BrokerRequest<Name> extends [string, ...infer Rest] ? Rest : never;
 
 interface Member {
   readonly metadata: unknown;

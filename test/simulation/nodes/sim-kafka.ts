@@ -10,9 +10,9 @@ import { FETCH_FEATURE_VERSIONS } from "#connectors/kafka/client/fetch-response"
 import { EARLIEST_TIMESTAMP, LATEST_TIMESTAMP } from "#connectors/kafka/client/offsets";
 import type {
   BrokerAddress,
+  BrokerRequest,
+  BrokerRequestName,
   BrokerTransport,
-  Request,
-  RequestName,
 } from "#connectors/kafka/client/wire";
 import type { KafkaEnvironment } from "#connectors/kafka/index";
 import type { SimRandom } from "../sim-random.ts";
@@ -115,8 +115,8 @@ export class SimBroker {
   }
 
   /** Only what the client reads of the answer; an error is its name. */
-  answer(name: RequestName, request: unknown): object | string | Promise<object | string> {
-    const answers: { [Name in RequestName]: (...request: Request<Name>) => unknown } = {
+  answer(name: BrokerRequestName, request: unknown): object | string | Promise<object | string> {
+    const answers: { [Name in BrokerRequestName]: (...request: BrokerRequest<Name>) => unknown } = {
       Metadata: (topics) => this.#describe(String(topics?.[0])),
       Produce: (_acks, _timeoutMs, records = []) => this.#produce(records),
       Fetch: (...asked) => this.#fetch(asked),
@@ -170,7 +170,7 @@ export class SimBroker {
     return log === undefined ? "UNKNOWN_TOPIC_OR_PARTITION" : {};
   }
 
-  async #fetch([waitMs, , bytesMax, , , , [wanted]]: Request<"Fetch">) {
+  async #fetch([waitMs, , bytesMax, , , , [wanted]]: BrokerRequest<"Fetch">) {
     const read = () => {
       const isWanted = ([name, { id }]: [string, SimTopic]) =>
         [name, id].includes(wanted?.topicId ?? "");
@@ -231,7 +231,7 @@ export class SimKafka {
     const waiting = new Set<(error: Error) => void>();
     let isClosed = false;
     const delayMs = () => this.#random.between(1, 40) / 10;
-    const ask = ({ host }: BrokerAddress, name: RequestName, request: unknown) => {
+    const ask = ({ host }: BrokerAddress, name: BrokerRequestName, request: unknown) => {
       const { promise, resolve, reject } = Promise.withResolvers<never>();
       if (isClosed) return Promise.reject(new Error("The client is closed"));
       waiting.add(reject);

@@ -3,13 +3,13 @@
 import { z } from "zod";
 import { formatDuration } from "#base/duration";
 import {
-  type ChangedDestination,
+  type DestinationChangeResult,
   type EventDestination,
   type EventService,
   findHeaderProblem,
   findSecretProblem,
   type StoredEventRule,
-  validSecrets,
+  unexpiredSecrets,
 } from "#connectors/events/index";
 import type {
   EventDestinationList,
@@ -106,7 +106,7 @@ function destinationBody(
       : {
           origin: eventService.originOf(receiver),
           header_names: receiver.headers.map(([header]) => header),
-          old_secrets_expire_at: validSecrets(receiver, nowMs).flatMap(({ expiresAtMs }) =>
+          old_secrets_expire_at: unexpiredSecrets(receiver, nowMs).flatMap(({ expiresAtMs }) =>
             expiresAtMs === undefined ? [] : [new Date(expiresAtMs).toISOString()],
           ),
         };
@@ -125,7 +125,7 @@ function destinationBody(
 }
 
 function changedBody(
-  changed: ChangedDestination,
+  changed: DestinationChangeResult,
   eventService: EventService,
   nowMs: number,
 ): EventDestinationReply {

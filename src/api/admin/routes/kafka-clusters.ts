@@ -1,7 +1,7 @@
 import { z } from "zod";
 import { maskSecretOptions } from "#base/secret-options";
 import { isSafePathSegment } from "#base/url-path";
-import type { KafkaClusters } from "#connectors/kafka/index";
+import type { KafkaClusterRegistry } from "#connectors/kafka/index";
 import { findIneffectiveProperties, type StoredKafkaCluster } from "#connectors/kafka/index";
 import { subscriptionBody } from "#connectors/subscriptions/describe";
 import { AdminError } from "../admin-error.ts";
@@ -12,7 +12,7 @@ import type { EventServices } from "./events.ts";
 import type { SubscriptionServices } from "./subscriptions.ts";
 
 export interface KafkaServices extends ChangeFeedServices, EventServices, SubscriptionServices {
-  readonly kafkaClusters: KafkaClusters;
+  readonly kafkaClusters: KafkaClusterRegistry;
 }
 
 const route = createRouteBuilder<KafkaServices>();

@@ -4,7 +4,7 @@
 
 import { z } from "zod";
 import { subscriptionBody } from "#connectors/subscriptions/describe";
-import { nameOfStream, type SeekTarget } from "#connectors/subscriptions/source";
+import { displayNameOfStream, type SeekTarget } from "#connectors/subscriptions/source";
 import type { SubscriptionService } from "#connectors/subscriptions/subscription-service";
 import { parseResourceId } from "#core/model/index";
 import { createRouteBuilder, type Route } from "../route.ts";
@@ -196,7 +196,10 @@ const seek = route({
   async handle({ params, body: { to, stream } }, { subscriptions }) {
     const sought = await subscriptions.seek(idIn(params), { to: positionOf(to), stream });
     const offsets = Object.fromEntries(
-      Object.entries(sought.startOffsets).map(([each, offset]) => [nameOfStream(each), offset]),
+      Object.entries(sought.startOffsets).map(([each, offset]) => [
+        displayNameOfStream(each),
+        offset,
+      ]),
     );
     return { status: 200, json: { ...subscriptionBody(sought), offsets } };
   },

@@ -1,20 +1,20 @@
 import * as kafka from "@platformatic/kafka";
 import {
   type BrokerAddress,
+  type BrokerRequest,
+  type BrokerRequestName,
+  type BrokerResponse,
   type BrokerTransport,
   type BrokerTransportSettings,
   formatBrokerAddress,
   type KafkaEnvironment,
-  type Request,
-  type RequestName,
-  type Response,
   SocketBrokerTransport,
 } from "./wire.ts";
 
 /** The id of every topic before Kafka 2.8. */
 export const NO_TOPIC_ID = "00000000-0000-0000-0000-000000000000";
 
-export interface BrokerSettings extends BrokerTransportSettings {
+export interface KafkaClientSettings extends BrokerTransportSettings {
   readonly bootstrap: readonly BrokerAddress[];
   readonly world: KafkaEnvironment;
 }
@@ -38,14 +38,14 @@ export class UnknownTopicError extends Error {
 }
 
 /** Sends requests to the brokers of one cluster, in the newest version that both sides support. */
-export class Brokers {
+export class KafkaClient {
   readonly world: KafkaEnvironment;
-  readonly #settings: BrokerSettings;
+  readonly #settings: KafkaClientSettings;
   readonly #wire: BrokerTransport;
   /** The brokers to query for metadata. The one that responded last is first. */
   #contacts: readonly BrokerAddress[];
 
-  constructor(settings: BrokerSettings) {
+  constructor(settings: KafkaClientSettings) {
     this.world = settings.world;
     this.#settings = settings;
     this.#wire = settings.world.openWire?.(settings) ?? new SocketBrokerTransport(settings);
@@ -56,22 +56,22 @@ export class Brokers {
    * Sends a request. Rejects if any part of the response has an error, except for Fetch, whose
    * error codes the caller must check.
    */
-  ask<Name extends RequestName>(
+  ask<Name extends BrokerRequestName>(
     address: BrokerAddress,
     name: Name,
-    ...request: Request<Name>
-  ): Promise<Response<Name>> {
+    ...request: BrokerRequest<Name>
+  ): Promise<BrokerResponse<Name>> {
     return this.#wire.ask(address, name, request);
   }
 
   /** Sends a request, and leaves the error codes in the response for the caller to check. */
-  askLeniently<Name extends RequestName>(
+  askLeniently<Name extends BrokerRequestName>(
     address: BrokerAddress,
     name: Name,
-    ...request: Request<Name>
-  ): Promise<Response<Name>> {
+    ...request: BrokerRequest<Name>
+  ): Promise<BrokerResponse<Name>> {
     return this.ask(address, name, ...request).catch((error: unknown) => {
-      if (error instanceof kafka.ResponseError) return error["response"] as Response<Name>;
+      if (error instanceof kafka.ResponseError) return error["response"] as BrokerResponse<Name>;
       throw error;
     });
   }
@@ -92,7 +92,7 @@ export class Brokers {
     throw failure;
   }
 
-  versionOf(address: BrokerAddress, name: RequestName): Promise<number> {
+  versionOf(address: BrokerAddress, name: BrokerRequestName): Promise<number> {
     return this.#wire.versionOf(address, name);
   }
 
@@ -108,7 +108,7 @@ export class Brokers {
     const latest = this.#contacts.slice(0, 1);
     this.#contacts = distinct([...latest, ...this.#settings.bootstrap, ...addresses.values()]);
     const [topic] = topics;
-    if (topic === undefined || errorName(topic.errorCode) === "UNKNOWN_TOPIC_OR_PARTITION") {
+    if (topic === undefined || kafkaErrorName(topic.errorCode) === "UNKNOWN_TOPIC_OR_PARTITION") {
       throw new UnknownTopicError(name, clusterId ?? "");
     }
     if (topic.errorCode !== 0) throw new kafka.ProtocolError(topic.errorCode);
@@ -124,7 +124,7 @@ export class Brokers {
 }
 
 /** Returns the name of an error code, such as `OFFSET_OUT_OF_RANGE`, or undefined for 0. */
-export function errorName(code: number): string | undefined {
+export function kafkaErrorName(code: number): string | undefined {
   return code === 0 ? undefined : (kafka.protocolErrorsCodesById[code] ?? `error ${code}`);
 }
 

@@ -9,13 +9,13 @@ import type { AddressRules, ProxyRules } from "#platform/outbound/index";
 import type { KafkaCluster } from "../cluster-registry.ts";
 import {
   enumProperty,
-  invalidProperty,
+  invalidPropertyError,
   type KafkaProperties,
   numberProperty,
   parseBootstrapBrokers,
   textProperty,
 } from "../properties.ts";
-import { Brokers } from "./brokers.ts";
+import { KafkaClient } from "./brokers.ts";
 import { oauthTokenSource } from "./oauth-token.ts";
 import type { KafkaEnvironment } from "./wire.ts";
 
@@ -23,7 +23,7 @@ const CONNECT_TIMEOUT_MS = 10_000;
 const FILE_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The node's rules, trust anchors and credentials for outbound connections. */
-export interface KafkaOutbound {
+export interface KafkaOutboundOptions {
   readonly addresses: AddressRules;
   readonly proxies: ProxyRules;
   readonly trustSystem: () => void;
@@ -37,10 +37,10 @@ export interface KafkaOutbound {
  *
  * @throws ServerError `KAFKA_PROPERTIES_INVALID`
  */
-export async function openBrokers(
+export async function openKafkaClient(
   { properties, isConfigured }: KafkaCluster,
-  outbound: KafkaOutbound,
-): Promise<Brokers> {
+  outbound: KafkaOutboundOptions,
+): Promise<KafkaClient> {
   const protocol = enumProperty(properties, "security.protocol");
   const bootstrap = parseBootstrapBrokers(properties);
   // Kafka clusters from the node's configuration are exempt from its outbound address rules, since
@@ -50,7 +50,7 @@ export async function openBrokers(
   };
   const hasTls = protocol.endsWith("ssl");
   if (hasTls) outbound.trustSystem();
-  return new Brokers({
+  return new KafkaClient({
     clientId: textProperty(properties, "client.id") ?? "restate",
     bootstrap,
     world: outbound.world,
@@ -64,7 +64,7 @@ export async function openBrokers(
   });
 }
 
-async function requireAllowed(host: string, { addresses }: KafkaOutbound): Promise<void> {
+async function requireAllowed(host: string, { addresses }: KafkaOutboundOptions): Promise<void> {
   const meant = await lookup(host, { all: true });
   if (meant.every(({ address }) => addresses.permits(host, address))) return;
   throw new Error(`This node may not connect to ${host}: see its allowed and forbidden addresses`);
@@ -90,7 +90,8 @@ function saslOf(
     const login = textProperty(properties, "sasl.jaas.config") ?? "";
     const quoted = new RegExp(`\\b${name}\\s*=\\s*(["'])((?:\\\\.|.)*?)\\1`).exec(login)?.[2];
     const value = textProperty(properties, `sasl.${name}`) ?? quoted?.replace(/\\(.)/g, "$1");
-    if (value === undefined) throw invalidProperty(`sasl.${name}`, `is needed for ${mechanism}`);
+    if (value === undefined)
+      throw invalidPropertyError(`sasl.${name}`, `is needed for ${mechanism}`);
     return value;
   };
   return { mechanism, username: credential("username"), password: credential("password") };
@@ -118,7 +119,7 @@ async function tlsOf(properties: KafkaProperties): Promise<ConnectionOptions> {
     };
   } catch (error) {
     const problem = `is not PEM or PKCS #12, or has another password: ${(error as Error).message}`;
-    throw invalidProperty("for the client's certificate or key", problem);
+    throw invalidPropertyError("for the client's certificate or key", problem);
   }
 }
 
@@ -138,6 +139,6 @@ async function readNamed(properties: KafkaProperties, name: string): Promise<Buf
     if (contents.length === 0) throw new Error(`no file of at most ${FILE_BYTES_MAX} bytes`);
     return isFolder ? Buffer.from(contents.join("\n")) : contents[0];
   } catch (error) {
-    throw invalidProperty(name, `cannot be read on this node: ${(error as Error).message}`);
+    throw invalidPropertyError(name, `cannot be read on this node: ${(error as Error).message}`);
   }
 }

@@ -26,11 +26,11 @@ function chainOf(error: unknown): ClientError[] {
 }
 
 /** The name of the broker's error, such as `NOT_COORDINATOR`. */
-export function brokerErrorOf(error: unknown): string | undefined {
+export function brokerErrorNameOf(error: unknown): string | undefined {
   return chainOf(error).findLast(({ apiId }) => apiId !== undefined)?.apiId;
 }
 
-export function describeFailure(error: unknown): string {
+export function describeKafkaFailure(error: unknown): string {
   if (error instanceof ServerError) return error.message;
   const parts = chainOf(error)
     .filter(({ errors }) => errors === undefined)
@@ -44,6 +44,6 @@ export function describeFailure(error: unknown): string {
 }
 
 export function kafkaUnavailableError(cluster: string, error: unknown): ServerError {
-  const text = `Kafka cluster '${cluster}': ${describeFailure(error)}`;
+  const text = `Kafka cluster '${cluster}': ${describeKafkaFailure(error)}`;
   return new ServerError("KAFKA_UNAVAILABLE", text, { cause: error });
 }

@@ -1,6 +1,6 @@
 /** Fetches records, which stay compressed until they are read. */
 import { BatchReader } from "./batch-reader.ts";
-import { type Brokers, errorName, leaderOf, type TopicMetadata } from "./brokers.ts";
+import { type KafkaClient, kafkaErrorName, leaderOf, type TopicMetadata } from "./brokers.ts";
 import { FETCH_FEATURE_VERSIONS } from "./fetch-response.ts";
 
 /**
@@ -38,7 +38,7 @@ interface FetchRequest {
 }
 
 export async function fetchRecords(
-  brokers: Brokers,
+  brokers: KafkaClient,
   topic: TopicMetadata,
   request: FetchRequest,
 ): Promise<FetchedPartition[]> {
@@ -55,11 +55,12 @@ export async function fetchRecords(
   const wanted = [{ topicId: hasIds ? topic.id : topic.name, partitions }];
   const limits = [waitMs, 1, ANSWER_BYTES_MAX, readsUncommitted ? 0 : 1] as const;
   const answer = await brokers.ask(leader, "Fetch", ...limits, 0, -1, wanted, [], "");
-  if (answer.errorCode !== 0) throw new Error(`The broker answers ${errorName(answer.errorCode)}`);
+  if (answer.errorCode !== 0)
+    throw new Error(`The broker answers ${kafkaErrorName(answer.errorCode)}`);
   const offsets = new Map(positions.map(({ partition, offset }) => [partition, offset]));
   return answer.parts.map((part) => ({
     partition: part.partition,
-    error: errorName(part.errorCode),
+    error: kafkaErrorName(part.errorCode),
     batches: new BatchReader(part, offsets.get(part.partition) ?? 0, request.batchBytesMax),
     bytes: part.batches.length,
     endOffset: readsUncommitted ? part.highWatermark : part.lastStableOffset,

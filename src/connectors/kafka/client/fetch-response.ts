@@ -30,7 +30,7 @@ export interface FetchResponse {
   readonly parts: readonly PartitionFetchResponse[];
 }
 
-export function fetchApi(version: number, createRequest: typeof fetchV17.createRequest) {
+export function createFetchCodec(version: number, createRequest: typeof fetchV17.createRequest) {
   const isCompact = version >= FETCH_FEATURE_VERSIONS.compact;
   const parse = (_id: number, _key: number, _version: number, reader: Reader) =>
     readResponse(reader, version);

@@ -8,7 +8,7 @@ import {
 } from "#platform/aws/index";
 import {
   enumProperty,
-  invalidProperty,
+  invalidPropertyError,
   type KafkaProperties,
   oauthSettingOf,
   parseBootstrapBrokers,
@@ -26,7 +26,7 @@ export function mskTokenSource(
 ): () => Promise<string> {
   // Require TLS, because anyone who reads a token can act as this node for 15 minutes.
   if (enumProperty(properties, "security.protocol") !== "sasl_ssl") {
-    throw invalidProperty("security.protocol", "has to be SASL_SSL for provider=msk-iam");
+    throw invalidPropertyError("security.protocol", "has to be SASL_SSL for provider=msk-iam");
   }
   const profile = oauthSettingOf(properties, "profile");
   const region =

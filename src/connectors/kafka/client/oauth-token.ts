@@ -3,7 +3,7 @@ import type { CredentialDependencies } from "#platform/aws/index";
 import { type OutboundRules, sendBoundedRequest } from "#platform/outbound/bounded-request";
 import {
   enumProperty,
-  invalidProperty,
+  invalidPropertyError,
   type KafkaProperties,
   oauthSettingOf,
   textProperty,
@@ -40,12 +40,12 @@ export function oauthTokenSource(
   ).map((part) => {
     const name = `sasl.oauthbearer.${part}` as const;
     const value = textProperty(properties, name);
-    if (value === undefined) throw invalidProperty(name, "is needed for OAUTHBEARER");
+    if (value === undefined) throw invalidPropertyError(name, "is needed for OAUTHBEARER");
     return value;
   });
   const url = URL.parse(address);
   if (url === null || !/^https?:$/.test(url.protocol)) {
-    throw invalidProperty("sasl.oauthbearer.token.endpoint.url", "is not an HTTP address");
+    throw invalidPropertyError("sasl.oauthbearer.token.endpoint.url", "is not an HTTP address");
   }
   const scope = textProperty(properties, "sasl.oauthbearer.scope");
   const form = new URLSearchParams({ grant_type: "client_credentials", ...(scope && { scope }) });

@@ -1,4 +1,4 @@
-import { type Brokers, leaderOf, type TopicMetadata } from "./brokers.ts";
+import { type KafkaClient, leaderOf, type TopicMetadata } from "./brokers.ts";
 import { formatBrokerAddress } from "./wire.ts";
 
 export const EARLIEST_TIMESTAMP = -2;
@@ -16,7 +16,7 @@ interface OffsetQuery {
  * if there is no such record.
  */
 export async function listOffsets(
-  brokers: Brokers,
+  brokers: KafkaClient,
   topic: TopicMetadata,
   query: OffsetQuery,
 ): Promise<Map<number, number>> {

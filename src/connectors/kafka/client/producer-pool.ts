@@ -4,8 +4,8 @@ import { hasCode } from "#core/errors/index";
 import type { KafkaCluster } from "../cluster-registry.ts";
 import { enumProperty, type KafkaProperties } from "../properties.ts";
 import type { KafkaMessage } from "../sender-types.ts";
-import type { Brokers } from "./brokers.ts";
-import { type KafkaOutbound, openBrokers } from "./client-settings.ts";
+import type { KafkaClient } from "./brokers.ts";
+import { type KafkaOutboundOptions, openKafkaClient } from "./client-settings.ts";
 import { kafkaUnavailableError } from "./failure.ts";
 import { Producer } from "./producer.ts";
 
@@ -13,7 +13,7 @@ const IDLE_MAX_MS = 60_000;
 
 interface Client {
   readonly properties: KafkaProperties;
-  readonly opened: Promise<{ readonly brokers: Brokers; readonly producer: Producer }>;
+  readonly opened: Promise<{ readonly brokers: KafkaClient; readonly producer: Producer }>;
   users: number;
   idleTimer?: ScheduledCall;
 }
@@ -23,12 +23,12 @@ interface Client {
  * change.
  */
 export class ProducerPool {
-  readonly #outbound: KafkaOutbound;
+  readonly #outbound: KafkaOutboundOptions;
   readonly #current = new Map<string, Client>();
   /** All open clients, including those that were replaced and are still sending. */
   readonly #open = new Set<Client>();
 
-  constructor(outbound: KafkaOutbound) {
+  constructor(outbound: KafkaOutboundOptions) {
     this.#outbound = outbound;
   }
 
@@ -60,7 +60,7 @@ export class ProducerPool {
     const { name, properties } = cluster;
     const known = this.#current.get(name);
     if (known !== undefined && isDeepStrictEqual(known.properties, properties)) return known;
-    const opened = openBrokers(cluster, this.#outbound).then((brokers) => {
+    const opened = openKafkaClient(cluster, this.#outbound).then((brokers) => {
       return {
         brokers,
         producer: new Producer(brokers, enumProperty(properties, "compression.type")),

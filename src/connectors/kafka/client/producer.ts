@@ -2,8 +2,8 @@ import { type CompressionAlgorithmValue, type MessageRecord, murmur2 } from "@pl
 import { sleep } from "#async/sleep";
 import { ServerError } from "#core/errors/index";
 import type { KafkaMessage } from "../sender-types.ts";
-import { type Brokers, leaderOf, type TopicMetadata } from "./brokers.ts";
-import { brokerErrorOf, describeFailure } from "./failure.ts";
+import { type KafkaClient, leaderOf, type TopicMetadata } from "./brokers.ts";
+import { brokerErrorNameOf, describeKafkaFailure } from "./failure.ts";
 
 const ALL_REPLICAS = -1;
 const REPLICATION_TIMEOUT_MS = 15_000;
@@ -27,12 +27,12 @@ const REFUSED =
 
 /** Writes messages to the topics of one cluster. */
 export class Producer {
-  readonly #brokers: Brokers;
+  readonly #brokers: KafkaClient;
   readonly #compression: CompressionAlgorithmValue;
   readonly #topics = new Map<string, { readonly topic: TopicMetadata; readonly atMs: number }>();
   #sends = 0;
 
-  constructor(brokers: Brokers, compression: CompressionAlgorithmValue = "none") {
+  constructor(brokers: KafkaClient, compression: CompressionAlgorithmValue = "none") {
     this.#brokers = brokers;
     this.#compression = compression;
   }
@@ -60,8 +60,8 @@ export class Producer {
       for (const result of results) if (result.status === "rejected") throw result.reason;
     } catch (error) {
       this.#topics.delete(name);
-      if (!REFUSED.test(brokerErrorOf(error) ?? "")) throw error;
-      const text = `The topic '${name}' refuses a message: ${describeFailure(error)}`;
+      if (!REFUSED.test(brokerErrorNameOf(error) ?? "")) throw error;
+      const text = `The topic '${name}' refuses a message: ${describeKafkaFailure(error)}`;
       throw new ServerError("KAFKA_MESSAGE_REFUSED", text, { cause: error });
     }
   }
@@ -90,7 +90,7 @@ export class Producer {
         await this.#brokers.ask(leader, "Produce", ...request);
         return;
       } catch (error) {
-        const reason = brokerErrorOf(error) ?? "";
+        const reason = brokerErrorNameOf(error) ?? "";
         if (reason === "MESSAGE_TOO_LARGE" && batch.length > 1) {
           // The topic's size limit is below the default, so send the batch in halves.
           await this.#sendBatch(name, partition, batch.slice(0, batch.length >> 1));

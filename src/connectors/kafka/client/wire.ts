@@ -4,7 +4,7 @@
 import { isIP } from "node:net";
 import * as kafka from "@platformatic/kafka";
 import type { Clock, Scheduler } from "#base/clock";
-import { type FetchResponse, fetchApi } from "./fetch-response.ts";
+import { createFetchCodec, type FetchResponse } from "./fetch-response.ts";
 
 export type BrokerAddress = kafka.Broker;
 
@@ -26,10 +26,12 @@ const REQUESTS = {
   OffsetFetch: [3, 9, kafka.offsetFetchV9],
 } as const;
 
-export type RequestName = keyof typeof REQUESTS;
-type Codec<Name extends RequestName> = (typeof REQUESTS)[Name][2];
-export type Request<Name extends RequestName> = Parameters<Codec<Name>["createRequest"]>;
-export type Response<Name extends RequestName> = Name extends "Fetch"
+export type BrokerRequestName = keyof typeof REQUESTS;
+type Codec<Name extends BrokerRequestName> = (typeof REQUESTS)[Name][2];
+export type BrokerRequest<Name extends BrokerRequestName> = Parameters<
+  Codec<Name>["createRequest"]
+>;
+export type BrokerResponse<Name extends BrokerRequestName> = Name extends "Fetch"
   ? FetchResponse
   : ReturnType<Codec<Name>["parseResponse"]>;
 type Versions = kafka.apiVersionsV3.ApiVersionsResponse["apiKeys"];
@@ -39,21 +41,24 @@ type Api = { async(connection: kafka.Connection, ...request: unknown[]): Promise
  * A broker handles the requests of a connection in order, so requests that block get separate
  * connection pools.
  */
-const DEDICATED_POOLS: Partial<Record<RequestName, string>> = { Fetch: "fetch", JoinGroup: "join" };
+const DEDICATED_POOLS: Partial<Record<BrokerRequestName, string>> = {
+  Fetch: "fetch",
+  JoinGroup: "join",
+};
 
 /** The connections of one client. */
 export interface BrokerTransport {
   /** Returns the newest version of a request that both sides support. */
-  versionOf(address: BrokerAddress, name: RequestName): Promise<number>;
+  versionOf(address: BrokerAddress, name: BrokerRequestName): Promise<number>;
   /**
    * Sends a request. Rejects with a `ResponseError` if any part of the response has an error,
    * except for Fetch, whose error codes the caller must check.
    */
-  ask<Name extends RequestName>(
+  ask<Name extends BrokerRequestName>(
     address: BrokerAddress,
     name: Name,
-    request: Request<Name>,
-  ): Promise<Response<Name>>;
+    request: BrokerRequest<Name>,
+  ): Promise<BrokerResponse<Name>>;
   /** Closes the connections, which fails all pending requests. */
   close(): Promise<void>;
 }
@@ -83,17 +88,22 @@ export class SocketBrokerTransport implements BrokerTransport {
     this.#settings = settings;
   }
 
-  async versionOf(address: BrokerAddress, name: RequestName): Promise<number> {
+  async versionOf(address: BrokerAddress, name: BrokerRequestName): Promise<number> {
     return (await this.#connect(address, name)).version;
   }
 
-  async ask<Name extends RequestName>(address: BrokerAddress, name: Name, request: Request<Name>) {
+  async ask<Name extends BrokerRequestName>(
+    address: BrokerAddress,
+    name: Name,
+    request: BrokerRequest<Name>,
+  ) {
     const { connection, version } = await this.#connect(address, name);
     const codecs = kafka as unknown as Record<string, Codec<"Fetch">>;
     const codec = codecs[`${name.charAt(0).toLowerCase()}${name.slice(1)}V${version}`];
-    const api = codec && name === "Fetch" ? fetchApi(version, codec.createRequest) : codec?.api;
+    const api =
+      codec && name === "Fetch" ? createFetchCodec(version, codec.createRequest) : codec?.api;
     try {
-      return (await (api as Api).async(connection, ...request)) as Response<Name>;
+      return (await (api as Api).async(connection, ...request)) as BrokerResponse<Name>;
     } catch (error) {
       // Drop the connection, because later requests would queue behind the one that timed out.
       if (error instanceof kafka.TimeoutError) connection.socket.destroy();
@@ -111,7 +121,7 @@ export class SocketBrokerTransport implements BrokerTransport {
     await Promise.allSettled(closing);
   }
 
-  async #connect(address: BrokerAddress, name: RequestName) {
+  async #connect(address: BrokerAddress, name: BrokerRequestName) {
     const { clientId, connection: options, admit } = this.#settings;
     // Hosted clusters route TLS by server name (SNI), but an IP address must not be sent as a
     // server name.

@@ -3,14 +3,14 @@ import { backoffMs } from "#async/backoff";
 import { sleep, withTimeout } from "#async/sleep";
 import type { RunningSource, SourceContext, StreamStatus } from "#connectors/subscriptions/source";
 import { type TopicMetadata, UnknownTopicError } from "../client/brokers.ts";
-import { describeFailure } from "../client/failure.ts";
+import { describeKafkaFailure } from "../client/failure.ts";
 import type { KafkaEnvironment } from "../client/wire.ts";
 import { type KafkaProperties, numberProperty } from "../properties.ts";
-import { type Membership, needsRejoin } from "./group.ts";
+import { type GroupMemberIdentity, needsRejoin } from "./group.ts";
 import { commitMetadataOf, hasPositionInTopic, partitionStreamName } from "./identity.ts";
 import { positionForMissingTopic } from "./initial-position.ts";
 import { findSubscriptionHistory, locatePositionInTopic } from "./locate.ts";
-import { findPositions, type PartitionStart } from "./positions.ts";
+import { findPartitionStarts, type PartitionStart } from "./positions.ts";
 import { UNKNOWN_POSITION_STREAMS } from "./seek.ts";
 import type { SubscriptionClient } from "./subscription-client.ts";
 import { TopicReader } from "./topic-reader.ts";
@@ -43,7 +43,7 @@ export interface ConsumerOptions {
   readonly topic: string;
   readonly intake: SourceContext;
   readonly world: KafkaEnvironment;
-  readonly connect: (member: Membership) => Promise<SubscriptionClient>;
+  readonly connect: (member: GroupMemberIdentity) => Promise<SubscriptionClient>;
   /** Returns the current properties. Throws if the Kafka cluster was removed. */
   readonly properties: () => KafkaProperties;
 }
@@ -56,7 +56,7 @@ export interface ConsumerOptions {
  */
 export class Consumer implements RunningSource {
   readonly #options: ConsumerOptions;
-  readonly #member: Membership = { memberId: "" };
+  readonly #member: GroupMemberIdentity = { memberId: "" };
   readonly #deliveries = new Map<number, Promise<void>>();
   readonly #running: Promise<void>;
   #link: SubscriptionClient | undefined;
@@ -91,7 +91,7 @@ export class Consumer implements RunningSource {
         delayMs = backoffMs(BACKOFF, this.#failures);
         this.#failures += 1;
         const shouldReport = this.#failures > QUIET_FAILURES && !intake.signal.aborted;
-        if (shouldReport) intake.reportProblem("", describeFailure(error));
+        if (shouldReport) intake.reportProblem("", describeKafkaFailure(error));
       }
       if (intake.signal.aborted) await this.#link?.group.leave().catch(() => undefined);
       await this.#link?.brokers.close();
@@ -119,7 +119,7 @@ export class Consumer implements RunningSource {
         // Another member has seen more partitions than this one. Wait, then fetch the metadata
         // again.
         if (own.some((partition) => partition >= topic.leaders.length)) await this.#pause(500);
-        else await this.#read(link, topic, await findPositions(link, topic, own));
+        else await this.#read(link, topic, await findPartitionStarts(link, topic, own));
       } catch (error) {
         if (!needsRejoin(error)) throw error;
       }

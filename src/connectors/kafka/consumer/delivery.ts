@@ -4,7 +4,7 @@
 import type { PoisonRecord, SourceContext } from "#connectors/subscriptions/source";
 import type { KafkaRecord, UnreadableBatchError } from "../client/batch-reader.ts";
 import type { TopicMetadata } from "../client/brokers.ts";
-import { describeFailure } from "../client/failure.ts";
+import { describeKafkaFailure } from "../client/failure.ts";
 import { Producer } from "../client/producer.ts";
 import { enumProperty, textProperty } from "../properties.ts";
 import { partitionStreamName } from "./identity.ts";
@@ -21,7 +21,7 @@ export interface BlockingRecord {
   readonly problem: string;
 }
 
-export class RecordDelivery {
+export class RecordDeliverer {
   readonly #link: SubscriptionClient;
   readonly #intake: SourceContext;
   readonly #producer: Producer;
@@ -106,7 +106,7 @@ export class RecordDelivery {
     try {
       await this.#producer.send(textProperty(properties, "stet.dead.letter.topic") ?? "", [letter]);
     } catch (error) {
-      return `${problem}. Its dead letter cannot be written: ${describeFailure(error)}`;
+      return `${problem}. Its dead letter cannot be written: ${describeKafkaFailure(error)}`;
     }
     this.#intake.skipped(String(partition));
     return undefined;

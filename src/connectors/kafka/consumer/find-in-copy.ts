@@ -3,12 +3,12 @@ import type { StreamProgress } from "#connectors/subscriptions/source";
 import { UnreadableBatchError } from "../client/batch-reader.ts";
 import type { TopicMetadata } from "../client/brokers.ts";
 import {
-  finalFingerprint,
   fingerprintOf,
+  lastProcessedFingerprint,
   matchesFingerprint,
   type RecordFingerprint,
 } from "./fingerprint.ts";
-import { offsetsAt, type SubscriptionClient, scanPartition } from "./subscription-client.ts";
+import { offsetsAtTime, type SubscriptionClient, scanPartition } from "./subscription-client.ts";
 
 /**
  * Limits on the search for a known record in one partition of a copied topic. The search starts at
@@ -22,7 +22,7 @@ const SEARCH = { recordsMax: 200_000, bytesMax: 128 * 1024 * 1024 };
 const NEWER_RECORDS = 100;
 
 /** The state of one Kafka partition in the former topic and in the current one. */
-export interface PartitionComparison {
+export interface CopiedPartitionOffsets {
   readonly partition: number;
   readonly standing: StreamProgress;
   /** The offset at which the subscription would continue in the former topic. */
@@ -41,10 +41,10 @@ export interface PartitionComparison {
 export async function findOffsetInTopicCopy(
   link: SubscriptionClient,
   topic: TopicMetadata,
-  compared: PartitionComparison,
+  compared: CopiedPartitionOffsets,
 ): Promise<number | undefined> {
   const { partition, standing, formerOffset, groupOffset, first, end } = compared;
-  const fingerprint = finalFingerprint(standing);
+  const fingerprint = lastProcessedFingerprint(standing);
   try {
     const found = fingerprint && (await search(link, topic, partition, fingerprint));
     if (found !== undefined) return found + 1;
@@ -79,7 +79,7 @@ async function search(
   partition: number,
   fingerprint: RecordFingerprint,
 ) {
-  const times = await offsetsAt(link, topic, Math.max(0, fingerprint.timestampMs), [partition]);
+  const times = await offsetsAtTime(link, topic, Math.max(0, fingerprint.timestampMs), [partition]);
   let found: number | undefined;
   let [records, bytes, newer] = [0, 0, 0];
   for await (const record of scanPartition(link, topic, {
@@ -99,13 +99,13 @@ async function search(
 }
 
 /** Describes a partition for the operator who has to choose its position. */
-export function describeComparison({
+export function describeCopiedPartition({
   partition,
   standing,
   formerOffset,
   ...copy
-}: PartitionComparison): string {
-  const time = new Date(finalFingerprint(standing)?.timestampMs ?? Number.NaN).toJSON();
+}: CopiedPartitionOffsets): string {
+  const time = new Date(lastProcessedFingerprint(standing)?.timestampMs ?? Number.NaN).toJSON();
   return (
     `Partition ${partition} was read up to offset ${formerOffset}` +
     `${time === null ? "" : `, last a record of ${time}`}. Here it ends at ${copy.end}, and the ` +

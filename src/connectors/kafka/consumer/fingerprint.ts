@@ -46,7 +46,7 @@ export function latestFingerprint({ fingerprints }: StreamProgress): RecordFinge
  * Returns the latest fingerprint if its Kafka record is exactly the last one processed: all records
  * up to it are processed, and no later record has become a call. Otherwise returns undefined.
  */
-export function finalFingerprint(standing: StreamProgress): RecordFingerprint | undefined {
+export function lastProcessedFingerprint(standing: StreamProgress): RecordFingerprint | undefined {
   const { highestOffset = -1, resumeOffset = 0 } = standing;
   const fingerprint = latestFingerprint(standing);
   const isFinal =

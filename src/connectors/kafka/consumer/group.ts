@@ -5,8 +5,8 @@ import {
   encodeConsumerProtocolSubscription,
   ProtocolError,
 } from "@platformatic/kafka";
-import { type Brokers, errorName, type TopicMetadata } from "../client/brokers.ts";
-import { brokerErrorOf } from "../client/failure.ts";
+import { type KafkaClient, kafkaErrorName, type TopicMetadata } from "../client/brokers.ts";
+import { brokerErrorNameOf } from "../client/failure.ts";
 import type { BrokerAddress } from "../client/wire.ts";
 
 const GROUP_KEY = 0;
@@ -28,7 +28,7 @@ export interface OffsetCommit {
  * The member id, which outlives connections so that a member that reconnects does not stall the
  * group.
  */
-export interface Membership {
+export interface GroupMemberIdentity {
   memberId: string;
 }
 
@@ -36,7 +36,7 @@ export interface Membership {
  * Returns whether an error only means that the group has rebalanced, so that rejoining resolves it.
  */
 export function needsRejoin(error: unknown): boolean {
-  return REJOIN.test(brokerErrorOf(error) ?? "");
+  return REJOIN.test(brokerErrorNameOf(error) ?? "");
 }
 
 /**
@@ -44,13 +44,13 @@ export function needsRejoin(error: unknown): boolean {
  * membership.
  */
 export class ConsumerGroup {
-  readonly #brokers: Brokers;
+  readonly #brokers: KafkaClient;
   readonly #id: string;
-  readonly #member: Membership;
+  readonly #member: GroupMemberIdentity;
   #coordinator: BrokerAddress | undefined;
   #generation = -1;
 
-  constructor(brokers: Brokers, id: string, member: Membership = { memberId: "" }) {
+  constructor(brokers: KafkaClient, id: string, member: GroupMemberIdentity = { memberId: "" }) {
     this.#brokers = brokers;
     this.#id = id;
     this.#member = member;
@@ -74,7 +74,7 @@ export class ConsumerGroup {
       "consumer",
       [{ name: ASSIGNOR, metadata }],
     );
-    const problem = errorName(joined.errorCode);
+    const problem = kafkaErrorName(joined.errorCode);
     if (problem === "UNKNOWN_MEMBER_ID") this.#member.memberId = "";
     else if (joined.memberId) this.#member.memberId = joined.memberId;
     if (problem === "MEMBER_ID_REQUIRED") return this.join(topic, sessionTimeoutMs);

@@ -9,7 +9,7 @@ import { enumProperty } from "../properties.ts";
 import { startOffsetsOf, toTopicIdentity } from "./identity.ts";
 import {
   type KafkaConnections,
-  offsetsAt,
+  offsetsAtTime,
   type SubscriptionClient,
   scanPartition,
 } from "./subscription-client.ts";
@@ -40,14 +40,14 @@ export function positionForMissingTopic({ clusterId }: UnknownTopicError): Subsc
  * Returns a position at the group's committed offsets, or else at the current end of each
  * partition.
  */
-export async function positionAtEnd(
+export async function positionAtCommitsOrEnd(
   link: KafkaConnections,
   name: string,
 ): Promise<SubscriptionPosition> {
   try {
     const topic = await link.brokers.describe(name);
     const offsets = await retried(link, async () => {
-      return offsetsAt(link, await link.brokers.describe(name), LATEST_TIMESTAMP);
+      return offsetsAtTime(link, await link.brokers.describe(name), LATEST_TIMESTAMP);
     });
     // Store the group's committed offsets as the start offsets. Readers query them too, but older
     // nodes (format 4) would prefer stored end offsets.
@@ -84,7 +84,7 @@ export async function findOffsetAtSubscribeTime(
   partition: number,
 ) {
   const { createdAtMs } = link.subscription;
-  const offset = (await offsetsAt(link, topic, createdAtMs, [partition])).get(partition) ?? 0;
+  const offset = (await offsetsAtTime(link, topic, createdAtMs, [partition])).get(partition) ?? 0;
   let checked = 0;
   try {
     for await (const { timestampMs } of scanPartition(link, topic, { partition, offset })) {

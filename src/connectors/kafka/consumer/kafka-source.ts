@@ -1,6 +1,6 @@
 import { withTimeout } from "#async/sleep";
 import { maskSecretOptions, revealSecretOptions } from "#base/secret-options";
-import { invalidSubscription } from "#connectors/subscriptions/sink";
+import { invalidSubscriptionError } from "#connectors/subscriptions/sink";
 import type {
   NewSubscription,
   ProgressQueries,
@@ -14,21 +14,21 @@ import type {
 } from "#connectors/subscriptions/source";
 import { ServerError } from "#core/errors/index";
 import type { TopicMetadata } from "../client/brokers.ts";
-import { type KafkaOutbound, openBrokers } from "../client/client-settings.ts";
+import { type KafkaOutboundOptions, openKafkaClient } from "../client/client-settings.ts";
 import { kafkaUnavailableError } from "../client/failure.ts";
-import type { KafkaCluster, KafkaClusters } from "../cluster-registry.ts";
+import type { KafkaCluster, KafkaClusterRegistry } from "../cluster-registry.ts";
 import {
   checkProperties,
   enumProperty,
   findIneffectiveProperties,
-  invalidProperty,
+  invalidPropertyError,
   type KafkaProperties,
   mergeProperties,
 } from "../properties.ts";
 import { Consumer } from "./consumer.ts";
-import { ConsumerGroup, type Membership } from "./group.ts";
-import { positionAtEnd, startsEarliest } from "./initial-position.ts";
-import { measureLag, seek } from "./seek.ts";
+import { ConsumerGroup, type GroupMemberIdentity } from "./group.ts";
+import { positionAtCommitsOrEnd, startsEarliest } from "./initial-position.ts";
+import { measureLag, resolveSeekPosition } from "./seek.ts";
 import type { KafkaConnections, SubscriptionClient } from "./subscription-client.ts";
 
 const SOURCE = /^kafka:\/\/([\w.~-]+)\/([\w.-]{1,249})$/;
@@ -52,10 +52,10 @@ export class KafkaSource implements SourceKind {
   readonly wayIn = "kafka";
   readonly runsOn = "every-node";
   readonly namesTargets = false;
-  readonly #clusters: KafkaClusters;
-  readonly #outbound: KafkaOutbound;
+  readonly #clusters: KafkaClusterRegistry;
+  readonly #outbound: KafkaOutboundOptions;
 
-  constructor(clusters: KafkaClusters, outbound: KafkaOutbound) {
+  constructor(clusters: KafkaClusterRegistry, outbound: KafkaOutboundOptions) {
     this.#clusters = clusters;
     this.#outbound = outbound;
   }
@@ -70,7 +70,7 @@ export class KafkaSource implements SourceKind {
     checkProperties(properties);
     checkPoisonPolicy(properties, partsOf(source).topic);
     const { "group.id": group = id, "client.id": client } = properties;
-    if (group === "") throw invalidProperty("group.id", "is empty");
+    if (group === "") throw invalidPropertyError("group.id", "is empty");
     const filled = { "group.id": group, ...(client === undefined && { "client.id": "restate" }) };
     return { source, options: { ...wanted.options, ...filled } };
   }
@@ -105,9 +105,10 @@ export class KafkaSource implements SourceKind {
     // Ignore connection errors here: the readers report them later.
     const connections = await this.#connect(subscription).catch(() => undefined);
     if (connections === undefined) return undefined;
-    const positioned = positionAtEnd(connections, partsOf(subscription.source).topic).catch(
-      () => undefined,
-    );
+    const positioned = positionAtCommitsOrEnd(
+      connections,
+      partsOf(subscription.source).topic,
+    ).catch(() => undefined);
     const placement = await withTimeout(this.#outbound.world.scheduler, BEGIN_WAIT_MS, positioned);
     await connections.brokers.close();
     return placement;
@@ -118,7 +119,9 @@ export class KafkaSource implements SourceKind {
     target: SeekTarget,
     progress: ProgressQueries,
   ): Promise<SubscriptionPosition> {
-    return this.#ask(subscription, progress, (link, topic) => seek(link, topic, target));
+    return this.#ask(subscription, progress, (link, topic) =>
+      resolveSeekPosition(link, topic, target),
+    );
   }
 
   measure(subscription: Subscription, progress: ProgressQueries): Promise<readonly StreamStatus[]> {
@@ -142,10 +145,13 @@ export class KafkaSource implements SourceKind {
     }
   }
 
-  async #connect(subscription: NewSubscription, member?: Membership): Promise<KafkaConnections> {
+  async #connect(
+    subscription: NewSubscription,
+    member?: GroupMemberIdentity,
+  ): Promise<KafkaConnections> {
     const cluster = this.#clusterOf(subscription);
     const { properties } = cluster;
-    const brokers = await openBrokers(cluster, this.#outbound);
+    const brokers = await openKafkaClient(cluster, this.#outbound);
     const group = new ConsumerGroup(brokers, properties["group.id"] ?? subscription.id, member);
     return { properties, brokers, group };
   }
@@ -169,7 +175,8 @@ export class KafkaSource implements SourceKind {
           CLUSTER_ONLY_PROPERTIES.test(key) ||
           (usesTls(cluster.properties) && TLS_VERIFY_PROPERTIES.test(key)),
       ) ?? weakened(cluster.properties, properties);
-    if (taken !== undefined) throw invalidProperty(taken, "belongs to the cluster: set it there");
+    if (taken !== undefined)
+      throw invalidPropertyError(taken, "belongs to the cluster: set it there");
     return { ...cluster, properties };
   }
 }
@@ -194,7 +201,7 @@ function weakened(cluster: KafkaProperties, own: KafkaProperties): string | unde
 function partsOf(source: string): { readonly cluster: string; readonly topic: string } {
   const [, cluster, topic] = SOURCE.exec(source) ?? [];
   if (cluster !== undefined && topic !== undefined) return { cluster, topic };
-  throw invalidSubscription(
+  throw invalidSubscriptionError(
     "the source must be kafka://CLUSTER/TOPIC, with the name of a Kafka cluster, not its address",
   );
 }
@@ -203,5 +210,5 @@ function checkPoisonPolicy(properties: KafkaProperties, topic: string): void {
   if (enumProperty(properties, "stet.poison") !== "dead-letter") return;
   const target = properties["stet.dead.letter.topic"] ?? "";
   if (TOPIC.test(target) && target !== topic) return;
-  throw invalidProperty("stet.dead.letter.topic", "has to name a topic other than the source");
+  throw invalidPropertyError("stet.dead.letter.topic", "has to name a topic other than the source");
 }

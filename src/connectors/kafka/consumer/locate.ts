@@ -8,9 +8,9 @@ import { formatAllows } from "#core/records/formats";
 import { NO_TOPIC_ID, type TopicMetadata } from "../client/brokers.ts";
 import { EARLIEST_TIMESTAMP, LATEST_TIMESTAMP } from "../client/offsets.ts";
 import {
-  describeComparison,
+  type CopiedPartitionOffsets,
+  describeCopiedPartition,
   findOffsetInTopicCopy,
-  type PartitionComparison,
 } from "./find-in-copy.ts";
 import type { OffsetCommit } from "./group.ts";
 import {
@@ -24,8 +24,8 @@ import {
   toTopicIdentity,
 } from "./identity.ts";
 import { findOffsetAtSubscribeTime, startsEarliest } from "./initial-position.ts";
-import { findStreamProgress, positionOf } from "./positions.ts";
-import { offsetsAt, partitionsOf, type SubscriptionClient } from "./subscription-client.ts";
+import { findStreamProgress, partitionStartOf } from "./positions.ts";
+import { offsetsAtTime, partitionsOf, type SubscriptionClient } from "./subscription-client.ts";
 
 export interface LocatedPosition extends SubscriptionPosition {
   /**
@@ -115,7 +115,7 @@ async function adopt(
   // records were written after its creation or its last seek.
   const isAllNew = before?.cluster === topic.clusterId || kept.length > 0;
   const isFresh = streams.length === 0 && subscription.restoredIn === undefined;
-  const firsts = await offsetsAt(link, topic, EARLIEST_TIMESTAMP);
+  const firsts = await offsetsAtTime(link, topic, EARLIEST_TIMESTAMP);
   const standings = await findStreamProgress(link.progress, subscription, partitionsOf(topic));
   const starts = new Map<number, number>();
   const unknown: number[] = [];
@@ -123,7 +123,8 @@ async function adopt(
   for (const [partition, standing] of standings) {
     if (standing.resumeOffset !== undefined) continue;
     const commit = commits.get(partition);
-    const known = positionOf(subscription, partition, standing, commit) ?? (isFresh && commit);
+    const known =
+      partitionStartOf(subscription, partition, standing, commit) ?? (isFresh && commit);
     if (known) starts.set(partition, known.offset);
     if (known || isAllNew || startsEarliest(link)) continue;
     note = "The ends of partitions at the creation of the subscription were found by record times";
@@ -158,10 +159,10 @@ async function move(
   const ask = () => findStreamProgress(link.progress, before, partitionsOf(topic));
   const standings = await ask();
   const [firsts, ends] = [
-    await offsetsAt(link, topic, EARLIEST_TIMESTAMP),
-    await offsetsAt(link, topic, LATEST_TIMESTAMP),
+    await offsetsAtTime(link, topic, EARLIEST_TIMESTAMP),
+    await offsetsAtTime(link, topic, LATEST_TIMESTAMP),
   ];
-  const all = [...standings].map(([partition, standing]): PartitionComparison => {
+  const all = [...standings].map(([partition, standing]): CopiedPartitionOffsets => {
     const { highestOffset = -1, resumeOffset } = standing;
     const start = resumeOffset ?? before.startOffsets[partitionStreamName(before, partition)] ?? 0;
     const { offset, metadata = "" } = commits.get(partition) ?? {};
@@ -209,13 +210,13 @@ async function move(
 
 function noteOnMove(
   { name, leaders }: TopicMetadata,
-  unknown: PartitionComparison | undefined,
+  unknown: CopiedPartitionOffsets | undefined,
   count: number,
 ) {
   if (unknown === undefined) return "The topic is a copy, and is read on behind the last call";
   const detail =
     count > leaders.length
       ? `It has ${leaders.length} partitions instead of ${count}`
-      : `${describeComparison(unknown)}. If this is a copy that has yet to catch up, resume later`;
+      : `${describeCopiedPartition(unknown)}. If this is a copy that has yet to catch up, resume later`;
   return `The topic '${name}' is not the one that was read. ${detail}`;
 }

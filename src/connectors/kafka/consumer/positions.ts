@@ -6,7 +6,11 @@ import type {
 } from "#connectors/subscriptions/source";
 import type { TopicMetadata } from "../client/brokers.ts";
 import { EARLIEST_TIMESTAMP } from "../client/offsets.ts";
-import { finalFingerprint, latestFingerprint, type RecordFingerprint } from "./fingerprint.ts";
+import {
+  lastProcessedFingerprint,
+  latestFingerprint,
+  type RecordFingerprint,
+} from "./fingerprint.ts";
 import type { OffsetCommit } from "./group.ts";
 import {
   commitMetadataOf,
@@ -14,7 +18,7 @@ import {
   streamTopicIdOf,
   topicIdOfCommit,
 } from "./identity.ts";
-import { offsetsAt, partitionsOf, type SubscriptionClient } from "./subscription-client.ts";
+import { offsetsAtTime, partitionsOf, type SubscriptionClient } from "./subscription-client.ts";
 
 /** Limits concurrent queries, because each one adds a record to the log of every Stet partition. */
 const CONCURRENT_QUERIES_MAX = 32;
@@ -59,7 +63,7 @@ export async function findStreamProgress(
  * Returns the offset at which to continue in each Kafka partition. An offset that is too early is
  * harmless, since Stet's partitions drop duplicates.
  */
-export async function findPositions(
+export async function findPartitionStarts(
   link: SubscriptionClient,
   topic: TopicMetadata,
   partitions: readonly number[] = partitionsOf(topic),
@@ -74,13 +78,13 @@ export async function findPositions(
     subscription,
     partitions,
   )) {
-    const position = positionOf(subscription, partition, standing, commits.get(partition));
+    const position = partitionStartOf(subscription, partition, standing, commits.get(partition));
     if (position !== undefined) positions.set(partition, position);
   }
   // Kafka partitions without a known position start at their earliest offset. Their start offset
   // was 0, or they were added after the subscription's position was stored.
   const others = partitions.filter((partition) => !positions.has(partition));
-  for (const [partition, offset] of await offsetsAt(link, topic, EARLIEST_TIMESTAMP, others)) {
+  for (const [partition, offset] of await offsetsAtTime(link, topic, EARLIEST_TIMESTAMP, others)) {
     positions.set(partition, { offset });
   }
   return positions;
@@ -90,7 +94,7 @@ export async function findPositions(
  * Returns where to continue in one Kafka partition, or undefined if neither Stet's partitions, the
  * group nor the subscription has an offset for it.
  */
-export function positionOf(
+export function partitionStartOf(
   subscription: Subscription,
   partition: number,
   standing: StreamProgress,
@@ -111,7 +115,7 @@ export function positionOf(
   return {
     offset,
     fingerprint: latestFingerprint(standing),
-    isAtFingerprint: offset === resumeOffset && finalFingerprint(standing) !== undefined,
+    isAtFingerprint: offset === resumeOffset && lastProcessedFingerprint(standing) !== undefined,
     movedFrom: offset > reached ? reached : undefined,
   };
 }

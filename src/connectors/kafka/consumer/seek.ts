@@ -15,8 +15,8 @@ import {
   toTopicIdentity,
 } from "./identity.ts";
 import { findSubscriptionHistory, type LocatedPosition, locatePositionInTopic } from "./locate.ts";
-import { findPositions } from "./positions.ts";
-import { offsetsAt, partitionsOf, type SubscriptionClient } from "./subscription-client.ts";
+import { findPartitionStarts } from "./positions.ts";
+import { offsetsAtTime, partitionsOf, type SubscriptionClient } from "./subscription-client.ts";
 
 /**
  * A special stream name in a seek request. It selects all Kafka partitions in which the
@@ -24,7 +24,7 @@ import { offsetsAt, partitionsOf, type SubscriptionClient } from "./subscription
  */
 export const UNKNOWN_POSITION_STREAMS = "unknown";
 
-export async function seek(
+export async function resolveSeekPosition(
   link: SubscriptionClient,
   topic: TopicMetadata,
   { to, stream }: SeekTarget,
@@ -72,7 +72,7 @@ export async function measureLag(
   const finding = isElsewhere ? undefined : await findPosition(link, topic);
   const known = all.filter((partition) => !finding?.unknown.includes(partition));
   const offsets = finding && (await offsetsBy(finding, link, topic, known));
-  const ends = await offsetsAt(link, topic, LATEST_TIMESTAMP);
+  const ends = await offsetsAtTime(link, topic, LATEST_TIMESTAMP);
   return all.map((partition) => {
     const offset = offsets?.get(partition);
     const lag = offset === undefined ? undefined : Math.max(0, (ends.get(partition) ?? 0) - offset);
@@ -104,7 +104,7 @@ async function offsetsBy(
     );
   }
   const subscription = { ...link.subscription, identity, startOffsets };
-  const positions = await findPositions({ ...link, subscription }, topic, partitions);
+  const positions = await findPartitionStarts({ ...link, subscription }, topic, partitions);
   return new Map([...positions].map(([partition, { offset }]) => [partition, offset]));
 }
 
@@ -114,7 +114,7 @@ async function resolveTarget(
   to: SeekTarget["to"],
   partitions: readonly number[],
 ): Promise<Map<number, number>> {
-  const at = (time: number) => offsetsAt(link, topic, time, partitions);
+  const at = (time: number) => offsetsAtTime(link, topic, time, partitions);
   if (to === "earliest" || to === "latest")
     return at(to === "earliest" ? EARLIEST_TIMESTAMP : LATEST_TIMESTAMP);
   if (to !== "group" && "timeMs" in to) return at(Math.max(0, Math.floor(to.timeMs)));

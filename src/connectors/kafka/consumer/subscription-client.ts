@@ -1,7 +1,7 @@
 /** A subscription's Kafka connections, and helpers that read offsets and records through them. */
 import type { ProgressQueries, Subscription } from "#connectors/subscriptions/source";
 import type { KafkaRecord } from "../client/batch-reader.ts";
-import type { Brokers, TopicMetadata } from "../client/brokers.ts";
+import type { KafkaClient, TopicMetadata } from "../client/brokers.ts";
 import { type FetchedPartition, fetchRecords } from "../client/fetch-records.ts";
 import { listOffsets } from "../client/offsets.ts";
 import { enumProperty, type KafkaProperties, numberProperty } from "../properties.ts";
@@ -12,7 +12,7 @@ import type { ConsumerGroup } from "./group.ts";
 export interface KafkaConnections {
   /** The cluster's properties, overridden by the subscription's options. */
   readonly properties: KafkaProperties;
-  readonly brokers: Brokers;
+  readonly brokers: KafkaClient;
   readonly group: ConsumerGroup;
 }
 
@@ -32,7 +32,7 @@ function readsUncommitted({ properties }: KafkaConnections): boolean {
 /**
  * Returns the offset of the first record at or after `at` for the given partitions, by default all.
  */
-export function offsetsAt(
+export function offsetsAtTime(
   link: KafkaConnections,
   topic: TopicMetadata,
   at: number,

@@ -11,12 +11,12 @@ import {
   UnreadableBatchError,
 } from "../client/batch-reader.ts";
 import type { TopicMetadata } from "../client/brokers.ts";
-import { describeFailure } from "../client/failure.ts";
+import { describeKafkaFailure } from "../client/failure.ts";
 import type { FetchedPartition } from "../client/fetch-records.ts";
 import { EARLIEST_TIMESTAMP, LATEST_TIMESTAMP } from "../client/offsets.ts";
 import { formatBrokerAddress } from "../client/wire.ts";
 import { BatchUnpacker } from "./batch-unpacker.ts";
-import { RecordDelivery } from "./delivery.ts";
+import { RecordDeliverer } from "./delivery.ts";
 import {
   encodeRecordFingerprint,
   fingerprintOf,
@@ -24,7 +24,7 @@ import {
   type RecordFingerprint,
 } from "./fingerprint.ts";
 import type { PartitionStart } from "./positions.ts";
-import { fetchAtOffsets, offsetsAt, type SubscriptionClient } from "./subscription-client.ts";
+import { fetchAtOffsets, offsetsAtTime, type SubscriptionClient } from "./subscription-client.ts";
 
 /**
  * No fetch starts while more than this many fetched (compressed) bytes are waiting to become
@@ -84,7 +84,7 @@ export class TopicReader {
   /** True after a failed fetch, which suggests that the partitions' leaders have changed. */
   isStale = false;
   readonly #options: TopicReaderOptions;
-  readonly #delivery: RecordDelivery;
+  readonly #delivery: RecordDeliverer;
   readonly #unpacking: BatchUnpacker;
   /**
    * The read cursor of each partition. Those that received records most recently come last, so that
@@ -99,7 +99,7 @@ export class TopicReader {
   constructor(options: TopicReaderOptions) {
     this.#options = options;
     this.#topic = options.topic;
-    this.#delivery = new RecordDelivery(options.link, options.intake);
+    this.#delivery = new RecordDeliverer(options.link, options.intake);
     this.#unpacking = new BatchUnpacker(options.link.brokers.world.scheduler);
     for (const [partition, { offset, fingerprint, isAtFingerprint }] of options.positions) {
       const last = isAtFingerprint === true ? fingerprint : undefined;
@@ -166,7 +166,7 @@ export class TopicReader {
     this.isStale = false;
     const behind = [...this.#cursors.values()].filter(({ offset, end }) => offset !== end);
     const partitions = behind.map(({ partition }) => partition);
-    offsetsAt(this.#options.link, topic, LATEST_TIMESTAMP, partitions).then(
+    offsetsAtTime(this.#options.link, topic, LATEST_TIMESTAMP, partitions).then(
       (ends) => {
         for (const cursor of behind) cursor.end = ends.get(cursor.partition) ?? cursor.end;
       },
@@ -202,7 +202,7 @@ export class TopicReader {
     });
     const waitMs = this.#heldBytes > 0 ? BUSY_WAIT_MS : IDLE_WAIT_MS;
     const answer = await fetchAtOffsets(link, this.#topic, positions, waitMs).catch(
-      describeFailure,
+      describeKafkaFailure,
     );
     this.#fetching.delete(leader);
     if (this.#isStopped) return;
@@ -238,7 +238,7 @@ export class TopicReader {
     this.#heldBytes += bytes;
     const work =
       probe === undefined ? this.#deliver(cursor, batches) : this.#probe(cursor, batches);
-    const ended = work.catch(describeFailure).then((problem) => {
+    const ended = work.catch(describeKafkaFailure).then((problem) => {
       this.#heldBytes -= bytes;
       if (problem === undefined) {
         return probe === undefined ? this.#succeed(cursor) : this.#release(cursor);
@@ -370,7 +370,9 @@ export class TopicReader {
     const { partition, offset } = cursor;
     const ask = async (at: number) => {
       const uncommitted = { ...link, properties: { "isolation.level": "read_uncommitted" } };
-      return (await offsetsAt(uncommitted, this.#topic, at, [partition])).get(partition) ?? offset;
+      return (
+        (await offsetsAtTime(uncommitted, this.#topic, at, [partition])).get(partition) ?? offset
+      );
     };
     try {
       const [first, end] = [await ask(EARLIEST_TIMESTAMP), await ask(LATEST_TIMESTAMP)];
@@ -385,7 +387,7 @@ export class TopicReader {
       const finding = `ends at offset ${end}, but was read up to ${offset}`;
       this.#fail(cursor, await this.#halt(cursor, finding));
     } catch (error) {
-      this.#fail(cursor, describeFailure(error));
+      this.#fail(cursor, describeKafkaFailure(error));
     }
   }
 }

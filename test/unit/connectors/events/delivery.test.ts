@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { jsonWithSecretsRevealed, Secret } from "#base/secret";
 import { DEFAULT_DELIVERY_SETTINGS, rotateSecrets } from "#connectors/events/events-document";
 import { toOutgoingEvent } from "#connectors/events/outgoing-event";
-import { nextDelayMs } from "#connectors/events/retry";
+import { nextRetryDelayMs } from "#connectors/events/retry";
 import { END_NOTICE_HEADER } from "#core/model/index";
 
 const NO_JITTER = { nextBelow: () => 0, nextBytes: (count: number) => new Uint8Array(count) };
@@ -21,7 +21,7 @@ test.each([
 ])("the delay %s", (_name, more, progress, delayMs) => {
   const refusal = { code: 500, message: "", ...more };
 
-  expect(nextDelayMs(refusal, progress, DEFAULT_DELIVERY_SETTINGS, NO_JITTER)).toBe(delayMs);
+  expect(nextRetryDelayMs(refusal, progress, DEFAULT_DELIVERY_SETTINGS, NO_JITTER)).toBe(delayMs);
 });
 
 test.each([

@@ -1,6 +1,6 @@
 // What a restored cluster makes of the subscriptions of its original, and where they read on.
 import { expect, test } from "vitest";
-import { noteOnRestore } from "#connectors/subscriptions/after-restore";
+import { restoredSubscriptionNote } from "#connectors/subscriptions/after-restore";
 import { LowWatermarkReporter } from "#connectors/subscriptions/low-watermarks";
 import { PartitionBatchSender } from "#connectors/subscriptions/producer-link";
 import {
@@ -39,7 +39,7 @@ test("a copy reads topics in a group of its own, and no outbox before an operato
     { isPaused: false, options: { "group.id": "g-restored-2" } },
     { isPaused: true, pauseReason: expect.stringContaining("their calls are lost") },
   ]);
-  expect(subscriptions.map(noteOnRestore)).toEqual([
+  expect(subscriptions.map(restoredSubscriptionNote)).toEqual([
     expect.stringContaining("g-restored-2"),
     expect.stringContaining("stet subscriptions resume sub_2"),
   ]);

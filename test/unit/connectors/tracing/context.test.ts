@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { Sampler, type TraceOrigin } from "#connectors/tracing/sampler";
+import { type InvocationTraceFields, Sampler } from "#connectors/tracing/sampler";
 import {
   type AttemptEvent,
   type InvocationId,
@@ -58,7 +58,7 @@ test.for([
 test("without a context, the calls of schedules are sampled by the ratio, and those of handlers never", () => {
   const sampler = new Sampler({ ratio: 0.01, followsCaller: true });
   const traced = (kind: string) => {
-    const origin = { target: {}, createdAtMs: 1, invokedBy: { kind } } as TraceOrigin;
+    const origin = { target: {}, createdAtMs: 1, invokedBy: { kind } } as InvocationTraceFields;
     return new Set(IDS.flatMap((id) => sampler.find(id, origin)?.traceId ?? [])).size;
   };
 

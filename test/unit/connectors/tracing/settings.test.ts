@@ -1,12 +1,14 @@
 import { expect, test } from "vitest";
-import { readSettings } from "#connectors/tracing/settings";
+import { readTracingSettings } from "#connectors/tracing/settings";
 
 const OTLP = "OTEL_EXPORTER_OTLP";
 
 function read(endpoint: string | undefined, environment = {}, sampleRatio?: number) {
   const warnings: string[] = [];
   const given = { endpoint, headers: { team: "own" }, sampleRatio };
-  const settings = readSettings(given, environment, (...words) => warnings.push(words.join(" ")));
+  const settings = readTracingSettings(given, environment, (...words) =>
+    warnings.push(words.join(" ")),
+  );
   return { ...settings, warnings };
 }
 
@@ -79,7 +81,7 @@ test.for([
 test("a header of the settings that cannot be sent is refused", () => {
   const given = { endpoint: "http://c", headers: { a: "secret\n" }, sampleRatio: undefined };
 
-  expect(() => readSettings(given, {}, () => undefined)).toThrow(/^Each header.* ASCII$/);
+  expect(() => readTracingSettings(given, {}, () => undefined)).toThrow(/^Each header.* ASCII$/);
 });
 
 const WORKING = { [`${OTLP}_ENDPOINT`]: "http://d", OTEL_TRACES_SAMPLER_ARG: "0.5" };

@@ -3,7 +3,7 @@ import { inspect } from "node:util";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { beforeEach, expect, test } from "vitest";
 import { jsonWithSecretsRevealed, Secret } from "#base/secret";
-import { KafkaClusters } from "#connectors/kafka/index";
+import { KafkaClusterRegistry } from "#connectors/kafka/index";
 import { SubscriptionRegistry } from "#connectors/subscriptions/subscription-registry";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { SecretEncryptor } from "#platform/documents/secret-encryptor";
@@ -37,7 +37,7 @@ async function start(format: number, encrypts: boolean) {
     random: { nextBelow: () => 0, nextBytes: (count) => Buffer.alloc(count, `${++drawn}.`) },
     format: () => format,
   });
-  const kafka = await KafkaClusters.open({ ...parts, configured: [] });
+  const kafka = await KafkaClusterRegistry.open({ ...parts, configured: [] });
   const subscriptions = await SubscriptionRegistry.open(documents, "1", logger, secrets);
   const view = () => [registry.view().document, kafka.list(), subscriptions.view()];
   return { secrets, registry, kafka, subscriptions, view };

@@ -1,7 +1,7 @@
 // From the metadata stet.scope to the scopes of calls.
 import { expect, test } from "vitest";
 import { assertPresent } from "#base/assert";
-import { typeOfSink } from "#connectors/subscriptions/sink";
+import { serviceTypeOfSink } from "#connectors/subscriptions/sink";
 import type { StreamRecord } from "#connectors/subscriptions/source";
 import { requestOfRecord } from "#connectors/subscriptions/source-call";
 import type { ManifestService } from "#core/model/index";
@@ -182,6 +182,8 @@ test("a record without a required scope is poison, and a source without scopes i
 
   expect(enter("acme").target.scope).toBe("acme");
   expect(enter).toThrow(expect.objectContaining({ code: "SCOPE_REQUIRED", isRetryable: false }));
-  expect(typeOfSink("service://Service/handle", schema, true)).toBe("service");
-  expect(() => typeOfSink("service://Service/handle", schema, false)).toThrow("requires a scope");
+  expect(serviceTypeOfSink("service://Service/handle", schema, true)).toBe("service");
+  expect(() => serviceTypeOfSink("service://Service/handle", schema, false)).toThrow(
+    "requires a scope",
+  );
 });
