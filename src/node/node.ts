@@ -1,8 +1,8 @@
 import type { Ingress } from "#api/ingress/index";
 import type { Introspection } from "#api/introspection/index";
 import { sleep, withTimeout } from "#async/sleep";
-import { openDocumentCopies } from "#backup/backups/follow-copies";
-import { countContents } from "#backup/restore/count-contents";
+import { createDocumentCopyWaiter } from "#backup/backups/follow-copies";
+import { countRestoredContents } from "#backup/restore/count-contents";
 import type { Cluster } from "#cluster";
 import type { RestoredDataCounts } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
@@ -246,7 +246,7 @@ class StetNode {
       streams: node.streams.service,
       objectLists: node.objects.lists,
       isPaused,
-      countContents: () => countContents(host, registry.view()),
+      countContents: () => countRestoredContents(host, registry.view()),
       close: () => this.close(),
     };
   }
@@ -320,7 +320,7 @@ class StetNode {
       documents: instrumentMetadataStore(cluster.metadata, metrics),
       deployments: this.#deployments,
       issuer: this.#certificateService,
-      copies: openDocumentCopies(world.scheduler, cluster, destinations),
+      copies: createDocumentCopyWaiter(world.scheduler, cluster, destinations),
       lostWaits: openLostWaitsCache(joined.host, world.clock),
       released: () => this.#partitions.released,
     };

@@ -1,6 +1,6 @@
 /** The object stores of a node. They open before it joins a cluster, which may start from them. */
 import type { NodeBackups } from "#backup/backups/node-backups";
-import { requireRestorable } from "#backup/restore/pause";
+import { requireNoUnfinishedImport } from "#backup/restore/pause";
 import type { NodeRestore } from "#backup/restore/restore";
 import type { NodeSnapshots } from "#backup/snapshots/node-snapshots";
 import type { NodeOptions } from "./options.ts";
@@ -23,7 +23,7 @@ export async function openStores(
   const optionsOf = (component: string) => ({
     ...options,
     ...{ environment, clock, scheduler, random, logger: logger.child({ component }), isPaused },
-    requireRestorable,
+    requireRestorable: requireNoUnfinishedImport,
     busyShare: () => world.cluster.busyShare?.() ?? 0,
   });
   const stores: NodeObjectStores = {};

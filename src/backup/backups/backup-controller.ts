@@ -3,7 +3,7 @@ import { sleep } from "#async/sleep";
 import type { BackupFailure, BackupStatus, RunningBackup } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
 import { type BackupCatalog, type CatalogEntry, isoTime } from "./backup-format.ts";
-import { type BackupHost, makesAutomaticBackups } from "./backup-host.ts";
+import { type BackupNodeContext, makesAutomaticBackups } from "./backup-host.ts";
 import type { CatalogEditor } from "./catalog.ts";
 import { ConsistentCutMaker, requireBackupSupport } from "./cutter.ts";
 import { FolderMaintenance } from "./folder-maintenance.ts";
@@ -13,7 +13,7 @@ import { FolderOwnership } from "./ownership.ts";
 import {
   findExpiredBackups,
   removeBackup,
-  withoutBackups,
+  withBackupsMarkedForRemoval,
   withoutRunningBackup,
 } from "./retention.ts";
 
@@ -48,7 +48,7 @@ const GAP_REPORT_MS = 24 * 3_600_000;
  */
 export class BackupController {
   readonly ownership: FolderOwnership;
-  readonly #host: BackupHost;
+  readonly #host: BackupNodeContext;
   readonly #announce: () => Promise<void>;
   readonly #editor: CatalogEditor;
   readonly #cutter: ConsistentCutMaker;
@@ -76,7 +76,7 @@ export class BackupController {
    * @param announce writes the cluster's heartbeat to the object store, so that a cluster restored
    *   from these backups sees that its source still runs, and waits
    */
-  constructor(host: BackupHost, announce: () => Promise<void>) {
+  constructor(host: BackupNodeContext, announce: () => Promise<void>) {
     this.#host = host;
     this.#announce = announce;
     this.ownership = new FolderOwnership(host);
@@ -229,7 +229,7 @@ export class BackupController {
     if (folder === undefined) {
       throw new ServerError("BACKUP_NOT_FOUND", `There is no backup named "${name}"`);
     }
-    await folder.editor.edit((catalog) => withoutBackups(catalog, named(catalog)));
+    await folder.editor.edit((catalog) => withBackupsMarkedForRemoval(catalog, named(catalog)));
     this.#maintenance.clean();
   }
 
@@ -389,7 +389,7 @@ export class BackupController {
         if (catalog.running?.id !== id || !hasParent) throw new Error("Another node took over");
         const backups = [...catalog.backups, entry];
         const added = { ...catalog, backups, running: undefined, failure: undefined };
-        return withoutBackups(
+        return withBackupsMarkedForRemoval(
           { ...added, gap: gap ?? catalog.gap },
           findExpiredBackups(backups, settings, clock.nowMs()),
         );

@@ -126,7 +126,7 @@ export const documentsSchema = z.array(z.object({ name: z.string(), base64: z.st
  * Names the cluster that writes to a folder: the cluster that the folder is named after, or its
  * successor.
  */
-export const ownerSchema = z.object({
+export const folderOwnerSchema = z.object({
   clusterFingerprint: z.string(),
   /**
    * A random ownership token. The owner replaces it regularly, so that a clone of the owning
@@ -137,9 +137,9 @@ export const ownerSchema = z.object({
   restoredFrom: z.string().optional(),
 });
 
-export type FolderOwner = z.infer<typeof ownerSchema>;
+export type FolderOwner = z.infer<typeof folderOwnerSchema>;
 export type BackupPart = z.infer<typeof part>;
-export type Cut = z.infer<typeof cut>;
+export type ConsistentCut = z.infer<typeof cut>;
 export type ArchivePosition = z.infer<typeof archivePosition>;
 export type CatalogEntry = z.infer<typeof entry>;
 export type BackupManifest = z.infer<typeof manifestSchema>;
@@ -173,15 +173,15 @@ export function segmentKey(position: ArchivePosition): string {
 }
 
 /** Number of the segment that an object in the log folder belongs to. */
-export function segmentOfKey(key: string): number {
+export function segmentNumberOfKey(key: string): number {
   return Number.parseInt(key.slice(key.lastIndexOf("/") + 1), 10);
 }
 
-export function encodeDocument({ name, contents }: MetadataDocument) {
+export function documentToBase64({ name, contents }: MetadataDocument) {
   return { name, base64: Buffer.from(contents).toString("base64") };
 }
 
-export function decodeDocument({ name, base64 }: z.infer<typeof documentsSchema>[number]) {
+export function documentFromBase64({ name, base64 }: z.infer<typeof documentsSchema>[number]) {
   return { name, contents: Buffer.from(base64, "base64") };
 }
 
@@ -211,7 +211,7 @@ export function decodeBackupFile<T>(bytes: Uint8Array, key: string, schema: z.Zo
 }
 
 /** Reads an object, and treats it as damaged if it exceeds `bytesMax`. */
-export async function getObject(store: ObjectStore, key: string, bytesMax = FILE_BYTES_MAX) {
+export async function getBackupObject(store: ObjectStore, key: string, bytesMax = FILE_BYTES_MAX) {
   try {
     return await store.get(key, bytesMax);
   } catch (error) {
@@ -225,7 +225,7 @@ export async function readBackupFile<T>(
   key: string,
   schema: z.ZodType<T>,
 ): Promise<T> {
-  const object = await getObject(store, key);
+  const object = await getBackupObject(store, key);
   if (object === undefined) throw backupDamagedError(key, "it is missing");
   return decodeBackupFile(object.bytes, key, schema);
 }

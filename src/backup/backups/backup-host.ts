@@ -17,7 +17,7 @@ export interface BackupSettings {
 }
 
 /** The settings and dependencies that the backup code gets from its node. */
-export interface BackupHost {
+export interface BackupNodeContext {
   /** The root of the backup destination. */
   readonly root: ObjectStore;
   /** The folder of this cluster. */
@@ -42,6 +42,6 @@ export interface BackupHost {
 }
 
 /** True if the cluster makes backups and archives its log automatically. */
-export function makesAutomaticBackups({ cluster, isPaused }: BackupHost): boolean {
+export function makesAutomaticBackups({ cluster, isPaused }: BackupNodeContext): boolean {
   return !isPaused() && formatAllows(cluster.format, "cuts");
 }

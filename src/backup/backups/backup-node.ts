@@ -1,6 +1,6 @@
 import { z } from "zod";
 import { sleep } from "#async/sleep";
-import { Heartbeat } from "#backup/snapshots/index";
+import { HeartbeatFileWriter } from "#backup/snapshots/index";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { BackupList, BackupName, BackupStatus } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
@@ -8,13 +8,13 @@ import { LATEST_BACKED_UP_DOCUMENTS } from "#platform/documents/document-table";
 import { notLeaderError } from "#runtime/partition/inspection/leader-query";
 import { BackupController, type BackupRequest, backupNameAt } from "./backup-controller.ts";
 import { isoTime } from "./backup-format.ts";
-import { type BackupHost, makesAutomaticBackups } from "./backup-host.ts";
+import { type BackupNodeContext, makesAutomaticBackups } from "./backup-host.ts";
 import { readCatalog } from "./catalog.ts";
 import { clusterBackupFolder, readFolderOwner, readFolderRegistry } from "./folder-registry.ts";
-import { LeaderCall } from "./leader-call.ts";
+import { PartitionLeaderRpc } from "./leader-call.ts";
 import { ReplicaMoveGate } from "./move-gate.ts";
 import { PartitionBackupWorker } from "./partition-work.ts";
-import { describeFolder } from "./restore-point.ts";
+import { listBackupsInFolder } from "./restore-point.ts";
 
 /** The leader of this partition runs the backup controller. */
 const CONTROLLER_PARTITION = 0;
@@ -26,10 +26,12 @@ const SYNC_SERVICE = "backups.sync";
 const CUT_MS = 1_000;
 const SYNC_MS = 2_000;
 
-const CREATE = new LeaderCall<BackupRequest, undefined>("create");
-const DELETE = new LeaderCall<string, undefined>("delete");
-const TAKE_OVER = new LeaderCall<{ fingerprint?: string | undefined }, undefined>("take-over");
-const STATUS = new LeaderCall<null, BackupStatus>("status");
+const CREATE = new PartitionLeaderRpc<BackupRequest, undefined>("create");
+const DELETE = new PartitionLeaderRpc<string, undefined>("delete");
+const TAKE_OVER = new PartitionLeaderRpc<{ fingerprint?: string | undefined }, undefined>(
+  "take-over",
+);
+const STATUS = new PartitionLeaderRpc<null, BackupStatus>("status");
 
 const NAME_RULE = 'up to 64 letters, digits, ".", "_" and "-", and not "latest"';
 const nameSchema = z.string().regex(/^(?!latest$)[A-Za-z0-9][\w.-]{0,63}$/);
@@ -63,9 +65,9 @@ type SyncUpdate = Partial<NonNullable<BackupController["syncUpdate"]>>;
  * applied indexes.
  */
 export class BackupNode {
-  readonly #host: BackupHost;
+  readonly #host: BackupNodeContext;
   readonly #work: PartitionBackupWorker;
-  readonly #heartbeat: Heartbeat;
+  readonly #heartbeat: HeartbeatFileWriter;
   readonly #moves: ReplicaMoveGate;
   #unwatch: readonly (() => void)[] = [];
   readonly #closing = new AbortController();
@@ -75,12 +77,12 @@ export class BackupNode {
   #status: BackupStatus | undefined;
   #released: readonly number[] = [];
 
-  constructor(host: BackupHost) {
+  constructor(host: BackupNodeContext) {
     this.#host = host;
     this.#work = new PartitionBackupWorker(host);
     this.#moves = new ReplicaMoveGate(host);
     this.#startedAt = isoTime(host.clock.nowMs());
-    this.#heartbeat = new Heartbeat({
+    this.#heartbeat = new HeartbeatFileWriter({
       ...host,
       folder: async () => (this.#ownership()?.isOwner === true ? host.store : undefined),
       inherited: () => this.#ownership()?.inherited.map(({ store }) => store) ?? [],
@@ -301,7 +303,7 @@ export class BackupNode {
   }
 }
 
-async function listKept({ root, store, origin, cluster }: BackupHost): Promise<BackupList> {
+async function listKept({ root, store, origin, cluster }: BackupNodeContext): Promise<BackupList> {
   const { catalog = { ...origin, backups: [] } } = await readCatalog(store);
   const { registry } = await readFolderRegistry(cluster.metadata);
   const inherited: BackupList[] = [];
@@ -309,9 +311,9 @@ async function listKept({ root, store, origin, cluster }: BackupHost): Promise<B
     const store = clusterBackupFolder(root, fingerprint);
     const [{ owner }, { catalog }] = [await readFolderOwner(store), await readCatalog(store)];
     if (catalog === undefined || owner?.clusterFingerprint !== origin.clusterFingerprint) continue;
-    inherited.push(await describeFolder({ store, catalog }));
+    inherited.push(await listBackupsInFolder({ store, catalog }));
   }
-  const own = await describeFolder({ store, catalog });
+  const own = await listBackupsInFolder({ store, catalog });
   return inherited.length === 0 ? own : { ...own, inherited };
 }
 

@@ -33,7 +33,7 @@ export interface NodeLoadSample {
  * Throttles the writing of an image, so that calls have priority. Time that the backup has spent
  * waiting behind calls counts toward its pause, so a fully loaded node still finishes.
  */
-export class BackupPace {
+export class BackupThrottle {
   /** The earliest time at which the current piece of work was allowed to begin. */
   #beganMs = Number.NEGATIVE_INFINITY;
   #applied: number | undefined;

@@ -25,7 +25,10 @@ export interface BackupSeedOptions {
  * its log records up to the restore point. Nothing is read until the first partition's chunks are
  * requested, so a node that joins a restored cluster reads nothing.
  */
-export function backupSeed(point: RestorePoint, options: BackupSeedOptions): ClusterSeedData {
+export function clusterSeedFromBackup(
+  point: RestorePoint,
+  options: BackupSeedOptions,
+): ClusterSeedData {
   const { store, manifest, target, timeMs } = point;
   const { indexes, terms } = target?.cut ?? manifest.cut;
   const { name, partitionCount } = manifest.summary;

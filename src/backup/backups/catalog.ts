@@ -13,7 +13,7 @@ import {
   catalogSchema,
   decodeBackupFile,
   encodeBackupFile,
-  getObject,
+  getBackupObject,
   MANIFESTS_FOLDER,
   manifestSchema,
   readBackupFile,
@@ -30,7 +30,7 @@ interface StoredCatalog {
 
 /** Reads the catalog. A damaged or missing catalog is rebuilt from the manifests. */
 export async function readCatalog(store: ObjectStore): Promise<StoredCatalog> {
-  const object = await getObject(store, CATALOG_KEY);
+  const object = await getBackupObject(store, CATALOG_KEY);
   const version = object?.version;
   try {
     if (object)

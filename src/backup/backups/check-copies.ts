@@ -16,7 +16,7 @@ import {
   readFolderOwner,
   readFolderRegistry,
 } from "./folder-registry.ts";
-import { keySetIdOf, readFollowedDocuments, readNewestDocuments } from "./newest-documents.ts";
+import { keySetIdOf, readDocumentsForKeysFile, readKeysFile } from "./newest-documents.ts";
 
 const FOLDERS_AT_ONCE = 8;
 
@@ -33,7 +33,7 @@ const MISSING = 'the backups are missing there: mount the folder, or run "stet b
  * it has that version. The map is empty if a clone of this cluster owns the folder. Rejects if the
  * store or the metadata is unavailable.
  */
-export async function checkDocumentInBackups(
+export async function checkBackupsHaveDocument(
   { root, origin }: BackupLocation,
   metadata: Metadata,
   name: LatestBackedUpDocumentName,
@@ -43,7 +43,7 @@ export async function checkDocumentInBackups(
   const kept = (inherited ?? []).filter(({ isRemoved }) => !isRemoved);
   const read = async (fingerprint: string) => {
     const store = clusterBackupFolder(root, fingerprint);
-    const reads = [readFolderOwner(store), readCatalog(store), readNewestDocuments(store)] as const;
+    const reads = [readFolderOwner(store), readCatalog(store), readKeysFile(store)] as const;
     const [{ owner }, { catalog }, { documents }] = await Promise.all(reads);
     return { location: store.location, owner, catalog, documents };
   };
@@ -84,7 +84,7 @@ export async function findFoldersWithKeys(
   { root, origin }: BackupLocation,
   metadata: Metadata,
 ): Promise<string[]> {
-  const id = keySetIdOf(await readFollowedDocuments(metadata));
+  const id = keySetIdOf(await readDocumentsForKeysFile(metadata));
   const names = id === undefined ? [] : await root.listFolders(CLUSTERS_FOLDER);
   const { inherited = [] } = (await readFolderRegistry(metadata)).registry;
   // The cluster's own and inherited folders are known to hold its encryption keys. Skip reading
@@ -94,7 +94,7 @@ export async function findFoldersWithKeys(
   await forEachLimited(names, FOLDERS_AT_ONCE, async (name) => {
     const store = clusterBackupFolder(root, name);
     const hasKeys =
-      known.includes(name) || keySetIdOf((await readNewestDocuments(store)).documents) === id;
+      known.includes(name) || keySetIdOf((await readKeysFile(store)).documents) === id;
     if (hasKeys) found.push(store.location);
   });
   return found.sort();

@@ -1,11 +1,11 @@
 import { Semaphore } from "#async/semaphore";
-import { documentVersionsKey, readDocuments } from "#backup/snapshots/index";
+import { documentVersionsKey, readDocumentsToBackUp } from "#backup/snapshots/index";
 import { encodeJson } from "#base/json-bytes";
 import { ServerError } from "#core/errors/index";
 import { formatAllows } from "#core/records/formats";
 import { restoresNewestVersion } from "#platform/documents/document-table";
-import { type Cut, encodeDocument } from "./backup-format.ts";
-import type { BackupHost } from "./backup-host.ts";
+import { type ConsistentCut, documentToBase64 } from "./backup-format.ts";
+import type { BackupNodeContext } from "./backup-host.ts";
 import { ENCRYPTION_KEYS_DOCUMENT } from "./newest-documents.ts";
 import { MARK_CUT_RPC } from "./partition-work.ts";
 
@@ -13,14 +13,14 @@ import { MARK_CUT_RPC } from "./partition-work.ts";
  * The cluster's metadata documents at a backup cut. Consecutive cuts share one instance until a
  * document changes.
  */
-export interface CutDocuments {
+export interface MetadataAtCut {
   readonly versions: string;
   readonly bytes: Uint8Array;
 }
 
-export interface CutWithDocuments {
-  readonly cut: Cut;
-  readonly documents: CutDocuments;
+export interface CutWithMetadata {
+  readonly cut: ConsistentCut;
+  readonly documents: MetadataAtCut;
 }
 
 /**
@@ -41,17 +41,17 @@ const SLOW_MS = 1_000;
  * If any partition already has a higher number, it retries with a number above that.
  */
 export class ConsistentCutMaker {
-  readonly #host: BackupHost;
+  readonly #host: BackupNodeContext;
   #lastNumber = 0;
-  #documents: CutDocuments | undefined;
+  #documents: MetadataAtCut | undefined;
   readonly #turns = new Semaphore();
 
-  constructor(host: BackupHost) {
+  constructor(host: BackupNodeContext) {
     this.#host = host;
   }
 
   /** Makes a cut that contains everything that was acknowledged before the call. */
-  make(): Promise<CutWithDocuments> {
+  make(): Promise<CutWithMetadata> {
     return this.#turns.run(async () => {
       requireBackupSupport(this.#host.cluster.format);
       const cut = await this.#mark();
@@ -66,17 +66,17 @@ export class ConsistentCutMaker {
    * Returns this node's view of the cluster's metadata documents. It omits those that a restore
    * always takes in their newest version, such as the encryption keys.
    */
-  async documents(): Promise<CutDocuments> {
-    const all = await readDocuments(this.#host.cluster.metadata);
+  async documents(): Promise<MetadataAtCut> {
+    const all = await readDocumentsToBackUp(this.#host.cluster.metadata);
     const documents = all.filter(({ name }) => !restoresNewestVersion(name));
     const versions = documentVersionsKey(documents);
     if (this.#documents?.versions !== versions) {
-      this.#documents = { versions, bytes: encodeJson(documents.map(encodeDocument)) };
+      this.#documents = { versions, bytes: encodeJson(documents.map(documentToBase64)) };
     }
     return this.#documents;
   }
 
-  async #mark(): Promise<Cut> {
+  async #mark(): Promise<ConsistentCut> {
     const { clock, cluster, partitions } = this.#host;
     for (let tries = 1; tries <= TRIES_MAX; tries++) {
       const [timeMs, startMs] = [Math.floor(clock.nowMs()), clock.monotonicMs()];

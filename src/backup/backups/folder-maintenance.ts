@@ -1,7 +1,11 @@
-import { type BackupHost, makesAutomaticBackups } from "./backup-host.ts";
+import { type BackupNodeContext, makesAutomaticBackups } from "./backup-host.ts";
 import { readFolderOwner } from "./folder-registry.ts";
 import type { FolderOwnership } from "./ownership.ts";
-import { findExpiredBackups, withoutBackups, withoutRunningBackup } from "./retention.ts";
+import {
+  findExpiredBackups,
+  withBackupsMarkedForRemoval,
+  withoutRunningBackup,
+} from "./retention.ts";
 
 export interface FolderMaintenanceOptions {
   readonly signal: AbortSignal;
@@ -22,7 +26,7 @@ const REREAD_KEYS_MS = 60_000;
 export class FolderMaintenance {
   /** The reason why a folder lacks the newest keys or tokens, if any folder does. */
   keysFailure: string | undefined;
-  readonly #host: BackupHost;
+  readonly #host: BackupNodeContext;
   readonly #ownership: FolderOwnership;
   readonly #options: FolderMaintenanceOptions;
   #loading: Promise<void> | undefined;
@@ -32,7 +36,11 @@ export class FolderMaintenance {
   #announcedCount = 0;
   #rereadMs: number;
 
-  constructor(host: BackupHost, ownership: FolderOwnership, options: FolderMaintenanceOptions) {
+  constructor(
+    host: BackupNodeContext,
+    ownership: FolderOwnership,
+    options: FolderMaintenanceOptions,
+  ) {
     this.#host = host;
     this.#ownership = ownership;
     this.#options = options;
@@ -88,7 +96,9 @@ export class FolderMaintenance {
       for (const { editor } of inherited) {
         const gone = editor.catalog.backups.filter((entry) => expired.includes(entry));
         if (gone.length === 0 && editor.catalog.running === undefined) continue;
-        await editor.edit((catalog) => withoutBackups(withoutRunningBackup(catalog), gone));
+        await editor.edit((catalog) =>
+          withBackupsMarkedForRemoval(withoutRunningBackup(catalog), gone),
+        );
       }
     });
   }

@@ -15,11 +15,11 @@ import {
   CLUSTERS_FOLDER,
   decodeBackupFile,
   type FolderOwner,
-  getObject,
+  folderOwnerSchema,
+  getBackupObject,
   OWNER_FILE_KEY,
-  ownerSchema,
 } from "./backup-format.ts";
-import { digestKeys } from "./newest-documents.ts";
+import { keysFileDigestOf } from "./newest-documents.ts";
 
 const EDIT_TRIES_MAX = 5;
 
@@ -31,7 +31,10 @@ export function clusterBackupFolder(root: ObjectStore, fingerprint: string): Obj
  * Returns the initial folder registry of a cluster that is about to be restored from this folder.
  */
 export async function initialFolderRegistry(store: ObjectStore, clock: Clock) {
-  const [heartbeat, keysDigest] = [await observeHeartbeat(store, clock), await digestKeys(store)];
+  const [heartbeat, keysDigest] = [
+    await observeHeartbeat(store, clock),
+    await keysFileDigestOf(store),
+  ];
   return {
     name: BACKUP_FOLDERS_DOCUMENT,
     contents: encodeJson({ tokens: {}, heartbeat, keysDigest } satisfies BackupFolderRegistry),
@@ -66,11 +69,11 @@ export async function editFolderRegistry(
 export async function readFolderOwner(
   store: ObjectStore,
 ): Promise<{ readonly owner?: FolderOwner | undefined; readonly version: string | undefined }> {
-  const object = await getObject(store, OWNER_FILE_KEY);
+  const object = await getBackupObject(store, OWNER_FILE_KEY);
   const version = object?.version;
   try {
     return {
-      owner: object && decodeBackupFile(object.bytes, OWNER_FILE_KEY, ownerSchema),
+      owner: object && decodeBackupFile(object.bytes, OWNER_FILE_KEY, folderOwnerSchema),
       version,
     };
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Reports to commands whether backups and snapshots have picked up a change of keys or tokens. */
 
 import { sleep, withTimeout } from "#async/sleep";
-import { REPORT_DOCUMENT } from "#backup/snapshots/restore-report";
+import { RESTORE_REPORT_DOCUMENT } from "#backup/snapshots/restore-report";
 import type { Scheduler } from "#base/clock";
 import { decodeJson } from "#base/json-bytes";
 import type { Cluster, Metadata } from "#cluster";
@@ -32,7 +32,7 @@ interface Destination {
 const TIMEOUT_MS = 4_000;
 const POLL_MS = 200;
 
-export function openDocumentCopies(
+export function createDocumentCopyWaiter(
   scheduler: Scheduler,
   cluster: Cluster,
   destinations: readonly Destination[],
@@ -93,7 +93,7 @@ async function knownLocations(metadata: Metadata): Promise<readonly string[]> {
   const { tokens = {}, inherited = [] } =
     (await read<BackupFolderRegistry>(BACKUP_FOLDERS_DOCUMENT)) ?? {};
   const locations = new Set([...Object.keys(tokens), ...inherited.map(({ location }) => location)]);
-  for (const name of [RESTORED_BACKUP_DOCUMENT, REPORT_DOCUMENT]) {
+  for (const name of [RESTORED_BACKUP_DOCUMENT, RESTORE_REPORT_DOCUMENT]) {
     const origin = await read<{ readonly location: string }>(name);
     if (origin !== undefined) locations.add(origin.location);
   }

@@ -3,9 +3,9 @@
  * a new cluster. The caller opens and closes the object store.
  */
 export { BackupNode } from "./backup-node.ts";
-export { backupSeed } from "./backup-seed.ts";
-export { checkDocumentInBackups, findFoldersWithKeys } from "./check-copies.ts";
+export { clusterSeedFromBackup } from "./backup-seed.ts";
+export { checkBackupsHaveDocument, findFoldersWithKeys } from "./check-copies.ts";
 export { clusterBackupFolder, initialFolderRegistry } from "./folder-registry.ts";
-export { ENCRYPTION_KEYS_DOCUMENT, readNewestDocuments } from "./newest-documents.ts";
+export { ENCRYPTION_KEYS_DOCUMENT, readKeysFile } from "./newest-documents.ts";
 export { chooseRestorePoint, listBackups, type RestorePoint } from "./restore-point.ts";
 export { verifyRestorePoint } from "./verify.ts";

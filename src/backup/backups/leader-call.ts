@@ -2,10 +2,10 @@ import { hasCode, ServerError } from "#core/errors/index";
 import { queryInspector } from "#runtime/partition/inspection/inspectors";
 import { notLeaderError } from "#runtime/partition/inspection/leader-query";
 import type { PartitionProcessor } from "#runtime/partition/processor";
-import type { BackupHost } from "./backup-host.ts";
+import type { BackupNodeContext } from "./backup-host.ts";
 
 /** A typed remote call that the leader of a partition serves. */
-export class LeaderCall<Request, Answer> {
+export class PartitionLeaderRpc<Request, Answer> {
   readonly #name: string;
 
   constructor(name: string) {
@@ -17,7 +17,7 @@ export class LeaderCall<Request, Answer> {
    * their codes.
    */
   answer(
-    { partitions }: Pick<BackupHost, "partitions">,
+    { partitions }: Pick<BackupNodeContext, "partitions">,
     find: (request: Request, processor: PartitionProcessor) => Promise<Answer>,
   ): void {
     partitions.addInspector(this.#name, async ({ partitionId }, request) => {
@@ -33,7 +33,7 @@ export class LeaderCall<Request, Answer> {
   }
 
   async ask(
-    { partitions }: Pick<BackupHost, "partitions">,
+    { partitions }: Pick<BackupNodeContext, "partitions">,
     partitionId: number,
     request: Request,
   ): Promise<Answer> {

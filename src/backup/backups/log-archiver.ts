@@ -4,17 +4,17 @@ import {
   type ArchivePosition,
   type ArchiveSegment,
   type BackupPart,
-  type Cut,
+  type ConsistentCut,
   encodeBackupFile,
   isoTime,
   segmentKey,
   segmentPrefix,
 } from "./backup-format.ts";
-import type { BackupHost } from "./backup-host.ts";
-import type { ConsistentCutMaker, CutDocuments, CutWithDocuments } from "./cutter.ts";
+import type { BackupNodeContext } from "./backup-host.ts";
+import type { ConsistentCutMaker, CutWithMetadata, MetadataAtCut } from "./cutter.ts";
 import { type ArchivedCut, findArchiveChainEnd, listArchiveChains } from "./log-chain.ts";
 import { writePart } from "./parts.ts";
-import { type MissingRecords, saveRecords } from "./save-records.ts";
+import { type SaveRecordsFailure, saveLogRecordsToStore } from "./save-records.ts";
 
 export interface LogArchiverOptions {
   readonly intervalMs: number;
@@ -62,13 +62,13 @@ export const ARCHIVE_WAIT_MS_MAX = 5 * 60_000;
  * starts a new chain, for which the controller then makes a new backup.
  */
 export class LogArchiver {
-  readonly #host: BackupHost;
+  readonly #host: BackupNodeContext;
   readonly #options: LogArchiverOptions;
-  #waiting: CutWithDocuments[] = [];
-  #last: (CutWithDocuments & { readonly madeMs: number }) | undefined;
+  #waiting: CutWithMetadata[] = [];
+  #last: (CutWithMetadata & { readonly madeMs: number }) | undefined;
   /** The end of the chain in the store; undefined while it is unknown. */
   #end: ArchivedCut | undefined;
-  #documents: CutDocuments | undefined;
+  #documents: MetadataAtCut | undefined;
   #isCutting = false;
   #isWriting = false;
   #nextWriteMs = 0;
@@ -83,7 +83,7 @@ export class LogArchiver {
   /** The reason why this archiver last abandoned a chain, if it has. */
   gapReason: string | undefined;
 
-  constructor(host: BackupHost, options: LogArchiverOptions) {
+  constructor(host: BackupNodeContext, options: LogArchiverOptions) {
     this.#host = host;
     this.#options = options;
   }
@@ -185,7 +185,7 @@ export class LogArchiver {
       }
       this.#giveUp(end, records);
     }
-    const first = this.#waiting.at(-1) as CutWithDocuments;
+    const first = this.#waiting.at(-1) as CutWithMetadata;
     // A new chain's number must exceed that of the previous chain, even if a node with a wrong
     // clock chose that number.
     const chain = Math.max(first.cut.number, (end?.chain ?? 0) + 1);
@@ -202,7 +202,10 @@ export class LogArchiver {
    * Makes the replicas write the log records of the next archive segment. If those records are
    * unavailable, returns the reason instead.
    */
-  async #records(end: ArchivedCut, last: Cut): Promise<BackupPart[][] | MissingRecords> {
+  async #records(
+    end: ArchivedCut,
+    last: ConsistentCut,
+  ): Promise<BackupPart[][] | SaveRecordsFailure> {
     const { number: cut, indexes, terms, timeMs } = end.cut;
     if (timeMs > last.timeMs + AHEAD_MS_MAX) {
       return { reason: "a node with a clock that was ahead has written its end" };
@@ -214,7 +217,7 @@ export class LogArchiver {
         const [after = 0, term = 0] = [indexes[partitionId], terms[partitionId]];
         const prefix = `${position}-${partitionId}-`;
         const request = { after, cut, upTo, isFollowed: true, prefix, inlineBytesMax };
-        return saveRecords(this.#host, { partitionId, term }, request);
+        return saveLogRecordsToStore(this.#host, { partitionId, term }, request);
       }),
     );
     const missing = answers.filter((answer) => "reason" in answer);
@@ -225,7 +228,7 @@ export class LogArchiver {
    * Abandons the current chain of archive segments, which leaves a gap. Throws instead while a
    * replica may still provide the missing records.
    */
-  #giveUp(end: ArchivedCut, { reason, mayAppear }: MissingRecords): void {
+  #giveUp(end: ArchivedCut, { reason, mayAppear }: SaveRecordsFailure): void {
     const { clock, logger } = this.#host;
     this.#missingSinceMs ??= clock.monotonicMs();
     if (mayAppear && clock.monotonicMs() - this.#missingSinceMs < ARCHIVE_WAIT_MS_MAX) {
@@ -243,7 +246,7 @@ export class LogArchiver {
       end,
       cuts,
       records,
-    }: { end?: ArchivedCut; cuts: readonly CutWithDocuments[]; records: BackupPart[][] },
+    }: { end?: ArchivedCut; cuts: readonly CutWithMetadata[]; records: BackupPart[][] },
   ): Promise<void> {
     const { store, cluster } = this.#host;
     const prefix = `${segmentPrefix(position)}-documents-`;
@@ -258,7 +261,7 @@ export class LogArchiver {
       written.push({ ...cut, timeMs, documents: part });
       before = documents;
     }
-    const cut = written.at(-1) as Cut;
+    const cut = written.at(-1) as ConsistentCut;
     const hasKeys = await this.#options.saveKeys();
     const after = (end?.cut ?? cut).indexes;
     const segment: ArchiveSegment = {

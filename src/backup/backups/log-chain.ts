@@ -6,18 +6,18 @@ import {
   type ArchivePosition,
   type ArchiveSegment,
   backupTooNewError,
-  type Cut,
+  type ConsistentCut,
   isoTime,
   LOG_FOLDER,
   readBackupFile,
   segmentKey,
-  segmentOfKey,
+  segmentNumberOfKey,
   segmentSchema,
 } from "./backup-format.ts";
 
 /** A consistent cut, with the position of the log archive segment that contains it. */
 export interface ArchivedCut extends ArchivePosition {
-  readonly cut: Cut;
+  readonly cut: ConsistentCut;
 }
 
 /** Returns the numbers of all chains, oldest first. */
@@ -42,7 +42,7 @@ async function findLastSegment(store: ObjectStore, chain: number): Promise<numbe
   for (const folder of folders.toSorted().reverse()) {
     const objects = await store.list(`${LOG_FOLDER}/${chain}/${folder}/`);
     const last = objects.findLast(({ key }) => /\/\d+\.json$/.test(key));
-    if (last !== undefined) return segmentOfKey(last.key);
+    if (last !== undefined) return segmentNumberOfKey(last.key);
   }
   return undefined;
 }
@@ -55,11 +55,13 @@ export async function findArchiveChainEnd(
   const segment = await findLastSegment(store, chain);
   if (segment === undefined) return undefined;
   const last = await readSegment(store, { chain, segment }).catch(damageOf);
-  return last instanceof ServerError ? undefined : { chain, segment, cut: last.cuts.at(-1) as Cut };
+  return last instanceof ServerError
+    ? undefined
+    : { chain, segment, cut: last.cuts.at(-1) as ConsistentCut };
 }
 
 /** The result of searching the archive by time. */
-export interface FoundCut {
+export interface ArchivedCutSearchResult {
   /** The last cut at or before the requested time. */
   readonly found?: ArchivedCut;
   /**
@@ -73,12 +75,12 @@ export interface FoundCut {
  * Finds the last cut at or before `atMs`, by binary search from a segment to the end of its chain.
  * A damaged segment hides only the cuts from there on.
  */
-export async function findCut(
+export async function findArchivedCutAt(
   store: ObjectStore,
   from: ArchivePosition,
   atMs: number,
-): Promise<FoundCut> {
-  let result: FoundCut = { next: "end" };
+): Promise<ArchivedCutSearchResult> {
+  let result: ArchivedCutSearchResult = { next: "end" };
   const last = (await findLastSegment(store, from.chain)) ?? -1;
   for (let [low, high] = [from.segment, last]; low <= high; ) {
     const position = { chain: from.chain, segment: Math.floor((low + high) / 2) };

@@ -11,12 +11,12 @@ import {
   partsPrefix,
   prefixOfPart,
 } from "./backup-format.ts";
-import type { BackupHost } from "./backup-host.ts";
+import type { BackupNodeContext } from "./backup-host.ts";
 import { findManifest } from "./catalog.ts";
 import type { ConsistentCutMaker } from "./cutter.ts";
 import { SAVE_IMAGE_SERVICE, type SaveImageRequest, TAKE_IMAGE_RPC } from "./partition-work.ts";
 import { partObjectKeys, totalPartBytes, writePart } from "./parts.ts";
-import { saveRecords } from "./save-records.ts";
+import { saveLogRecordsToStore } from "./save-records.ts";
 
 export interface MakeBackupOptions {
   readonly id: number;
@@ -45,7 +45,7 @@ const LISTINGS_AT_ONCE = 8;
  * images read.
  */
 export async function makeBackup(
-  host: BackupHost,
+  host: BackupNodeContext,
   order: MakeBackupOptions,
 ): Promise<CatalogEntry> {
   const { store, clock, cluster } = host;
@@ -62,7 +62,11 @@ export async function makeBackup(
     images.map(async ({ index, term }, partitionId) => {
       const range = { after: index, upTo: cut.indexes[partitionId] ?? 0, isFollowed: false };
       const partOptions = { prefix: partsPrefix(partitionId, id), inlineBytesMax: INLINE_BYTES };
-      const records = await saveRecords(host, { partitionId, term }, { ...range, ...partOptions });
+      const records = await saveLogRecordsToStore(
+        host,
+        { partitionId, term },
+        { ...range, ...partOptions },
+      );
       if ("reason" in records) throw new Error(`An image cannot be completed: ${records.reason}`);
       return { index, image: [] as BackupPart[], records };
     }),
@@ -122,7 +126,7 @@ export function manifestPartsOf({
 
 /** Returns the parts that exist as objects in the store, with the right size. */
 async function stored(
-  { store }: BackupHost,
+  { store }: BackupNodeContext,
   parts: readonly BackupPart[] = [],
 ): Promise<BackupPart[]> {
   const sizes = new Map<string, number>();

@@ -1,27 +1,27 @@
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { CATALOG_KEY, OWNER_FILE_KEY } from "./backup-format.ts";
-import type { BackupHost } from "./backup-host.ts";
+import type { BackupNodeContext } from "./backup-host.ts";
 import { CatalogEditor } from "./catalog.ts";
 import { clusterBackupFolder } from "./folder-registry.ts";
-import { NewestDocumentsWriter } from "./newest-documents.ts";
+import { KeysFileWriter } from "./newest-documents.ts";
 import { deleteObjects, pruneLogArchive, removeBackup } from "./retention.ts";
 
 /** A backup folder that the controller manages: the cluster's own, or an inherited one. */
-export class ManagedFolder {
+export class ManagedBackupFolder {
   readonly fingerprint: string;
   readonly store: ObjectStore;
   readonly editor: CatalogEditor;
-  readonly newest: NewestDocumentsWriter;
+  readonly newest: KeysFileWriter;
   readonly #isOwn: boolean;
 
   /** @param confirm resolves if the keys and tokens in the folder may be overwritten */
-  constructor(host: BackupHost, fingerprint: string, confirm: () => Promise<void>) {
+  constructor(host: BackupNodeContext, fingerprint: string, confirm: () => Promise<void>) {
     const { root, origin, scheduler, cluster } = host;
     this.fingerprint = fingerprint;
     this.store = clusterBackupFolder(root, fingerprint);
     const named = { ...origin, clusterFingerprint: fingerprint };
     this.editor = new CatalogEditor(this.store, named, scheduler);
-    this.newest = new NewestDocumentsWriter(this.store, cluster.metadata, confirm);
+    this.newest = new KeysFileWriter(this.store, cluster.metadata, confirm);
     this.#isOwn = fingerprint === origin.clusterFingerprint;
   }
 

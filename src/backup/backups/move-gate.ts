@@ -1,5 +1,5 @@
 import type { ArchiveStatus } from "#core/api-types/backups";
-import type { BackupHost } from "./backup-host.ts";
+import type { BackupNodeContext } from "./backup-host.ts";
 import { ARCHIVE_WAIT_MS_MAX } from "./log-archiver.ts";
 
 interface WaitingMove {
@@ -19,11 +19,11 @@ interface WaitingMove {
 export class ReplicaMoveGate {
   /** The index up to which each partition's log is archived, as the controller last reported. */
   archived: readonly number[] = [];
-  readonly #host: Pick<BackupHost, "clock" | "partitions">;
+  readonly #host: Pick<BackupNodeContext, "clock" | "partitions">;
   /** The replica moves that wait for the log archive, by partition. */
   readonly #moves = new Map<number, WaitingMove>();
 
-  constructor(host: Pick<BackupHost, "clock" | "partitions">) {
+  constructor(host: Pick<BackupNodeContext, "clock" | "partitions">) {
     this.#host = host;
   }
 

@@ -17,11 +17,11 @@ import {
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
   decodeBackupFile,
-  decodeDocument,
+  documentFromBase64,
   documentsSchema,
+  documentToBase64,
   encodeBackupFile,
-  encodeDocument,
-  getObject,
+  getBackupObject,
   KEYS_FILE_KEY,
   sha256Of,
 } from "./backup-format.ts";
@@ -39,7 +39,7 @@ const MERGES: Readonly<Record<string, Merge>> = {
  * Returns the initial documents of a restored cluster, from those at the restore point and the
  * newest ones.
  */
-export function combineDocuments(restored: Documents, newest: Documents): Documents {
+export function mergeRestoredDocuments(restored: Documents, newest: Documents): Documents {
   const byName = new Map(restored.map(({ name, contents }) => [name, contents]));
   for (const { name, contents } of newest) {
     const [merge, before] = [MERGES[name], byName.get(name)];
@@ -50,12 +50,12 @@ export function combineDocuments(restored: Documents, newest: Documents): Docume
 }
 
 /** The documents in `keys.json`; none if it is missing or damaged. */
-export async function readNewestDocuments(store: ObjectStore) {
-  const object = await getObject(store, KEYS_FILE_KEY);
+export async function readKeysFile(store: ObjectStore) {
+  const object = await getBackupObject(store, KEYS_FILE_KEY);
   try {
     const listed =
       object === undefined ? [] : decodeBackupFile(object.bytes, KEYS_FILE_KEY, documentsSchema);
-    return { object, documents: listed.map(decodeDocument) };
+    return { object, documents: listed.map(documentFromBase64) };
   } catch (error) {
     if (hasCode(error, "BACKUP_DAMAGED")) return { object, documents: [] };
     throw error;
@@ -63,8 +63,8 @@ export async function readNewestDocuments(store: ObjectStore) {
 }
 
 /** Returns a digest of the keys, tokens and revocations in a folder. */
-export async function digestKeys(store: ObjectStore): Promise<string> {
-  const documents = (await readNewestDocuments(store)).documents.filter(({ name }) =>
+export async function keysFileDigestOf(store: ObjectStore): Promise<string> {
+  const documents = (await readKeysFile(store)).documents.filter(({ name }) =>
     restoresNewestVersion(name),
   );
   return sha256Of(documents.map(({ name, contents }) => `${name} ${sha256Of(contents)}`).join());
@@ -99,13 +99,13 @@ export function findScopesWithRevivedKeys(stored: Documents, own: Documents): st
   return [...scopesOf(stored).difference(scopesOf(own))];
 }
 
-export async function readFollowedDocuments(metadata: Pick<Metadata, "get">) {
+export async function readDocumentsForKeysFile(metadata: Pick<Metadata, "get">) {
   const documents = await Promise.all(LATEST_BACKED_UP_DOCUMENTS.map((name) => metadata.get(name)));
   return documents.filter((document) => document !== undefined);
 }
 
 /** Keeps `keys.json` of one folder up to date. */
-export class NewestDocumentsWriter {
+export class KeysFileWriter {
   readonly #store: ObjectStore;
   readonly #metadata: Pick<Metadata, "get" | "getLatest">;
   readonly #prepare: () => Promise<void>;
@@ -132,20 +132,22 @@ export class NewestDocumentsWriter {
   }
 
   async #save(isChecked: boolean): Promise<boolean> {
-    const known = await readFollowedDocuments(this.#metadata);
+    const known = await readDocumentsForKeysFile(this.#metadata);
     if (known.length === 0) return false;
     if (!isChecked && documentVersionsKey(known) === this.#savedVersions) return true;
-    const { object: before, documents: stored } = await readNewestDocuments(this.#store);
+    const { object: before, documents: stored } = await readKeysFile(this.#store);
     // Read the cluster's documents after `keys.json`, so that they are at least as new as that
     // file. Version numbers cannot show this, because a recovery resets them.
-    const latest = await readFollowedDocuments({ get: (name) => this.#metadata.getLatest(name) });
+    const latest = await readDocumentsForKeysFile({
+      get: (name) => this.#metadata.getLatest(name),
+    });
     if (hasOtherEncryptionKeys(stored, latest)) {
       throw new Error(
         `The backups in ${this.#store.location} are encrypted with keys that this cluster does ` +
           "not have. Move that folder elsewhere, or set another backup.destination",
       );
     }
-    const file = encodeBackupFile(latest.map(encodeDocument));
+    const file = encodeBackupFile(latest.map(documentToBase64));
     if (before === undefined || Buffer.compare(before.bytes, file) !== 0) {
       this.#savedVersions = "";
       await this.#prepare();

@@ -13,7 +13,7 @@ import type { ObjectStore } from "#platform/object-store/object-store";
 import type { PartitionHost } from "#runtime/partition/index";
 import {
   BackupNode,
-  checkDocumentInBackups,
+  checkBackupsHaveDocument,
   clusterBackupFolder,
   findFoldersWithKeys,
 } from "./index.ts";
@@ -68,7 +68,7 @@ export class NodeBackups {
   /** Checks in the store whether the backups have the latest change of a document. */
   checkCopies(cluster: Cluster, name: LatestBackedUpDocumentName): Promise<CopyStatusByLocation> {
     const backupLocation = { root: this.#root, origin: this.#originOf(cluster) };
-    return checkDocumentInBackups(backupLocation, cluster.metadata, name);
+    return checkBackupsHaveDocument(backupLocation, cluster.metadata, name);
   }
 
   findKeyHolders(cluster: Cluster): Promise<readonly string[]> {

@@ -10,7 +10,7 @@ import {
   type FolderOwner,
   OWNER_FILE_KEY,
 } from "./backup-format.ts";
-import type { BackupHost } from "./backup-host.ts";
+import type { BackupNodeContext } from "./backup-host.ts";
 import { readCatalog } from "./catalog.ts";
 import {
   clusterBackupFolder,
@@ -19,13 +19,13 @@ import {
   readFolderOwner,
   readFolderRegistry,
 } from "./folder-registry.ts";
-import { ManagedFolder } from "./managed-folder.ts";
+import { ManagedBackupFolder } from "./managed-folder.ts";
 import {
-  digestKeys,
   findScopesWithRevivedKeys,
   hasOtherEncryptionKeys,
-  readFollowedDocuments,
-  readNewestDocuments,
+  keysFileDigestOf,
+  readDocumentsForKeysFile,
+  readKeysFile,
 } from "./newest-documents.ts";
 
 const RENEW_MS = 20_000;
@@ -46,14 +46,14 @@ const LOCATIONS_KEPT = 32;
  * token there, and writes nothing.
  */
 export class FolderOwnership {
-  readonly own: ManagedFolder;
+  readonly own: ManagedBackupFolder;
   /** The folders of the clusters that this one has replaced. */
-  inherited: readonly ManagedFolder[] = [];
+  inherited: readonly ManagedBackupFolder[] = [];
   /**
    * True if this copy of the cluster owns its folder. Undefined until the store has been checked.
    */
   isOwner: boolean | undefined;
-  readonly #host: BackupHost;
+  readonly #host: BackupNodeContext;
   #checkedMs = Number.NEGATIVE_INFINITY;
   #checking: Promise<void> | undefined;
   #isProbed = false;
@@ -62,13 +62,13 @@ export class FolderOwnership {
    */
   #refusal: unknown;
 
-  constructor(host: BackupHost) {
+  constructor(host: BackupNodeContext) {
     this.#host = host;
     this.own = this.#manage(host.origin.clusterFingerprint);
   }
 
   /** The folders that the controller currently writes to, with the cluster's own folder last. */
-  get folders(): readonly ManagedFolder[] {
+  get folders(): readonly ManagedBackupFolder[] {
     return this.isOwner === true ? [...this.inherited, this.own] : [];
   }
 
@@ -172,7 +172,7 @@ export class FolderOwnership {
   }
 
   /** Removes an inherited folder that has no backups any more. */
-  async remove(folder: ManagedFolder): Promise<void> {
+  async remove(folder: ManagedBackupFolder): Promise<void> {
     this.inherited = this.inherited.filter((each) => each !== folder);
     await folder.remove();
     await editFolderRegistry(this.#host.cluster.metadata, ({ inherited = [], ...registry }) => ({
@@ -188,8 +188,8 @@ export class FolderOwnership {
    * encryption keys or access tokens. A cluster that starts from an older disk then has an outdated
    * ownership token, and cannot undo the change.
    */
-  #manage(fingerprint: string): ManagedFolder {
-    return new ManagedFolder(this.#host, fingerprint, async () => {
+  #manage(fingerprint: string): ManagedBackupFolder {
+    return new ManagedBackupFolder(this.#host, fingerprint, async () => {
       await this.#checking?.catch(() => undefined);
       this.#checkedMs = Number.NEGATIVE_INFINITY;
       await this.require();
@@ -257,7 +257,7 @@ export class FolderOwnership {
   async #findInherited(): Promise<void> {
     const { registry } = await readFolderRegistry(this.#host.cluster.metadata);
     const listed = (registry.inherited ?? []).filter(({ isRemoved }) => !isRemoved);
-    const found: ManagedFolder[] = [];
+    const found: ManagedBackupFolder[] = [];
     for (const fingerprint of new Set(listed.map((each) => each.fingerprint))) {
       const known = this.inherited.find((each) => each.fingerprint === fingerprint);
       const folder = known ?? this.#manage(fingerprint);
@@ -279,7 +279,10 @@ export class FolderOwnership {
   ): Promise<string | undefined> {
     if (!(await hasSourceClusterStopped(store, registry.heartbeat, this.#host)))
       return "The original still works";
-    if (registry.keysDigest !== undefined && registry.keysDigest !== (await digestKeys(store))) {
+    if (
+      registry.keysDigest !== undefined &&
+      registry.keysDigest !== (await keysFileDigestOf(store))
+    ) {
       return "The original has changed its keys or tokens since the restore";
     }
     if (registry.keysDigest === undefined) {
@@ -303,9 +306,9 @@ export class FolderOwnership {
    * they may.
    */
   async #findKeyConflict(store: ObjectStore): Promise<string | undefined> {
-    const { documents } = await readNewestDocuments(store);
+    const { documents } = await readKeysFile(store);
     const { metadata } = this.#host.cluster;
-    const own = await readFollowedDocuments({ get: (name) => metadata.getLatest(name) });
+    const own = await readDocumentsForKeysFile({ get: (name) => metadata.getLatest(name) });
     const backups = `The backups in ${store.location}`;
     if (hasOtherEncryptionKeys(documents, own))
       return `${backups} have the keys of another cluster`;

@@ -11,11 +11,11 @@ import { notLeaderError } from "#runtime/partition/inspection/leader-query";
 import type { PartitionProcessor } from "#runtime/partition/processor";
 import type { PartitionImage } from "#runtime/partition-store/index";
 import { type BackupPart, CATALOG_KEY, partsPrefix } from "./backup-format.ts";
-import type { BackupHost } from "./backup-host.ts";
-import { BackupPace, type NodeLoadSample } from "./backup-pace.ts";
+import type { BackupNodeContext } from "./backup-host.ts";
+import { BackupThrottle, type NodeLoadSample } from "./backup-pace.ts";
 import { readCatalog } from "./catalog.ts";
 import { recordsContinueFromCut } from "./cut-marks.ts";
-import { LeaderCall } from "./leader-call.ts";
+import { PartitionLeaderRpc } from "./leader-call.ts";
 import { createPartSplitter } from "./part-bounds.ts";
 import { PartWriter } from "./parts.ts";
 
@@ -68,11 +68,14 @@ export interface SaveImageRequest extends PartitionChoice {
  * Marks a cut in a partition's log, and returns its latest cut. That has a higher number if another
  * node has made a cut meanwhile.
  */
-export const MARK_CUT_RPC = new LeaderCall<number, IndexAndTerm & { readonly number: number }>(
-  "mark",
-);
+export const MARK_CUT_RPC = new PartitionLeaderRpc<
+  number,
+  IndexAndTerm & { readonly number: number }
+>("mark");
 /** Asks a partition's leader to write a range of its log records to the object store. */
-export const SAVE_RECORDS_RPC = new LeaderCall<SaveRecordsRequest, SaveRecordsResponse>("records");
+export const SAVE_RECORDS_RPC = new PartitionLeaderRpc<SaveRecordsRequest, SaveRecordsResponse>(
+  "records",
+);
 /**
  * The RPC service with which any replica, not only the leader, writes a range of its log records to
  * the object store. A node without a usable replica of the partition responds with null.
@@ -82,9 +85,10 @@ export const SAVE_RECORDS_SERVICE = "backups.records";
  * Asks a partition's leader to take a snapshot for the backup with the given id. The node holds the
  * snapshot until `SAVE_IMAGE_SERVICE` writes it.
  */
-export const TAKE_IMAGE_RPC = new LeaderCall<number, IndexAndTerm & { readonly nodeId: number }>(
-  "open",
-);
+export const TAKE_IMAGE_RPC = new PartitionLeaderRpc<
+  number,
+  IndexAndTerm & { readonly nodeId: number }
+>("open");
 export const SAVE_IMAGE_SERVICE = "backups.image";
 
 const RECORDS_PART_BYTES = 4 * 1024 * 1024;
@@ -109,7 +113,7 @@ interface OpenImage {
  * `SAVE_IMAGE_SERVICE` later writes it to the store at a throttled pace.
  */
 export class PartitionBackupWorker {
-  readonly #host: BackupHost;
+  readonly #host: BackupNodeContext;
   /** The snapshots that are held open for a backup, by partition. */
   readonly #images = new Map<number, OpenImage>();
   readonly #running = new Set<Promise<unknown>>();
@@ -117,10 +121,10 @@ export class PartitionBackupWorker {
    * The last backup for which this node has checked that it sees the same folder as the controller.
    */
   #sharing: { readonly id: number; readonly checked: Promise<void> } | undefined;
-  readonly #pace = new BackupPace();
+  readonly #pace = new BackupThrottle();
   #isClosed = false;
 
-  constructor(host: BackupHost) {
+  constructor(host: BackupNodeContext) {
     this.#host = host;
     MARK_CUT_RPC.answer(host, async (number, processor) => {
       return { ...(await processor.markCut(number)), term: processor.log.term };
@@ -274,7 +278,7 @@ export class PartitionBackupWorker {
  * Checks that this node sees the controller's catalog with this backup. The controller could not
  * remove parts that are written to another folder.
  */
-async function requireShared({ store, cluster }: BackupHost, id: number): Promise<void> {
+async function requireShared({ store, cluster }: BackupNodeContext, id: number): Promise<void> {
   const { catalog } = await readCatalog(store);
   if (catalog !== undefined && catalog.lastId >= id) return;
   throw new ServerError(

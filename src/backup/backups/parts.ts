@@ -1,7 +1,7 @@
 /** Writes and reads streams of bytes as parts in the store. */
 import { subtle } from "node:crypto";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { type BackupPart, backupDamagedError, getObject, sha256Of } from "./backup-format.ts";
+import { type BackupPart, backupDamagedError, getBackupObject, sha256Of } from "./backup-format.ts";
 
 /** The most concurrent uploads or downloads of parts for one stream. */
 const PARTS_AT_ONCE = 4;
@@ -93,7 +93,7 @@ export async function writePart(
  */
 export async function readPart(store: ObjectStore, part: BackupPart): Promise<Uint8Array> {
   if (!("key" in part)) return Buffer.from(part.base64, "base64");
-  const object = await getObject(store, part.key, part.bytes);
+  const object = await getBackupObject(store, part.key, part.bytes);
   if (object === undefined) throw backupDamagedError(part.key, "it is missing");
   const sha256 = await checksumOf(object.bytes, store);
   if (sha256 !== part.sha256) throw backupDamagedError(part.key, "its checksum is wrong");
@@ -104,14 +104,14 @@ export function readParts(
   store: ObjectStore,
   parts: Iterable<BackupPart> | AsyncIterable<BackupPart>,
 ): AsyncGenerator<Uint8Array> {
-  return mapInOrder(parts, PARTS_AT_ONCE, (part) => readPart(store, part));
+  return mapConcurrentlyInOrder(parts, PARTS_AT_ONCE, (part) => readPart(store, part));
 }
 
 /**
  * Runs `work` for up to `atOnce` items concurrently, and yields the results in the order of the
  * items.
  */
-export async function* mapInOrder<Item, Result>(
+export async function* mapConcurrentlyInOrder<Item, Result>(
   items: Iterable<Item> | AsyncIterable<Item>,
   atOnce: number,
   work: (item: Item) => Promise<Result>,

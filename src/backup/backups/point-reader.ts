@@ -6,18 +6,18 @@ import {
   type ArchiveSegment,
   type BackupPart,
   backupDamagedError,
-  type Cut,
-  decodeDocument,
+  type ConsistentCut,
+  documentFromBase64,
   documentsSchema,
-  getObject,
+  getBackupObject,
   KEYS_FILE_KEY,
   readBackupFile,
   segmentKey,
 } from "./backup-format.ts";
 import { type CutMark, recordsContinueFromCut } from "./cut-marks.ts";
 import { addReadableTimeToError, readSegment } from "./log-chain.ts";
-import { combineDocuments } from "./newest-documents.ts";
-import { mapInOrder, readPart } from "./parts.ts";
+import { mergeRestoredDocuments } from "./newest-documents.ts";
+import { mapConcurrentlyInOrder, readPart } from "./parts.ts";
 import type { RestorePoint } from "./restore-point.ts";
 
 const SEGMENTS_AT_ONCE = 16;
@@ -53,12 +53,12 @@ export async function walkArchive(
   const positions = Array.from({ length: target ? target.segment - first + 1 : 0 }, (_, offset) => {
     return { chain: target?.chain ?? 0, segment: first + offset };
   });
-  const segments = mapInOrder(positions, SEGMENTS_AT_ONCE, async (position) => {
+  const segments = mapConcurrentlyInOrder(positions, SEGMENTS_AT_ONCE, async (position) => {
     return { place: position, segment: await readSegment(store, position) };
   });
   try {
     for await (const { place: position, segment } of segments) {
-      const last = segment.cuts.at(-1) as Cut;
+      const last = segment.cuts.at(-1) as ConsistentCut;
       if (last.number <= reached.number) continue;
       if (segment.after.some((after, id) => after > (reached.indexes[id] ?? 0))) {
         throw backupDamagedError(segmentKey(position), "records before it are missing");
@@ -77,9 +77,9 @@ export async function walkArchive(
   const listed = documentsSchema.parse(decodeJson(await readPart(store, documents)));
   // Use `keys.json` if it exists, even if the cluster got its encryption keys or access tokens only
   // after the restore point.
-  const isProtected = hasKeys || (await getObject(store, KEYS_FILE_KEY)) !== undefined;
+  const isProtected = hasKeys || (await getBackupObject(store, KEYS_FILE_KEY)) !== undefined;
   const keys = isProtected ? await readBackupFile(store, KEYS_FILE_KEY, documentsSchema) : [];
-  return combineDocuments(listed.map(decodeDocument), keys.map(decodeDocument));
+  return mergeRestoredDocuments(listed.map(documentFromBase64), keys.map(documentFromBase64));
 }
 
 /**
@@ -93,7 +93,7 @@ export async function* readArchivedLogParts(
 ): AsyncGenerator<Uint8Array> {
   const read = async (part: ArchivedPart) => [part.joint, await readPart(store, part)] as const;
   let open: Joint | undefined;
-  for await (const [joint, bytes] of mapInOrder(parts, PARTS_AT_ONCE, read)) {
+  for await (const [joint, bytes] of mapConcurrentlyInOrder(parts, PARTS_AT_ONCE, read)) {
     if (open !== undefined && joint !== undefined) throw spliced(open);
     open ??= joint;
     const continues = open && (await recordsContinueFromCut(open, bytes));
@@ -104,7 +104,11 @@ export async function* readArchivedLogParts(
   if (open !== undefined) throw spliced(open);
 }
 
-function withJoints({ records }: ArchiveSegment, before: Cut, key: string): ArchivedPart[][] {
+function withJoints(
+  { records }: ArchiveSegment,
+  before: ConsistentCut,
+  key: string,
+): ArchivedPart[][] {
   const { number, timeMs, indexes } = before;
   return records.map(([first = { base64: "" }, ...others], partitionId) => {
     const joint = { number, index: indexes[partitionId] ?? 0, key, timeMs };

@@ -25,7 +25,7 @@ import {
   type ArchivedCut,
   addReadableTimeToError,
   findArchiveChainEnd,
-  findCut,
+  findArchivedCutAt,
 } from "./log-chain.ts";
 
 /** The folder of one cluster. */
@@ -73,10 +73,10 @@ const BASES_MAX = 4;
  * Lists the backups of every cluster at a destination, or of one cluster if `root` is its folder.
  */
 export async function listBackups(root: ObjectStore): Promise<BackupList[]> {
-  return Promise.all((await findFolders(root)).map(describeFolder));
+  return Promise.all((await findFolders(root)).map(listBackupsInFolder));
 }
 
-export async function describeFolder({ store, catalog }: BackupFolder): Promise<BackupList> {
+export async function listBackupsInFolder({ store, catalog }: BackupFolder): Promise<BackupList> {
   const windows: RestoreWindow[] = [];
   for (const [chain, [first]] of Map.groupBy(catalog.backups, ({ log }) => log?.chain)) {
     const end = chain === undefined ? chain : await findArchiveChainEnd(store, chain);
@@ -103,7 +103,7 @@ export async function chooseRestorePoint(
   const points = (await Promise.all(byHeir.map((each) => findAmongHeirs(each, selector)))).flat();
   const [point] = points;
   if (point === undefined)
-    throw notFound(root, await Promise.all(folders.map(describeFolder)), selector);
+    throw notFound(root, await Promise.all(folders.map(listBackupsInFolder)), selector);
   if (points.length === 1) return point;
   const choices = points.map(({ store, manifest, timeMs }) => {
     return `"${store.location}" (cluster "${manifest.clusterName}", as of ${isoTime(timeMs)})`;
@@ -194,7 +194,7 @@ async function pointFrom(
   const manifest = await readBackupFile(store, key, manifestSchema);
   if (manifest.summary.format > NEWEST_FORMAT) throw backupTooNewError(key);
   const log = isFollowed ? manifest.log : undefined;
-  const { found, next = "end" } = (log && (await findCut(store, log, untilMs))) ?? {};
+  const { found, next = "end" } = (log && (await findArchivedCutAt(store, log, untilMs))) ?? {};
   const target = found !== undefined && found.cut.number > manifest.cut.number ? found : undefined;
   const timeMs = Math.max(manifest.cut.timeMs, target?.cut.timeMs ?? 0);
   const point = { store, manifest, target, timeMs };

@@ -11,7 +11,7 @@ import {
   PARTS_FOLDER,
   partsPrefix,
   readBackupFile,
-  segmentOfKey,
+  segmentNumberOfKey,
 } from "./backup-format.ts";
 import type { BackupSettings } from "./backup-host.ts";
 import { findManifest } from "./catalog.ts";
@@ -42,7 +42,7 @@ export function findExpiredBackups(
   return backups.slice(0, Math.max(0, count, backups.length - BACKUPS_MAX));
 }
 
-export function withoutBackups(
+export function withBackupsMarkedForRemoval(
   catalog: BackupCatalog,
   gone: readonly CatalogEntry[],
 ): BackupCatalog {
@@ -104,7 +104,9 @@ export async function pruneLogArchive(
     for (const folder of await store.listFolders(`${LOG_FOLDER}/${chain}`)) {
       if (Number(folder) >= keptFrom) continue;
       const objects = await store.list(`${LOG_FOLDER}/${chain}/${folder}/`);
-      const keys = objects.map(({ key }) => key).filter((key) => segmentOfKey(key) < keptFrom);
+      const keys = objects
+        .map(({ key }) => key)
+        .filter((key) => segmentNumberOfKey(key) < keptFrom);
       await deleteObjects(store, keys);
     }
   }

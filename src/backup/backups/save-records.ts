@@ -2,7 +2,7 @@
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import { recoveryEpochOfTerm } from "#cluster";
 import type { BackupPart } from "./backup-format.ts";
-import type { BackupHost } from "./backup-host.ts";
+import type { BackupNodeContext } from "./backup-host.ts";
 import {
   SAVE_RECORDS_RPC,
   SAVE_RECORDS_SERVICE,
@@ -11,7 +11,7 @@ import {
 } from "./partition-work.ts";
 
 /** Describes why records could not be saved. */
-export interface MissingRecords {
+export interface SaveRecordsFailure {
   readonly reason: string;
   /** True if a node that is unreachable or behind may still have the records. */
   readonly mayAppear?: boolean;
@@ -24,11 +24,11 @@ const REPLICA_TIMEOUT_MS = 120_000;
  * then the other nodes, since a leader that has started from a snapshot lacks the earlier records.
  * @param term identifies the history that the records have to belong to
  */
-export async function saveRecords(
-  host: BackupHost,
+export async function saveLogRecordsToStore(
+  host: BackupNodeContext,
   { partitionId, term }: { readonly partitionId: number; readonly term: number },
   request: SaveRecordsRequest,
-): Promise<BackupPart[] | MissingRecords> {
+): Promise<BackupPart[] | SaveRecordsFailure> {
   const isOfHistory = (answer: SaveRecordsResponse) =>
     recoveryEpochOfTerm(answer.term) === recoveryEpochOfTerm(term);
   const first = await SAVE_RECORDS_RPC.ask(host, partitionId, request);

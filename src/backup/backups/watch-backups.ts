@@ -41,7 +41,7 @@ export function backupHealthOf(
  * Reports the present problems, and clears the others. Details name times instead of ages, so that
  * all nodes report the same text and `stet cluster health` prints it once.
  */
-export function reportBackups(
+export function reportBackupConditions(
   conditions: Conditions,
   status: BackupStatus | undefined,
   {

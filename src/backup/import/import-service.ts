@@ -1,4 +1,4 @@
-import { changePause, type PauseRecord, readPause } from "#backup/restore/pause";
+import { editPauseDocument, type PauseRecord, readPauseDocument } from "#backup/restore/pause";
 import type { Clock } from "#base/clock";
 import { decodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
@@ -50,7 +50,7 @@ export class ImportService {
   }
 
   async status(): Promise<ImportStatus> {
-    const pause = await readPause(this.#parts.cluster.metadata);
+    const pause = await readPauseDocument(this.#parts.cluster.metadata);
     if (pause === undefined) return { obstacle: await this.#findObstacle() };
     return pause.import ? { import: pause.import } : { obstacle: "it is in use, and paused" };
   }
@@ -63,7 +63,7 @@ export class ImportService {
     const { cluster, clock } = this.#parts;
     const { import: present, obstacle } = await this.status();
     if (obstacle !== undefined) throw refusal(`An import needs a new cluster, but ${obstacle}`);
-    await changePause(cluster.metadata, (pause) => {
+    await editPauseDocument(cluster.metadata, (pause) => {
       if (pause === undefined && present === undefined && next.stage === "copying")
         return { version: 1, reason: "import", sinceMs: clock.nowMs(), import: next };
       const { standstill = next.standstill } = requireImport(pause, next);
@@ -80,7 +80,7 @@ export class ImportService {
    * @throws ServerError `IMPORT_REFUSED`
    */
   async requireCopying(id: string): Promise<void> {
-    const pause = await readPause(this.#parts.cluster.metadata);
+    const pause = await readPauseDocument(this.#parts.cluster.metadata);
     if (requireImport(pause, { id, stage: "copying" }).stage === "complete")
       throw refusal("The import is complete");
   }

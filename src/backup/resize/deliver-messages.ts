@@ -14,7 +14,11 @@ import {
   PartitionTables,
   StoreFlusher,
 } from "#runtime/partition-store/index";
-import { applyOptionsForPartition, type PartitionedEngine, partitionOf } from "./transfer.ts";
+import {
+  applyOptionsForPartition,
+  type PartitionedEngine,
+  partitionOfInvocation,
+} from "./transfer.ts";
 
 /**
  * The bytes of delivered messages after which the partition stores are flushed. Each message counts
@@ -23,7 +27,7 @@ import { applyOptionsForPartition, type PartitionedEngine, partitionOf } from ".
 const UNWRITTEN_BYTES_MAX = 8 * 1024 * 1024;
 const MESSAGE_BYTES = 4_096;
 
-export interface DeliveryOptions {
+export interface DrainOutboxesOptions {
   /**
    * The log position at which all messages are applied, as if they came from one log record. It is
    * above all positions of the old logs.
@@ -37,9 +41,9 @@ export interface DeliveryOptions {
  * Applies all waiting messages, and those that they cause, as a paused cluster would. Receivers
  * drop duplicates. The loop terminates, since no handler runs.
  */
-export async function deliverMessages(
+export async function drainOutboxes(
   side: PartitionedEngine,
-  delivery: DeliveryOptions,
+  delivery: DrainOutboxesOptions,
 ): Promise<void> {
   const { engine, partitionCount } = side;
   const { position, timeMs, signal } = delivery;
@@ -63,7 +67,9 @@ export async function deliverMessages(
     let bytes = 0;
     for await (const item of new PartitionTables(engine, producer).outbox(from)) {
       signal?.throwIfAborted();
-      const receiver = stores[partitionOf(side, receiverIdOf(item.message))] as PartitionStore;
+      const receiver = stores[
+        partitionOfInvocation(side, receiverIdOf(item.message))
+      ] as PartitionStore;
       const command = { kind: "deliver", producer, items: [item] } as const;
       await applyRecordOffline(
         receiver,

@@ -10,7 +10,10 @@ import type { RowTransfer } from "./transfer.ts";
  * which writes have been tracked, so that idle times keep counting. The new partition's first
  * leader adds the rest from the rules, and rebuilds the expiry queue and the object index.
  */
-export async function mergeCatalogue(transfer: RowTransfer, target: number): Promise<void> {
+export async function mergeObjectExpiryCatalogue(
+  transfer: RowTransfer,
+  target: number,
+): Promise<void> {
   const sources = transfer.sourcesOf(target);
   const found = new Map<string, CataloguedService[]>();
   for (const source of sources) {

@@ -56,7 +56,7 @@ export interface OldChangeFeed {
  * Reads the feed of the old partitions. Returns undefined if the feed was never enabled.
  * @throws ServerError `INVALID_ARGUMENT` if a destination has lost changes
  */
-export async function readFeed(
+export async function readOldChangeFeed(
   { engine, partitionCount }: PartitionedEngine,
   destinations: FeedDestinations,
   logger: Logger,
@@ -111,7 +111,7 @@ function waitingPrefix(target: number): Uint8Array {
 }
 
 /** Stages the changes of an old partition in their new partitions. */
-export async function moveChanges(transfer: RowTransfer, source: number, feed: OldChangeFeed) {
+export async function stageFeedChanges(transfer: RowTransfer, source: number, feed: OldChangeFeed) {
   const head = feed.heads.get(source);
   if (head === undefined) return;
   const upTo = (name: string | undefined) =>
@@ -139,7 +139,7 @@ function keyOf(change: FeedChange): bigint {
 }
 
 /** Numbers the staged changes of a new partition, and writes the head of its feed. */
-export async function mergeChanges(transfer: RowTransfer, target: number, feed: OldChangeFeed) {
+export async function mergeFeedChanges(transfer: RowTransfer, target: number, feed: OldChangeFeed) {
   const { latest, lastNumber, destinations } = feed;
   const settings = latest.settings && withNewShare(latest.settings, transfer);
   const start = { number: lastNumber, mark: 0 };

@@ -30,7 +30,10 @@ interface Share {
   readonly rows: ReadonlyMap<string, ProducerRow>;
 }
 
-export async function mergeProducers(transfer: RowTransfer, target: number): Promise<void> {
+export async function mergeSubscriptionOffsets(
+  transfer: RowTransfer,
+  target: number,
+): Promise<void> {
   const own = uniformPartitionKeyRange(target, transfer.to.partitionCount);
   const shares: Share[] = [];
   for (const source of transfer.sourcesOf(target)) {

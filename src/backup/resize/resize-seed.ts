@@ -13,11 +13,16 @@ import {
   MetadataRows,
   type PartitionMetadata,
 } from "#runtime/partition-store/metadata/partition-metadata";
-import { deliverMessages } from "./deliver-messages.ts";
-import { mergeCatalogue } from "./merge-catalogue.ts";
-import { type FeedDestinations, mergeChanges, moveChanges, readFeed } from "./merge-changes.ts";
+import { drainOutboxes } from "./deliver-messages.ts";
+import { mergeObjectExpiryCatalogue } from "./merge-catalogue.ts";
+import {
+  type FeedDestinations,
+  mergeFeedChanges,
+  readOldChangeFeed,
+  stageFeedChanges,
+} from "./merge-changes.ts";
 import { mergePartitionMetadata } from "./merge-metadata.ts";
-import { mergeProducers } from "./merge-producers.ts";
+import { mergeSubscriptionOffsets } from "./merge-producers.ts";
 import { RowMover } from "./move-rows.ts";
 import { applyOptionsForPartition, RowTransfer } from "./transfer.ts";
 
@@ -97,7 +102,7 @@ async function resize(
     }
     const counts = { from: from.partitionCount, to: partitionCount };
     logger.info("Changing the number of partitions", counts);
-    await deliverMessages(from, { position, timeMs: clock.nowMs(), signal });
+    await drainOutboxes(from, { position, timeMs: clock.nowMs(), signal });
     resized = await openScratch("new");
     const transfer = new RowTransfer(from, { engine: resized.engine, partitionCount }, signal);
     await transferAll(transfer, position.logIndex, await destinationsOf(seed), logger);
@@ -117,7 +122,7 @@ async function transferAll(
   logger: Logger,
 ): Promise<void> {
   const { from, to } = transfer;
-  const feed = await readFeed(from, destinations, logger);
+  const feed = await readOldChangeFeed(from, destinations, logger);
   const metadata: PartitionMetadata[] = [];
   for (let source = 0; source < from.partitionCount; source++) {
     metadata.push(await new MetadataRows(tablePrefixes(source)).read(from.engine, source));
@@ -125,14 +130,14 @@ async function transferAll(
   const mover = new RowMover(transfer, Math.max(...metadata.map(({ sequence }) => sequence)));
   for (let source = 0; source < from.partitionCount; source++) {
     await mover.moveAll(source);
-    if (feed !== undefined) await moveChanges(transfer, source, feed);
+    if (feed !== undefined) await stageFeedChanges(transfer, source, feed);
     await transfer.write();
     logger.info("Moved the rows of a partition", { done: source + 1, of: from.partitionCount });
   }
   for (let target = 0; target < to.partitionCount; target++) {
-    await mergeProducers(transfer, target);
-    await mergeCatalogue(transfer, target);
-    if (feed !== undefined) await mergeChanges(transfer, target, feed);
+    await mergeSubscriptionOffsets(transfer, target);
+    await mergeObjectExpiryCatalogue(transfer, target);
+    if (feed !== undefined) await mergeFeedChanges(transfer, target, feed);
     const sources = transfer
       .sourcesOf(target)
       .map((source) => metadata[source] as PartitionMetadata);

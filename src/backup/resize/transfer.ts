@@ -13,13 +13,16 @@ export interface PartitionedEngine {
 }
 
 /** The partition that an invocation belongs to. */
-export function partitionOf({ partitionCount }: PartitionedEngine, id: InvocationId): number {
+export function partitionOfInvocation(
+  { partitionCount }: PartitionedEngine,
+  id: InvocationId,
+): number {
   return uniformPartitionOfKey(partitionKeyOf(id), partitionCount);
 }
 
 /** Returns the options for applying records to one of the partitions. */
 export function applyOptionsForPartition(side: PartitionedEngine, partitionId: number) {
-  const isLocal = (id: InvocationId) => partitionOf(side, id) === partitionId;
+  const isLocal = (id: InvocationId) => partitionOfInvocation(side, id) === partitionId;
   return { engine: side.engine, partitionId, isLocal };
 }
 

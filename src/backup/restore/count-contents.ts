@@ -6,7 +6,7 @@ import type { SchemaSnapshot } from "#runtime/schema/index";
  * Counts the invocations, state keys and other items of a restored cluster. It scans the tables
  * directly, because SQL limits the rows of a query.
  */
-export async function countContents(
+export async function countRestoredContents(
   host: PartitionHost,
   schema: SchemaSnapshot,
 ): Promise<RestoredDataCounts> {

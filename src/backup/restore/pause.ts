@@ -109,7 +109,7 @@ function recordOf(contents: Uint8Array): PauseRecord {
 }
 
 /** Lets operators see which services are paused, and resume some or all of them. */
-export function registerResumeServices(
+export function registerResumeRpcs(
   { calls, metadata }: Pick<Cluster, "calls" | "metadata">,
   registry: Pick<SchemaRegistry, "view" | "latest">,
 ): void {
@@ -145,7 +145,7 @@ export function registerResumeServices(
  * @throws ServerError `IMPORT_UNFINISHED`
  */
 function resume(metadata: Metadata, change: (present: PauseRecord) => PauseRecord | undefined) {
-  return changePause(metadata, (present) => {
+  return editPauseDocument(metadata, (present) => {
     requireComplete(present, "resumed");
     return present && change(present);
   });
@@ -155,7 +155,7 @@ function resume(metadata: Metadata, change: (present: PauseRecord) => PauseRecor
  * Refuses to copy a cluster with an unfinished import. Backups omit the pause, so a restore would
  * run the imported calls.
  */
-export async function requireRestorable(metadata: Metadata): Promise<void> {
+export async function requireNoUnfinishedImport(metadata: Metadata): Promise<void> {
   const document = await metadata.get(PAUSE_DOCUMENT);
   requireComplete(document && recordOf(document.contents), "saved");
 }
@@ -168,7 +168,7 @@ function requireComplete(pause: PauseRecord | undefined, action: "resumed" | "sa
 }
 
 /** Reads the pause from the metadata leader. Returns undefined if the cluster is not paused. */
-export async function readPause(metadata: Metadata): Promise<PauseRecord | undefined> {
+export async function readPauseDocument(metadata: Metadata): Promise<PauseRecord | undefined> {
   const document = await metadata.getLatest(PAUSE_DOCUMENT);
   return document && recordOf(document.contents);
 }
@@ -177,7 +177,7 @@ export async function readPause(metadata: Metadata): Promise<PauseRecord | undef
  * Applies `change` to the pause document. If `change` returns undefined, removes the document,
  * which ends the pause.
  */
-export async function changePause(
+export async function editPauseDocument(
   metadata: Metadata,
   change: (present: PauseRecord | undefined) => PauseRecord | undefined,
 ): Promise<{ readonly wasPaused: boolean; readonly record?: PauseRecord | undefined }> {

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { decodeReport, REPORT_DOCUMENT } from "#backup/snapshots/restore-report";
+import { decodeRestoreReport, RESTORE_REPORT_DOCUMENT } from "#backup/snapshots/restore-report";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
 import { RESTORED_BACKUP_DOCUMENT, type RestoredBackup } from "#core/api-types/backups";
@@ -27,8 +27,8 @@ export function registerRestoreReport(
   readNotes: () => Promise<readonly string[]>,
 ): void {
   calls.register(REPORT_SERVICE, async () => {
-    const document = await metadata.get(REPORT_DOCUMENT);
-    const snapshots = document && decodeReport(document.contents);
+    const document = await metadata.get(RESTORE_REPORT_DOCUMENT);
+    const snapshots = document && decodeRestoreReport(document.contents);
     const { ids, part } = await lostWaits.find(sleep(SEARCH_WAIT_MS, undefined, { ref: false }));
     const invocations = [...ids.values().take(NAMED_MAX)];
     const notes = await readNotes();

@@ -1,13 +1,17 @@
 /** Finds the backup or the snapshots from which this node creates a new cluster. */
 import { join } from "node:path";
 import {
-  backupSeed,
   chooseRestorePoint,
+  clusterSeedFromBackup,
   initialFolderRegistry,
   type RestorePoint,
 } from "#backup/backups/index";
 import { applyOptionsForPartition } from "#backup/resize/transfer";
-import { findLatest, isSourceClusterAlive, readSeedFromSnapshots } from "#backup/snapshots/index";
+import {
+  findLatestSnapshot,
+  isSourceClusterAlive,
+  readSeedFromSnapshots,
+} from "#backup/snapshots/index";
 import type { NodeSnapshotsOptions } from "#backup/snapshots/node-snapshots";
 import type { ClusterSeedData, PartitionSeedData, RestoreDataSource } from "#cluster";
 import { hasCode, ServerError } from "#core/errors/index";
@@ -103,7 +107,7 @@ export class NodeRestore implements RestoreDataSource {
     });
     if (point === undefined) return undefined;
     for (let partitionId = 0; partitionId < point.manifest.partitions.length; partitionId++) {
-      const found = await findLatest(snapshots, partitionId).catch((error: unknown) => {
+      const found = await findLatestSnapshot(snapshots, partitionId).catch((error: unknown) => {
         // Only warn, so that a backup can be restored while the snapshots' object store is down.
         this.#options.logger.warn(UNCOMPARED, { partition: partitionId, error });
         return undefined;
@@ -132,7 +136,7 @@ export class NodeRestore implements RestoreDataSource {
       );
     }
     const folders = await initialFolderRegistry(point.store, clock);
-    const seed = backupSeed(point, {
+    const seed = clusterSeedFromBackup(point, {
       spoolFolder: join(scratchFolderOf(configuration), SPOOL_FOLDER),
       addedDocuments: [folders, ...(await this.#pause(point.store))],
       logger,

@@ -2,11 +2,15 @@ import { formatDuration } from "#base/duration";
 import type { Logger } from "#base/logger";
 import { hasCode, ServerError } from "#core/errors/index";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { findLatest, listSnapshots, readMetadata } from "./read-snapshots.ts";
+import {
+  findLatestSnapshot,
+  readSnapshotMetadata,
+  rebuildLatestByListing,
+} from "./read-snapshots.ts";
 import type { LatestSnapshot, RetainedSnapshot, SnapshotMetadata } from "./snapshot-format.ts";
-import { isNewer, positionOf } from "./snapshot-order.ts";
+import { isNewerSnapshot, snapshotPositionOf } from "./snapshot-order.ts";
 
-export interface SnapshotChoiceOptions {
+export interface SnapshotChooserOptions {
   readonly store: ObjectStore;
   readonly partitionId: number;
   /**
@@ -39,11 +43,11 @@ interface RefusedSnapshot {
  * A damaged image is noticed only while it is read. The caller then passes its snapshot to
  * `refuse`, and calls `next` again.
  */
-export class SnapshotChoice {
-  readonly #options: SnapshotChoiceOptions;
+export class SnapshotChooser {
+  readonly #options: SnapshotChooserOptions;
   readonly #refused = new Map<string, RefusedSnapshot>();
 
-  constructor(options: SnapshotChoiceOptions) {
+  constructor(options: SnapshotChooserOptions) {
     this.#options = options;
   }
 
@@ -59,7 +63,7 @@ export class SnapshotChoice {
       const entry = await this.#newestUntried();
       if (entry === undefined) return this.#giveUp();
       try {
-        const metadata = await readMetadata(store, { partition_id: partitionId, ...entry });
+        const metadata = await readSnapshotMetadata(store, { partition_id: partitionId, ...entry });
         check(metadata);
         return { entry, metadata, passedOver: this.#reportSkipped(entry) };
       } catch (error) {
@@ -79,7 +83,7 @@ export class SnapshotChoice {
     const { store, partitionId, isWanted, logger } = this.#options;
     const untriedIn = (latest: LatestSnapshot | undefined) =>
       latest?.retained_snapshots.find((entry) => !this.#refused.has(keyOf(entry)));
-    const found = await findLatest(store, partitionId, isWanted);
+    const found = await findLatestSnapshot(store, partitionId, isWanted);
     if (found?.damage !== undefined && this.#refused.size === 0) {
       const { damage: reason } = found;
       logger.warn("The snapshots of a partition are looked for one by one", {
@@ -91,14 +95,16 @@ export class SnapshotChoice {
     // `latest.json` itself may be wrong and name snapshots that never existed, so fall back to
     // listing.
     if (named !== undefined || found === undefined || found.damage !== undefined) return named;
-    return untriedIn(await listSnapshots(store, partitionId, isWanted));
+    return untriedIn(await rebuildLatestByListing(store, partitionId, isWanted));
   }
 
   #reportSkipped(entry: RetainedSnapshot): readonly string[] {
     const { partitionId, nowMs, logger } = this.#options;
     const refused = [...this.#refused.values()];
     const passedOver = refused
-      .filter((other) => isNewer(positionOf(other.entry), positionOf(entry)))
+      .filter((other) =>
+        isNewerSnapshot(snapshotPositionOf(other.entry), snapshotPositionOf(entry)),
+      )
       .map(({ entry: { snapshot_id: id, created_at: createdAt }, error }) => {
         return `${id} of ${createdAt}: ${error.message}`;
       });

@@ -8,13 +8,13 @@ import {
 } from "./snapshot-archive.ts";
 import type { LatestSnapshot } from "./snapshot-format.ts";
 
-export type ExportArchive = Pick<SnapshotArchive, "location" | "latest" | "write">;
+export type SnapshotExportTarget = Pick<SnapshotArchive, "location" | "latest" | "write">;
 
 /**
  * The snapshot archive in this cluster's folder. It resolves the folder for each export, which then
  * stays in that folder.
  */
-export class ClusterArchive implements ExportArchive {
+export class ClusterSnapshotArchive implements SnapshotExportTarget {
   readonly #folder: ClusterSnapshotFolder;
   readonly #options: Omit<SnapshotArchiveOptions, "store" | "isStillOwn">;
 

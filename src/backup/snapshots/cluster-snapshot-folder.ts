@@ -5,7 +5,7 @@ import { hasCode } from "#core/errors/index";
 import { PrefixedStore } from "#platform/object-store/folder-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import { requireConditionalWrites } from "#platform/object-store/probe-conditions";
-import { findLatestForExport } from "./read-snapshots.ts";
+import { findLatestSnapshotForExport } from "./read-snapshots.ts";
 import {
   CLUSTER_FILE_BYTES_MAX,
   CLUSTER_FILE_KEY,
@@ -168,7 +168,7 @@ export class ClusterSnapshotFolder {
   async #hasOtherSnapshots(root: ObjectStore): Promise<boolean> {
     const { partitionCount, clusterFingerprint } = this.#options;
     for (let partitionId = 0; partitionId < partitionCount; partitionId++) {
-      const stored = await findLatestForExport(root, partitionId);
+      const stored = await findLatestSnapshotForExport(root, partitionId);
       const owner = stored?.latest.cluster_fingerprint;
       if (owner !== undefined && BigInt(owner) !== clusterFingerprint) return true;
     }

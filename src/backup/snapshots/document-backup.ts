@@ -19,7 +19,7 @@ import {
  */
 const DOCUMENT_PREFIX = "schema/";
 
-export interface DocumentBackupOptions {
+export interface ClusterFileWriterOptions {
   readonly identity: ArchiveIdentity;
   readonly metadata: Pick<Metadata, "list" | "get">;
   readonly partitionCount: number;
@@ -30,12 +30,12 @@ export interface DocumentBackupOptions {
  * Keeps a copy, in `cluster.json`, of the documents that restored partitions need: services,
  * deployments and rules.
  */
-export class DocumentBackup {
-  readonly #options: DocumentBackupOptions;
+export class ClusterFileWriter {
+  readonly #options: ClusterFileWriterOptions;
   /** The location and the document versions of the last write. */
   #written = "";
 
-  constructor(options: DocumentBackupOptions) {
+  constructor(options: ClusterFileWriterOptions) {
     this.#options = options;
   }
 
@@ -66,7 +66,7 @@ export class DocumentBackup {
     const store = await folder.claim();
     const state = [
       store.location,
-      documentVersionsKey(await readDocuments(this.#options.metadata)),
+      documentVersionsKey(await readDocumentsToBackUp(this.#options.metadata)),
     ].join();
     if (state === this.#written && !isChecked) return;
     const before = await store.get(CLUSTER_FILE_KEY, CLUSTER_FILE_BYTES_MAX);
@@ -105,7 +105,7 @@ export class DocumentBackup {
   }
 
   async #documents(): Promise<ClusterDocumentsFile["documents"]> {
-    const documents = await readDocuments(this.#options.metadata);
+    const documents = await readDocumentsToBackUp(this.#options.metadata);
     return documents.map(({ name, version, contents }) => ({
       name,
       version,
@@ -119,7 +119,7 @@ export class DocumentBackup {
  * Reads a consistent set of the metadata documents, by repeating the read until no version changes.
  * The deployment registry refers to other documents, which its next change may delete.
  */
-export async function readDocuments(
+export async function readDocumentsToBackUp(
   metadata: Pick<Metadata, "list" | "get">,
 ): Promise<readonly MetadataDocument[]> {
   const read = async () => {

@@ -2,13 +2,13 @@ import type { Logger } from "#base/logger";
 import { hasCode, ServerError } from "#core/errors/index";
 import { PrefixedStore } from "#platform/object-store/folder-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { findLatest } from "./read-snapshots.ts";
+import { findLatestSnapshot } from "./read-snapshots.ts";
 import {
   CLUSTER_FILE_BYTES_MAX,
   CLUSTER_FILE_KEY,
-  CLUSTER_FOLDERS,
   clusterFolder,
   decodeClusterDocuments,
+  OTHER_CLUSTERS_FOLDER,
 } from "./snapshot-format.ts";
 
 /** A folder that a cluster writes its snapshots to. */
@@ -35,7 +35,7 @@ export async function findSnapshotsToRestore(
 ): Promise<ObjectStore> {
   const first = await readSource(root);
   if (first !== undefined && isNamed) return root;
-  const fingerprints = await root.listFolders(CLUSTER_FOLDERS).catch((error: unknown) => {
+  const fingerprints = await root.listFolders(OTHER_CLUSTERS_FOLDER).catch((error: unknown) => {
     // Read permission is enough to restore from the root. Without list permission, other clusters
     // stay unseen.
     if (first === undefined || !hasCode(error, "OBJECT_STORE_REFUSED")) throw error;
@@ -69,7 +69,7 @@ async function readSource(store: ObjectStore): Promise<Source | undefined> {
   const file = decodeClusterDocuments(object.bytes, CLUSTER_FILE_KEY);
   let newest = "";
   for (let partitionId = 0; partitionId < file.num_partitions; partitionId++) {
-    const created = (await findLatest(store, partitionId))?.latest.created_at ?? "";
+    const created = (await findLatestSnapshot(store, partitionId))?.latest.created_at ?? "";
     if (created > newest) newest = created;
   }
   return {

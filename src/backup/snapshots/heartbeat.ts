@@ -9,7 +9,7 @@ import {
   timeOfHeartbeat,
 } from "./snapshot-format.ts";
 
-export interface HeartbeatOptions {
+export interface HeartbeatFileWriterOptions {
   readonly clock: Pick<Clock, "nowMs">;
   readonly scheduler: Scheduler;
   /** The folder of this cluster; `undefined` before anything was exported. */
@@ -23,7 +23,7 @@ export interface HeartbeatOptions {
   isWriting(): boolean;
 }
 
-type Watcher = Pick<HeartbeatOptions, "scheduler"> & { readonly clock: Clock };
+type Watcher = Pick<HeartbeatFileWriterOptions, "scheduler"> & { readonly clock: Clock };
 
 /** The object version of the heartbeat file, and the time at which it was read. */
 interface SeenBeat {
@@ -46,14 +46,14 @@ const CLOSE_TIMEOUT_MS = 2_000;
  * Regularly writes `alive.json` beside the snapshots or backups, so that a cluster restored from
  * them notices that its source still runs, and does not duplicate its work.
  */
-export class Heartbeat {
-  readonly #options: HeartbeatOptions;
+export class HeartbeatFileWriter {
+  readonly #options: HeartbeatFileWriterOptions;
   #timer: ScheduledCall | undefined;
   #beating: Promise<void> = Promise.resolve();
   #hasBeaten = false;
   #isClosed = false;
 
-  constructor(options: HeartbeatOptions) {
+  constructor(options: HeartbeatFileWriterOptions) {
     this.#options = options;
   }
 

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import type { ObjectStore } from "#platform/object-store/object-store";
 import {
   type ImagePart,
-  partName,
+  imagePartName,
   type SnapshotMetadata,
   snapshotDamagedError,
 } from "./snapshot-format.ts";
@@ -33,7 +33,7 @@ export async function writeImage(
   let hash = createHash("sha256");
   const finishPart = async (): Promise<void> => {
     const sha256 = hash.digest("hex");
-    const name = partName(parts.length);
+    const name = imagePartName(parts.length);
     await store.put(`${folder}/${name}`, buffer.subarray(0, filled), { sha256 });
     parts.push({ name, bytes: filled, sha256 });
     buffer = Buffer.allocUnsafe(PART_BYTES);

@@ -21,13 +21,13 @@ import { quantilesOf } from "#platform/telemetry/quantiles";
 import type { PartitionHost } from "#runtime/partition/index";
 import {
   type ArchiveIdentity,
-  ClusterArchive,
+  ClusterFileWriter,
+  ClusterSnapshotArchive,
   ClusterSnapshotFolder,
-  DocumentBackup,
   type ExportedPartition,
-  Heartbeat,
+  HeartbeatFileWriter,
   ORIGIN_DOCUMENT,
-  reportSnapshots,
+  reportSnapshotConditions,
   SharedSnapshotFolderCheck,
   SnapshotExporter,
   type SnapshotMetrics,
@@ -68,10 +68,10 @@ export class NodeSnapshots {
   readonly #metrics: SnapshotMetrics;
   #exporter: SnapshotExporter | undefined;
   #documents:
-    | { readonly snapshotFolder: ClusterSnapshotFolder; readonly documents: DocumentBackup }
+    | { readonly snapshotFolder: ClusterSnapshotFolder; readonly documents: ClusterFileWriter }
     | undefined;
   #folders: SharedSnapshotFolderCheck | undefined;
-  #heartbeat: Heartbeat | undefined;
+  #heartbeat: HeartbeatFileWriter | undefined;
 
   /** @throws ServerError `OBJECT_STORE_REFUSED`, `INVALID_ARGUMENT` */
   constructor(options: NodeSnapshotsOptions, destination: string) {
@@ -125,7 +125,7 @@ export class NodeSnapshots {
     const { metadata, table } = cluster;
     const partitionCount = table.count;
     const nowMs = () => clock.nowMs();
-    const documents = new DocumentBackup({ identity, metadata, partitionCount, nowMs });
+    const documents = new ClusterFileWriter({ identity, metadata, partitionCount, nowMs });
     const snapshotFolder = new ClusterSnapshotFolder({
       root,
       clusterFingerprint,
@@ -137,7 +137,7 @@ export class NodeSnapshots {
     });
     this.#documents = { snapshotFolder, documents };
     const leadsFirstPartition = () => host.processor(0)?.isLeader === true;
-    const heartbeat = new Heartbeat({
+    const heartbeat = new HeartbeatFileWriter({
       clock,
       scheduler,
       folder: () => snapshotFolder.owned(),
@@ -149,7 +149,7 @@ export class NodeSnapshots {
       await heartbeat.announce();
     };
     const options = { identity, retainedCount: snapshots.retainedCount, clock, random, logger };
-    const archive = new ClusterArchive(snapshotFolder, options);
+    const archive = new ClusterSnapshotArchive(snapshotFolder, options);
     const exporter = new SnapshotExporter({
       archive,
       triggers: {
@@ -209,7 +209,7 @@ export class NodeSnapshots {
   }
 
   reportConditions(): void {
-    reportSnapshots(this.#options.conditions, {
+    reportSnapshotConditions(this.#options.conditions, {
       problems: this.#exporter?.problems() ?? [],
       strays: this.#folders?.strays ?? [],
     });

@@ -6,8 +6,8 @@ import { hasCode } from "#core/errors/index";
 import { isListingRefused, type ObjectStore } from "#platform/object-store/object-store";
 import { readImageParts } from "./image-parts.ts";
 import {
-  decodeLatest,
-  decodeMetadata,
+  decodeLatestFile,
+  decodeSnapshotMetadata,
   IMAGE_FORMAT,
   JSON_BYTES_MAX,
   type LatestSnapshot,
@@ -18,7 +18,7 @@ import {
   snapshotDamagedError,
   snapshotTooNewError,
 } from "./snapshot-format.ts";
-import { isNewer, positionOf } from "./snapshot-order.ts";
+import { isNewerSnapshot, snapshotPositionOf } from "./snapshot-order.ts";
 
 /** `latest.json`, with the version it was read at. */
 export interface StoredLatestSnapshot<Latest = LatestSnapshot> {
@@ -39,7 +39,7 @@ export type SnapshotLocation = Pick<LatestSnapshot, "partition_id" | "snapshot_i
  *
  * @throws ServerError `SNAPSHOT_DAMAGED`, `SNAPSHOT_TOO_NEW`
  */
-export async function readLatest(
+export async function readLatestFile(
   store: ObjectStore,
   partitionId: number,
 ): Promise<StoredLatestSnapshot | undefined> {
@@ -53,7 +53,7 @@ export async function readLatest(
  * listing the snapshots.
  * @param isWanted filters the listed snapshots, for example to omit those of another cluster
  */
-export async function findLatest(
+export async function findLatestSnapshot(
   store: ObjectStore,
   partitionId: number,
   isWanted: (metadata: SnapshotMetadata) => boolean = () => true,
@@ -68,7 +68,7 @@ export async function findLatest(
       damage = error.message;
     }
   }
-  const latest = await listSnapshots(store, partitionId, isWanted);
+  const latest = await rebuildLatestByListing(store, partitionId, isWanted);
   return latest && { latest, version: object?.version, damage };
 }
 
@@ -77,13 +77,13 @@ export async function findLatest(
  * missing `latest.json` to mean that there is no snapshot. Unlisted snapshots are then neither
  * found nor overwritten. A restore cannot make that assumption.
  */
-export async function findLatestForExport(
+export async function findLatestSnapshotForExport(
   store: ObjectStore,
   partitionId: number,
   isWanted?: (metadata: SnapshotMetadata) => boolean,
 ): Promise<StoredLatestSnapshot | undefined> {
   try {
-    return await findLatest(store, partitionId, isWanted);
+    return await findLatestSnapshot(store, partitionId, isWanted);
   } catch (error) {
     if (!isListingRefused(error)) throw error;
     // A damaged `latest.json` has to be repaired, which requires listing.
@@ -96,7 +96,7 @@ export async function findLatestForExport(
  * Builds the contents of `latest.json` from all complete snapshots. A snapshot is complete if it
  * has metadata, which is written after its parts and removed before them.
  */
-export async function listSnapshots(
+export async function rebuildLatestByListing(
   store: ObjectStore,
   partitionId: number,
   isWanted: (metadata: SnapshotMetadata) => boolean,
@@ -106,13 +106,15 @@ export async function listSnapshots(
   for (const { key } of objects) {
     const path = key.split("/")[1] ?? "";
     if (!key.endsWith("/metadata.json") || logIndexOfSnapshotFolder(path) === undefined) continue;
-    const metadata = await readMetadataIfIntact(store, key);
+    const metadata = await readSnapshotMetadataIfIntact(store, key);
     if (metadata?.partition_id !== partitionId || !isWanted(metadata)) continue;
     const { snapshot_id, min_applied_lsn, term, created_at, image } = metadata;
     const entry = { snapshot_id, min_applied_lsn, term, path, created_at, bytes: image.bytes };
     found.push({ metadata, entry });
   }
-  found.sort((left, right) => (isNewer(positionOf(left.entry), positionOf(right.entry)) ? -1 : 1));
+  found.sort((left, right) =>
+    isNewerSnapshot(snapshotPositionOf(left.entry), snapshotPositionOf(right.entry)) ? -1 : 1,
+  );
   const [newest] = found;
   if (newest === undefined) return undefined;
   const { version, cluster_name, cluster_fingerprint, node_name } = newest.metadata;
@@ -129,14 +131,14 @@ export async function listSnapshots(
  * Reads and checks the metadata of a snapshot.
  * @throws ServerError `SNAPSHOT_DAMAGED`, `SNAPSHOT_TOO_NEW`
  */
-export async function readMetadata(
+export async function readSnapshotMetadata(
   store: ObjectStore,
   { partition_id: partitionId, path, snapshot_id: snapshotId }: SnapshotLocation,
 ): Promise<SnapshotMetadata> {
   const objectKey = `${partitionId}/${path}/metadata.json`;
   const object = await store.get(objectKey, JSON_BYTES_MAX);
   if (object === undefined) throw snapshotDamagedError(objectKey, "it is missing");
-  const metadata = decodeMetadata(object.bytes, objectKey);
+  const metadata = decodeSnapshotMetadata(object.bytes, objectKey);
   const isSame = metadata.partition_id === partitionId && metadata.snapshot_id === snapshotId;
   if (!isSame) throw snapshotDamagedError(objectKey, "it is of another snapshot");
   const { format } = metadata.image;
@@ -155,13 +157,13 @@ export function readSnapshotImage(
 }
 
 /** Reads `metadata.json` of a snapshot. Returns undefined if it is missing or damaged. */
-export async function readMetadataIfIntact(
+export async function readSnapshotMetadataIfIntact(
   store: ObjectStore,
   objectKey: string,
 ): Promise<SnapshotMetadata | undefined> {
   try {
     const object = await store.get(objectKey, JSON_BYTES_MAX);
-    return object && decodeMetadata(object.bytes, objectKey);
+    return object && decodeSnapshotMetadata(object.bytes, objectKey);
   } catch (error) {
     if (hasCode(error, "SNAPSHOT_DAMAGED")) return undefined;
     throw error;
@@ -170,7 +172,7 @@ export async function readMetadataIfIntact(
 
 function checkedLatest(bytes: Uint8Array, partitionId: number): LatestSnapshot {
   const objectKey = latestFileKey(partitionId);
-  const latest = decodeLatest(bytes, objectKey);
+  const latest = decodeLatestFile(bytes, objectKey);
   if (latest.partition_id !== partitionId)
     throw snapshotDamagedError(objectKey, "it is of another partition");
   return latest;

@@ -9,7 +9,7 @@ export interface SnapshotFindings {
 }
 
 /** Reports the current snapshot problems as conditions, and clears the others. */
-export function reportSnapshots(
+export function reportSnapshotConditions(
   conditions: Conditions,
   { problems, strays }: SnapshotFindings,
 ): void {

@@ -6,11 +6,11 @@ import type { ClusterSeedData, PartitionSeedData } from "#cluster";
 import { ServerError } from "#core/errors/index";
 import { PARTITION_COUNT_MAX, uniformPartitionKeyRange } from "#partitioning";
 import type { ObjectStore } from "#platform/object-store/object-store";
-import { type ChosenSnapshot, SnapshotChoice } from "./choose-snapshot.ts";
+import { type ChosenSnapshot, SnapshotChooser } from "./choose-snapshot.ts";
 import type { SnapshotMetrics } from "./export-metrics.ts";
 import { findSnapshotsToRestore } from "./find-source.ts";
 import { readSnapshotImage } from "./read-snapshots.ts";
-import { encodeReport } from "./restore-report.ts";
+import { encodeRestoreReport } from "./restore-report.ts";
 import {
   CLUSTER_FILE_BYTES_MAX,
   CLUSTER_FILE_KEY,
@@ -20,7 +20,7 @@ import {
   snapshotDamagedError,
 } from "./snapshot-format.ts";
 
-export interface RestoreOptions {
+export interface SnapshotRestoreOptions {
   /** The object store that holds the snapshots. A restore never writes to it. */
   readonly store: ObjectStore;
   /**
@@ -51,7 +51,7 @@ export interface RestoredSeed extends ClusterSeedData {
 
 interface FoundPartition {
   readonly partitionId: number;
-  readonly choice: SnapshotChoice;
+  readonly choice: SnapshotChooser;
   /**
    * The snapshot to restore. An older snapshot replaces it if its image turns out to be damaged.
    */
@@ -67,7 +67,7 @@ interface FoundPartition {
  * applied is not undone.
  * @throws ServerError `SNAPSHOT_MISSING`, `SNAPSHOT_MISMATCH`, `SNAPSHOT_DAMAGED`
  */
-export async function readSeedFromSnapshots(given: RestoreOptions): Promise<RestoredSeed> {
+export async function readSeedFromSnapshots(given: SnapshotRestoreOptions): Promise<RestoredSeed> {
   const store = await findSnapshotsToRestore(given.store, given);
   const options = { ...given, store };
   const { logger } = options;
@@ -101,7 +101,7 @@ export async function readSeedFromSnapshots(given: RestoreOptions): Promise<Rest
     // Callers read `documents` after the images, since only then is it certain which snapshots the
     // restore report has to name.
     get documents() {
-      const report = encodeReport(store.location, partitions);
+      const report = encodeRestoreReport(store.location, partitions);
       return report === undefined ? documents : [...documents, report];
     },
     partitions: partitions.map((found) => seedOf(found, options)),
@@ -109,7 +109,7 @@ export async function readSeedFromSnapshots(given: RestoreOptions): Promise<Rest
   };
 }
 
-function seedOf(found: FoundPartition, options: RestoreOptions): PartitionSeedData {
+function seedOf(found: FoundPartition, options: SnapshotRestoreOptions): PartitionSeedData {
   const { partitionId, choice, chosen } = found;
   return {
     partitionId,
@@ -127,7 +127,7 @@ function seedOf(found: FoundPartition, options: RestoreOptions): PartitionSeedDa
 }
 
 async function findPartition(
-  options: RestoreOptions,
+  options: SnapshotRestoreOptions,
   partitionId: number,
   cluster: ClusterDocumentsFile,
 ): Promise<FoundPartition | undefined> {
@@ -135,7 +135,7 @@ async function findPartition(
   const key = `${partitionId}/latest.json`;
   const isOfCluster = ({ cluster_fingerprint: fingerprint }: SnapshotMetadata) =>
     fingerprint === cluster.cluster_fingerprint;
-  const choice = new SnapshotChoice({
+  const choice = new SnapshotChooser({
     store,
     partitionId,
     isWanted: (metadata) => isForced || isOfCluster(metadata),
@@ -168,7 +168,7 @@ function checkKeys(key: string, metadata: SnapshotMetadata, partitionCount: numb
 }
 
 function checkOrigin(
-  { clusterName, isForced, isNamed }: RestoreOptions,
+  { clusterName, isForced, isNamed }: SnapshotRestoreOptions,
   key: string,
   origin: { readonly cluster_name: string; readonly cluster_fingerprint: string },
 ): void {
@@ -192,7 +192,7 @@ function readDocument({ name, contents, sha256 }: ClusterDocumentsFile["document
 /** Reads the image of the currently chosen snapshot, and verifies its rows. */
 async function* readImage(
   { partitionId, chosen: { entry, metadata } }: FoundPartition,
-  { store, verifyImage, metrics, clock }: RestoreOptions,
+  { store, verifyImage, metrics, clock }: SnapshotRestoreOptions,
 ): AsyncGenerator<Uint8Array> {
   const startMs = clock.monotonicMs();
   const chunks = readSnapshotImage(store, { partition_id: partitionId, ...entry }, metadata);
@@ -206,7 +206,7 @@ async function* readImage(
   }
 }
 
-function missing({ store }: RestoreOptions, key: string, reason: string): ServerError {
+function missing({ store }: SnapshotRestoreOptions, key: string, reason: string): ServerError {
   return new ServerError("SNAPSHOT_MISSING", `${reason} (${store.location})`, {
     details: { key },
   });

@@ -5,7 +5,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ChosenSnapshot } from "./choose-snapshot.ts";
 
 /** The document with the report. A cluster that started empty has none. */
-export const REPORT_DOCUMENT = "snapshots/restored";
+export const RESTORE_REPORT_DOCUMENT = "snapshots/restored";
 
 /** The most skipped snapshots that the report lists. */
 const PASSED_OVER_MAX = 100;
@@ -36,7 +36,7 @@ export interface RestoredPartition {
  * Builds the metadata document with the restore report. Returns undefined if no partition has a
  * snapshot.
  */
-export function encodeReport(
+export function encodeRestoreReport(
   location: string,
   partitions: readonly RestoredPartition[],
 ): { readonly name: string; readonly contents: Uint8Array } | undefined {
@@ -54,12 +54,12 @@ export function encodeReport(
     newest,
     passedOver: passedOver.slice(0, PASSED_OVER_MAX),
   };
-  return { name: REPORT_DOCUMENT, contents: encodeJson(report) };
+  return { name: RESTORE_REPORT_DOCUMENT, contents: encodeJson(report) };
 }
 
 /**
  * Decodes the restore report. Returns undefined if a later version has written it in another form.
  */
-export function decodeReport(contents: Uint8Array): RestoreReport | undefined {
+export function decodeRestoreReport(contents: Uint8Array): RestoreReport | undefined {
   return reportSchema.safeParse(decodeJson(contents)).data;
 }

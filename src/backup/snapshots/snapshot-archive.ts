@@ -5,8 +5,8 @@ import { hasCode, ServerError } from "#core/errors/index";
 import { isListingRefused, type ObjectStore } from "#platform/object-store/object-store";
 import { writeImage } from "./image-parts.ts";
 import {
-  findLatestForExport,
-  readMetadataIfIntact,
+  findLatestSnapshotForExport,
+  readSnapshotMetadataIfIntact,
   type StoredLatestSnapshot,
 } from "./read-snapshots.ts";
 import {
@@ -20,7 +20,7 @@ import {
   type SnapshotOrigin,
   snapshotFolder,
 } from "./snapshot-format.ts";
-import { isNewer, positionOf } from "./snapshot-order.ts";
+import { isNewerSnapshot, snapshotPositionOf } from "./snapshot-order.ts";
 
 /** Identifies the cluster and the node that write to an archive. */
 export interface ArchiveIdentity {
@@ -92,7 +92,7 @@ export class SnapshotArchive {
    */
   async latest(partitionId: number): Promise<StoredLatestSnapshot | undefined> {
     const { store } = this.#options;
-    const stored = await findLatestForExport(store, partitionId, (metadata) =>
+    const stored = await findLatestSnapshotForExport(store, partitionId, (metadata) =>
       this.#isOwn(metadata),
     );
     if (stored === undefined) return undefined;
@@ -109,7 +109,8 @@ export class SnapshotArchive {
   async write(image: ExportedImage): Promise<LatestSnapshot> {
     const { partitionId, index } = image;
     const before = await this.latest(partitionId);
-    if (before !== undefined && !isNewer(image, positionOf(before.latest))) return before.latest;
+    if (before !== undefined && !isNewerSnapshot(image, snapshotPositionOf(before.latest)))
+      return before.latest;
     const snapshotId = `snap_${hexOf(this.#options.random.nextBytes(ID_BYTES))}`;
     const folder = snapshotFolder(index, snapshotId);
     try {
@@ -174,7 +175,8 @@ export class SnapshotArchive {
       const named = before?.latest.retained_snapshots ?? [];
       const others = named.filter(({ path }) => path !== snapshot.path);
       const isNamed = before?.damage === undefined && others.length < named.length;
-      const isLate = others[0] !== undefined && !isNewer(image, positionOf(others[0]));
+      const isLate =
+        others[0] !== undefined && !isNewerSnapshot(image, snapshotPositionOf(others[0]));
       if (before !== undefined && (isNamed || isLate)) return before.latest;
       image.assertCurrent();
       const { bytes: _, ...newest } = snapshot;
@@ -228,7 +230,9 @@ export class SnapshotArchive {
     for (const { path } of before?.retained_snapshots ?? []) {
       const folder = `${before?.partition_id}/${path}`;
       const metadataKey = `${folder}/metadata.json`;
-      const metadata = kept.has(path) ? undefined : await readMetadataIfIntact(store, metadataKey);
+      const metadata = kept.has(path)
+        ? undefined
+        : await readSnapshotMetadataIfIntact(store, metadataKey);
       if (metadata === undefined) continue;
       if (BigInt(metadata.cluster_fingerprint) !== identity.clusterFingerprint) continue;
       await this.#remove([
@@ -286,10 +290,10 @@ export class SnapshotArchive {
   ): Promise<boolean> {
     const { store, identity, isStillOwn } = this.#options;
     const metadataKey = keys.find(isMetadata);
-    const metadata = metadataKey && (await readMetadataIfIntact(store, metadataKey));
+    const metadata = metadataKey && (await readSnapshotMetadataIfIntact(store, metadataKey));
     // A folder without metadata is an interrupted export of the cluster that owns the store.
     if (!metadata) return index <= latest.min_applied_lsn && ((await isStillOwn?.()) ?? true);
-    if (isNewer(positionOf(metadata), positionOf(latest))) return false;
+    if (isNewerSnapshot(snapshotPositionOf(metadata), snapshotPositionOf(latest))) return false;
     return BigInt(metadata.cluster_fingerprint) === identity.clusterFingerprint;
   }
 
@@ -316,7 +320,7 @@ export class SnapshotArchive {
 async function withTerm(store: ObjectStore, latest: LatestSnapshot): Promise<LatestSnapshot> {
   if (latest.term !== undefined) return latest;
   const key = `${latest.partition_id}/${latest.path}/metadata.json`;
-  const term = (await readMetadataIfIntact(store, key))?.term;
+  const term = (await readSnapshotMetadataIfIntact(store, key))?.term;
   const [newest, ...others] = latest.retained_snapshots;
   return {
     ...latest,

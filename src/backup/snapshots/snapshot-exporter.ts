@@ -6,10 +6,10 @@ import type { Random } from "#base/random";
 import { recoveryEpochOfTerm, type SnapshotSource } from "#cluster";
 import { hasCode } from "#core/errors/index";
 import { notLeaderError } from "#runtime/partition/inspection/leader-query";
-import type { ExportArchive } from "./cluster-archive.ts";
+import type { SnapshotExportTarget } from "./cluster-archive.ts";
 import type { SnapshotMetrics } from "./export-metrics.ts";
 import type { LatestSnapshot } from "./snapshot-format.ts";
-import { positionOf } from "./snapshot-order.ts";
+import { snapshotPositionOf } from "./snapshot-order.ts";
 
 /** The exporter's view of a replica on this node. */
 export interface ExportedPartition {
@@ -31,7 +31,7 @@ export interface ExportTriggers {
 }
 
 export interface SnapshotExporterOptions {
-  readonly archive: ExportArchive;
+  readonly archive: SnapshotExportTarget;
   readonly triggers: ExportTriggers;
   readonly concurrencyMax: number;
   partitions(): readonly ExportedPartition[];
@@ -380,7 +380,7 @@ function isOfHistory(
   latest: LatestSnapshot,
   { term, isLeader, appliedIndex }: ExportedPartition,
 ): boolean {
-  const { term: since, index } = positionOf(latest);
+  const { term: since, index } = snapshotPositionOf(latest);
   return (
     recoveryEpochOfTerm(since) === recoveryEpochOfTerm(term) && !(isLeader && index > appliedIndex)
   );

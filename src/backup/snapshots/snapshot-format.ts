@@ -98,11 +98,11 @@ export const CLUSTER_FILE_KEY = "cluster.json";
 export const HEARTBEAT_FILE_KEY = "alive.json";
 
 /** The parent folder for clusters that were not the first at a destination. */
-export const CLUSTER_FOLDERS = "clusters";
+export const OTHER_CLUSTERS_FOLDER = "clusters";
 
 /** Returns the folder of a cluster that was not the first at its destination. */
 export function clusterFolder(fingerprint: bigint | string): string {
-  return `${CLUSTER_FOLDERS}/${fingerprint}`;
+  return `${OTHER_CLUSTERS_FOLDER}/${fingerprint}`;
 }
 
 export function latestFileKey(partitionId: number): string {
@@ -120,7 +120,7 @@ export function logIndexOfSnapshotFolder(folder: string): number | undefined {
   return digits === undefined ? undefined : Number(digits);
 }
 
-export function partName(position: number): string {
+export function imagePartName(position: number): string {
   return `image-${`${position}`.padStart(5, "0")}.bin`;
 }
 
@@ -133,11 +133,11 @@ export function encodeSnapshotJson<T extends object>(contents: Omit<T, "version"
  * Decodes `latest.json`.
  * @throws ServerError `SNAPSHOT_DAMAGED`, `SNAPSHOT_TOO_NEW`
  */
-export function decodeLatest(bytes: Uint8Array, objectKey: string): LatestSnapshot {
+export function decodeLatestFile(bytes: Uint8Array, objectKey: string): LatestSnapshot {
   return decodeFile(latestSchema, bytes, objectKey);
 }
 
-export function decodeMetadata(bytes: Uint8Array, objectKey: string): SnapshotMetadata {
+export function decodeSnapshotMetadata(bytes: Uint8Array, objectKey: string): SnapshotMetadata {
   return decodeFile(snapshotSchema, bytes, objectKey);
 }
 

@@ -13,12 +13,12 @@ export interface SnapshotPosition {
  * The later term wins. After most replicas were lost, the survivors continue from a lower index,
  * and snapshots beyond it belong to an abandoned history. Within a term, the higher index wins.
  */
-export function isNewer(one: SnapshotPosition, other: SnapshotPosition): boolean {
+export function isNewerSnapshot(one: SnapshotPosition, other: SnapshotPosition): boolean {
   return one.term > other.term || (one.term === other.term && one.index > other.index);
 }
 
 /** Position of a snapshot; one whose term is not known is older than all others. */
-export function positionOf({
+export function snapshotPositionOf({
   term = 0,
   min_applied_lsn: index,
 }: Pick<RetainedSnapshot, "term" | "min_applied_lsn">): SnapshotPosition {

@@ -5,7 +5,7 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { NodeCalls } from "#cluster";
 import type { SnapshotList, SnapshotRow } from "#core/api-types/operators";
 import { ServerError } from "#core/errors/index";
-import type { ExportArchive } from "./cluster-archive.ts";
+import type { SnapshotExportTarget } from "./cluster-archive.ts";
 import type { SnapshotExporter } from "./snapshot-exporter.ts";
 import type { LatestSnapshot, RetainedSnapshot } from "./snapshot-format.ts";
 
@@ -13,7 +13,7 @@ export interface SnapshotServicesOptions {
   readonly nodeId: number;
   readonly calls: NodeCalls;
   readonly exporter: SnapshotExporter;
-  readonly archive: ExportArchive;
+  readonly archive: SnapshotExportTarget;
   readonly scheduler: Scheduler;
   partitionIds(): readonly number[];
   /** Nodes that hold a replica. */

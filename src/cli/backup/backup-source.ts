@@ -10,7 +10,7 @@ import {
   chooseRestorePoint,
   ENCRYPTION_KEYS_DOCUMENT,
   type RestorePoint,
-  readNewestDocuments,
+  readKeysFile,
 } from "#backup/backups/index";
 import { decodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
@@ -158,7 +158,7 @@ export async function tryMasterKey(
   run: CommandRun<BackupSourceOptions>,
   { store }: RestorePoint,
 ): Promise<string | undefined> {
-  const keys = (await readNewestDocuments(store)).documents.find(
+  const keys = (await readKeysFile(store)).documents.find(
     ({ name }) => name === ENCRYPTION_KEYS_DOCUMENT,
   );
   if (keys === undefined) return undefined;

@@ -1,5 +1,5 @@
 import { readRestoredBackup } from "#backup/restore/report";
-import { decodeReport, REPORT_DOCUMENT } from "#backup/snapshots/restore-report";
+import { decodeRestoreReport, RESTORE_REPORT_DOCUMENT } from "#backup/snapshots/restore-report";
 import { type Cluster, readRestoreOrigin } from "#cluster";
 import { formatAllows } from "#core/records/formats";
 import type { AuditBatch } from "#core/state-machine/index";
@@ -82,8 +82,8 @@ async function readRestore(metadata: Cluster["metadata"]): Promise<AuditedRestor
     const { name, location: backupLocation, time: moment } = backup;
     return { source: `backup ${name}`, location: backupLocation, moment, cluster };
   }
-  const document = await metadata.get(REPORT_DOCUMENT);
-  const report = document && decodeReport(document.contents);
+  const document = await metadata.get(RESTORE_REPORT_DOCUMENT);
+  const report = document && decodeRestoreReport(document.contents);
   if (report === undefined && cluster === undefined) return undefined;
   return {
     source: "snapshots",

@@ -1,4 +1,8 @@
-import { type BackupHealth, backupHealthOf, reportBackups } from "#backup/backups/watch-backups";
+import {
+  type BackupHealth,
+  backupHealthOf,
+  reportBackupConditions,
+} from "#backup/backups/watch-backups";
 import type { BackupStatus } from "#core/api-types/backups";
 import { ServerError } from "#core/errors/index";
 import type { Feature, NodeParts } from "../feature.ts";
@@ -30,7 +34,10 @@ export function openBackups(parts: NodeParts): Feature {
   const { archiveIntervalMs } = configuration.backup;
   return {
     reportConditions: () =>
-      reportBackups(conditions, backups.status, { nowMs: clock.nowMs(), archiveIntervalMs }),
+      reportBackupConditions(conditions, backups.status, {
+        nowMs: clock.nowMs(),
+        archiveIntervalMs,
+      }),
     close: () => backups.close(),
   };
 }

@@ -1,4 +1,4 @@
-import { registerResumeServices } from "#backup/restore/pause";
+import { registerResumeRpcs } from "#backup/restore/pause";
 import { registerRestoreReport } from "#backup/restore/report";
 import { restoredSubscriptionNote } from "#connectors/subscriptions/after-restore";
 import { describeRestoredRelease } from "#runtime/releases/after-restore";
@@ -8,7 +8,7 @@ import type { NodeSubscriptions } from "./subscriptions.ts";
 
 /** Lets operators resume a cluster that was restored in the paused state. */
 export function openClusterResume({ cluster, registry }: NodeParts): Feature {
-  registerResumeServices(cluster, registry);
+  registerResumeRpcs(cluster, registry);
   return {};
 }
 

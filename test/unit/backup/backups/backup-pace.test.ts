@@ -1,13 +1,13 @@
 // How fast a node writes an image, in virtual time.
 import { expect, test } from "vitest";
-import { BackupPace } from "#backup/backups/backup-pace";
+import { BackupThrottle } from "#backup/backups/backup-pace";
 
 const BLOCK_BYTES = 128 * 1024;
 const BLOCKS = 1_000;
 
 /** Minutes for 10 GB, where a block takes `workMs` with the time that it waits behind calls. */
 function minutesFor({ busyShare = 1, hasCalls = true, workMs = 2, rowBytes = 1_000 }): number {
-  const pace = new BackupPace();
+  const pace = new BackupThrottle();
   const work = { bytes: BLOCK_BYTES, rows: BLOCK_BYTES / rowBytes };
   let nowMs = 0;
   for (let block = 0; block < BLOCKS; block++) {
@@ -37,7 +37,7 @@ test("a node that is busy with the backup alone does not rest", () => {
 });
 
 test("a backup that was held up does not make up for it", () => {
-  const pace = new BackupPace();
+  const pace = new BackupThrottle();
   const work = { bytes: 120_000, rows: 0 };
   pace.restAfter(work, { nowMs: 0, busyShare: 1, applied: 1 });
   expect(pace.restAfter(work, { nowMs: 5_000, busyShare: 1, applied: 2 })).toBe(0);

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 
-import { ENCRYPTION_KEYS_DOCUMENT, NewestDocumentsWriter } from "#backup/backups/newest-documents";
+import { ENCRYPTION_KEYS_DOCUMENT, KeysFileWriter } from "#backup/backups/newest-documents";
 import { createPartSplitter } from "#backup/backups/part-bounds";
 import { PartSpool } from "#backup/backups/part-spool";
 import { readPart, writePart } from "#backup/backups/parts";
@@ -61,7 +61,7 @@ test("the store has the keys of the cluster, whatever a node knew, and after a r
   };
   const save = async (known: number, latest: number) => {
     const metadata = { get: read(known), getLatest: read(latest) };
-    await new NewestDocumentsWriter(store, metadata, async () => undefined).save();
+    await new KeysFileWriter(store, metadata, async () => undefined).save();
     const [{ base64 }] = store.json("keys.json")["contents"] as [{ base64: string }];
     return JSON.parse(atob(base64));
   };

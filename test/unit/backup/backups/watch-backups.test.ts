@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { backupHealthOf, reportBackups } from "#backup/backups/watch-backups";
+import { backupHealthOf, reportBackupConditions } from "#backup/backups/watch-backups";
 import { NOOP_CONDITIONS } from "#base/conditions";
 import type { BackupStatus, BackupSummary } from "#core/api-types/backups";
 
@@ -27,7 +27,7 @@ test.each([
     replace: (code, findings) => void codes.push(...findings.map(() => code)),
   };
 
-  reportBackups(conditions, statusOf(fields), { nowMs, archiveIntervalMs: 2_000 });
+  reportBackupConditions(conditions, statusOf(fields), { nowMs, archiveIntervalMs: 2_000 });
 
   expect(codes).toEqual(expected);
 });

@@ -1,6 +1,6 @@
 // Whether a cluster still works whose snapshots are restored, told by its sign of life.
 import { beforeEach, expect, test } from "vitest";
-import { Heartbeat, isSourceClusterAlive } from "#backup/snapshots/heartbeat";
+import { HeartbeatFileWriter, isSourceClusterAlive } from "#backup/snapshots/heartbeat";
 import type { ScheduledCall } from "#base/clock";
 import { MemoryStore } from "./memory-store.ts";
 
@@ -48,9 +48,9 @@ async function played<T>(answer: Promise<T>): Promise<T> {
   }
 }
 
-function heartbeatOf({ isWriting = true, hasFolder = true } = {}): Heartbeat {
+function heartbeatOf({ isWriting = true, hasFolder = true } = {}): HeartbeatFileWriter {
   const folder = async () => (hasFolder ? store : undefined);
-  return new Heartbeat({ clock, scheduler, folder, isWriting: () => isWriting });
+  return new HeartbeatFileWriter({ clock, scheduler, folder, isWriting: () => isWriting });
 }
 
 const look = () => played(isSourceClusterAlive(store, { clock, scheduler }));

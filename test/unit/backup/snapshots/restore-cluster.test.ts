@@ -1,6 +1,6 @@
 // Which snapshots a new cluster starts from when some are damaged, missing, or out of reach.
 import { afterAll, beforeEach, describe, expect, test } from "vitest";
-import { DocumentBackup } from "#backup/snapshots/document-backup";
+import { ClusterFileWriter } from "#backup/snapshots/document-backup";
 import { PART_BYTES } from "#backup/snapshots/image-parts";
 import { readSeedFromSnapshots } from "#backup/snapshots/restore-cluster";
 import { SnapshotArchive } from "#backup/snapshots/snapshot-archive";
@@ -38,7 +38,7 @@ beforeEach(async () => {
   nowMs = START_MS;
   drawn = 0;
   const contents = new TextEncoder().encode("services");
-  const backup = new DocumentBackup({
+  const backup = new ClusterFileWriter({
     identity: IDENTITY,
     metadata: {
       list: async () => ["schema/registry"],

@@ -1,7 +1,11 @@
 // What is in the store after exports that succeed, fail half way, or meet another writer.
 import { beforeEach, describe, expect, test } from "vitest";
 import { PART_BYTES } from "#backup/snapshots/image-parts";
-import { readLatest, readMetadata, readSnapshotImage } from "#backup/snapshots/read-snapshots";
+import {
+  readLatestFile,
+  readSnapshotImage,
+  readSnapshotMetadata,
+} from "#backup/snapshots/read-snapshots";
 import {
   type ArchiveIdentity,
   type ExportedImage,
@@ -52,9 +56,9 @@ function imageOf(index: number, contents: readonly Uint8Array[], term = 5): Expo
 const SMALL = [Uint8Array.of(1, 2, 3)];
 
 async function readBack(): Promise<Uint8Array> {
-  const stored = await readLatest(store, 3);
+  const stored = await readLatestFile(store, 3);
   if (stored === undefined) throw new Error("There is no snapshot");
-  const metadata = await readMetadata(store, stored.latest);
+  const metadata = await readSnapshotMetadata(store, stored.latest);
   const parts: Uint8Array[] = [];
   for await (const part of readSnapshotImage(store, stored.latest, metadata)) parts.push(part);
   return Buffer.concat(parts);
