@@ -50,7 +50,7 @@ export function restateCodeOf(code: ErrorCode): RestateCode | undefined {
 /**
  * Creates a plain-text error, the form used when a request is refused before its route handles it.
  */
-export function textError(code: ErrorCode, message: string): AdminError {
+export function plainTextError(code: ErrorCode, message: string): AdminError {
   return new AdminError(code, message, { form: "text" });
 }
 

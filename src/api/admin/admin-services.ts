@@ -20,13 +20,13 @@ import type { AuditRecorder } from "#security/audit/no-audit";
 import type { Identity } from "#security/auth/identity";
 import type { ClientVisibility } from "#security/permissions/view";
 import type { OperatorBoard } from "./board/board.ts";
-import type { OperationDirectory } from "./bulk/operation-directory.ts";
-import type { Discover, PostToDeployment } from "./discovery.ts";
+import type { BulkOperationDirectory } from "./bulk/operation-directory.ts";
+import type { PostToDeployment, SendDiscoveryRequest } from "./discovery.ts";
 import type { AccessServices } from "./routes/access.ts";
 import type { CertificateServices } from "./routes/certificates.ts";
 import type { ChangeFeedServices } from "./routes/change-feed.ts";
 import type { ContractServices } from "./routes/contracts.ts";
-import type { EventServices } from "./routes/events.ts";
+import type { OutgoingEventServices } from "./routes/events.ts";
 import type { ObjectListServices } from "./routes/find-objects.ts";
 import type { ImportServices } from "./routes/import.ts";
 import type { KafkaServices } from "./routes/kafka-clusters.ts";
@@ -106,7 +106,7 @@ export interface QueryRunner {
 }
 
 /** Sends a call under the rules of the ingress; rejects with `ServerError` if it is refused. */
-export type SendCall = (
+export type SendHandlerCall = (
   call: NamedCall,
   /**
    * The secret that authenticated the sender, and the access restrictions of its token.
@@ -133,7 +133,7 @@ export type AllAdminServices = AdminServices &
   CertificateServices &
   ChangeFeedServices &
   ContractServices &
-  EventServices &
+  OutgoingEventServices &
   ImportServices &
   KafkaServices &
   LimitUsageServices &
@@ -161,7 +161,7 @@ export interface AdminServices {
   readonly auditStore: Pick<AuditStore, "lines" | "segments">;
   readonly subscriptions: Pick<SubscriptionService, "list">;
   readonly partitions: PartitionClient;
-  readonly sendCall: SendCall;
+  readonly sendCall: SendHandlerCall;
   readonly payloadRules: PayloadRules;
   readonly inspection: InspectorClient;
   readonly changes: Pick<ClusterInvocationChanges, "subscribe">;
@@ -172,12 +172,12 @@ export interface AdminServices {
   readonly trends: FailureCauseTrends;
   readonly outlook: Pick<ActivityOverviewService, "answer">;
   readonly schedules: PartitionScanner["schedules"];
-  readonly operations: OperationDirectory;
+  readonly operations: BulkOperationDirectory;
   /** The SQL query engine, or undefined on nodes without one. */
   readonly introspection: QueryRunner | undefined;
   /** The timeout of one query, list or search. */
   readonly queryTimeoutMs: number;
-  readonly discover: Discover;
+  readonly discover: SendDiscoveryRequest;
   readonly post: PostToDeployment;
   readonly pause: (durationMs: number) => Promise<void>;
   /** Tells the node that deployments have changed. Routes call it after every such change. */

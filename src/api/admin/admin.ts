@@ -15,7 +15,7 @@ import {
   READ_BODY_BUDGET_BYTES,
   WRITE_BODY_BUDGET_BYTES,
 } from "./body-size.ts";
-import { OperationDirectory, type OperationPeers } from "./bulk/operation-directory.ts";
+import { BulkOperationDirectory, type BulkOperationPeers } from "./bulk/operation-directory.ts";
 import { toAdminError } from "./error-mapping.ts";
 import {
   emptyResponse,
@@ -28,11 +28,14 @@ import { isCrossSiteChange } from "./foreign-pages.ts";
 import { adminOpenApi } from "./openapi-document.ts";
 import { readRequest } from "./read-request.ts";
 import { handleWithAudit, requestIdOf } from "./record-request.ts";
-import { type InvocationScanDependencies, RemovedDeployments } from "./removed-deployments.ts";
+import {
+  type InvocationScanDependencies,
+  RemovedDeploymentCleaner,
+} from "./removed-deployments.ts";
 import type { RouteReply, RouteRequest } from "./route.ts";
 import { type RouteMatch, Router } from "./router.ts";
 import { ALL_ROUTES } from "./routes/all-routes.ts";
-import { health } from "./routes/server.ts";
+import { healthRoute } from "./routes/server.ts";
 import { FailureCauseTrends } from "./views/cause-trends.ts";
 import { EventStreamLimiter } from "./views/event-stream.ts";
 import { LongPollCache } from "./views/live-responses.ts";
@@ -64,7 +67,7 @@ export type AdminOptions = Omit<
     /** Enforces the rate limits of tokens. Without it, the admin API does not limit rates. */
     readonly rates?: RateLimitOptions | undefined;
     /** Reaches the admin APIs of the other nodes. Without it, the node acts as a single node. */
-    readonly peers?: OperationPeers;
+    readonly peers?: BulkOperationPeers;
     /** The folder of the built console. Without it, no console is served. */
     readonly webUiFolder?: string | undefined;
   };
@@ -72,7 +75,7 @@ export type AdminOptions = Omit<
 export interface Admin {
   /** Handles an admin request from any HTTP version or listener. */
   readonly handle: HttpHandler;
-  /** Handles a request that the admin API of another node has sent through `OperationPeers`. */
+  /** Handles a request that the admin API of another node has sent through `BulkOperationPeers`. */
   answerPeer(request: Uint8Array): Uint8Array;
   /**
    * Returns the numbers of requests, body bytes and streams currently held for clients. All are 0
@@ -83,7 +86,7 @@ export interface Admin {
   close(): void;
 }
 
-const ALONE: OperationPeers = {
+const ALONE: BulkOperationPeers = {
   nodeId: 1,
   nodeIds: () => [1],
   ask: () => Promise.reject(new Error("There is no other node")),
@@ -92,8 +95,8 @@ const ALONE: OperationPeers = {
 /** Builds the admin API; the server of the admin port passes requests to it. */
 export function createAdmin(options: AdminOptions): Admin {
   const { registry, callInventory, logger } = options;
-  const removed = callInventory && new RemovedDeployments(registry, callInventory, logger);
-  const operations = new OperationDirectory(options.peers ?? ALONE);
+  const removed = callInventory && new RemovedDeploymentCleaner(registry, callInventory, logger);
+  const operations = new BulkOperationDirectory(options.peers ?? ALONE);
   const live = new LongPollCache(options.changes);
   const board = new OperatorBoard({ ...options, onChange: () => live.noteChange() });
   const outlook = new ActivityOverviewService(registry.view());
@@ -216,7 +219,7 @@ class AdminServer {
     const [pathname = "/", search = ""] = (request.url ?? "/").split("?", 2);
     const match = this.#router.match(request.method ?? "GET", pathname);
     // An overloaded node is still healthy, so health probes are exempt from the limit.
-    const isProbe = match.kind === "route" && match.route === health;
+    const isProbe = match.kind === "route" && match.route === healthRoute;
     if (this.#requestCount > this.#requestsMax && !isProbe) {
       throw new AdminError("TOO_MANY_REQUESTS", "Too many requests", { form: "empty" });
     }

@@ -24,7 +24,7 @@ export const BODY_SIZE_LIMITS = {
   payloads: { bytesMax: LARGE_BODY_BYTES_MAX, valuesMax: Number.POSITIVE_INFINITY },
 } as const;
 
-export type BodySize = keyof typeof BODY_SIZE_LIMITS;
+export type BodySizeClass = keyof typeof BODY_SIZE_LIMITS;
 
 /**
  * The total bytes of large bodies that requests in progress may hold. Reads and changes have

@@ -44,7 +44,7 @@ interface Demand
  * Returns the deployment that the invoker will choose for a call's next attempt. That may be an
  * older or a removed deployment, if the newest deployment lacks the handler.
  */
-export function deploymentOfCall(
+export function deploymentForNextAttempt(
   schema: SchemaSnapshot,
   { service, handler, pinned }: Pick<Demand, "service" | "handler" | "pinned">,
 ): DeploymentId | undefined {
@@ -89,7 +89,7 @@ export async function findDeploymentDependents(
  * still need. Unknown ids pass.
  * @throws AdminError `DEPLOYMENT_IN_USE`
  */
-export async function requireDrained(
+export async function requireDeploymentsDrained(
   services: AdminServices,
   caller: RequestCaller,
   ids: readonly string[],
@@ -155,7 +155,7 @@ async function findSources(
 
 function resolveNeed(schema: SchemaSnapshot, demand: Demand): CodeDependents {
   const { kind, service, handler, type, count, example } = demand;
-  const stored = schema.storedDeployment(deploymentOfCall(schema, demand) ?? "");
+  const stored = schema.storedDeployment(deploymentForNextAttempt(schema, demand) ?? "");
   const registeredType = stored?.services.find(({ name }) => name === service)?.type;
   const target = { service_type: type ?? registeredType ?? null, deployment: stored?.id ?? null };
   return { kind, service, handler, ...target, count: Number(count), example };

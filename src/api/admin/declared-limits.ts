@@ -11,7 +11,7 @@ import { type RuleServices, requireRulesApplied } from "./routes/rules.ts";
  *   too
  * @throws ServerError `PARTITION_UNAVAILABLE`
  */
-export async function awaitDeclaredLimits(
+export async function awaitServiceSettingsApplied(
   { awaitLimits }: Pick<RuleServices, "awaitLimits">,
   declaring: readonly StoredService[],
   before: SchemaSnapshot,
@@ -35,7 +35,7 @@ export async function awaitDeclaredLimits(
  *
  * @throws ServerError `PARTITION_UNAVAILABLE`
  */
-export async function awaitExpiryChange(
+export async function awaitObjectExpiryApplied(
   { awaitLimits, registry }: Pick<AdminServices, "awaitLimits" | "registry">,
   before: SchemaSnapshot,
 ): Promise<void> {

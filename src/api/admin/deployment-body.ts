@@ -11,7 +11,7 @@ import {
 import { lastReleaseChange } from "#runtime/schema/release";
 import { currentReleaseOf } from "#runtime/schema/release-changes";
 import { formatNanoTimestamp } from "./nano-timestamp.ts";
-import { serviceBody } from "./service-body.ts";
+import { serviceReplyOf } from "./service-body.ts";
 
 const PROTOCOL_TYPES = {
   "bidi-stream": "BidiStream",
@@ -24,7 +24,7 @@ const HTTP_VERSIONS = { http1: "HTTP/1.1", h2: "HTTP/2.0" } as const;
  *
  * @param hidesSecrets prints `***` for header values, the address's query string, and the role
  */
-export function deploymentBody<Service>(
+export function deploymentReplyOf<Service>(
   deployment: StoredDeployment,
   services: readonly Service[],
   hidesSecrets = false,
@@ -72,7 +72,7 @@ export function deploymentSummary(
 ): DeploymentReply {
   const services = deployment.services.map(({ name, revision }) => ({ name, revision }));
   return {
-    ...deploymentBody(deployment, services, hidesSecrets),
+    ...deploymentReplyOf(deployment, services, hidesSecrets),
     release: releaseOf(deployment, snapshot),
   };
 }
@@ -82,9 +82,9 @@ export function deploymentDetails(
   snapshot: SchemaSnapshot,
   { hidesSecrets = false, rules }: { hidesSecrets?: boolean; rules?: readonly FlowRule[] },
 ): DeploymentReply<ServiceReply> {
-  const body = deploymentBody(
+  const body = deploymentReplyOf(
     deployment,
-    deploymentServiceBodies(deployment, snapshot, rules),
+    deploymentServiceReplies(deployment, snapshot, rules),
     hidesSecrets,
   );
   return { ...body, release: releaseOf(deployment, snapshot) };
@@ -107,12 +107,12 @@ function releaseOf(
  *
  * @param rules the flow-control rules. Without them, the bodies do not mention rules.
  */
-export function deploymentServiceBodies(
+export function deploymentServiceReplies(
   deployment: StoredDeployment,
   snapshot: SchemaSnapshot,
   rules: readonly FlowRule[] | undefined,
 ): readonly ServiceReply[] {
   const revisions = deployment.services.map((service) => ({ deployment, service }));
   const reports = new ServiceMetadataReports(snapshot, rules, revisions);
-  return revisions.map((revision) => serviceBody(revision, snapshot, reports));
+  return revisions.map((revision) => serviceReplyOf(revision, snapshot, reports));
 }

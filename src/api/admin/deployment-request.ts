@@ -36,13 +36,13 @@ export const additionalHeadersSchema = z
     );
   });
 
-export const requireReplaySchema = z
+export const requireReplayFlagSchema = z
   .boolean()
   .default(false)
   .describe("Change nothing unless recorded calls take the same steps with this code");
 
 /** The fields of a request that say where a deployment is, and how it is reached. */
-export interface ConnectionFields {
+export interface DeploymentConnectionFields {
   readonly uri?: string | null | undefined;
   readonly use_http_11?: boolean | null | undefined;
   readonly arn?: string | null | undefined;
@@ -58,7 +58,7 @@ export interface ConnectionFields {
  * @throws AdminError if the fields are invalid
  */
 export function parseDeploymentConnection(
-  fields: ConnectionFields,
+  fields: DeploymentConnectionFields,
   present?: DeploymentConnection,
 ): DeploymentConnection {
   const { uri, arn, assume_role_arn: role, use_http_11: useHttp11 } = fields;

@@ -56,7 +56,7 @@ export interface DiscoveryFailure {
   readonly error: AdminError;
 }
 
-export function statusFailure(response: DiscoverResponse): DiscoveryFailure {
+export function discoveryStatusFailure(response: DiscoverResponse): DiscoveryFailure {
   const { status } = response;
   const kind = UNAVAILABLE_STATUSES.has(status)
     ? "unavailable"
@@ -69,7 +69,7 @@ export function statusFailure(response: DiscoverResponse): DiscoveryFailure {
   return { kind, error: discoveryError("DEPLOYMENT_UNREACHABLE", reason) };
 }
 
-export function transportFailure(
+export function discoveryTransportFailure(
   cause: unknown,
   { uri, httpVersion }: Pick<DiscoverRequest, "uri" | "httpVersion">,
 ): DiscoveryFailure {
@@ -83,13 +83,13 @@ export function transportFailure(
   const reason = isHttp1Peer
     ? "server possibly supports only HTTP1.1, consider discovery with --use-http1.1."
     : (tlsProblem ?? `${describe(cause)}${hintFor(cause, uri)}`);
-  const message = withDeploymentUri(uri, reason);
+  const message = prefixWithDeploymentUri(uri, reason);
   const kind = tlsProblem === undefined ? kindOf(transportCode, cause) : "final";
   return { kind, error: discoveryError(code, message, cause) };
 }
 
 /** Prefixes a reason with the deployment's URI, unless the transport has already done so. */
-export function withDeploymentUri(uri: string, reason: string): string {
+export function prefixWithDeploymentUri(uri: string, reason: string): string {
   const start = `error when calling '${uri}': `;
   return reason.startsWith(start) ? reason : start + reason;
 }

@@ -11,8 +11,8 @@ import {
   type DiscoveryFailure,
   type DiscoveryFailureKind,
   discoveryError,
-  statusFailure,
-  transportFailure,
+  discoveryStatusFailure,
+  discoveryTransportFailure,
 } from "./discovery-failure.ts";
 
 /** A request for a deployment's manifest. */
@@ -41,10 +41,10 @@ export interface DiscoverResponse {
  *
  * On failure it rejects with an error that has the transport's `code`.
  */
-export type Discover = (request: DiscoverRequest) => Promise<DiscoverResponse>;
+export type SendDiscoveryRequest = (request: DiscoverRequest) => Promise<DiscoverResponse>;
 
 /** A POST request to a deployment. */
-export interface PostRequest extends DiscoverRequest {
+export interface DeploymentPostRequest extends DiscoverRequest {
   /** The path to append to the deployment's path. It starts with a slash. */
   readonly path: string;
   readonly body: Uint8Array;
@@ -55,11 +55,11 @@ export interface PostRequest extends DiscoverRequest {
   readonly series?: AbortSignal;
 }
 
-/** Sends one POST request to a deployment, with the same added headers and errors as `Discover`. */
-export type PostToDeployment = (request: PostRequest) => Promise<DiscoverResponse>;
+/** Sends one POST request to a deployment, with the same added headers and errors as `SendDiscoveryRequest`. */
+export type PostToDeployment = (request: DeploymentPostRequest) => Promise<DiscoverResponse>;
 
 export interface DiscoveryDependencies {
-  readonly discover: Discover;
+  readonly discover: SendDiscoveryRequest;
   readonly clock: Clock;
   readonly pause: (durationMs: number) => Promise<void>;
 }
@@ -148,17 +148,17 @@ function afterWaiting({ kind, error }: DiscoveryFailure, elapsedMs: number): Adm
 }
 
 async function ask(
-  discover: Discover,
+  discover: SendDiscoveryRequest,
   request: DiscoverRequest,
 ): Promise<DiscoveredDeployment | DiscoveryFailure> {
   let response: DiscoverResponse;
   try {
     response = await discover(request);
   } catch (error) {
-    return transportFailure(error, request);
+    return discoveryTransportFailure(error, request);
   }
   const { status, headers, body } = response;
-  if (status < 200 || status > 299) return statusFailure(response);
+  if (status < 200 || status > 299) return discoveryStatusFailure(response);
   const parsed = parseManifest(headers.get("content-type"), body);
   if (!parsed.ok) {
     const code = parsed.code === undefined ? "MANIFEST_UNREADABLE" : MANIFEST_CODES[parsed.code];

@@ -23,7 +23,7 @@ export interface BufferedResponse {
   readonly body: Uint8Array;
 }
 
-export interface BodyBounds {
+export interface ReadBodyOptions {
   readonly bytesMax: number;
   readonly hold: BodyReservation;
   /**
@@ -41,7 +41,7 @@ export interface BodyBounds {
  */
 export async function readBody(
   request: HttpRequest,
-  { bytesMax, hold, takesTurns }: BodyBounds,
+  { bytesMax, hold, takesTurns }: ReadBodyOptions,
 ): Promise<Uint8Array> {
   if (Number(request.headers["content-length"]) > bytesMax)
     throw bodyTooLargeError(`${bytesMax} bytes`);

@@ -13,7 +13,7 @@ import { AdminError } from "./admin-error.ts";
 import type { AdminServices } from "./admin-services.ts";
 import { parsePageCursor, printPageCursor } from "./page-cursor.ts";
 import { queryPartition } from "./views/inspectors.ts";
-import type { ExpiryResponse } from "./views/object-expiry.ts";
+import type { ObjectExpiryResponse } from "./views/object-expiry.ts";
 
 /** A page ends when it has read this many rows, of any service, or has taken this long. */
 const PAGE_ROWS_MAX = 100_000;
@@ -32,7 +32,7 @@ export interface ExpiryForecastQuery extends Pick<ObjectSettings, "expiresAfterM
  *
  * @throws AdminError `UPGRADE_UNFINISHED` or `INVALID_ARGUMENT`, or the error of a partition
  */
-export async function forecastExpiry(
+export async function forecastObjectExpiry(
   { inspection, clock, format }: Services,
   { service, expiresAfterMs, handler, after }: ExpiryForecastQuery,
 ): Promise<ExpiryForecast> {
@@ -48,7 +48,7 @@ export async function forecastExpiry(
   for (let rowCount = 0; partitionId !== undefined && rowCount < PAGE_ROWS_MAX; ) {
     const request = { partitionId, service, expiresAfterMs: expiresAfterMs ?? null, after: next };
     const bytes = await queryPartition(inspection, "console.expiry", request);
-    const answer = decodeJson<ExpiryResponse>(bytes as Uint8Array);
+    const answer = decodeJson<ObjectExpiryResponse>(bytes as Uint8Array);
     counts = addExpiryCounts(counts, answer);
     rowCount += answer.rowCount;
     next = answer.next;
@@ -68,7 +68,7 @@ export async function forecastExpiry(
  * Returns the idle time after which a service's virtual objects expire, or `undefined` if they
  * never do or the service is unknown.
  */
-export function expiryMsOf(snapshot: SchemaSnapshot, name: string): number | undefined {
+export function objectExpiryMsOf(snapshot: SchemaSnapshot, name: string): number | undefined {
   const service = snapshot.latestRevision(name)?.service;
   return service && objectSettingsOf(service).expiresAfterMs;
 }
@@ -85,9 +85,13 @@ export async function forecastExpiryChange(
   const forecasts: ExpiryForecast[] = [];
   for (const { service } of after.latestRevisions()) {
     const { expiresAfterMs, handler } = objectSettingsOf(service);
-    const beforeMs = expiryMsOf(before, service.name) ?? Number.POSITIVE_INFINITY;
+    const beforeMs = objectExpiryMsOf(before, service.name) ?? Number.POSITIVE_INFINITY;
     if (expiresAfterMs === undefined || expiresAfterMs >= beforeMs) continue;
-    const page = await forecastExpiry(services, { service: service.name, expiresAfterMs, handler });
+    const page = await forecastObjectExpiry(services, {
+      service: service.name,
+      expiresAfterMs,
+      handler,
+    });
     if (page.objects > 0 || page.next_page !== null) forecasts.push(page);
   }
   return forecasts.length === 0 ? undefined : forecasts;
@@ -108,7 +112,7 @@ export async function changeWithExpiryForecast<
   const before = services.registry.view();
   // Setting an object expiry for the first time deletes nothing immediately. So, except in a dry
   // run, only services that already have an expiry need a forecast.
-  const mayRemove = names.some((name) => expiryMsOf(before, name) !== undefined);
+  const mayRemove = names.some((name) => objectExpiryMsOf(before, name) !== undefined);
   if (!isDryRun && !mayRemove) return change(false);
   const planned = await change(true);
   const expiry = await forecastExpiryChange(services, before, planned.snapshot);

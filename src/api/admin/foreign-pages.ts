@@ -3,7 +3,7 @@
  * admin port.
  */
 import type { IncomingHttpHeaders } from "node:http";
-import { isJson } from "./request-body.ts";
+import { isJsonContentType } from "./request-body.ts";
 
 export interface BrowserRequest {
   readonly method?: string | undefined;
@@ -18,7 +18,11 @@ export function isCrossSiteChange({ method, headers }: BrowserRequest): boolean 
   // Without TLS, browsers send `sec-fetch-site` only to localhost, so check the origin instead.
   // Only a POST that is not JSON needs this check: other writes need a CORS preflight, which this
   // server never approves.
-  if (headers.origin === undefined || method !== "POST" || isJson(headers["content-type"])) {
+  if (
+    headers.origin === undefined ||
+    method !== "POST" ||
+    isJsonContentType(headers["content-type"])
+  ) {
     return false;
   }
   return !ownNames(headers).includes(hostnameOf(headers.origin));

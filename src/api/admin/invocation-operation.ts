@@ -4,7 +4,7 @@ import type { InvocationId } from "#core/model/index";
 import type { OperationRefusal, PartitionReply, PartitionRequest } from "#runtime/partition/index";
 import { AdminError } from "./admin-error.ts";
 
-export type OperationRequest = Extract<
+export type InvocationOperationRequest = Extract<
   PartitionRequest,
   {
     readonly kind:
@@ -18,7 +18,7 @@ export type OperationRequest = Extract<
   }
 >;
 
-export type OperationOutcome =
+export type InvocationOperationOutcome =
   | { readonly kind: "done" }
   | { readonly kind: "accepted" }
   | { readonly kind: "restarted"; readonly newInvocationId: InvocationId }
@@ -31,10 +31,10 @@ interface OperationFailure {
 }
 
 /** Converts a partition's reply into the outcome of an operation on an invocation. */
-export function operationOutcome(
-  request: OperationRequest,
+export function invocationOperationOutcome(
+  request: InvocationOperationRequest,
   reply: PartitionReply,
-): OperationOutcome {
+): InvocationOperationOutcome {
   const { invocationId } = request;
   const subject = `The invocation '${invocationId}'`;
   switch (reply.kind) {
@@ -69,13 +69,16 @@ export function operationOutcome(
 
 /** Throws the failure of a single request; returns any other outcome. */
 export function outcomeOrThrow(
-  outcome: OperationOutcome,
-): Exclude<OperationOutcome, { readonly kind: "failed" }> {
+  outcome: InvocationOperationOutcome,
+): Exclude<InvocationOperationOutcome, { readonly kind: "failed" }> {
   if (outcome.kind !== "failed") return outcome;
   throw new AdminError(outcome.code, outcome.reason.single);
 }
 
-function completedOutcome(request: OperationRequest, subject: string): OperationOutcome {
+function completedOutcome(
+  request: InvocationOperationRequest,
+  subject: string,
+): InvocationOperationOutcome {
   if (request.kind === "resume-invocation") {
     return refused("INVOCATION_ALREADY_COMPLETED", `${subject} is completed, cannot be resumed`);
   }
@@ -85,7 +88,10 @@ function completedOutcome(request: OperationRequest, subject: string): Operation
   return refused("INVOCATION_ALREADY_COMPLETED", `${subject} was already completed`);
 }
 
-function refusedOutcome(request: OperationRequest, reason: OperationRefusal): OperationOutcome {
+function refusedOutcome(
+  request: InvocationOperationRequest,
+  reason: OperationRefusal,
+): InvocationOperationOutcome {
   const { invocationId } = request;
   const subject = `The invocation '${invocationId}'`;
   const isResume = request.kind === "resume-invocation";
@@ -139,7 +145,10 @@ type RestartRefusal = Extract<
   }
 >;
 
-function refusedRestart(reason: RestartRefusal, invocationId: InvocationId): OperationOutcome {
+function refusedRestart(
+  reason: RestartRefusal,
+  invocationId: InvocationId,
+): InvocationOperationOutcome {
   const subject = `The invocation '${invocationId}'`;
   switch (reason.kind) {
     case "input-not-available":
@@ -178,10 +187,10 @@ function refusedRestart(reason: RestartRefusal, invocationId: InvocationId): Ope
 }
 
 /** Creates a failure whose batch message is the single-request message without the final period. */
-function refused(code: ErrorCode, text: string): OperationOutcome {
+function refused(code: ErrorCode, text: string): InvocationOperationOutcome {
   return failed(code, { single: `${text}.`, batch: text });
 }
 
-function failed(code: ErrorCode, reason: OperationFailure): OperationOutcome {
+function failed(code: ErrorCode, reason: OperationFailure): InvocationOperationOutcome {
   return { kind: "failed", code, reason };
 }

@@ -5,7 +5,7 @@ import {
   parseInvocationId,
 } from "#core/model/index";
 import type { DeploymentChoice } from "#runtime/partition/index";
-import { AdminError, invalidField, textError } from "./admin-error.ts";
+import { AdminError, invalidField, plainTextError } from "./admin-error.ts";
 
 /** Parses the invocation id in a path. An invalid id causes status 400 with a JSON body. */
 export function invocationIdOf(text: string | undefined, field = "invocation_id"): InvocationId {
@@ -18,7 +18,7 @@ export function invocationIdOf(text: string | undefined, field = "invocation_id"
 export function deploymentIdOf(text: string | undefined): DeploymentId {
   const parsed = parseDeploymentId(text ?? "");
   if (parsed.ok) return parsed.value;
-  throw textError(
+  throw plainTextError(
     "INVALID_ARGUMENT",
     `Invalid URL: Cannot parse \`deployment\` with value \`${text}\`: ${parsed.error}`,
   );

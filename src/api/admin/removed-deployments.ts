@@ -3,7 +3,7 @@ import type { Logger } from "#base/logger";
 import type { DeploymentId } from "#core/model/index";
 import type { PartitionScanner } from "#runtime/partition/index";
 import type { SchemaRegistry, SchemaSnapshot } from "#runtime/schema/index";
-import { deploymentOfCall } from "./code-needs.ts";
+import { deploymentForNextAttempt } from "./code-needs.ts";
 
 /** The dependencies for finding the deployments that calls still need. */
 export interface InvocationScanDependencies {
@@ -23,7 +23,7 @@ const NEXT_SCAN_MS = 600_000;
  * Forgets removed deployments once no call needs them. The node on which the deployments were
  * changed runs the scans. If it stops first, the node that makes the next change takes over.
  */
-export class RemovedDeployments {
+export class RemovedDeploymentCleaner {
   readonly #registry: SchemaRegistry;
   readonly #inventory: InvocationScanDependencies;
   readonly #logger: Logger;
@@ -85,7 +85,9 @@ async function findNeeded(
     for (const { status, pinnedDeploymentId, attempt, target } of page) {
       if (status === "completed") continue;
       const running = attempt?.phase === "running" ? attempt.lastAttemptDeploymentId : undefined;
-      needed.add(deploymentOfCall(schema, { ...target, pinned: pinnedDeploymentId ?? running }));
+      needed.add(
+        deploymentForNextAttempt(schema, { ...target, pinned: pinnedDeploymentId ?? running }),
+      );
     }
   }
   return needed;

@@ -2,7 +2,7 @@ import { z } from "zod";
 import { decodeText, decodeTextInChunks, TextEncodingError } from "#base/decode-text";
 import { keepJsonTextAtPath } from "#base/json-text";
 import { DEFAULT_REQUEST_BYTES_MAX } from "#base/tool-requests";
-import { AdminError, textError } from "./admin-error.ts";
+import { AdminError, plainTextError } from "./admin-error.ts";
 import { BODY_SIZE_LIMITS } from "./body-size.ts";
 import { parseBoundedJson, parseJsonWithLongStrings } from "./bounded-json.ts";
 import { findMisspelledMember } from "./misspelled-member.ts";
@@ -55,8 +55,8 @@ async function parse(
   inspect: (json: unknown) => void,
 ): Promise<unknown> {
   if (route.body === undefined) return undefined;
-  if (!isJson(raw.contentType)) {
-    throw textError(
+  if (!isJsonContentType(raw.contentType)) {
+    throw plainTextError(
       "UNSUPPORTED_MEDIA_TYPE",
       "Expected request with `Content-Type: application/json`",
     );
@@ -70,7 +70,7 @@ async function parse(
     ? isOurs && findMisspelledMember(route.body, json)
     : describeValidationError(parsed.error);
   if (!detail) return parsed.data;
-  throw textError(
+  throw plainTextError(
     "UNPROCESSABLE",
     `Failed to deserialize the JSON body into the target type: ${detail}`,
   );
@@ -83,18 +83,18 @@ export function parseQuery(route: Route, search: URLSearchParams): unknown {
     error: describeValidationIssue,
   });
   if (parsed.success) return parsed.data;
-  throw textError(
+  throw plainTextError(
     "INVALID_ARGUMENT",
     `Failed to deserialize query string: ${describeValidationError(parsed.error)}`,
   );
 }
 
 /** Returns the schema of an integer parameter in a query string. */
-export function queryNumber(min = 0) {
+export function queryIntegerSchema(min = 0) {
   return z.coerce.number().int().min(min);
 }
 
-export function queryBoolean(): z.ZodType<boolean | undefined> {
+export function queryBooleanSchema(): z.ZodType<boolean | undefined> {
   return z
     .enum(["true", "false"], { error: "provided string was not `true` or `false`" })
     .transform((text) => text === "true")
@@ -102,7 +102,7 @@ export function queryBoolean(): z.ZodType<boolean | undefined> {
 }
 
 /** True for `application/json` and the `+json` media types. */
-export function isJson(contentType: string | undefined): boolean {
+export function isJsonContentType(contentType: string | undefined): boolean {
   const essence = contentType?.split(";", 1)[0]?.trim().toLowerCase() ?? "";
   return essence === "application/json" || /^application\/[^;]*\+json$/.test(essence);
 }
@@ -129,7 +129,7 @@ async function parseJson({ contentType, bytes }: RawBody, route: Route): Promise
 }
 
 function notJson(reason: string): AdminError {
-  return textError("INVALID_ARGUMENT", `Failed to parse the request body as JSON: ${reason}`);
+  return plainTextError("INVALID_ARGUMENT", `Failed to parse the request body as JSON: ${reason}`);
 }
 
 function charsetOf(contentType: string | undefined): string | undefined {

@@ -4,13 +4,13 @@ import { SECRET_MASK } from "#base/secret";
 import { type FilterTerm, parseFilter, printFilterWord } from "#core/filter-words/index";
 import { checkDeploymentAddress, checkFunctionArn } from "#runtime/schema/index";
 import { type AuditFields, urlOriginOf } from "#security/audit/audit-fields";
-import type { ConnectionFields } from "./deployment-request.ts";
+import type { DeploymentConnectionFields } from "./deployment-request.ts";
 
 /**
  * Returns the audit details of a deployment's connection: the address that will receive requests
  * and journals, and only the names of the headers.
  */
-export function connectionAuditDetails(fields: ConnectionFields): AuditFields {
+export function connectionAuditDetails(fields: DeploymentConnectionFields): AuditFields {
   const { uri, arn } = fields;
   // Parse the address as the request does, so that the audit entry names the real destination
   // however it is spelled.
@@ -52,7 +52,7 @@ const NAMING = new Set(["service", "handler", "key", "scope", "id", "step", "dep
  * Formats a filter for the audit log. Values that are searched for in payloads and errors are
  * replaced by `?`.
  */
-export function printFilter(show: string | undefined): string | undefined {
+export function formatFilterForAudit(show: string | undefined): string | undefined {
   const parsed = parseFilter(show ?? "");
   if (!parsed.ok) return undefined;
   return parsed.terms.map((term) => `${term.isNot ? "-" : ""}${printTerm(term)}`).join(" ");

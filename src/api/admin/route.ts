@@ -5,7 +5,7 @@ import type { AuditFields } from "#security/audit/audit-fields";
 import type { AuditResponseInfo } from "#security/audit/audit-log";
 import type { RequestCredentials, VerifiedIdentity } from "#security/auth/identity";
 import type { AdminServices, AllAdminServices } from "./admin-services.ts";
-import type { BodySize } from "./body-size.ts";
+import type { BodySizeClass } from "./body-size.ts";
 
 /** Methods of admin routes. HEAD is served wherever GET is. */
 export type RouteMethod = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
@@ -74,7 +74,9 @@ type Records<Needs extends OperationAccess, Request, Services> = Needs extends "
   ? "nothing" | "identity"
   : "path" | ((request: Request, services: Services) => AuditFields | Promise<AuditFields>);
 
-type SizeFor<Needs extends OperationAccess> = Needs extends "change" ? BodySize : "small" | "text";
+type SizeFor<Needs extends OperationAccess> = Needs extends "change"
+  ? BodySizeClass
+  : "small" | "text";
 
 /** The body field or query parameter that selects a route's dry run. */
 interface DryRun {
@@ -107,7 +109,7 @@ export interface Route<Services = AllAdminServices> {
   readonly body: z.ZodType | undefined;
   readonly keeps: readonly string[] | undefined;
   readonly takes: "json" | "bytes";
-  readonly bodySize: BodySize;
+  readonly bodySize: BodySizeClass;
   readonly dryRun: DryRun | undefined;
   readonly records: Records<OperationAccess, RouteRequest<unknown, unknown>, Services>;
   readonly refusesBodyIn: "json" | "text";

@@ -1,4 +1,4 @@
-import { textError } from "./admin-error.ts";
+import { plainTextError } from "./admin-error.ts";
 import type { ApiVersion, Route, RouteMethod } from "./route.ts";
 
 export const ADMIN_API_VERSION_MIN = 2;
@@ -66,7 +66,7 @@ function splitVersion(pathname: string): { path: string; apiVersion: ApiVersion 
   if (match === null) return { path: pathname, apiVersion: ADMIN_API_VERSION_MAX };
   const version = Number(match[1]);
   if (version === 1) {
-    throw textError(
+    throw plainTextError(
       "INVALID_ARGUMENT",
       "Unsupported Admin API version V1. This server supports versions between " +
         `V${ADMIN_API_VERSION_MIN} and V${ADMIN_API_VERSION_MAX}.`,

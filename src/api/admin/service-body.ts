@@ -30,7 +30,7 @@ const HANDLER_TYPES = { exclusive: "Exclusive", shared: "Shared", workflow: "Wor
 const ON_MAX_ATTEMPTS = { pause: "Pause", kill: "Kill" } as const;
 
 /** Builds the response body for a service revision, with its effective options. */
-export function serviceBody(
+export function serviceReplyOf(
   revision: ServiceRevision,
   snapshot: SchemaSnapshot,
   reports: ServiceMetadataReports,
@@ -41,7 +41,7 @@ export function serviceBody(
   return {
     name: service.name,
     ty: SERVICE_TYPES[service.type],
-    handlers: service.handlers.map((handler) => handlerBody(revision, handler, snapshot)),
+    handlers: service.handlers.map((handler) => handlerReplyOf(revision, handler, snapshot)),
     documentation: service.documentation,
     metadata: unlessEmpty(service.metadata),
     deployment_id: deployment.id,
@@ -70,7 +70,7 @@ export function serviceBody(
 /**
  * Builds the response body for a handler, with only the options that are set on the handler itself.
  */
-export function handlerBody(
+export function handlerReplyOf(
   revision: ServiceRevision,
   handler: StoredHandler,
   snapshot: SchemaSnapshot,

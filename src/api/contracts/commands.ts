@@ -4,11 +4,11 @@ import type { NodeRpcServiceName } from "#base/service-table";
 import type { NodeCalls } from "#cluster";
 import { ServerError } from "#core/errors/index";
 import type { ContractService } from "./contract-service.ts";
-import type { ContractRequest } from "./read-contract.ts";
+import type { SetContractRequest } from "./read-contract.ts";
 
 /** A request from `stet contracts`. Any field may be missing. */
 type Command = Partial<
-  Omit<ContractRequest, "descriptorSet"> & {
+  Omit<SetContractRequest, "descriptorSet"> & {
     /** The descriptor set, in base64. */
     readonly descriptorSet: string;
     readonly isDryRun: boolean;

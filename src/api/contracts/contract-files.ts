@@ -21,7 +21,7 @@ import {
   FileDescriptorSetSchema,
 } from "@bufbuild/protobuf/wkt";
 import { ServerError } from "#core/errors/index";
-import { type RawDescriptorFile, withImports } from "./raw-files.ts";
+import { collectFilesWithImports, type RawDescriptorFile } from "./raw-files.ts";
 
 /**
  * Matches the types that custom options extend. Such extensions are no part of any user message.
@@ -93,14 +93,17 @@ function filesWithImports(
   all: readonly RawDescriptorFile[],
   starts: readonly RawDescriptorFile[],
 ): readonly RawDescriptorFile[] {
-  const { files, missing } = withImports(all, starts);
+  const { files, missing } = collectFilesWithImports(all, starts);
   if (missing.length === 0) return files;
   const text = `the descriptor set lacks ${missing.join(", ")}; let protoc add it`;
   throw new ServerError("CONTRACT_INVALID", `${text} with --include_imports`);
 }
 
 /** Encodes the files that a service needs as a `FileDescriptorSet`. */
-export function encodeNeededFiles(registry: FileRegistry, service: DescService): Uint8Array {
+export function encodeServiceDescriptorSet(
+  registry: FileRegistry,
+  service: DescService,
+): Uint8Array {
   const needed = findNeeded(registry, service.file);
   // Keep the files in the order of the protobuf registry, in which imported files come first.
   const files = [...registry.files].filter((file) => needed.has(file));

@@ -18,7 +18,7 @@ const POLL_INTERVAL_MS = 2_000;
  */
 const FILE_BYTES_MAX = 32 * 1024 * 1024;
 
-export interface ContractFolderOptions {
+export interface ContractFolderPollerOptions {
   readonly path: string;
   readonly contracts: Pick<ContractService, "set">;
   readonly scheduler: Scheduler;
@@ -30,8 +30,8 @@ export interface ContractFolderOptions {
  * when its file changes. Deleting a file removes no contract, since another node may still have the
  * file.
  */
-export class ContractFolder {
-  readonly #options: ContractFolderOptions;
+export class ContractFolderPoller {
+  readonly #options: ContractFolderPollerOptions;
   /** Size, modification time and inode of each processed file, by name. */
   readonly #seen = new Map<string, string>();
   #timer: ScheduledCall | undefined;
@@ -39,7 +39,7 @@ export class ContractFolder {
   #problem = "";
 
   /** Scans the folder immediately, and then periodically. */
-  constructor(options: ContractFolderOptions) {
+  constructor(options: ContractFolderPollerOptions) {
     this.#options = options;
     void this.#poll();
   }

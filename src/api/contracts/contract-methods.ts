@@ -19,9 +19,9 @@ import type { HandlerContractLookups } from "#core/model/json/contract-path";
 import type { StoredContract } from "./contract-document.ts";
 import { buildProtobufRegistry } from "./contract-files.ts";
 import { FileDescriptorLookup } from "./described-files.ts";
-import { findContractPath } from "./field-paths.ts";
+import { resolveContractFieldPath } from "./field-paths.ts";
 import { findFieldPath } from "./key-field.ts";
-import { MessageJson } from "./message-json.ts";
+import { ProtobufJsonConverter } from "./message-json.ts";
 import { checkDecodedSize } from "./message-size.ts";
 import { withPlainFieldMasks } from "./plain-masks.ts";
 
@@ -36,7 +36,7 @@ export interface MessageEncodings {
   readonly isBinaryInside: boolean;
 }
 
-export interface DecodedRequest {
+export interface DecodedContractInput {
   readonly payload: Uint8Array;
   /**
    * The key of the called object or workflow, from the message's key field. Undefined if there is
@@ -59,7 +59,7 @@ export class ContractMethods {
     this.service = service;
     const plainSet = withPlainFieldMasks(set);
     const registry = plainSet === undefined ? this.registry : buildProtobufRegistry(plainSet);
-    const json = new MessageJson(registry);
+    const json = new ProtobufJsonConverter(registry);
     const forms = registry.getService(protobufService)?.method ?? {};
     this.#methods = new Map(
       service.methods.map((method) => {
@@ -84,7 +84,7 @@ export class ContractMethods {
 
 interface MethodParts {
   readonly form: DescMethod;
-  readonly json: MessageJson;
+  readonly json: ProtobufJsonConverter;
   readonly key: string | undefined;
 }
 
@@ -103,7 +103,7 @@ export class ContractMethod {
   readonly #output: DescMessage;
   /** Path of the key field, with JSON names. */
   readonly #keyPath: readonly string[];
-  readonly #json: MessageJson;
+  readonly #json: ProtobufJsonConverter;
 
   /**
    * @param form the same method's descriptor, with message types from the protobuf registry that
@@ -117,8 +117,8 @@ export class ContractMethod {
     this.outputType = output.typeName;
     this.key = key;
     this.messages = {
-      input: (path) => findContractPath(input, path),
-      result: (path) => findContractPath(output, path),
+      input: (path) => resolveContractFieldPath(input, path),
+      result: (path) => resolveContractFieldPath(output, path),
     };
     this.#input = form.input;
     this.#output = form.output;
@@ -132,7 +132,10 @@ export class ContractMethod {
    * it.
    * @throws Error if the bytes are not a valid input message
    */
-  readRequest(received: Uint8Array, { isJson, isBinaryInside }: MessageEncodings): DecodedRequest {
+  readRequest(
+    received: Uint8Array,
+    { isJson, isBinaryInside }: MessageEncodings,
+  ): DecodedContractInput {
     const message = isJson
       ? this.#json.read(this.#input, received)
       : this.#decode(this.#input, received);

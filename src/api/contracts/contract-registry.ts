@@ -13,7 +13,7 @@ import {
   type StoredContracts,
 } from "./contract-document.ts";
 import type { ContractMethod, ContractMethods } from "./contract-methods.ts";
-import { findHandlerName, normaliseName } from "./handler-name.ts";
+import { findHandlerName, normaliseMethodName } from "./handler-name.ts";
 
 /** The lazily loaded module that parses protobuf. A node loads it with its first contract. */
 let library: typeof import("./contract-methods.ts") | undefined;
@@ -50,8 +50,10 @@ export class Contract implements ServiceContract {
   }
 
   messagesOf(handler: string, handlers: readonly string[]): HandlerContractLookups | undefined {
-    this.#byPlainName ??= Map.groupBy(this.methods().all(), ({ name }) => normaliseName(name));
-    const calling = (this.#byPlainName.get(normaliseName(handler)) ?? []).filter(
+    this.#byPlainName ??= Map.groupBy(this.methods().all(), ({ name }) =>
+      normaliseMethodName(name),
+    );
+    const calling = (this.#byPlainName.get(normaliseMethodName(handler)) ?? []).filter(
       ({ name, isStreaming }) => !isStreaming && findHandlerName(handlers, name) === handler,
     );
     return (calling.find(({ name }) => name === handler) ?? calling[0])?.messages;

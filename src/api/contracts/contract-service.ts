@@ -9,7 +9,7 @@ import { findContractWarnings, type SchemaSnapshot } from "#runtime/schema/index
 import type { ContractsDocument, StoredContract } from "./contract-document.ts";
 import { Contract, type ContractRegistry, loadProtobufLibrary } from "./contract-registry.ts";
 import { findHandlerName } from "./handler-name.ts";
-import type { ContractRequest } from "./read-contract.ts";
+import type { SetContractRequest } from "./read-contract.ts";
 
 /** Protobuf packages of the server's built-in services. */
 const RESERVED = /^(stet\.|grpc\.(health|reflection)\.|dev\.restate\.)/;
@@ -34,7 +34,7 @@ export class ContractService {
    *
    * @throws ServerError `CONTRACT_INVALID`, `CONTRACT_INCOMPATIBLE`, `REGISTRY_FULL`
    */
-  async set(request: ContractRequest, isDryRun: boolean): Promise<ContractReport> {
+  async set(request: SetContractRequest, isDryRun: boolean): Promise<ContractReport> {
     const { readContract } = await import("./read-contract.ts");
     await loadProtobufLibrary();
     const nowMs = this.#clock.nowMs();
@@ -74,7 +74,7 @@ export class ContractService {
     });
   }
 
-  #requireKeyed({ service }: StoredContract, { keys = [] }: ContractRequest): void {
+  #requireKeyed({ service }: StoredContract, { keys = [] }: SetContractRequest): void {
     const isKeyless = this.#schema().serviceType(service) === "service";
     if (!isKeyless || keys.every((key) => key === "")) return;
     const text = `'${service}' is a service without keys: leave out the field for them`;

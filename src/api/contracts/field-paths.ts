@@ -31,7 +31,10 @@ interface Position {
  * Resolves a path in a message type. From the first step that the message lacks, the path stays as
  * written, since JSON callers may send additional fields.
  */
-export function findContractPath(root: DescMessage, path: LabelledInputPath["path"]): ContractPath {
+export function resolveContractFieldPath(
+  root: DescMessage,
+  path: LabelledInputPath["path"],
+): ContractPath {
   const steps: ContractPath["steps"][number][] = [...path];
   // A request that is itself a wrapper type has no enclosing field, so it cannot be absent.
   let at: Position = { message: root, hasPresence: !isWrapperDesc(root) };

@@ -5,12 +5,12 @@
  */
 export function findHandlerName(handlers: readonly string[], method: string): string | undefined {
   if (handlers.includes(method)) return method;
-  const wanted = normaliseName(method);
-  const found = handlers.filter((handler) => normaliseName(handler) === wanted);
+  const wanted = normaliseMethodName(method);
+  const found = handlers.filter((handler) => normaliseMethodName(handler) === wanted);
   return found.length === 1 ? found[0] : undefined;
 }
 
 /** Lowercases a name and removes `_` and `-`, so that `GetOrder` and `get_order` compare equal. */
-export function normaliseName(name: string): string {
+export function normaliseMethodName(name: string): string {
   return name.replaceAll(/[_-]/g, "").toLowerCase();
 }

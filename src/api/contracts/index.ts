@@ -9,4 +9,4 @@ export type { Contract } from "./contract-registry.ts";
 export { ContractRegistry } from "./contract-registry.ts";
 export { ContractService } from "./contract-service.ts";
 export { findHandlerName } from "./handler-name.ts";
-export type { ContractRequest } from "./read-contract.ts";
+export type { SetContractRequest } from "./read-contract.ts";

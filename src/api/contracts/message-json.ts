@@ -27,7 +27,7 @@ import { decodeText } from "#base/decode-text";
 import { JsonText, mayHaveLongNumbers, parseJsonWithLongNumbers } from "#base/json-text";
 import { shortestFloat } from "#base/shortest-float";
 import { FieldMaskConverter } from "./plain-masks.ts";
-import { type JsonTransform, needsNoTransform, walkJson } from "./walk-json.ts";
+import { type JsonTransform, needsNoJsonTransform, transformMessageJson } from "./walk-json.ts";
 
 /** An `Any` may hold these well-known types, whether or not a file imports them. */
 const KNOWN_TO_ALL = [
@@ -41,7 +41,7 @@ const KNOWN_TO_ALL = [
 ];
 
 /** Reads and prints the messages of a contract as proto3 JSON. */
-export class MessageJson {
+export class ProtobufJsonConverter {
   readonly #types: Registry;
   readonly #printed: JsonTransform;
   readonly #read: JsonTransform;
@@ -57,8 +57,8 @@ export class MessageJson {
   /** Returns a message as a JSON value, to be printed with `printJson`. */
   print(type: DescMessage, message: Message): JsonValue {
     const json = toJson(type, message, { alwaysEmitImplicit: true, registry: this.#types });
-    if (needsNoTransform(type)) return json;
-    return walkJson(type, json, { change: this.#printed, types: this.#types });
+    if (needsNoJsonTransform(type)) return json;
+    return transformMessageJson(type, json, { change: this.#printed, types: this.#types });
   }
 
   /**
@@ -72,10 +72,10 @@ export class MessageJson {
     const isNothing = /^\s*(?:null\s*)?$/.test(text);
     if (isNothing && type.typeName !== "google.protobuf.Value") return create(type);
     const json = isNothing ? null : (parseJsonWithLongNumbers(text) as JsonValue);
-    const isFitting = needsNoTransform(type) && !mayHaveLongNumbers(text);
+    const isFitting = needsNoJsonTransform(type) && !mayHaveLongNumbers(text);
     const fitting = isFitting
       ? json
-      : walkJson(type, json, { change: this.#read, types: this.#types });
+      : transformMessageJson(type, json, { change: this.#read, types: this.#types });
     return fromJson(type, fitting, { registry: this.#types });
   }
 }

@@ -82,7 +82,7 @@ function readName(declaration: Uint8Array): string {
  * Returns files with all their imports, imports first, and the names of the imports that are
  * missing.
  */
-export function withImports(
+export function collectFilesWithImports(
   all: readonly RawDescriptorFile[],
   starts: readonly RawDescriptorFile[],
 ): { readonly files: readonly RawDescriptorFile[]; readonly missing: readonly string[] } {

@@ -6,7 +6,7 @@ import type { StoredContract } from "./contract-document.ts";
 import {
   buildProtobufRegistry,
   decodeFileWithImports,
-  encodeNeededFiles,
+  encodeServiceDescriptorSet,
 } from "./contract-files.ts";
 import { ContractMethods } from "./contract-methods.ts";
 import { findBreakingChanges } from "./find-breaking-changes.ts";
@@ -23,7 +23,7 @@ const NEEDED_BYTES_MAX = 1024 * 1024;
 const NAMED_PROBLEMS_MAX = 50;
 
 /** A request to set the contract of a service. */
-export interface ContractRequest {
+export interface SetContractRequest {
   /** Name under which the service is registered. */
   readonly service: string;
   /**
@@ -42,8 +42,8 @@ export interface ContractRequest {
  * compatible with the previous contract, `before`.
  * @throws ServerError `CONTRACT_INVALID`, `CONTRACT_INCOMPATIBLE`
  */
-export function readContract(
-  request: ContractRequest,
+export function buildContract(
+  request: SetContractRequest,
   before: StoredContract | undefined,
   nowMs: number,
 ): StoredContract {
@@ -56,7 +56,7 @@ export function readContract(
   const isKept = request.keys === undefined;
   const keys = findKeyFields(service, { settings: keySettings, isKept, registry });
   if (before !== undefined && !request.isForced) requireCompatible(before, { service, keys });
-  const needed = encodeNeededFiles(registry, service);
+  const needed = encodeServiceDescriptorSet(registry, service);
   if (needed.length > NEEDED_BYTES_MAX) {
     const text =
       `the messages of ${protobufService} take ${needed.length} bytes to describe, and may take ` +
@@ -98,7 +98,7 @@ function readSet(bytes: Uint8Array): readonly RawDescriptorFile[] {
 /** @throws ServerError if the request does not identify exactly one protobuf service */
 function chooseService(
   files: readonly RawDescriptorFile[],
-  { service, protobufService }: ContractRequest,
+  { service, protobufService }: SetContractRequest,
   before: string | undefined,
 ): string {
   const names = files.flatMap(({ services }) => services);

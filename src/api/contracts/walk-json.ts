@@ -9,7 +9,7 @@ import {
 import { hasCustomJsonRepresentation } from "@bufbuild/protobuf/wkt";
 import { PLAIN_FIELD_MASK_TYPE } from "./plain-masks.ts";
 
-/** Transformations that `walkJson` applies to the values in a message's JSON. */
+/** Transformations that `transformMessageJson` applies to the values in a message's JSON. */
 export interface JsonTransform {
   /**
    * Transforms one primitive JSON value.
@@ -24,7 +24,7 @@ export interface JsonTransform {
  * Transforms a message's JSON in place, guided by its type. JSON that does not fit the type is left
  * for the protobuf library to refuse.
  */
-export function walkJson(
+export function transformMessageJson(
   type: DescMessage,
   json: JsonValue,
   { change, types }: { readonly change: JsonTransform; readonly types: Registry },
@@ -80,9 +80,9 @@ const plainTypes = new WeakMap<DescMessage, boolean>();
 
 /**
  * Returns whether the library's JSON form is correct for a message type as it is, so that
- * `walkJson` can be skipped.
+ * `transformMessageJson` can be skipped.
  */
-export function needsNoTransform(type: DescMessage): boolean {
+export function needsNoJsonTransform(type: DescMessage): boolean {
   const known = plainTypes.get(type);
   if (known !== undefined) return known;
   const reached = new Set([type]);

@@ -10,14 +10,18 @@ import type { AuditResponseInfo } from "#security/audit/audit-log";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { Identity, RequestCredentials } from "#security/auth/identity";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import type { RouteAnswer, RouteEnvironment, RouteResponse } from "./http/environment.ts";
+import type {
+  RouteEnvironment,
+  RouteResponse,
+  RouteResponseOrPromise,
+} from "./http/environment.ts";
 import type { IngressRequest } from "./http/ingress-request.ts";
 
 /** The operation that a request needs permission for, and the function that handles the request. */
 interface GuardedRoute {
   readonly operation: Operation;
   /** Handles the request, in an environment that enforces the token's access restrictions. */
-  answer(environment: RouteEnvironment): RouteAnswer;
+  answer(environment: RouteEnvironment): RouteResponseOrPromise;
 }
 
 /**
@@ -30,13 +34,13 @@ export function admitRequest(
   authorizer: Authorizer,
   environment: RouteEnvironment,
   { operation, answer }: GuardedRoute,
-): RouteAnswer {
+): RouteResponseOrPromise {
   const { exchange } = request;
   if (operation === INGRESS_OPERATIONS.serve && hasDialInSecret(exchange, environment)) {
     return answer(environment);
   }
   const credentials = { ...credentialsOf(exchange, operation), target: request.path };
-  const goOn = (identity: Identity): RouteAnswer => {
+  const goOn = (identity: Identity): RouteResponseOrPromise => {
     request.pass = {
       identity,
       watch: (answers) => watch(authorizer.watch(answers, operation, credentials)),

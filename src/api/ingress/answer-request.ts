@@ -6,7 +6,7 @@ import { admitRequest } from "./admit-request.ts";
 import { answerGrpc, grpcRefusalResponse } from "./grpc/answer-grpc.ts";
 import { BUILT_IN_METHODS } from "./grpc/built-in-methods.ts";
 import { grpcFormatOf } from "./grpc/grpc-format.ts";
-import type { RouteAnswer, RouteEnvironment } from "./http/environment.ts";
+import type { RouteEnvironment, RouteResponseOrPromise } from "./http/environment.ts";
 import { findHttpRoute } from "./http/find-http-route.ts";
 import type { IngressRequest } from "./http/ingress-request.ts";
 import { ingressErrorResponse } from "./http/responses.ts";
@@ -20,7 +20,10 @@ import { answerLink, isLinkRequest } from "./links/answer-link.ts";
  *
  * @throws IngressError synchronously or as a rejection
  */
-export function answerRequest(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
+export function answerRequest(
+  request: IngressRequest,
+  environment: RouteEnvironment,
+): RouteResponseOrPromise {
   if (isLinkRequest(request)) return answerLink(request, environment);
   const format = grpcFormatOf(findHeader(request.exchange.headers, "content-type"));
   if (format === undefined) {
@@ -55,7 +58,7 @@ function answerHttp(
   route: HttpRoute,
   request: IngressRequest,
   environment: RouteEnvironment,
-): RouteAnswer {
+): RouteResponseOrPromise {
   try {
     return route.answer(request, environment);
   } catch (error) {
@@ -66,7 +69,7 @@ function answerHttp(
 }
 
 /** Builds the error response for a refused request, in the client's protocol. */
-export function refuseRequest(
+export function buildRefusalResponse(
   { headers, httpVersion }: Pick<ServerExchange, "headers" | "httpVersion">,
   error: IngressError,
 ): IngressResponse {

@@ -36,7 +36,7 @@ export type SendCall = (
   sender?: Pick<Identity, "secret" | "limits">,
 ) => Promise<SentCall>;
 
-export interface CallerOptions extends CallEntryContext {
+export interface CallSenderOptions extends CallEntryContext {
   readonly requestBytesMax: number;
   /** Undefined on nodes without an identity provider. */
   readonly findProviderToken?: FindProviderToken | undefined;
@@ -47,7 +47,7 @@ export interface CallerOptions extends CallEntryContext {
  * Creates the functions with which the admin API sends calls and checks payloads, under the same
  * rules as the ingress.
  */
-export function createCaller(options: CallerOptions): {
+export function createCallSender(options: CallSenderOptions): {
   readonly sendCall: SendCall;
   readonly payloadRules: PayloadRules;
 } {
@@ -101,7 +101,7 @@ function contentTypeOf(payload: Uint8Array, entry: HandlerEntry): string | undef
 async function send(
   { call, accepted }: { readonly call: NamedCall; readonly accepted: Identity["secret"] },
   handlers: HandlerCache,
-  entrance: CallerOptions,
+  entrance: CallSenderOptions,
 ): Promise<SentCall> {
   const credentials = { accepted, findProviderToken: entrance.findProviderToken };
   const entry = findEntry(call, handlers);

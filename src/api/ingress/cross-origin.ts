@@ -7,12 +7,12 @@ const VARY = "origin, access-control-request-method, access-control-request-head
 const ALWAYS = ["vary", VARY, "access-control-allow-credentials", "true"];
 
 /** Adds the CORS headers to a response. `headers` are the request's headers. */
-export function allowCrossOrigin(
+export function withCorsHeaders(
   response: IngressResponse,
   headers: readonly string[],
 ): IngressResponse {
   const { status, body, trailers } = response;
-  const extended = withCrossOrigin(response.headers, headers);
+  const extended = appendCorsHeaders(response.headers, headers);
   return trailers === undefined
     ? { status, headers: extended, body }
     : { status, headers: extended, body, trailers };
@@ -21,7 +21,7 @@ export function allowCrossOrigin(
 /**
  * Returns the response headers `own` plus the CORS headers. `headers` are the request's headers.
  */
-export function withCrossOrigin(own: readonly string[], headers: readonly string[]): string[] {
+export function appendCorsHeaders(own: readonly string[], headers: readonly string[]): string[] {
   const origin = findHeader(headers, "origin");
   const extended = own.concat(ALWAYS);
   if (origin === undefined) return extended;
@@ -43,5 +43,5 @@ export function preflightResponse(headers: readonly string[]): IngressResponse {
   if (method !== undefined) mirrored.push("access-control-allow-methods", method);
   const names = findHeader(headers, "access-control-request-headers");
   if (names !== undefined) mirrored.push("access-control-allow-headers", names);
-  return allowCrossOrigin({ status: 200, headers: mirrored, body: EMPTY_BODY }, headers);
+  return withCorsHeaders({ status: 200, headers: mirrored, body: EMPTY_BODY }, headers);
 }

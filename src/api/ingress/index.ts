@@ -9,7 +9,7 @@
  */
 
 export type { BoundAddress, ListenAddress } from "#platform/listener/listener";
-export { createCaller } from "./caller.ts";
+export { createCallSender } from "./caller.ts";
 export type { DialInService } from "./http/environment.ts";
 export { Ingress, type IngressLimits, type IngressOptions } from "./ingress.ts";
 export type { FinishedRequest, IngressMetrics, RequestOutcome } from "./ingress-metrics.ts";
@@ -20,4 +20,4 @@ export type {
   OpenApiService,
 } from "./openapi.ts";
 export { openApiOf } from "./openapi.ts";
-export type { StreamOptions } from "./streams/stream-options.ts";
+export type { IngressStreamOptions } from "./streams/stream-options.ts";

@@ -28,7 +28,7 @@ import { RequestRateLimiter } from "#security/auth/request-rates";
 import type { FindProviderToken } from "#security/auth/without-credentials";
 import { ratePerSecond } from "#security/permissions/rate";
 import { answerRequest } from "./answer-request.ts";
-import { allowCrossOrigin } from "./cross-origin.ts";
+import { withCorsHeaders } from "./cross-origin.ts";
 import { HEALTH_SERVICE } from "./grpc/health.ts";
 import type { ContractSource, DialInService, RouteEnvironment } from "./http/environment.ts";
 import { ingressErrorResponse } from "./http/responses.ts";
@@ -38,7 +38,7 @@ import type { IngressMetrics } from "./ingress-metrics.ts";
 import { LoadBalancerDetector } from "./probe-watch.ts";
 import { HEALTH_PATH, RequestHandler, type RequestHandlerOptions } from "./request-handler.ts";
 import { PortReaderQuotas } from "./streams/port-shares.ts";
-import type { StreamOptions } from "./streams/stream-options.ts";
+import type { IngressStreamOptions } from "./streams/stream-options.ts";
 import { StreamRequestHandler } from "./streams/stream-requests.ts";
 import { NodeHttp2Server } from "./transport/node-http2-server.ts";
 
@@ -110,7 +110,7 @@ export interface IngressOptions {
   /** Records readers of the change feed, with or without an authorizer. */
   readonly feedAudit?: AuditRecorder | undefined;
   /** Called on the first request for a stream. Without it, the ingress serves no streams. */
-  readonly openStreams?: (() => StreamOptions) | undefined;
+  readonly openStreams?: (() => IngressStreamOptions) | undefined;
   /** Selects the HTTP/2 server: Stet's own, or Node's. */
   readonly http2?: "own" | "node";
   /** Enables TLS on an address, in addition to plain connections. */
@@ -301,7 +301,7 @@ export class Ingress {
     await withTimeout(systemScheduler, SILENT_MS, drained);
     await Promise.all(this.#listeners.map((listener) => listener.dropSilent()));
     await withTimeout(systemScheduler, drainMs, drained);
-    const refusal = allowCrossOrigin(ingressErrorResponse(shuttingDownError()), []);
+    const refusal = withCorsHeaders(ingressErrorResponse(shuttingDownError()), []);
     for (const server of this.#servers) server.abandon(refusal);
     await withTimeout(systemScheduler, ABANDON_MS, drained);
     for (const listener of this.#listeners) listener.destroyConnections();

@@ -1,7 +1,7 @@
 type JsonObject = Readonly<Record<string, unknown>>;
 
 /** Reference to a component of the same document. */
-export function componentRef(
+export function openApiComponentRef(
   kind: "parameters" | "responses" | "schemas",
   name: string,
 ): JsonObject {
@@ -43,7 +43,7 @@ export const OPENAPI_PARAMETERS: JsonObject = {
 };
 
 function errorResponse(description: string, example: JsonObject): JsonObject {
-  const schema = componentRef("schemas", "RestateError");
+  const schema = openApiComponentRef("schemas", "RestateError");
   return { description, content: { "application/json": { schema, example } } };
 }
 

@@ -1,5 +1,5 @@
 /** Routes about invocations, which are the same for every service. */
-import { componentRef } from "./openapi-components.ts";
+import { openApiComponentRef } from "./openapi-components.ts";
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -9,10 +9,12 @@ const RESULT: JsonObject = {
 const STATUS: JsonObject = {
   description: "How far the invocation is",
   content: {
-    "application/json": { schema: componentRef("schemas", "RestateInvocationStatus") },
+    "application/json": { schema: openApiComponentRef("schemas", "RestateInvocationStatus") },
   },
 };
-const NOT_READY: JsonObject = { "470": componentRef("responses", "InvocationNotReadyError") };
+const NOT_READY: JsonObject = {
+  "470": openApiComponentRef("responses", "InvocationNotReadyError"),
+};
 
 /** The operations on an existing invocation, by their name in the path. */
 const OPERATIONS: Readonly<Record<string, { readonly [field: string]: unknown }>> = {
@@ -43,7 +45,7 @@ const OPERATIONS: Readonly<Record<string, { readonly [field: string]: unknown }>
  * Two paths for each operation: one takes the invocation id, the other a workflow key or
  * idempotency key.
  */
-export const INVOCATION_PATHS: JsonObject = Object.assign(
+export const OPENAPI_INVOCATION_PATHS: JsonObject = Object.assign(
   {},
   ...Object.entries(OPERATIONS).map(([name, operation]) => {
     const { operationId, summary, description, success, others } = operation;
@@ -52,19 +54,19 @@ export const INVOCATION_PATHS: JsonObject = Object.assign(
       description,
       responses: {
         "200": success,
-        "404": componentRef("responses", "InvocationNotFoundError"),
+        "404": openApiComponentRef("responses", "InvocationNotFoundError"),
         ...(others as JsonObject),
-        default: componentRef("responses", "GenericError"),
+        default: openApiComponentRef("responses", "GenericError"),
       },
     };
-    const target = { schema: componentRef("schemas", "RestateInvocationTarget") };
+    const target = { schema: openApiComponentRef("schemas", "RestateInvocationTarget") };
     return {
       [`/restate/${name}/{invocationId}`]: {
         get: {
           ...common,
           operationId,
           summary: `${summary} by id`,
-          parameters: [componentRef("parameters", "invocationId")],
+          parameters: [openApiComponentRef("parameters", "invocationId")],
         },
       },
       [`/restate/${name}`]: {

@@ -1,7 +1,7 @@
 /** OpenAPI 3.1 paths that list the objects of a service that has an index. */
 import { OBJECTS_SERVICE } from "#core/model/index";
 import { LIST_PAGE_SIZES } from "#runtime/objects/read-query";
-import { componentRef } from "./openapi-components.ts";
+import { openApiComponentRef } from "./openapi-components.ts";
 
 type JsonObject = Readonly<Record<string, unknown>>;
 
@@ -61,10 +61,10 @@ function operationsOf(fields: readonly string[], isScoped: boolean): JsonObject 
   const operation = (name: string, parameters: readonly JsonObject[]) => ({
     operationId: `objects.${name}${isScoped ? "Scoped" : ""}`,
     summary: isScoped ? "List the objects of a scope" : "List the objects without a scope",
-    parameters: isScoped ? [componentRef("parameters", "scope"), ...parameters] : parameters,
+    parameters: isScoped ? [openApiComponentRef("parameters", "scope"), ...parameters] : parameters,
     responses: {
       "200": { description: "A page of objects", content },
-      default: componentRef("responses", "GenericError"),
+      default: openApiComponentRef("responses", "GenericError"),
     },
   });
   const requestBody = { content: jsonOf(objectOf({ where, ...options })) };

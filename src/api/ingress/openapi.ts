@@ -1,13 +1,13 @@
 /** Describes what a service offers at the ingress, as OpenAPI 3.1. */
 import type { HandlerType, ServiceType } from "#core/model/index";
 import {
-  componentRef,
   OPENAPI_PARAMETERS,
   OPENAPI_RESPONSES,
   OPENAPI_SCHEMAS,
   OPENAPI_TAGS,
+  openApiComponentRef,
 } from "./openapi-components.ts";
-import { INVOCATION_PATHS } from "./openapi-invocations.ts";
+import { OPENAPI_INVOCATION_PATHS } from "./openapi-invocations.ts";
 import { objectListOpenApiPaths } from "./openapi-lists.ts";
 
 type JsonObject = Readonly<Record<string, unknown>>;
@@ -64,7 +64,11 @@ export function openApiOf(service: OpenApiService, options: OpenApiOptions): Jso
     },
     servers: [{ url: ingressUrl, description: "Ingress URL" }],
     tags: OPENAPI_TAGS,
-    paths: { ...calls, ...objectListOpenApiPaths(service.name, indexFields), ...INVOCATION_PATHS },
+    paths: {
+      ...calls,
+      ...objectListOpenApiPaths(service.name, indexFields),
+      ...OPENAPI_INVOCATION_PATHS,
+    },
     components: { parameters: OPENAPI_PARAMETERS, responses: OPENAPI_RESPONSES, schemas },
   };
 }
@@ -105,8 +109,8 @@ const PLAIN: Form = { idSuffix: "", summarySuffix: "", pathParameters: [], heade
 const SCOPED: Form = {
   idSuffix: "Scoped",
   summarySuffix: " (with scope)",
-  pathParameters: [componentRef("parameters", "scope")],
-  headerParameters: [componentRef("parameters", "limitKeyHeader")],
+  pathParameters: [openApiComponentRef("parameters", "scope")],
+  headerParameters: [openApiComponentRef("parameters", "limitKeyHeader")],
 };
 
 function callOperation(service: OpenApiService, handler: OpenApiHandler, form: Form): JsonObject {
@@ -117,33 +121,36 @@ function callOperation(service: OpenApiService, handler: OpenApiHandler, form: F
       handler.documentation ?? `Call ${service.name} handler ${handler.name} and wait for response`,
     parameters: requestParameters(service, form),
     ...requestBodyOf(handler),
-    responses: { "200": resultOf(handler), default: componentRef("responses", "GenericError") },
+    responses: {
+      "200": resultOf(handler),
+      default: openApiComponentRef("responses", "GenericError"),
+    },
     ...extensionsOf(handler.metadata),
   };
 }
 
 function sendOperation(service: OpenApiService, handler: OpenApiHandler, form: Form): JsonObject {
-  const accepted = componentRef("responses", "Send");
+  const accepted = openApiComponentRef("responses", "Send");
   return {
     operationId: `${handler.name}Send${form.idSuffix}`,
     summary: `${handler.name}${form.summarySuffix}`,
     description: handler.documentation ?? `Send request to ${service.name} handler ${handler.name}`,
     tags: ["Send to handler"],
-    parameters: [...requestParameters(service, form), componentRef("parameters", "delay")],
+    parameters: [...requestParameters(service, form), openApiComponentRef("parameters", "delay")],
     ...requestBodyOf(handler),
     responses: {
       "200": accepted,
       "202": accepted,
-      default: componentRef("responses", "GenericError"),
+      default: openApiComponentRef("responses", "GenericError"),
     },
     ...extensionsOf(handler.metadata),
   };
 }
 
 function requestParameters(service: OpenApiService, form: Form): readonly JsonObject[] {
-  const key = service.type === "service" ? [] : [componentRef("parameters", "key")];
+  const key = service.type === "service" ? [] : [openApiComponentRef("parameters", "key")];
   const idempotencyKey =
-    service.type === "workflow" ? [] : [componentRef("parameters", "idempotencyKeyHeader")];
+    service.type === "workflow" ? [] : [openApiComponentRef("parameters", "idempotencyKeyHeader")];
   return [...form.pathParameters, ...key, ...idempotencyKey, ...form.headerParameters];
 }
 
@@ -164,7 +171,7 @@ function contentOf(payload: OpenApiPayload, schemaName: string): JsonObject | un
   if (payload.contentType === undefined) return undefined;
   const hasSchema = payload.jsonSchema !== undefined;
   return {
-    [payload.contentType]: hasSchema ? { schema: componentRef("schemas", schemaName) } : {},
+    [payload.contentType]: hasSchema ? { schema: openApiComponentRef("schemas", schemaName) } : {},
   };
 }
 

@@ -8,8 +8,8 @@ import type { StreamedResponse } from "#platform/listener/streamed-response";
 import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { overloadedError, shuttingDownError } from "#runtime/submit/routing-failure";
-import { refuseRequest } from "./answer-request.ts";
-import { allowCrossOrigin, preflightResponse, withCrossOrigin } from "./cross-origin.ts";
+import { buildRefusalResponse } from "./answer-request.ts";
+import { appendCorsHeaders, preflightResponse, withCorsHeaders } from "./cross-origin.ts";
 import { isDialInPath } from "./grpc/dial-in.ts";
 import type { Route, RouteEnvironment, RouteResponse } from "./http/environment.ts";
 import type { CallMetricLabels, IngressRequest } from "./http/ingress-request.ts";
@@ -94,7 +94,7 @@ export class RequestHandler {
     } else if (answers.isExceeded) {
       metrics.onRequestRateLimited();
       exchange.respond(
-        allowCrossOrigin(refuseRequest(exchange, overloadedError()), exchange.headers),
+        withCorsHeaders(buildRefusalResponse(exchange, overloadedError()), exchange.headers),
       );
     } else if (!this.#isInRate(exchange)) {
       metrics.onRequestRateLimited();
@@ -114,7 +114,7 @@ export class RequestHandler {
     else if (isProbe && !this.#options.isStopping()) exchange.respond(emptyResponse(200));
     else {
       const error = isProbe ? shuttingDownError() : new IngressError("NOT_FOUND", ONLY_STREAMS);
-      exchange.respond(allowCrossOrigin(refuseRequest(exchange, error), headers));
+      exchange.respond(withCorsHeaders(buildRefusalResponse(exchange, error), headers));
     }
   }
 
@@ -127,10 +127,12 @@ export class RequestHandler {
     } else if (exchange.method === "OPTIONS") {
       exchange.respond(preflightResponse(headers));
     } else if (exchange.target === HEALTH_PATH && this.#options.isStopping()) {
-      exchange.respond(allowCrossOrigin(refuseRequest(exchange, shuttingDownError()), headers));
+      exchange.respond(
+        withCorsHeaders(buildRefusalResponse(exchange, shuttingDownError()), headers),
+      );
     } else if (this.#isFull(isOfCaller) && exchange.target !== HEALTH_PATH) {
       metrics.onRequestRateLimited();
-      exchange.respond(allowCrossOrigin(refuseRequest(exchange, overloadedError()), headers));
+      exchange.respond(withCorsHeaders(buildRefusalResponse(exchange, overloadedError()), headers));
     } else if (!this.#isInRate(exchange)) {
       metrics.onRequestRateLimited();
     } else {
@@ -150,9 +152,9 @@ export class RequestHandler {
     const waitMs = waitMsOf(clientKeyOf(remoteAddress));
     if (waitMs === 0 || exchange.target === HEALTH_PATH) return true;
     const error = new IngressError("TOO_MANY_REQUESTS", "too many requests of this client");
-    const refusal = refuseRequest(exchange, error);
+    const refusal = buildRefusalResponse(exchange, error);
     const headers = [...refusal.headers, "retry-after", `${Math.ceil(waitMs / 1_000)}`];
-    exchange.respond(allowCrossOrigin({ ...refusal, headers }, exchange.headers));
+    exchange.respond(withCorsHeaders({ ...refusal, headers }, exchange.headers));
     return false;
   }
 
@@ -204,7 +206,7 @@ export class RequestHandler {
     // `respond` returns.
     if (admission.isOfCaller) this.#inFlight -= 1;
     try {
-      exchange.respond(allowCrossOrigin(response, exchange.headers));
+      exchange.respond(withCorsHeaders(response, exchange.headers));
     } catch (error) {
       this.#logUnsent(exchange, error);
     }
@@ -215,7 +217,7 @@ export class RequestHandler {
   async #stream(admission: Admission, response: StreamedResponse): Promise<void> {
     const { exchange } = admission;
     const { status, trailers } = response;
-    const headers = withCrossOrigin(response.headers, exchange.headers);
+    const headers = appendCorsHeaders(response.headers, exchange.headers);
     const parts = (signal: AbortSignal) => response.parts(signal);
     try {
       await exchange.stream({ status, headers, parts, ...(trailers && { trailers }) });
@@ -245,21 +247,21 @@ export class RequestHandler {
     if (error instanceof IngressError) {
       const { code, message } = error;
       logger.debug("Request refused", { code, method, target, operation, reason: message });
-      return refuseRequest(exchange, error);
+      return buildRefusalResponse(exchange, error);
     }
     const code = "INTERNAL";
     logger.error("Request failed inside the ingress", { code, method, target, operation, error });
-    return refuseRequest(exchange, new IngressError("INTERNAL", "internal server error"));
+    return buildRefusalResponse(exchange, new IngressError("INTERNAL", "internal server error"));
   }
 }
 
 /** Builds the response to a request whose `content-length` exceeds the limit. */
 function tooLong(exchange: ServerExchange, bytesMax: number): IngressResponse {
   const text = `the request has ${exchange.contentLength} bytes, and ${bytesMax} are allowed`;
-  const refusal = refuseRequest(exchange, new IngressError("PAYLOAD_TOO_LARGE", text));
+  const refusal = buildRefusalResponse(exchange, new IngressError("PAYLOAD_TOO_LARGE", text));
   // A gRPC refusal has HTTP status 200, and reports the error in its trailers.
   const isHttp = refusal.status !== 200;
-  return allowCrossOrigin(isHttp ? LENGTH_LIMIT_EXCEEDED : refusal, exchange.headers);
+  return withCorsHeaders(isHttp ? LENGTH_LIMIT_EXCEEDED : refusal, exchange.headers);
 }
 
 interface Admission {

@@ -1,6 +1,6 @@
 import type { AnyTable, ColumnType } from "./table.ts";
 import { QUEUE_TABLES } from "./tables/queue-tables.ts";
-import { state } from "./tables/state.ts";
+import { stateTable } from "./tables/state.ts";
 import { sysAudit } from "./tables/sys-audit.ts";
 import { sysDeployment } from "./tables/sys-deployment.ts";
 import { sysInbox } from "./tables/sys-inbox.ts";
@@ -32,7 +32,7 @@ export const TABLES: ReadonlyMap<string, AnyTable> = new Map(
     sysJournal,
     sysJournalEvents,
     sysStep,
-    state,
+    stateTable,
     sysPromise,
     sysService,
     sysDeployment,

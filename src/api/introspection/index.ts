@@ -12,6 +12,6 @@ export type {
   SqlIndexSource,
 } from "./introspection.ts";
 export { createIntrospection } from "./introspection.ts";
-export type { QueryAnswer } from "./queries/query-handle.ts";
+export type { StreamedQueryResponse } from "./queries/query-handle.ts";
 export type { QueryFormat } from "./queries/worker-protocol.ts";
 export { QueryError } from "./query-error.ts";

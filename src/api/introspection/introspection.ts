@@ -9,8 +9,8 @@ import { encodeInvocationIds, type LostWaitsCache } from "#runtime/partition/los
 import type { RuleDocument, SchemaSnapshot } from "#runtime/schema/index";
 import type { KeySecrets } from "#security/encryption/index";
 import { type ClientVisibility, UNRESTRICTED_VISIBILITY } from "#security/permissions/view";
-import { memoryBudgetOf } from "./process/memory-budget.ts";
-import { type Environment, QueryProcess } from "./process/query-process.ts";
+import { queryMemoryBudgetOf } from "./process/memory-budget.ts";
+import { type ProcessEnvironment, QueryProcess } from "./process/query-process.ts";
 import {
   QUERY_CANCELLED_ERROR,
   QUERY_UNAVAILABLE_ERROR,
@@ -19,17 +19,21 @@ import {
 import { RequestSlots } from "./process/request-slots.ts";
 import { QuerySupervisor, type SupervisedRequest } from "./process/supervisor.ts";
 import type { PointQueryResult } from "./queries/look-up.ts";
-import { PageGate } from "./queries/page-gate.ts";
-import { type QueryAnswer, QueryHandle, type QueryHandleOptions } from "./queries/query-handle.ts";
+import { PageReadGate } from "./queries/page-gate.ts";
+import {
+  QueryHandle,
+  type QueryHandleOptions,
+  type StreamedQueryResponse,
+} from "./queries/query-handle.ts";
 import {
   CONTENT_TYPES,
-  type LostInvocations,
+  type LostWaitInvocations,
   machineMonotonicMs,
   type QueryFormat,
   type ToSqlIndex,
 } from "./queries/worker-protocol.ts";
 import { QueryError } from "./query-error.ts";
-import { restrictSources } from "./restrict-sources.ts";
+import { restrictTableSources } from "./restrict-sources.ts";
 import { SqlIndexLink } from "./sql-index/index-link.ts";
 import { sqlIndexPaths } from "./sql-index/index-paths.ts";
 import type { TableSources } from "./table.ts";
@@ -138,7 +142,7 @@ export interface IntrospectionOptions {
   /** The query process's module; a bundle puts it elsewhere. */
   readonly workerUrl?: URL;
   /** The node's environment. The query process gets only the few variables that it needs. */
-  readonly environment?: Environment | undefined;
+  readonly environment?: ProcessEnvironment | undefined;
   /** Memory of the engine, in bytes; all queries share it. */
   readonly memoryBytesMax?: number;
   /**
@@ -182,7 +186,7 @@ export interface Introspection {
    *
    * @throws QueryError when the statement is refused, or fails before its first row
    */
-  query(sql: string, format: QueryFormat, caller?: QueryCaller): Promise<QueryAnswer>;
+  query(sql: string, format: QueryFormat, caller?: QueryCaller): Promise<StreamedQueryResponse>;
   /**
    * Answers a list query of the console or the CLI about all invocations, in JSON.
    *
@@ -224,7 +228,7 @@ class WorkerIntrospection implements Introspection {
   readonly #options: IntrospectionOptions;
   readonly #sources: TableSources;
   readonly #slots: RequestSlots;
-  readonly #gate = new PageGate();
+  readonly #gate = new PageReadGate();
   readonly #sqlIndex: SqlIndexLink | undefined;
   readonly #supervisor: QuerySupervisor;
   #processCount = 0;
@@ -256,7 +260,7 @@ class WorkerIntrospection implements Introspection {
     const { serverVersion, logger, sqlIndex, isSecret = false } = this.#options;
     const { memoryBytesMax: engineBytes, idleTimeoutMs = IDLE_TIMEOUT_MS } = this.#options;
     const limitBytes = operatingSystem.memoryLimitBytes();
-    const budget = memoryBudgetOf({
+    const budget = queryMemoryBudgetOf({
       engineBytes,
       indexBytes: sqlIndex?.bytesMax,
       isSecret,
@@ -314,10 +318,14 @@ class WorkerIntrospection implements Introspection {
     }, lookMs).unref();
   }
 
-  async query(sql: string, format: QueryFormat, caller: QueryCaller = {}): Promise<QueryAnswer> {
+  async query(
+    sql: string,
+    format: QueryFormat,
+    caller: QueryCaller = {},
+  ): Promise<StreamedQueryResponse> {
     const { client = NODE, view = UNRESTRICTED_VISIBILITY, signal } = caller;
     const sources = {
-      ...restrictSources(this.#sources, view.limits),
+      ...restrictTableSources(this.#sources, view.limits),
       revealsSecrets: view.seesAudit,
     };
     const shown = { view, sources };
@@ -347,7 +355,7 @@ class WorkerIntrospection implements Introspection {
   async #run(
     params: VisibleData & Pick<QueryHandleOptions, "client" | "statement" | "format">,
     signal: AbortSignal | undefined,
-  ): Promise<QueryAnswer> {
+  ): Promise<StreamedQueryResponse> {
     if (this.#isClosed) throw QUERY_UNAVAILABLE_ERROR;
     const freeSlot = await this.#acquireSlot(params.client, signal);
     const handle: QueryHandle = new QueryHandle({
@@ -412,7 +420,7 @@ class WorkerIntrospection implements Introspection {
     return promise;
   }
 
-  async #findLost(): Promise<LostInvocations> {
+  async #findLost(): Promise<LostWaitInvocations> {
     const { lostWaits } = this.#options;
     if (lostWaits === undefined) return { ids: new Uint8Array(0), part: 1 };
     const { ids, part } = await lostWaits.find(sleep(backgroundScheduler, SEARCH_TIMEOUT_MS));

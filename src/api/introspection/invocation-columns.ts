@@ -8,7 +8,7 @@ import {
 } from "#core/model/index";
 import type { InvocationRow } from "#runtime/partition/index";
 import { formatAttemptFailure, formatFailure } from "./failure-text.ts";
-import { errorOf, holdsKeyLock, normalizedErrorOf } from "./lists/problem.ts";
+import { errorSummaryOf, holdsKeyLock, normalizedErrorOf } from "./lists/problem.ts";
 import {
   QUEUE_ENTRY_STATUSES,
   QUEUE_STAGES,
@@ -21,7 +21,7 @@ import {
 import type { Cell, Column, ColumnType, TableContext } from "./table.ts";
 
 /** The names of service types in the tables. */
-export const SERVICE_TYPES = {
+export const SQL_SERVICE_TYPE_NAMES = {
   service: "service",
   "virtual-object": "virtual_object",
   workflow: "workflow",
@@ -63,7 +63,7 @@ export type InvocationColumn = readonly [
 /** The value function for columns that are always null. */
 export const alwaysNull = (): undefined => undefined;
 /** The value function for columns that show the server's version. */
-export const serverVersion = (_row: unknown, context: TableContext): string =>
+export const serverVersionCell = (_row: unknown, context: TableContext): string =>
   context.serverVersion;
 
 /**
@@ -107,8 +107,8 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
   target_service_ty: [
     "text",
     "service, virtual_object or workflow",
-    (row) => SERVICE_TYPES[row.target.serviceType],
-    Object.values(SERVICE_TYPES),
+    (row) => SQL_SERVICE_TYPE_NAMES[row.target.serviceType],
+    Object.values(SQL_SERVICE_TYPE_NAMES),
   ],
   scope: ["text", "Scope of the call", (row) => row.target.scope],
   limit_key: ["text", "Limit key of the call", (row) => row.limitKey],
@@ -169,7 +169,7 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
     (row) => (hasStarted(row) ? row.journalCommandsSize : undefined),
   ],
   created_at: ["timestamp", "When it was accepted", (row) => row.createdAtMs],
-  created_using_restate_version: ["text", "Version of the server", serverVersion],
+  created_using_restate_version: ["text", "Version of the server", serverVersionCell],
   modified_at: ["timestamp", "When its state last changed", (row) => row.modifiedAtMs],
   inboxed_at: ["timestamp", "When it joined the queue of its key", (row) => row.inboxedAtMs],
   scheduled_at: [
@@ -287,7 +287,7 @@ export const INVOCATION_COLUMNS: Readonly<Record<string, InvocationColumn>> = {
   answered_by: ["text", "Run of its group whose result it has taken", (row) => row.answeredBy],
   failing_since: ["timestamp", "When its retries began", (row) => row.attempt?.failingSinceMs],
   holds_key: ["boolean", "Whether others wait for their turn until it ends", holdsKeyLock],
-  error: ["text", "First line of the last error, without its code", errorOf],
+  error: ["text", "First line of the last error, without its code", errorSummaryOf],
   problem: ["text", "The same without what differs between invocations", normalizedErrorOf],
 };
 

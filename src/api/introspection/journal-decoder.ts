@@ -53,7 +53,7 @@ export interface JournalRow {
 }
 
 /** Entries that a statement needs; the decoder may leave out the others. */
-export interface WantedEntries {
+export interface JournalEntryFilter {
   readonly indexMin: number;
   readonly indexMax: number;
   /** The wanted values of `entry_type`, or undefined for all types. */
@@ -78,14 +78,14 @@ const TAIL_BYTES_MAX = 256 * 1024 * 1024;
 export class JournalDecoder {
   /** Owns the buffer into which the JSON of rows is written. */
   readonly writer = new JsonWriter(FIRST_JSON_BYTES);
-  #wanted: WantedEntries;
+  #wanted: JournalEntryFilter;
   #callTargets: CallTargets = {};
   #journal: Journal | undefined;
   #rows: JournalRow[] = [];
   #bytes = 0;
   #tail: readonly StoredJournalRun[] = [];
 
-  constructor(wanted: WantedEntries) {
+  constructor(wanted: JournalEntryFilter) {
     this.#wanted = wanted;
   }
 

@@ -16,7 +16,7 @@ import type { CallTargets } from "./call-targets.ts";
 import { type JsonLiteral, type JsonWriter, toJsonLiteral } from "./results/json-writer.ts";
 
 /** The information that an entry's JSON needs, apart from the entry's own bytes. */
-export interface EntryContext {
+export interface JournalEntryJsonContext {
   /**
    * The next journal entry. If the current entry is a call, the next entry holds the callee's
    * invocation id.
@@ -32,7 +32,7 @@ export interface EntryContext {
 /** The JSON of a journal entry as UTF-8; undefined when its bytes cannot be understood. */
 export function journalEntryJson(
   { type, body }: Pick<JournalEntry, "type" | "body">,
-  context: EntryContext,
+  context: JournalEntryJsonContext,
 ): Uint8Array | undefined {
   const { writer } = context;
   try {
@@ -73,7 +73,7 @@ function makeHeads(type: number) {
   return made;
 }
 
-function writeNotification(type: number, body: Uint8Array, context: EntryContext): void {
+function writeNotification(type: number, body: Uint8Array, context: JournalEntryJsonContext): void {
   const { writer, isWhole } = context;
   const { id, result } = decodeNotification(body);
   if (id.kind === "signal") {
@@ -102,7 +102,7 @@ function writeCompletionContent(writer: JsonWriter, result: NotificationResult):
   else writer.ascii(',"result":').value(resultValue(result));
 }
 
-function printerOf({ next, callTargets, isWhole }: EntryContext): EntryPrinter {
+function printerOf({ next, callTargets, isWhole }: JournalEntryJsonContext): EntryPrinter {
   return {
     whole: (make) => (isWhole ? make() : undefined),
     result: isWhole ? resultValue : resultWord,
@@ -123,7 +123,7 @@ function printerOf({ next, callTargets, isWhole }: EntryContext): EntryPrinter {
  * Returns the callee's invocation id from the entry that completes `completionId`, or "" for any
  * other entry.
  */
-function calleeIn(entry: EntryContext["next"], completionId: number): string {
+function calleeIn(entry: JournalEntryJsonContext["next"], completionId: number): string {
   if (entry?.type !== NOTIFICATION_TYPES.callInvocationId) return "";
   const { id, result } = decodeNotification(entry.body);
   const isNamed = id.kind === "completion" && id.completionId === completionId;

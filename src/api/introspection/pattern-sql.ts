@@ -3,7 +3,7 @@
  * backtracks over every placement of the parts once a pattern has an underscore or an escape
  * character.
  */
-import { quote } from "./engine/query-engine.ts";
+import { quoteSqlString } from "./engine/query-engine.ts";
 
 /**
  * Returns the SQL condition that `text` consists of `parts` in order, with anything between them.
@@ -13,7 +13,7 @@ import { quote } from "./engine/query-engine.ts";
 export function matchesPatternSql(
   text: string,
   parts: readonly string[],
-  constant = quote,
+  constant = quoteSqlString,
 ): string {
   const [first = "", ...others] = parts;
   const last = others.pop();

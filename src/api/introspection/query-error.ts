@@ -39,12 +39,12 @@ export function planningError(detail: string): QueryError {
 }
 
 /** Returns the error for a statement that is invalid regardless of the tables. */
-export function invalidStatement(detail: string): QueryError {
+export function invalidStatementError(detail: string): QueryError {
   return sqlError("QUERY_INVALID", `Error during planning: ${detail}`);
 }
 
 /** Returns the error for a feature that Restate has and Stet lacks. */
-export function notImplemented(detail: string): QueryError {
+export function notImplementedError(detail: string): QueryError {
   return sqlError("QUERY_FAILED", `This feature is not implemented: ${detail}`);
 }
 

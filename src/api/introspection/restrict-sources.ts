@@ -21,7 +21,7 @@ import type { TableSources } from "./table.ts";
 /** Maximum number of invocations whose visibility a scan caches. */
 const KNOWN_MAX = 10_000;
 
-export function restrictSources(
+export function restrictTableSources(
   sources: TableSources,
   limits: TokenRestrictions | undefined,
 ): TableSources {

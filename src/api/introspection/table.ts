@@ -185,7 +185,7 @@ function fieldReader<Row>(name: ShownField<Row> | undefined): (row: Row) => Cell
 }
 
 /** The `partition_key` column, for all tables whose rows belong to a partition. */
-export const PARTITION_KEY = [
+export const PARTITION_KEY_COLUMN = [
   "uint64 partition_key",
   "Number that determines the partition",
 ] as const;

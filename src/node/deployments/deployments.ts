@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { Discover, PostToDeployment } from "#api/admin/index";
+import type { PostToDeployment, SendDiscoveryRequest } from "#api/admin/index";
 import type { EventService } from "#connectors/events/index";
 import { OBJECTS_SERVICE } from "#core/model/index";
 import { outboundOptions } from "#platform/config/outbound-options";
@@ -28,7 +28,7 @@ import { LambdaFunctions } from "./lambda.ts";
  */
 export class Deployments {
   readonly invoker: NodeInvoker;
-  readonly discover: Discover;
+  readonly discover: SendDiscoveryRequest;
   readonly post: PostToDeployment;
   /** The deployments whose handlers have dialled in. */
   readonly dialIns = new DialIns();

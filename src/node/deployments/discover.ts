@@ -1,6 +1,6 @@
 import { promisify } from "node:util";
 import { brotliDecompress, gunzip, inflate, zstdDecompress } from "node:zlib";
-import type { Discover, DiscoverResponse, PostToDeployment } from "#api/admin/index";
+import type { DiscoverResponse, PostToDeployment, SendDiscoveryRequest } from "#api/admin/index";
 import type { Scheduler } from "#base/clock";
 import { DISCOVERY_PATH } from "#core/service-protocol/index";
 import {
@@ -28,7 +28,10 @@ export interface DiscoveryOptions {
  *
  * @param connect creates the transport, which is closed after the response
  */
-export function createDiscoverySender(connect: Connect, options: DiscoveryOptions): Discover {
+export function createDiscoverySender(
+  connect: Connect,
+  options: DiscoveryOptions,
+): SendDiscoveryRequest {
   return async (request) =>
     await sendAndClose(connect(request), options, {
       ...request,
@@ -56,7 +59,7 @@ export function createPostSender(connect: Connect, options: DiscoveryOptions): P
 }
 
 /** The address of a deployment, and the options for connecting to it. */
-export type DeploymentLocation = Omit<Parameters<Discover>[0], "headers" | "secretUri">;
+export type DeploymentLocation = Omit<Parameters<SendDiscoveryRequest>[0], "headers" | "secretUri">;
 
 type Connect = (location: DeploymentLocation) => Transport;
 type DeploymentRequest = Omit<Parameters<PostToDeployment>[0], "body"> & {

@@ -1,5 +1,5 @@
 import { registerContractCommands } from "#api/contracts/commands";
-import { ContractFolder } from "#api/contracts/contract-folder";
+import { ContractFolderPoller } from "#api/contracts/contract-folder";
 import { ContractRegistry, ContractService } from "#api/contracts/index";
 import type { NodeParts } from "../feature.ts";
 import { findTemplateMismatches } from "../partition-rules.ts";
@@ -21,7 +21,9 @@ export async function openContracts(parts: NodeParts) {
   registerContractCommands(parts.cluster.calls, contracts);
   const path = parts.configuration.ingress.contractsFolder;
   const folder =
-    path === undefined ? undefined : new ContractFolder({ path, contracts, scheduler, logger });
+    path === undefined
+      ? undefined
+      : new ContractFolderPoller({ path, contracts, scheduler, logger });
   return {
     registry,
     routeServices: { contracts },

@@ -1,7 +1,7 @@
 /** Creates the admin API, for the admin port or for a test. */
 import { fileURLToPath } from "node:url";
-import type { Admin, CallNodeService, OperationPeers } from "#api/admin/index";
-import { createCaller, openApiOf } from "#api/ingress/index";
+import type { Admin, BulkOperationPeers, CallNodeService } from "#api/admin/index";
+import { createCallSender, openApiOf } from "#api/ingress/index";
 import type { Introspection } from "#api/introspection/index";
 import { sleep } from "#async/sleep";
 import type { Cluster } from "#cluster";
@@ -78,7 +78,7 @@ export async function openAdmin(
     copies: parts.copies,
     partitions: host,
     queryTimeoutMs: admin.queryTimeoutMs,
-    ...createCaller({
+    ...createCallSender({
       findProviderToken: parts.access.oidc?.findToken,
       requestBytesMax: configuration.ingress.requestBytesMax,
       tracer: parts.tracer,
@@ -120,7 +120,7 @@ export async function openAdmin(
 }
 
 /** Lets the admin API send requests to the admin APIs of other nodes. */
-function peersOf({ membership, transport }: Cluster): OperationPeers {
+function peersOf({ membership, transport }: Cluster): BulkOperationPeers {
   return {
     nodeId: membership.self.nodeId,
     nodeIds: () => membership.nodes().map(({ nodeId }) => nodeId),

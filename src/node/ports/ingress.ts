@@ -1,4 +1,4 @@
-import { Ingress, type StreamOptions } from "#api/ingress/index";
+import { Ingress, type IngressStreamOptions } from "#api/ingress/index";
 import type { Authorizer } from "#security/auth/authorizer";
 import { openDialInService } from "../deployments/dial-in-service.ts";
 import { openAuthorizer } from "../features/access.ts";
@@ -56,7 +56,7 @@ export function openIngress(parts: NodeWithFeatures): Ingress {
   });
 }
 
-function streamOptions(parts: NodeWithFeatures, authorizer: Authorizer): StreamOptions {
+function streamOptions(parts: NodeWithFeatures, authorizer: Authorizer): IngressStreamOptions {
   const { appendBytesMax, readersMax, longPollMs } = parts.configuration.streams;
   const { appends, appendedBytes, refusals, readers, feeds } = parts.metrics.streams;
   return {

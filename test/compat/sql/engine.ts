@@ -2,7 +2,7 @@
 import { TABLES } from "#api/introspection/catalogue";
 import { QueryEngine } from "#api/introspection/engine/query-engine";
 import { INFORMATION_TABLES } from "#api/introspection/queries/information-schema";
-import { type QueryDatabase, QueryDatabases } from "#api/introspection/queries/query-database";
+import { type QueryDatabase, QueryDatabasePool } from "#api/introspection/queries/query-database";
 import { type PreparedStatement, prepareStatement } from "#api/introspection/queries/statement";
 import { encodeArrow } from "#api/introspection/results/result-arrow";
 import { encodeJson } from "#api/introspection/results/result-json";
@@ -28,7 +28,7 @@ export class EmptyEngine {
       spillFolder: undefined,
       databasePaths: [],
     });
-    const databases = new QueryDatabases(async () => engine);
+    const databases = new QueryDatabasePool(async () => engine);
     const database = await databases.take(false);
     for (const { name, columns } of TABLES.values()) {
       await database.createTable(name, columns);

@@ -5,7 +5,7 @@ import { Client, credentials, Metadata, type ServiceError, type StatusObject } f
 import protobuf from "protobufjs";
 import descriptor from "protobufjs/google/protobuf/descriptor.json" with { type: "json" };
 import { afterEach, describe, expect, test } from "vitest";
-import { frameOf } from "#api/ingress/grpc/message-frame";
+import { frameGrpcMessage } from "#api/ingress/grpc/message-frame";
 import type { IngressOptions } from "#api/ingress/index";
 import { ServerError } from "#core/errors/index";
 import { formatAwakeableId, mintInvocationId } from "#core/model/index";
@@ -254,7 +254,7 @@ describe("a producer", () => {
     const ended = once(stream, "trailers");
     stream.on("error", () => {});
     stream.resume();
-    stream.write(Buffer.concat([{ producer: "p" }, ...records].map(encode).map(frameOf)));
+    stream.write(Buffer.concat([{ producer: "p" }, ...records].map(encode).map(frameGrpcMessage)));
     await expect.poll(() => partitions.requests.length).toBe(520);
 
     lose(new ServerError("PARTITION_UNAVAILABLE", "no leader", { details: { partitionId: 1 } }));

@@ -2,7 +2,7 @@
 import { once } from "node:events";
 import { type ClientHttp2Session, connect } from "node:http2";
 import { afterEach, expect, test } from "vitest";
-import type { IngressLimits, IngressOptions, StreamOptions } from "#api/ingress/index";
+import type { IngressLimits, IngressOptions, IngressStreamOptions } from "#api/ingress/index";
 import { backgroundScheduler } from "#async/timers";
 import { readPage } from "#core/state-machine/streams/read-page";
 import type { StreamHead } from "#core/state-machine/streams/stream-rows";
@@ -17,7 +17,7 @@ import { RawClient, TestIngress } from "./support.ts";
 const TEXT = "x".repeat(100_000);
 
 /** Every stream has one append of `TEXT`, and never gets another. */
-const read: StreamOptions["service"]["read"] = async (request) => {
+const read: IngressStreamOptions["service"]["read"] = async (request) => {
   if (request.waitMs > 0) await new Promise(() => undefined);
   const [start, end] = [0, 1].map((at) => ({ position: at, hash: at }));
   const head = { start, end, discarded: [], isClosed: false } as never as StreamHead;
@@ -42,7 +42,7 @@ async function open(limits: Partial<IngressLimits>, more = {}, readersMax = 1_00
   const stores = { documents: new MemoryDocuments(), secrets: new SecretEncryptor() };
   const keys = await SigningKeys.open({ ...common, ...stores, random: new FakeRandom() });
   await keys.create();
-  const streams: StreamOptions = {
+  const streams: IngressStreamOptions = {
     service: { read, write: () => Promise.reject(), partitionOf: () => 0 },
     signingKeys: keys,
     authorizer: new Authorizer({ ...common, isProtected: () => true, authenticators: [] }),

@@ -6,12 +6,16 @@ import { afterAll, beforeAll, expect, onTestFinished, test, vi } from "vitest";
 import type { EngineConnection } from "#api/introspection/engine/engine-connection";
 import { QueryEngine } from "#api/introspection/engine/query-engine";
 import { RowCache } from "#api/introspection/lists/row-cache";
-import { type RowSource, timestampSql } from "#api/introspection/lists/row-source";
-import { bucketsUntil, readEndedPerMinute, sumByBucket } from "#api/introspection/lists/timeline";
+import { type InvocationRowSource, timestampSql } from "#api/introspection/lists/row-source";
+import {
+  countEndedPerMinute,
+  sumByBucket,
+  timeBucketsEndingAt,
+} from "#api/introspection/lists/timeline";
 import { databaseAndWalPaths, sqlIndexPaths } from "#api/introspection/sql-index/index-paths";
 import { SQL_INDEX_TABLE } from "#api/introspection/sql-index/index-store";
 import { RowAppender } from "#api/introspection/sql-index/row-appender";
-import { insertSorted } from "#api/introspection/sql-index/sorted-insert";
+import { insertInCreationOrder } from "#api/introspection/sql-index/sorted-insert";
 import { SqlIndex } from "#api/introspection/sql-index/sql-index";
 import { encode } from "#base/wire-codec";
 import { statusCodec } from "#core/records/row-codec";
@@ -69,7 +73,7 @@ test.each([1, 50, 5_000])(
     CREATE OR REPLACE TABLE sorted AS FROM mixed LIMIT 0`);
     const trim = vi.fn(async () => undefined);
 
-    await insertSorted(
+    await insertInCreationOrder(
       connection,
       { table: "sorted", rows: "FROM mixed" },
       { bytesMax: MIB, trim },
@@ -156,15 +160,15 @@ test("a busy node counts only those parts of the last minutes again that have ch
     SELECT ${timestampSql(MINUTE_START_MS)} + to_milliseconds(range) FROM range(-60000, 50000, 5)`);
   const kept = new RowCache();
   const read = vi.fn((sql: string) => connection.readRows(sql));
-  const source: RowSource = {
+  const source: InvocationRowSource = {
     table: SQL_INDEX_TABLE,
     isWhole: true,
     read,
     readAfter: (what, name, sql) => kept.whileSame(name, { sql, read }, index.markOf(what)),
     recall: (_name, sql) => connection.readRows(sql),
   };
-  const hour = bucketsUntil(Date.now());
-  const count = async () => sumByBucket(await readEndedPerMinute(source, hour), hour).slice(-2);
+  const hour = timeBucketsEndingAt(Date.now());
+  const count = async () => sumByBucket(await countEndedPerMinute(source, hour), hour).slice(-2);
   expect(await count()).toEqual([12_000, 10_000]);
 
   await change(index, "new", MINUTE_START_MS - 1);

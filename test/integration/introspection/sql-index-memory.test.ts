@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, onTestFinished, test } from "vitest";
-import { QueryEngine, quote } from "#api/introspection/engine/query-engine";
+import { QueryEngine, quoteSqlString } from "#api/introspection/engine/query-engine";
 import { databaseAndWalPaths, sqlIndexPaths } from "#api/introspection/sql-index/index-paths";
 import { openRocksDbEngine } from "#engine";
 import { idIn } from "#fixtures/partition-cluster";
@@ -31,7 +31,7 @@ test("the engine gives back what files have, and statements keep all their memor
   const numberOf = async (sql: string) => Number((await connection.read(sql))[0]?.[0]);
   const usedBytes = () => numberOf("SELECT sum(memory_usage_bytes) FROM duckdb_memory()");
   const hashes = "AS SELECT hash(range) AS number FROM range(1000000)";
-  await connection.run(`ATTACH ${quote(path)} AS file`);
+  await connection.run(`ATTACH ${quoteSqlString(path)} AS file`);
   await connection.run(`CREATE TABLE file.numbers ${hashes}; CHECKPOINT file`);
   await connection.read("SELECT sum(number) FROM file.numbers");
   expect(await usedBytes()).toBeGreaterThan(6 * MIB);

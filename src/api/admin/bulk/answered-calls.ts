@@ -28,7 +28,7 @@ export async function findAnsweringInvocation(
   return runId && ids.has(runId) ? runId : undefined;
 }
 
-export async function withoutCoalescedCalls(
+export async function withoutCallsAnsweredBySelected(
   inspection: InspectorClient,
   ids: readonly InvocationId[],
 ): Promise<readonly InvocationId[]> {

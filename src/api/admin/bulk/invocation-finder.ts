@@ -55,7 +55,7 @@ export class InvocationFinder {
   /** Returns a page of the matching invocations that were accepted before `beforeMs`. */
   async page(
     terms: readonly FilterTerm[],
-    { beforeMs, after, limit }: PageRequest,
+    { beforeMs, after, limit }: InvocationIdPageRequest,
   ): Promise<InvocationIdPage> {
     const moment = { time: formatRfc3339(beforeMs) };
     const old: FilterTerm = { field: "until", moment, isNot: false };
@@ -72,7 +72,7 @@ export class InvocationFinder {
   }
 }
 
-export interface PageRequest {
+export interface InvocationIdPageRequest {
   readonly beforeMs: number;
   /** The `next` cursor of the previous page. */
   readonly after: string | undefined;

@@ -2,16 +2,16 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { BulkOperationStatus } from "#core/api-types/bulk";
 import type { InvocationId } from "#core/model/index";
 import { AdminError } from "../admin-error.ts";
-import type { OperationRun } from "./operation-run.ts";
-import { OperationService } from "./operation-service.ts";
+import type { BulkOperationRun } from "./operation-run.ts";
+import { BulkOperationQueue } from "./operation-service.ts";
 
-/** The cluster's nodes, as `OperationDirectory` needs them to find bulk operations. */
-export interface OperationPeers {
+/** The cluster's nodes, as `BulkOperationDirectory` needs them to find bulk operations. */
+export interface BulkOperationPeers {
   /** The id of this node. */
   readonly nodeId: number;
   /** Returns the ids of all nodes, including this node. */
   nodeIds(): readonly number[];
-  /** Sends a request to another node, which handles it in `OperationDirectory.answer`. */
+  /** Sends a request to another node, which handles it in `BulkOperationDirectory.answer`. */
   ask(nodeId: number, request: Uint8Array): Promise<Uint8Array>;
 }
 
@@ -34,11 +34,11 @@ const ID = /^op_(\d{1,9})_[0-9a-f]+$/;
 /**
  * Finds bulk operations on any node, because each request of a client may reach a different node.
  */
-export class OperationDirectory {
-  readonly #operations = new OperationService();
-  readonly #peers: OperationPeers;
+export class BulkOperationDirectory {
+  readonly #operations = new BulkOperationQueue();
+  readonly #peers: BulkOperationPeers;
 
-  constructor(peers: OperationPeers) {
+  constructor(peers: BulkOperationPeers) {
     this.#peers = peers;
   }
 
@@ -47,7 +47,7 @@ export class OperationDirectory {
    *
    * @throws AdminError if too many operations are waiting
    */
-  add(run: OperationRun): void {
+  add(run: BulkOperationRun): void {
     this.#operations.add(run);
   }
 

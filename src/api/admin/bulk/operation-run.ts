@@ -4,7 +4,7 @@ import type { BulkOperationStatus, BulkOperationVerb } from "#core/api-types/bul
 import { type FilterTerm, printFilterWord } from "#core/filter-words/index";
 import { formatRfc3339, type InvocationId } from "#core/model/index";
 import { toAdminError } from "../error-mapping.ts";
-import type { OperationOutcome } from "../invocation-operation.ts";
+import type { InvocationOperationOutcome } from "../invocation-operation.ts";
 import type { InvocationFinder, InvocationIdPage } from "./invocation-finder.ts";
 import { RefusalCounts } from "./refusal-counts.ts";
 import type { InvocationSelection } from "./selection.ts";
@@ -30,7 +30,7 @@ const SHOWN_MAX = 100;
 const PAGE_ATTEMPTS = 60;
 const PAGE_PAUSE_MS = 1_000;
 
-export interface OperationPlan {
+export interface BulkOperationOptions {
   readonly id: string;
   readonly verb: BulkOperationVerb;
   readonly selection: InvocationSelection;
@@ -39,7 +39,7 @@ export interface OperationPlan {
   /** The number of invocations that matched when the operation was requested. */
   readonly matching: number;
   /** Changes one invocation; never throws. */
-  readonly change: (id: InvocationId) => Promise<OperationOutcome>;
+  readonly change: (id: InvocationId) => Promise<InvocationOperationOutcome>;
   readonly clock: Clock;
   readonly pause: (durationMs: number) => Promise<void>;
   readonly logger: Logger;
@@ -49,8 +49,8 @@ export interface OperationPlan {
  * One bulk operation, which applies an action such as cancel or kill to the selected invocations at
  * a limited rate. It keeps its counts and failures after it has ended.
  */
-export class OperationRun {
-  readonly #plan: OperationPlan;
+export class BulkOperationRun {
+  readonly #plan: BulkOperationOptions;
   readonly #createdAtMs: number;
   #state: BulkOperationStatus["state"] = "waiting";
   #problem: string | null = null;
@@ -63,7 +63,7 @@ export class OperationRun {
   readonly #failed: InvocationId[] = [];
   #isStopped = false;
 
-  constructor(plan: OperationPlan) {
+  constructor(plan: BulkOperationOptions) {
     this.#plan = plan;
     this.#createdAtMs = plan.clock.nowMs();
     this.#matching = plan.matching;

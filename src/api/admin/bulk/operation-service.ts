@@ -1,13 +1,13 @@
 import { AdminError } from "../admin-error.ts";
-import type { OperationRun } from "./operation-run.ts";
+import type { BulkOperationRun } from "./operation-run.ts";
 
 const WAITING_MAX = 20;
 /** The number of ended operations that are kept for inspection. */
 const ENDED_MAX = 100;
 
 /** Runs this node's bulk operations one at a time, in the order in which they were requested. */
-export class OperationService {
-  readonly #runs: OperationRun[] = [];
+export class BulkOperationQueue {
+  readonly #runs: BulkOperationRun[] = [];
   #last: Promise<void> = Promise.resolve();
 
   /**
@@ -15,7 +15,7 @@ export class OperationService {
    *
    * @throws AdminError if too many operations are waiting
    */
-  add(run: OperationRun): void {
+  add(run: BulkOperationRun): void {
     const openCount = this.#runs.filter(({ isOver }) => !isOver).length;
     if (openCount > WAITING_MAX) {
       throw new AdminError(
@@ -28,7 +28,7 @@ export class OperationService {
   }
 
   /** The waiting, running and recently ended operations, oldest first. */
-  get runs(): readonly OperationRun[] {
+  get runs(): readonly BulkOperationRun[] {
     return this.#runs;
   }
 

@@ -1,13 +1,13 @@
 import type { InvocationStatusCount } from "#core/api-types/lists";
 import type { OperationRefusal, PartitionReply } from "#runtime/partition/index";
-import type { OperationRequest } from "../invocation-operation.ts";
+import type { InvocationOperationRequest } from "../invocation-operation.ts";
 
 /**
  * Predicts a partition's reply to an operation from the invocation's indexed status, without
  * contacting the partition.
  */
-export function predictReply(
-  request: OperationRequest,
+export function predictOperationReply(
+  request: InvocationOperationRequest,
   group: Omit<InvocationStatusCount, "count" | "examples">,
 ): PartitionReply {
   const { status } = group;

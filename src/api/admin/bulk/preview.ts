@@ -4,23 +4,26 @@ import type {
   BulkOperationVerb,
 } from "#core/api-types/bulk";
 import type { InvocationId } from "#core/model/index";
-import { type OperationRequest, operationOutcome } from "../invocation-operation.ts";
+import {
+  type InvocationOperationRequest,
+  invocationOperationOutcome,
+} from "../invocation-operation.ts";
 import type { InvocationFinder } from "./invocation-finder.ts";
-import { predictReply } from "./predict-reply.ts";
+import { predictOperationReply } from "./predict-reply.ts";
 import { REFUSAL_EXAMPLES_MAX, RefusalCounts } from "./refusal-counts.ts";
 import { type InvocationSelection, selectionToFilters } from "./selection.ts";
 
-export interface PreviewOptions {
+export interface OperationPreviewOptions {
   readonly verb: BulkOperationVerb;
   readonly selection: InvocationSelection;
   readonly finder: InvocationFinder;
-  readonly requestFor: (id: InvocationId) => OperationRequest;
+  readonly requestFor: (id: InvocationId) => InvocationOperationRequest;
 }
 
 /** A stand-in for any invocation id, since refusals do not depend on the id. */
 const ANY_ID = "inv_" as InvocationId;
 
-export async function countSelected(
+export async function countSelectedInvocations(
   selection: InvocationSelection,
   finder: InvocationFinder,
 ): Promise<number> {
@@ -33,7 +36,9 @@ export async function countSelected(
  * Predicts the outcome of a bulk operation, assuming that the invocations do not change in the
  * meantime.
  */
-export async function previewOperation(options: PreviewOptions): Promise<BulkOperationPreview> {
+export async function previewOperation(
+  options: OperationPreviewOptions,
+): Promise<BulkOperationPreview> {
   const { verb, selection, finder } = options;
   const request = options.requestFor(ANY_ID);
   const refusals = new RefusalCounts();
@@ -43,7 +48,7 @@ export async function previewOperation(options: PreviewOptions): Promise<BulkOpe
     for (const group of await finder.groups(terms)) {
       const { count, examples } = group;
       matching += count;
-      const outcome = operationOutcome(request, predictReply(request, group));
+      const outcome = invocationOperationOutcome(request, predictOperationReply(request, group));
       if (outcome.kind !== "failed") changed.push(...examples);
       else {
         const ids = examples.map(({ id }) => id as InvocationId);
@@ -52,7 +57,7 @@ export async function previewOperation(options: PreviewOptions): Promise<BulkOpe
     }
   }
   const missing = selection.kind === "ids" ? selection.ids.length - matching : 0;
-  const gone = operationOutcome(request, { kind: "not-found" });
+  const gone = invocationOperationOutcome(request, { kind: "not-found" });
   if (missing > 0 && gone.kind === "failed") refusals.add(gone, missing, []);
   return {
     verb,

@@ -1,13 +1,13 @@
 import type { BulkOperationRefusals } from "#core/api-types/bulk";
 import type { InvocationId } from "#core/model/index";
-import type { OperationOutcome } from "../invocation-operation.ts";
+import type { InvocationOperationOutcome } from "../invocation-operation.ts";
 
 /** The number of example ids that are kept per reason. */
 export const REFUSAL_EXAMPLES_MAX = 10;
 /** The maximum number of distinct reasons. Partitions produce far fewer. */
 const REASONS_MAX = 100;
 
-type Failed = Extract<OperationOutcome, { readonly kind: "failed" }>;
+type Failed = Extract<InvocationOperationOutcome, { readonly kind: "failed" }>;
 
 interface Counted {
   readonly code: string;

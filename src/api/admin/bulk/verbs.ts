@@ -3,9 +3,9 @@ import type { InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
 import { toAdminError } from "../error-mapping.ts";
 import {
-  type OperationOutcome,
-  type OperationRequest,
-  operationOutcome,
+  type InvocationOperationOutcome,
+  type InvocationOperationRequest,
+  invocationOperationOutcome,
 } from "../invocation-operation.ts";
 import { deploymentChoiceOf } from "../path-parameters.ts";
 import { findAnsweringInvocation } from "./answered-calls.ts";
@@ -18,7 +18,7 @@ import { findAnsweringInvocation } from "./answered-calls.ts";
 export type MakeOperationRequest = (
   invocationId: InvocationId,
   deployment: string | undefined,
-) => OperationRequest;
+) => InvocationOperationRequest;
 
 /**
  * The function that builds the partition request of each bulk operation, by the operation's verb in
@@ -51,25 +51,32 @@ export const REQUEST_BUILDERS_BY_VERB = {
  *   singleton call if the invocation that ran on its behalf is in the batch too.
  */
 export async function runInvocationOperation(
-  request: OperationRequest,
+  request: InvocationOperationRequest,
   { partitions, logger, inspection }: Pick<AdminServices, "partitions" | "logger" | "inspection">,
   batch?: ReadonlySet<string>,
-): Promise<OperationOutcome> {
+): Promise<InvocationOperationOutcome> {
   try {
     const isRestart = batch !== undefined && request.kind === "restart-invocation";
     const runId =
       isRestart && (await findAnsweringInvocation(inspection, request.invocationId, batch));
-    if (runId) return failedOutcome("INVOCATION_CONFLICT", `The restart of '${runId}' runs for it`);
-    return operationOutcome(request, await partitions.request(request.invocationId, request));
+    if (runId)
+      return failedOperationOutcome("INVOCATION_CONFLICT", `The restart of '${runId}' runs for it`);
+    return invocationOperationOutcome(
+      request,
+      await partitions.request(request.invocationId, request),
+    );
   } catch (error) {
     const known = toAdminError(error);
-    if (known !== undefined) return failedOutcome(known.code, known.message);
+    if (known !== undefined) return failedOperationOutcome(known.code, known.message);
     logger.error("Operation of a batch failed", { ...request, error });
-    return failedOutcome("INTERNAL", "Internal server error");
+    return failedOperationOutcome("INTERNAL", "Internal server error");
   }
 }
 
 /** Creates a failed outcome for an error that did not come from a partition's reply. */
-export function failedOutcome(code: ErrorCode, message: string): OperationOutcome {
+export function failedOperationOutcome(
+  code: ErrorCode,
+  message: string,
+): InvocationOperationOutcome {
   return { kind: "failed", code, reason: { single: message, batch: message } };
 }

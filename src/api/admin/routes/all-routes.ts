@@ -2,87 +2,87 @@ import type { Route } from "../route.ts";
 import { accessRoutes } from "./access.ts";
 import { auditRoutes } from "./audit.ts";
 import { authorityRenewalRoutes } from "./authority-renewal.ts";
-import { batchOperations } from "./batch-operations.ts";
+import { batchOperationRoutes } from "./batch-operations.ts";
 import { boardRoutes } from "./board.ts";
 import { certificateRoutes } from "./certificates.ts";
 import { changeFeedRoutes } from "./change-feed.ts";
-import { changeInvocation } from "./change-invocation.ts";
+import { changeInvocationRoutes } from "./change-invocation.ts";
 import { clusterRoutes } from "./cluster.ts";
 import { consoleRoutes } from "./console-routes.ts";
 import { contractRoutes } from "./contracts.ts";
 import { deadLetterRoutes } from "./dead-letters.ts";
-import { getDeploymentRights } from "./deployment-rights.ts";
+import { getDeploymentRightsRoute } from "./deployment-rights.ts";
 import {
-  bulkDeleteDeployments,
-  deleteDeployment,
-  getDeployment,
-  listDeploymentDependents,
-  listDeployments,
+  bulkDeleteDeploymentsRoute,
+  deleteDeploymentRoute,
+  deploymentDependentsRoute,
+  getDeploymentRoute,
+  listDeploymentsRoute,
 } from "./deployments.ts";
 import { eventRoutes } from "./events.ts";
-import { viewExpiry } from "./expiry.ts";
-import { findObjects } from "./find-objects.ts";
+import { objectExpiryRoute } from "./expiry.ts";
+import { findObjectsRoute } from "./find-objects.ts";
 import { importRoutes } from "./import.ts";
 import { invocationListRoutes } from "./invocation-lists.ts";
 import { kafkaClusterRoutes } from "./kafka-clusters.ts";
-import { viewLimitUsage } from "./limit-usage.ts";
-import { modifyState } from "./modify-state.ts";
-import { moveBackRoute } from "./move-back.ts";
+import { limitUsageRoute } from "./limit-usage.ts";
+import { modifyStateRoute } from "./modify-state.ts";
+import { moveInvocationsBackRoute } from "./move-back.ts";
 import { operationRoutes } from "./operations.ts";
 import { sqlQueryRoute } from "./query.ts";
-import { registerDeployment } from "./register-deployment.ts";
+import { registerDeploymentRoute } from "./register-deployment.ts";
 import { releaseRoutes } from "./releases.ts";
 import { replayCheckRoute } from "./replay.ts";
 import { ruleRoutes } from "./rules.ts";
 import { scheduleRoutes } from "./schedules.ts";
 import { serdeRoutes } from "./serdes.ts";
-import { health, openApi, version } from "./server.ts";
+import { adminOpenApiRoute, healthRoute, versionRoute } from "./server.ts";
 import {
-  getHandler,
-  getService,
-  getServiceOpenApi,
-  listHandlers,
-  listServices,
-  modifyService,
+  getHandlerRoute,
+  getServiceRoute,
+  listHandlersRoute,
+  listServicesRoute,
+  modifyServiceRoute,
+  serviceOpenApiRoute,
 } from "./services.ts";
 import { signInRoutes } from "./sign-in.ts";
 import { signedTokenRoutes } from "./signed-tokens.ts";
 import { subscriptionRoutes } from "./subscriptions.ts";
-import { putDeployment, updateDeployment } from "./update-deployment.ts";
+import { putDeploymentRoute, updateDeploymentRoute } from "./update-deployment.ts";
 import { streamViewRoutes } from "./view-streams.ts";
 
 export const ALL_ROUTES: readonly Route[] = [
-  health,
-  version,
+  healthRoute,
+  versionRoute,
   ...clusterRoutes,
-  openApi,
-  listDeployments,
-  getDeploymentRights,
-  listDeploymentDependents,
-  registerDeployment,
+  adminOpenApiRoute,
+  listDeploymentsRoute,
+  getDeploymentRightsRoute,
+  deploymentDependentsRoute,
+  registerDeploymentRoute,
   // Must precede the routes that would mistake "bulk-delete" for a deployment id.
-  bulkDeleteDeployments,
-  getDeployment,
-  updateDeployment,
-  putDeployment,
-  deleteDeployment,
+  bulkDeleteDeploymentsRoute,
+  getDeploymentRoute,
+  updateDeploymentRoute,
+  putDeploymentRoute,
+  deleteDeploymentRoute,
   ...releaseRoutes,
   ...importRoutes,
-  moveBackRoute,
+  moveInvocationsBackRoute,
   replayCheckRoute,
-  listServices,
-  getService,
-  modifyService,
-  viewExpiry,
-  modifyState,
-  getServiceOpenApi,
+  listServicesRoute,
+  getServiceRoute,
+  modifyServiceRoute,
+  objectExpiryRoute,
+  modifyStateRoute,
+  serviceOpenApiRoute,
   ...serdeRoutes,
-  listHandlers,
-  getHandler,
-  ...changeInvocation,
-  ...batchOperations,
+  listHandlersRoute,
+  getHandlerRoute,
+  ...changeInvocationRoutes,
+  ...batchOperationRoutes,
   ...ruleRoutes,
-  viewLimitUsage,
+  limitUsageRoute,
   ...scheduleRoutes,
   ...subscriptionRoutes,
   ...eventRoutes,
@@ -91,7 +91,7 @@ export const ALL_ROUTES: readonly Route[] = [
   ...invocationListRoutes,
   ...consoleRoutes,
   ...streamViewRoutes,
-  findObjects,
+  findObjectsRoute,
   ...boardRoutes,
   ...kafkaClusterRoutes,
   ...changeFeedRoutes,

@@ -3,7 +3,7 @@ import type { AuditRow } from "#core/api-types/audit";
 import { parseDateMs } from "#platform/parse-date";
 import { invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { queryNumber } from "../request-body.ts";
+import { queryIntegerSchema } from "../request-body.ts";
 import { createRouteBuilder } from "../route.ts";
 import { findAuditEntries } from "./audit-search.ts";
 
@@ -21,8 +21,8 @@ const listAudit = route({
   operationId: "list_audit_entries",
   summary: "Look through the audit log, newest entries first",
   query: z.object({
-    limit: queryNumber(1).max(PAGE_MAX).default(PAGE_DEFAULT),
-    before: queryNumber(1).optional().describe("The next_before of the page before"),
+    limit: queryIntegerSchema(1).max(PAGE_MAX).default(PAGE_DEFAULT),
+    before: queryIntegerSchema(1).optional().describe("The next_before of the page before"),
     since: z.string().optional().describe("Time of the oldest entry that is wanted, in ISO 8601"),
     result: z.enum(["done", "refused", "failed", "unknown"]).optional(),
     access: z.enum(["change", "read-payloads"]).optional().describe("What the operation needs"),
@@ -48,9 +48,9 @@ const readAudit = route({
   operationId: "read_audit_lines",
   summary: "Read entries of the audit log as they are stored, oldest first, one a line",
   query: z.object({
-    after: queryNumber(0).optional().describe("Number of the entry before the first one"),
+    after: queryIntegerSchema(0).optional().describe("Number of the entry before the first one"),
     since: z.string().optional().describe("Time of the first entry, in ISO 8601"),
-    limit: queryNumber(1).optional().describe("Entries at most"),
+    limit: queryIntegerSchema(1).optional().describe("Entries at most"),
   }),
   replies: { 200: "Lines of JSON; each contains the hash of the one before" },
   errors: [400, 503],

@@ -2,14 +2,17 @@ import { z } from "zod";
 import { forEachLimited } from "#async/for-each-limited";
 import { type InvocationId, parseInvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
-import { batchSchema, checkBatchSize } from "../batch.ts";
+import { batchIdsSchema, checkBatchSize } from "../batch.ts";
 import {
-  failedOutcome,
+  failedOperationOutcome,
   type MakeOperationRequest,
   REQUEST_BUILDERS_BY_VERB,
   runInvocationOperation,
 } from "../bulk/verbs.ts";
-import type { OperationOutcome, OperationRequest } from "../invocation-operation.ts";
+import type {
+  InvocationOperationOutcome,
+  InvocationOperationRequest,
+} from "../invocation-operation.ts";
 import { deploymentChoiceOf } from "../path-parameters.ts";
 import { type Route, route } from "../route.ts";
 
@@ -18,11 +21,11 @@ const STARTED_WITHIN_MS = 10_000;
 const CONCURRENCY_MAX = 32;
 
 const bodySchema = z.object({
-  invocation_ids: batchSchema(parseInvocationId),
+  invocation_ids: batchIdsSchema(parseInvocationId),
   deployment: z.string().nullish().describe("Keep, Latest or an id; for resume and restart"),
 });
 
-export const batchOperations: readonly Route[] = Object.entries<MakeOperationRequest>(
+export const batchOperationRoutes: readonly Route[] = Object.entries<MakeOperationRequest>(
   REQUEST_BUILDERS_BY_VERB,
 ).map(([verb, makeRequest]) =>
   route({
@@ -59,10 +62,10 @@ export const batchOperations: readonly Route[] = Object.entries<MakeOperationReq
  * after `STARTED_WITHIN_MS`, because the client would time out and receive no outcome at all.
  */
 async function runAll(
-  requests: readonly OperationRequest[],
+  requests: readonly InvocationOperationRequest[],
   services: AdminServices,
-): Promise<readonly OperationOutcome[]> {
-  const outcomes: OperationOutcome[] = [];
+): Promise<readonly InvocationOperationOutcome[]> {
+  const outcomes: InvocationOperationOutcome[] = [];
   const { clock } = services;
   const ids = new Set(requests.map(({ invocationId }) => invocationId));
   const endMs = clock.monotonicMs() + STARTED_WITHIN_MS;
@@ -73,14 +76,14 @@ async function runAll(
   return outcomes;
 }
 
-const NOT_TRIED = failedOutcome(
+const NOT_TRIED = failedOperationOutcome(
   "TOO_MANY_REQUESTS",
   "Not tried, since the operations before took too long; send it again",
 );
 
 function summarise(
   ids: readonly InvocationId[],
-  outcomes: readonly OperationOutcome[],
+  outcomes: readonly InvocationOperationOutcome[],
 ): { readonly succeeded: readonly unknown[]; readonly failed: readonly unknown[] } {
   const succeeded: unknown[] = [];
   const failed: unknown[] = [];

@@ -11,7 +11,7 @@ import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { toAdminError } from "../error-mapping.ts";
 import { createRouteBuilder, type RouteRequest } from "../route.ts";
-import { eventStream } from "../views/event-stream.ts";
+import { eventStreamReply } from "../views/event-stream.ts";
 
 export interface ChangeFeedServices extends Pick<AdminServices, "clock"> {
   /** Returns the change feed. The first call loads it. */
@@ -172,12 +172,12 @@ const streamChanges = route({
 
   async handle(request, services) {
     try {
-      return eventStream(events(await openReader(request, services)));
+      return eventStreamReply(events(await openReader(request, services)));
     } catch (error) {
       if (toAdminError(error)?.status !== 503) throw error;
       // The feed is unavailable for now. Send an empty stream, because `EventSource` reconnects
       // after a stream ends, but gives up after any status but 200.
-      return eventStream(events(undefined));
+      return eventStreamReply(events(undefined));
     }
   },
 });

@@ -1,8 +1,8 @@
 import { z } from "zod";
 import type { AdminServices } from "../admin-services.ts";
 import {
-  type OperationRequest,
-  operationOutcome,
+  type InvocationOperationRequest,
+  invocationOperationOutcome,
   outcomeOrThrow,
 } from "../invocation-operation.ts";
 import { deploymentChoiceOf, invocationIdOf } from "../path-parameters.ts";
@@ -18,14 +18,17 @@ const about = {
 } as const;
 
 /** Sends the operation to the invocation's partition, and throws if the partition refuses it. */
-async function change(request: OperationRequest, { partitions }: AdminServices) {
+async function change(request: InvocationOperationRequest, { partitions }: AdminServices) {
   const reply = await partitions.request(request.invocationId, request);
-  return outcomeOrThrow(operationOutcome(request, reply));
+  return outcomeOrThrow(invocationOperationOutcome(request, reply));
 }
 
 interface PlainChange {
   readonly verb: string;
-  readonly kind: Exclude<OperationRequest["kind"], "resume-invocation" | "restart-invocation">;
+  readonly kind: Exclude<
+    InvocationOperationRequest["kind"],
+    "resume-invocation" | "restart-invocation"
+  >;
   readonly summary: string;
   readonly replies: Readonly<Record<number, string>>;
 }
@@ -137,7 +140,7 @@ const deleteInvocation = route({
   },
 });
 
-export const changeInvocation = [
+export const changeInvocationRoutes = [
   plainChange({
     verb: "cancel",
     kind: "cancel-invocation",

@@ -4,18 +4,18 @@ import { type InvocationId, type InvocationResult, parseAwakeableId } from "#cor
 import { formatAllows } from "#core/records/formats";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { operationOutcome, outcomeOrThrow } from "../invocation-operation.ts";
+import { invocationOperationOutcome, outcomeOrThrow } from "../invocation-operation.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
 import { stepResultDigestOf } from "../views/journal-view.ts";
 import {
   findStep,
   findSteps,
+  operatorResultSchemas,
   parseOperatorResult,
-  resultFieldSchemas,
   stepSelectorSchema,
 } from "./given-results.ts";
-import { readInvocation } from "./view-invocation.ts";
+import { fetchInvocationView } from "./view-invocation.ts";
 
 const POLLS_MAX = 20;
 const POLL_INTERVAL_MS = 50;
@@ -41,7 +41,7 @@ export const completeWaitRoute = route({
     step: stepSelectorSchema.describe(
       "Place in the journal, or name, of a run step that has no result",
     ),
-    ...resultFieldSchemas,
+    ...operatorResultSchemas,
   }),
   keeps: ["value"],
   replies: { 200: "What was completed" },
@@ -79,7 +79,7 @@ async function findView(
   { inspection, pause }: Pick<AdminServices, "inspection" | "pause">,
 ): Promise<InvocationView> {
   for (let polls = 1; ; polls++) {
-    const view = await readInvocation(id, inspection);
+    const view = await fetchInvocationView(id, inspection);
     // After an attempt ends, it takes a moment until the log records what the invocation awaits.
     // Poll until then.
     const isBetween = view.waiting_for.some(({ kind }) => kind === "slot");
@@ -197,6 +197,6 @@ async function completeStep(
       'When the invocation has ended, "stet invocations rerun" can give it another one';
     throw new AdminError("INVOCATION_CONFLICT", text);
   }
-  outcomeOrThrow(operationOutcome(request, reply));
+  outcomeOrThrow(invocationOperationOutcome(request, reply));
   return { step: index };
 }

@@ -1,28 +1,28 @@
 import type { Route } from "../route.ts";
 import { callHandlerRoute } from "./call-handler.ts";
 import { completeWaitRoute } from "./complete-wait.ts";
-import { rerunInvocation } from "./rerun-invocation.ts";
-import { viewSettings } from "./services.ts";
-import { viewInvocation } from "./view-invocation.ts";
+import { rerunInvocationRoute } from "./rerun-invocation.ts";
+import { serviceSettingsRoute } from "./services.ts";
+import { viewInvocationRoute } from "./view-invocation.ts";
 import { journalRoutes } from "./view-journal.ts";
 import { objectRoutes } from "./view-objects.ts";
-import { viewPayloads, viewResult } from "./view-result.ts";
-import { viewStateHistory } from "./view-state-history.ts";
+import { invocationPayloadsRoute, invocationResultRoute } from "./view-result.ts";
+import { stateHistoryRoute } from "./view-state-history.ts";
 import { timingRoutes } from "./view-timing.ts";
-import { watchChanges } from "./watch-changes.ts";
+import { watchInvocationsRoute } from "./watch-changes.ts";
 
 /** Routes with which the console and the CLI read or change one invocation, object or service. */
 export const consoleRoutes: readonly Route[] = [
-  viewInvocation,
-  viewResult,
-  viewPayloads,
+  viewInvocationRoute,
+  invocationResultRoute,
+  invocationPayloadsRoute,
   ...journalRoutes,
   ...timingRoutes,
-  viewStateHistory,
+  stateHistoryRoute,
   ...objectRoutes,
-  viewSettings,
-  watchChanges,
+  serviceSettingsRoute,
+  watchInvocationsRoute,
   callHandlerRoute,
   completeWaitRoute,
-  rerunInvocation,
+  rerunInvocationRoute,
 ];

@@ -1,7 +1,7 @@
 import { z } from "zod";
 import type { ContractService } from "#api/contracts/index";
 import type { ContractMethodReport, ContractReport } from "#core/api-types/operators";
-import { queryBoolean } from "../request-body.ts";
+import { queryBooleanSchema } from "../request-body.ts";
 import { createRouteBuilder } from "../route.ts";
 
 export interface ContractServices {
@@ -36,8 +36,8 @@ const putContract = route({
       .optional()
       .describe("Full name of the protobuf service, if it is not the only one with this name"),
     key: keysSchema,
-    force: queryBoolean().describe("Also if clients of the present contract will fail"),
-    dry_run: queryBoolean().describe("Only tell whether it could be set"),
+    force: queryBooleanSchema().describe("Also if clients of the present contract will fail"),
+    dry_run: queryBooleanSchema().describe("Only tell whether it could be set"),
   }),
   takes: "bytes",
   replies: { 200: "The contract, as it is, or would be" },

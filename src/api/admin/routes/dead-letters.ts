@@ -27,10 +27,10 @@ import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { REQUEST_BUILDERS_BY_VERB, runInvocationOperation } from "../bulk/verbs.ts";
 import { createRouteBuilder } from "../route.ts";
-import type { EventServices } from "./events.ts";
-import { DESTINATIONS_PATH } from "./events.ts";
+import type { OutgoingEventServices } from "./events.ts";
+import { EVENT_DESTINATIONS_PATH } from "./events.ts";
 
-type Services = EventServices &
+type Services = OutgoingEventServices &
   Pick<AdminServices, "introspection" | "inspection" | "logger" | "partitions" | "random">;
 
 const route = createRouteBuilder<Services>();
@@ -114,7 +114,7 @@ const listDeadLetters = route({
   ...about,
   subject: "invocations",
   method: "GET",
-  path: `${DESTINATIONS_PATH}/{name}/dead-letters`,
+  path: `${EVENT_DESTINATIONS_PATH}/{name}/dead-letters`,
   operationId: "list_dead_letters",
   access: "read-payloads",
   summary: "List the events that were not delivered, the oldest first",
@@ -136,7 +136,7 @@ const resendDeadLetters = route({
   ...about,
   subject: "invocations",
   method: "POST",
-  path: `${DESTINATIONS_PATH}/{name}/dead-letters/resend`,
+  path: `${EVENT_DESTINATIONS_PATH}/{name}/dead-letters/resend`,
   operationId: "resend_dead_letters",
   access: "change",
   summary: `Send the oldest ${PAGE_MAX} dead letters again, with their ids and in order per key`,
@@ -195,7 +195,7 @@ const sendTestEvent = route({
   ...about,
   subject: "events",
   method: "POST",
-  path: `${DESTINATIONS_PATH}/{name}/test`,
+  path: `${EVENT_DESTINATIONS_PATH}/{name}/test`,
   operationId: "send_test_event",
   access: "change",
   summary: "Send a test event to a destination",

@@ -7,7 +7,7 @@ import type { DeploymentPermissions } from "#core/api-types/overview";
 import { mayUseOperation } from "#security/permissions/roles";
 import { route } from "../route.ts";
 
-export const getDeploymentRights = route({
+export const getDeploymentRightsRoute = route({
   subject: "deployments",
   tag: "deployment",
   method: "GET",

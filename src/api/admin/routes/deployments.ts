@@ -4,19 +4,19 @@ import { parseDeploymentId } from "#core/model/index";
 import type { Identity } from "#security/auth/identity";
 import { mayUseOperation } from "#security/permissions/roles";
 import { deploymentNotFound, forceRequiredError } from "../admin-error.ts";
-import { batchSchema, checkBatchSize } from "../batch.ts";
-import { findDeploymentDependents, requireDrained } from "../code-needs.ts";
-import { awaitExpiryChange } from "../declared-limits.ts";
+import { batchIdsSchema, checkBatchSize } from "../batch.ts";
+import { findDeploymentDependents, requireDeploymentsDrained } from "../code-needs.ts";
+import { awaitObjectExpiryApplied } from "../declared-limits.ts";
 import { deploymentDetails, deploymentSummary } from "../deployment-body.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
-import { queryBoolean } from "../request-body.ts";
+import { queryBooleanSchema } from "../request-body.ts";
 import { route } from "../route.ts";
 
 const about = { subject: "deployments", tag: "deployment" } as const;
 
 const REQUIRE_DRAINED = "In place of `force`: refuse if it takes new calls, or anything needs it";
 
-export const listDeployments = route({
+export const listDeploymentsRoute = route({
   ...about,
   method: "GET",
   path: "/deployments",
@@ -36,7 +36,7 @@ export const listDeployments = route({
   },
 });
 
-export const getDeployment = route({
+export const getDeploymentRoute = route({
   ...about,
   method: "GET",
   path: "/deployments/{deployment}",
@@ -60,7 +60,7 @@ export const getDeployment = route({
   },
 });
 
-export const listDeploymentDependents = route({
+export const deploymentDependentsRoute = route({
   ...about,
   method: "GET",
   path: "/stet/deployments/needs",
@@ -79,7 +79,7 @@ export const listDeploymentDependents = route({
   },
 });
 
-export const deleteDeployment = route({
+export const deleteDeploymentRoute = route({
   ...about,
   method: "DELETE",
   path: "/deployments/{deployment}",
@@ -87,8 +87,8 @@ export const deleteDeployment = route({
   access: "change",
   summary: "Delete deployment",
   query: z.object({
-    force: queryBoolean(),
-    require_drained: queryBoolean().describe(REQUIRE_DRAINED),
+    force: queryBooleanSchema(),
+    require_drained: queryBooleanSchema().describe(REQUIRE_DRAINED),
   }),
   replies: { 202: "Removed for new calls; those accepted before still finish there" },
   errors: [400, 404, 409, 501, 503],
@@ -98,17 +98,17 @@ export const deleteDeployment = route({
     const { params, query } = request;
     const { registry, noteDeploymentChange } = services;
     const id = deploymentIdOf(params["deployment"]);
-    if (query.require_drained === true) await requireDrained(services, request, [id]);
+    if (query.require_drained === true) await requireDeploymentsDrained(services, request, [id]);
     else if (query.force !== true) throw forceRequiredError();
     const before = registry.view();
     await registry.deleteDeployment(id);
     noteDeploymentChange();
-    await awaitExpiryChange(services, before);
+    await awaitObjectExpiryApplied(services, before);
     return { status: 202 };
   },
 });
 
-export const bulkDeleteDeployments = route({
+export const bulkDeleteDeploymentsRoute = route({
   ...about,
   method: "POST",
   path: "/deployments/bulk-delete",
@@ -116,7 +116,7 @@ export const bulkDeleteDeployments = route({
   access: "change",
   summary: "Delete deployments",
   body: z.object({
-    deployment_ids: batchSchema(parseDeploymentId),
+    deployment_ids: batchIdsSchema(parseDeploymentId),
     force: z.boolean().default(false).describe("Has to be true"),
     require_drained: z.boolean().default(false).describe(REQUIRE_DRAINED),
   }),
@@ -133,11 +133,11 @@ export const bulkDeleteDeployments = route({
     if (ids.length === 0) return { status: 200, json: { succeeded: [], failed: [] } };
     if (!body.force && !body.require_drained) throw forceRequiredError();
     checkBatchSize(body.deployment_ids);
-    if (body.require_drained) await requireDrained(services, request, ids);
+    if (body.require_drained) await requireDeploymentsDrained(services, request, ids);
     const before = registry.view();
     const removed = await registry.deleteDeployments(ids);
     noteDeploymentChange();
-    await awaitExpiryChange(services, before);
+    await awaitObjectExpiryApplied(services, before);
     const failed = ids
       .filter((id) => !removed.has(id))
       .map((id) => ({
@@ -154,5 +154,5 @@ export const bulkDeleteDeployments = route({
  * change deployments see them, since those could change the address and receive the headers anyway.
  */
 function hidesHeadersFrom({ roles, limits }: Identity): boolean {
-  return limits !== undefined || !mayUseOperation(roles, deleteDeployment.operation);
+  return limits !== undefined || !mayUseOperation(roles, deleteDeploymentRoute.operation);
 }

@@ -24,7 +24,8 @@ import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { createRouteBuilder } from "../route.ts";
 
-export interface EventServices extends Pick<AdminServices, "clock" | "copies" | "registry"> {
+export interface OutgoingEventServices
+  extends Pick<AdminServices, "clock" | "copies" | "registry"> {
   /**
    * Returns the service that manages the destinations and rules of outgoing events. The first call
    * loads it.
@@ -32,9 +33,9 @@ export interface EventServices extends Pick<AdminServices, "clock" | "copies" | 
   readonly events: () => Promise<EventService>;
 }
 
-const route = createRouteBuilder<EventServices>();
+const route = createRouteBuilder<OutgoingEventServices>();
 
-export const DESTINATIONS_PATH = "/stet/events/destinations";
+export const EVENT_DESTINATIONS_PATH = "/stet/events/destinations";
 const RULES = "/stet/events/rules";
 const NAME = /^[a-zA-Z0-9][\w-]{0,63}$/;
 const HEADERS_MAX = 32;
@@ -138,7 +139,7 @@ function changedBody(
 const listDestinations = route({
   ...about,
   method: "GET",
-  path: DESTINATIONS_PATH,
+  path: EVENT_DESTINATIONS_PATH,
   operationId: "list_event_destinations",
   access: "read",
   summary: "List the destinations of events",
@@ -156,7 +157,7 @@ const listDestinations = route({
 const getDestination = route({
   ...about,
   method: "GET",
-  path: `${DESTINATIONS_PATH}/{name}`,
+  path: `${EVENT_DESTINATIONS_PATH}/{name}`,
   operationId: "get_event_destination",
   access: "read",
   summary: "Get a destination of events",
@@ -174,7 +175,7 @@ const getDestination = route({
 const setDestination = route({
   ...about,
   method: "PUT",
-  path: `${DESTINATIONS_PATH}/{name}`,
+  path: `${EVENT_DESTINATIONS_PATH}/{name}`,
   operationId: "set_event_destination",
   access: "change",
   summary: "Create a destination of events, or change the given fields",
@@ -224,7 +225,7 @@ const setDestination = route({
 const rotateSecret = route({
   ...about,
   method: "POST",
-  path: `${DESTINATIONS_PATH}/{name}/rotate-secret`,
+  path: `${EVENT_DESTINATIONS_PATH}/{name}/rotate-secret`,
   operationId: "rotate_event_secret",
   access: "change",
   summary: "Sign webhooks with a new secret, and for a while with the old one as well",
@@ -257,7 +258,7 @@ const rotateSecret = route({
 const deleteDestination = route({
   ...about,
   method: "DELETE",
-  path: `${DESTINATIONS_PATH}/{name}`,
+  path: `${EVENT_DESTINATIONS_PATH}/{name}`,
   operationId: "delete_event_destination",
   access: "change",
   summary: "Delete a destination of events",

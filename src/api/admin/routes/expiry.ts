@@ -2,7 +2,7 @@ import { z } from "zod";
 import { parseExpiresAfter } from "#core/model/services/object-settings";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 import { AdminError, invalidField } from "../admin-error.ts";
-import { forecastExpiry } from "../expiry-forecast.ts";
+import { forecastObjectExpiry } from "../expiry-forecast.ts";
 import { findService } from "../find-service.ts";
 import { route } from "../route.ts";
 
@@ -10,7 +10,7 @@ import { route } from "../route.ts";
  * Route that counts a service's objects by when they expire. Not available to tokens with access
  * restrictions, because it counts the objects of all scopes.
  */
-export const viewExpiry = route({
+export const objectExpiryRoute = route({
   method: "GET",
   path: "/stet/services/{service}/expiry",
   operationId: "view_expiry",
@@ -38,6 +38,6 @@ export const viewExpiry = route({
     if (requested?.ok === false) throw invalidField("expires_after", requested.problem);
     const expiresAfterMs = requested === undefined ? ownMs : requested.value;
     const forecastQuery = { service: service.name, expiresAfterMs, handler, after: query.after };
-    return { status: 200, json: await forecastExpiry(services, forecastQuery) };
+    return { status: 200, json: await forecastObjectExpiry(services, forecastQuery) };
   },
 });

@@ -15,7 +15,7 @@ export interface ObjectListServices {
   readonly objectLists: Pick<ObjectLister, "list">;
 }
 
-export const findObjects = createRouteBuilder<AdminServices & ObjectListServices>()({
+export const findObjectsRoute = createRouteBuilder<AdminServices & ObjectListServices>()({
   method: "POST",
   path: "/stet/object-lists/{service}",
   operationId: "find_objects",

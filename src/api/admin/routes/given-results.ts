@@ -14,7 +14,7 @@ import type { FoundStep, StepsQuery } from "../views/journal-view.ts";
 /** Failure code that the handler sees. The ingress uses the same code for a rejection. */
 const REJECTED_CODE = 500;
 
-export const resultFieldSchemas = {
+export const operatorResultSchemas = {
   value: z.unknown().optional().describe("Any JSON"),
   failure: z.string().optional().describe("Message of the failure that the handler sees"),
 };

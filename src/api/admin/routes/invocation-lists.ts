@@ -8,18 +8,18 @@ import type { Identity } from "#security/auth/identity";
 import { clientVisibilityOf } from "#security/permissions/view";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { queryNumber } from "../request-body.ts";
+import { queryIntegerSchema } from "../request-body.ts";
 import { createRouteBuilder, route } from "../route.ts";
-import { printFilter } from "../route-audit-details.ts";
+import { formatFilterForAudit } from "../route-audit-details.ts";
 import { addPayloadSummaries } from "../views/add-payload-summaries.ts";
 import {
-  describeInvocationList,
-  explainFailureCauses,
+  addFailureCauseMessages,
+  addStatusSentences,
   removedDeploymentIds,
 } from "../views/describe-listed.ts";
 import { causesOfStalls } from "../views/stall-causes.ts";
 import type { LimitUsageServices } from "./limit-usage.ts";
-import { NOT_MODIFIED_DESCRIPTION, replyWithLongPoll, waitParameterSchema } from "./reply-live.ts";
+import { longPollWaitSchema, NOT_MODIFIED_DESCRIPTION, replyWithLongPoll } from "./reply-live.ts";
 
 const LIMIT_DEFAULT = 100;
 const LIMIT_MAX = 500;
@@ -46,7 +46,7 @@ const getSummary = route({
   path: "/stet/summary",
   operationId: "get_summary",
   summary: "Count all invocations, and name what is wrong or stuck",
-  query: z.object({ wait: waitParameterSchema }),
+  query: z.object({ wait: longPollWaitSchema }),
   replies: {
     200: "Counts, pace of handlers, deployments in use, and causes of trouble",
     304: NOT_MODIFIED_DESCRIPTION,
@@ -61,7 +61,7 @@ const getSummary = route({
         ...freshnessOptions(request.query.wait, isRenewal),
       });
       const causes = await withNotes(services.trends.add(summary), request.identity, services);
-      return explainFailureCauses({ ...summary, causes }, services);
+      return addFailureCauseMessages({ ...summary, causes }, services);
     };
     return replyWithLongPoll({ name: "summary", answer }, request, services);
   },
@@ -96,7 +96,7 @@ const getTraffic = route({
   path: "/stet/traffic",
   operationId: "get_traffic",
   summary: "See who calls which service, and where calls are blocked",
-  query: z.object({ wait: waitParameterSchema }),
+  query: z.object({ wait: longPollWaitSchema }),
   replies: { 200: "Calls from each source to each service", 304: NOT_MODIFIED_DESCRIPTION },
   records: "nothing",
 
@@ -140,14 +140,14 @@ const listInvocations = route({
       .default(INVOCATION_SORT_ORDERS[0])
       .describe("What comes first"),
     after: z.string().max(60).optional().describe("The next_page of the page before"),
-    limit: queryNumber(1).max(LIMIT_MAX).default(LIMIT_DEFAULT),
-    wait: waitParameterSchema,
+    limit: queryIntegerSchema(1).max(LIMIT_MAX).default(LIMIT_DEFAULT),
+    wait: longPollWaitSchema,
   }),
   replies: {
     200: "Invocations, how many match, and next_page unless these are the last",
     304: NOT_MODIFIED_DESCRIPTION,
   },
-  records: ({ query }) => ({ show: printFilter(query.show) }),
+  records: ({ query }) => ({ show: formatFilterForAudit(query.show) }),
 
   handle(request, services) {
     const { show, sort, after, limit } = request.query;
@@ -162,7 +162,7 @@ const listInvocations = route({
         ...indexQuery,
         ...freshnessOptions(request.query.wait, isRenewal),
       });
-      const described = await describeInvocationList(list, services);
+      const described = await addStatusSentences(list, services);
       if (!mayRead) return { ...described, searches_payloads: false, ...notice };
       return hasAbout ? addPayloadSummaries(described, filter.terms, services) : described;
     };

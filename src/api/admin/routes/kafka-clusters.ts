@@ -8,10 +8,13 @@ import { AdminError } from "../admin-error.ts";
 import { createRouteBuilder } from "../route.ts";
 import { kafkaAuditDetails } from "../route-audit-details.ts";
 import type { ChangeFeedServices } from "./change-feed.ts";
-import type { EventServices } from "./events.ts";
+import type { OutgoingEventServices } from "./events.ts";
 import type { SubscriptionServices } from "./subscriptions.ts";
 
-export interface KafkaServices extends ChangeFeedServices, EventServices, SubscriptionServices {
+export interface KafkaServices
+  extends ChangeFeedServices,
+    OutgoingEventServices,
+    SubscriptionServices {
   readonly kafkaClusters: KafkaClusterRegistry;
 }
 

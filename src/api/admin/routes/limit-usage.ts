@@ -40,7 +40,7 @@ const HOLDERS_MAX = 20;
 /** A response lists the calls that hold concurrency slots for at most this many limit paths. */
 const HELD_LEVELS_MAX = 20;
 
-export const viewLimitUsage = createRouteBuilder<AdminServices & LimitUsageServices>()({
+export const limitUsageRoute = createRouteBuilder<AdminServices & LimitUsageServices>()({
   method: "GET",
   path: "/stet/limits/usage",
   operationId: "view_limit_usage",

@@ -64,7 +64,7 @@ function escapeNames(state: unknown): unknown {
   );
 }
 
-export const modifyState = route({
+export const modifyStateRoute = route({
   method: "POST",
   path: "/services/{service}/state",
   operationId: "modify_service_state",

@@ -13,7 +13,7 @@ import { requireReplayCheckAllowed } from "../replay-check.ts";
 import { route } from "../route.ts";
 import { RELEASES_PATH } from "./releases.ts";
 
-export const moveBackRoute = route({
+export const moveInvocationsBackRoute = route({
   method: "POST",
   path: `${RELEASES_PATH}/{deployment}/move-back`,
   operationId: "move_back_invocations",

@@ -4,10 +4,10 @@ import { parseFilter } from "#core/filter-words/index";
 import { type InvocationId, parseInvocationId } from "#core/model/index";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { withoutCoalescedCalls } from "../bulk/answered-calls.ts";
+import { withoutCallsAnsweredBySelected } from "../bulk/answered-calls.ts";
 import { InvocationFinder } from "../bulk/invocation-finder.ts";
-import { OperationRun } from "../bulk/operation-run.ts";
-import { countSelected, previewOperation } from "../bulk/preview.ts";
+import { BulkOperationRun } from "../bulk/operation-run.ts";
+import { countSelectedInvocations, previewOperation } from "../bulk/preview.ts";
 import type { InvocationSelection } from "../bulk/selection.ts";
 import {
   type MakeOperationRequest,
@@ -16,7 +16,7 @@ import {
 } from "../bulk/verbs.ts";
 import { deploymentChoiceOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
-import { printFilter } from "../route-audit-details.ts";
+import { formatFilterForAudit } from "../route-audit-details.ts";
 
 const PATH = "/stet/operations";
 const IDS_MAX = 10_000;
@@ -56,7 +56,7 @@ const startOperation = route({
   // The audit entry's target is the id of the operation, taken from the `location` header.
   records: ({ body }) => ({
     verb: body.verb,
-    show: printFilter(body.show),
+    show: formatFilterForAudit(body.show),
     ids: body.ids,
     failed_in: body.failed_in,
     deployment: body.deployment,
@@ -74,20 +74,20 @@ const startOperation = route({
     if (onlyRuns && selection.kind === "ids") {
       selection = {
         kind: "ids",
-        ids: await withoutCoalescedCalls(services.inspection, selection.ids),
+        ids: await withoutCallsAnsweredBySelected(services.inspection, selection.ids),
       };
     }
     const finder = new InvocationFinder(introspection, signal, { onlyRuns });
     if (body.dry_run) {
       return { status: 200, json: await previewOperation({ verb, selection, finder, requestFor }) };
     }
-    const matching = await countSelected(selection, finder);
+    const matching = await countSelectedInvocations(selection, finder);
     if (matching > most) {
       const message = `${matching} invocations match by now, and at_most is ${most}`;
       throw new AdminError("OPERATION_TOO_LARGE", message);
     }
     const id = operations.idOf(random.nextBytes(ID_BYTES));
-    const run = new OperationRun({
+    const run = new BulkOperationRun({
       id,
       verb,
       selection,

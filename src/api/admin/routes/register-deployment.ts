@@ -5,12 +5,12 @@ import { checkReregistration, findDeployment, type SchemaSnapshot } from "#runti
 import { currentReleaseOf } from "#runtime/schema/release-changes";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { awaitDeclaredLimits, awaitExpiryChange } from "../declared-limits.ts";
-import { deploymentServiceBodies } from "../deployment-body.ts";
+import { awaitObjectExpiryApplied, awaitServiceSettingsApplied } from "../declared-limits.ts";
+import { deploymentServiceReplies } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,
   parseDeploymentConnection,
-  requireReplaySchema,
+  requireReplayFlagSchema,
 } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
 import { changeWithExpiryForecast } from "../expiry-forecast.ts";
@@ -36,7 +36,7 @@ const bodySchema = z
     breaking: z.boolean().default(false).describe("Allow incompatible changes"),
     force: z.boolean().nullish().describe("Overwrite a known deployment; implies breaking"),
     dry_run: z.boolean().default(false).describe("Discover and validate, but store nothing"),
-    require_replay: requireReplaySchema,
+    require_replay: requireReplayFlagSchema,
     release: releaseSchema.nullish().describe("Send only a share of new calls there at first"),
     auth: z.unknown().optional(),
   })
@@ -44,7 +44,7 @@ const bodySchema = z
     error: "missing field `uri`: the address of the deployment",
   });
 
-export const registerDeployment = route({
+export const registerDeploymentRoute = route({
   method: "POST",
   path: "/deployments",
   operationId: "create_deployment",
@@ -83,7 +83,7 @@ export const registerDeployment = route({
     const release = body.release ? releaseOptionsOf(body.release) : undefined;
     if (known !== undefined && !isForced) {
       checkReregistration(snapshot.document, known, release);
-      if (!body.dry_run) await awaitDeclaredLimits(services, known.services, snapshot);
+      if (!body.dry_run) await awaitServiceSettingsApplied(services, known.services, snapshot);
       return reply(
         { outcome: "unchanged", deployment: known, snapshot, before: snapshot },
         apiVersion,
@@ -115,8 +115,9 @@ export const registerDeployment = route({
       },
     );
     services.noteDeploymentChange();
-    if (!body.dry_run) await awaitDeclaredLimits(services, outcome.deployment.services, snapshot);
-    if (!body.dry_run) await awaitExpiryChange(services, snapshot);
+    if (!body.dry_run)
+      await awaitServiceSettingsApplied(services, outcome.deployment.services, snapshot);
+    if (!body.dry_run) await awaitObjectExpiryApplied(services, snapshot);
     return reply({ ...outcome, snapshot: stored, before: snapshot }, apiVersion, services);
   },
 });
@@ -138,7 +139,7 @@ async function reply(
     );
   }
   const release = currentReleaseOf(snapshot.document, deployment);
-  const described = deploymentServiceBodies(deployment, snapshot, services.rules.view().rules);
+  const described = deploymentServiceReplies(deployment, snapshot, services.rules.view().rules);
   return {
     status: outcome === "created" || (outcome === "overwritten" && apiVersion === 2) ? 201 : 200,
     headers: { location: `deployments/${deployment.id}` },

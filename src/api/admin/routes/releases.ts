@@ -13,11 +13,11 @@ import {
   requireRelease,
 } from "#runtime/schema/release-changes";
 import type { AdminServices } from "../admin-services.ts";
-import { awaitDeclaredLimits, awaitExpiryChange } from "../declared-limits.ts";
+import { awaitObjectExpiryApplied, awaitServiceSettingsApplied } from "../declared-limits.ts";
 import { changeWithExpiryForecast } from "../expiry-forecast.ts";
 import { deploymentIdOf } from "../path-parameters.ts";
 import { releaseOptionsOf, releaseSchema } from "../release-request.ts";
-import { queryBoolean } from "../request-body.ts";
+import { queryBooleanSchema } from "../request-body.ts";
 import { createRouteBuilder } from "../route.ts";
 
 export interface ReleaseServices extends AdminServices {
@@ -118,7 +118,7 @@ function ending(to: "promoted" | "rolled-back", names: { verb: string; id: strin
     operationId: names.id,
     access: "change",
     summary: names.text,
-    query: z.object({ dry_run: queryBoolean() }),
+    query: z.object({ dry_run: queryBooleanSchema() }),
     dryRun: { in: "query", as: "dry_run" },
     replies: { 200: "The release, also if it had ended like this before" },
     errors: [400, 404, 409, 503],
@@ -151,8 +151,12 @@ function ending(to: "promoted" | "rolled-back", names: { verb: string; id: strin
       if (plan.isDryRun) return { status: 200, json: { ...describeRelease(release), expiry } };
       const json = { ...(await inspected(services, release)), expiry };
       if (isPromoted) {
-        await awaitDeclaredLimits(services, snapshot.storedDeployment(id)?.services ?? [], before);
-        await awaitExpiryChange(services, before);
+        await awaitServiceSettingsApplied(
+          services,
+          snapshot.storedDeployment(id)?.services ?? [],
+          before,
+        );
+        await awaitObjectExpiryApplied(services, before);
       }
       return { status: 200, json };
     },

@@ -13,7 +13,7 @@ const WAIT_MS_MAX = 60_000;
  * Schema of a long-polling route's query parameter "wait", the maximum time to wait for a new
  * response.
  */
-export const waitParameterSchema = durationSchema().describe(
+export const longPollWaitSchema = durationSchema().describe(
   "With if-none-match: how long to wait for another answer, such as 30s; a minute at most. " +
     "Without: how long to wait for the index, a second at most",
 );

@@ -5,7 +5,7 @@ import { formatAllows } from "#core/records/formats";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { toAdminError } from "../error-mapping.ts";
-import { operationOutcome, outcomeOrThrow } from "../invocation-operation.ts";
+import { invocationOperationOutcome, outcomeOrThrow } from "../invocation-operation.ts";
 import { deploymentChoiceOf, invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
 import { queryPartition } from "../views/inspectors.ts";
@@ -13,15 +13,15 @@ import type { RerunStateComparison, RerunStateQuery } from "../views/kept-state.
 import { parseCallInput } from "./call-handler.ts";
 import {
   findStep,
+  operatorResultSchemas,
   parseOperatorResult,
-  resultFieldSchemas,
   stepSelectorSchema,
 } from "./given-results.ts";
-import { readInvocation } from "./view-invocation.ts";
+import { fetchInvocationView } from "./view-invocation.ts";
 
 const TAKES_RESULTS: ReadonlySet<string> = new Set(["run", "call", "signal"]);
 
-export const rerunInvocation = route({
+export const rerunInvocationRoute = route({
   method: "POST",
   path: "/stet/invocations/{invocation_id}/rerun",
   operationId: "rerun_invocation",
@@ -36,7 +36,7 @@ export const rerunInvocation = route({
       "Place in the journal, or name. Earlier steps keep their results. This one runs again, " +
         "or gets value or failure instead. Left out: all steps run again",
     ),
-    ...resultFieldSchemas,
+    ...operatorResultSchemas,
     input: z.unknown().optional().describe("Any JSON; left out: the same input"),
     input_base64: z.base64().optional().describe("Instead of input, for other content types"),
     content_type: z.string().max(1_000).optional().describe("Left out: what the handler takes"),
@@ -65,7 +65,7 @@ export const rerunInvocation = route({
     const isGiven = body.value !== undefined || body.failure !== undefined;
     if (isGiven && body.step === undefined)
       throw invalidField("step", "name the step that gets it");
-    const ended = await readInvocation(id, services.inspection);
+    const ended = await fetchInvocationView(id, services.inspection);
     const { step_count: count, service, handler } = ended;
     const hasInput = body.input !== undefined || body.input_base64 !== undefined;
     if (!hasInput && body.content_type !== undefined) {
@@ -95,7 +95,7 @@ export const rerunInvocation = route({
       checksState: checksAtStart ? true : undefined,
     };
     const reply = await services.partitions.request(id, request);
-    const outcome = outcomeOrThrow(operationOutcome(request, reply));
+    const outcome = outcomeOrThrow(invocationOperationOutcome(request, reply));
     const json: RerunReply = { id: outcome.kind === "restarted" ? outcome.newInvocationId : id };
     return { status: 200, json };
   },

@@ -11,7 +11,7 @@ import {
   ServiceMetadataReports,
 } from "#runtime/schema/index";
 import { invalidField } from "../admin-error.ts";
-import { queryBoolean } from "../request-body.ts";
+import { queryBooleanSchema } from "../request-body.ts";
 import { createRouteBuilder, type RouteReply } from "../route.ts";
 import { describeValue, wrongTypeMessage } from "../shape-problem.ts";
 
@@ -177,7 +177,7 @@ const putWrittenRules = route({
   path: "/stet/rules",
   operationId: "put_rules",
   summary: "Add or replace rules whose patterns may have any text, such as mail/ada@example.com",
-  query: z.object({ dry_run: queryBoolean().describe("Only tell what the rules would be") }),
+  query: z.object({ dry_run: queryBooleanSchema().describe("Only tell what the rules would be") }),
   body: z.array(writtenRuleSchema),
   dryRun: { in: "query", as: "dry_run" },
   records: ({ body }) => ({ target: [body.map(({ pattern }) => pattern)] }),
@@ -193,8 +193,8 @@ const putRuleSet = route({
   summary: "Create and change the rules of a set as declared, and delete the others of the set",
   refusesBodyIn: "json",
   query: z.object({
-    dry_run: queryBoolean().describe("Only tell what would change"),
-    replace: queryBoolean().describe(
+    dry_run: queryBooleanSchema().describe("Only tell what would change"),
+    replace: queryBooleanSchema().describe(
       "Also take rules from other sets, and delete all of this one if none is declared",
     ),
   }),

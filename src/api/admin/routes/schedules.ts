@@ -8,12 +8,17 @@ import { parseInvocationId, type ScheduleStatus, scheduleIdOf } from "#core/mode
 import type { Identity } from "#security/auth/identity";
 import { mayUseOperation, seesPayloads } from "#security/permissions/roles";
 import { invalidField } from "../admin-error.ts";
-import { queryBoolean, queryNumber } from "../request-body.ts";
+import { queryBooleanSchema, queryIntegerSchema } from "../request-body.ts";
 import { route } from "../route.ts";
 import { applyScheduleSetPlan, planScheduleSet } from "../schedules/apply-set.ts";
 import { pauseOrResumeSchedules } from "../schedules/pause-many.ts";
 import { toScheduleReply, toScheduleReplyWithUpcoming } from "../schedules/print-schedule.ts";
-import { readDuration, readEndTime, readSchedule, readTime } from "../schedules/read-schedule.ts";
+import {
+  parseDurationField,
+  parseEndTimeField,
+  parseScheduleBody,
+  parseTimeField,
+} from "../schedules/read-schedule.ts";
 import { scheduleSchema } from "../schedules/schedule-body.ts";
 import {
   changeSchedule,
@@ -21,7 +26,7 @@ import {
   putSchedule,
   scheduleContextOf,
 } from "../schedules/stored-schedules.ts";
-import { applyWithProgress, NDJSON_CONTENT_TYPE } from "../schedules/stream-progress.ts";
+import { applyScheduleSetWithProgress, NDJSON_CONTENT_TYPE } from "../schedules/stream-progress.ts";
 
 const PATH = "/stet/schedules/{name}";
 const PAGE_DEFAULT = 100;
@@ -31,7 +36,7 @@ const SET_MAX = 10_000;
 const about = { subject: "schedules", tag: "schedule" } as const;
 const refusesBodyIn = "json";
 
-const force = queryBoolean().describe("Also if the handler is not registered yet");
+const force = queryBooleanSchema().describe("Also if the handler is not registered yet");
 
 const listSchedules = route({
   ...about,
@@ -43,7 +48,7 @@ const listSchedules = route({
   keepsLimits: true,
   summary: "List schedules, page by page and in no particular order",
   query: z.object({
-    limit: queryNumber(1).max(PAGE_MAX).default(PAGE_DEFAULT),
+    limit: queryIntegerSchema(1).max(PAGE_MAX).default(PAGE_DEFAULT),
     after: z.string().optional().describe("The next_page of the page before"),
   }),
   replies: { 200: "Schedules, and next_page unless these are the last" },
@@ -113,7 +118,11 @@ const createSchedule = route({
   records: ({ body }) => ({ target: [body.name, body.scope], call: body.call }),
 
   async handle({ body, query }, services) {
-    await putSchedule(services, readSchedule(body, scheduleContextOf(services, query.force)), 0);
+    await putSchedule(
+      services,
+      parseScheduleBody(body, scheduleContextOf(services, query.force)),
+      0,
+    );
     return {
       status: 201,
       json: toScheduleReplyWithUpcoming(await findSchedule(services, body.name)),
@@ -131,7 +140,7 @@ const replaceSchedule = route({
   refusesBodyIn,
   query: z.object({
     force,
-    revision: queryNumber()
+    revision: queryIntegerSchema()
       .optional()
       .describe("Refuse if it was changed since this revision; 0: if there is one"),
   }),
@@ -147,7 +156,10 @@ const replaceSchedule = route({
     if (body.name !== undefined && body.name !== name) {
       throw invalidField("name", `the path says "${name}"`);
     }
-    const definition = readSchedule({ ...body, name }, scheduleContextOf(services, query.force));
+    const definition = parseScheduleBody(
+      { ...body, name },
+      scheduleContextOf(services, query.force),
+    );
     await putSchedule(services, definition, query.revision);
     return { status: 200, json: toScheduleReplyWithUpcoming(await findSchedule(services, name)) };
   },
@@ -268,13 +280,13 @@ const backfillSchedule = route({
     const { name = "" } = params;
     const { definition } = await findSchedule(services, name);
     const zone = definition.timing.kind === "cron" ? definition.timing.zone : "UTC";
-    const startMs = readTime("start", body.start, zone);
+    const startMs = parseTimeField("start", body.start, zone);
     const nowMs = services.clock.nowMs();
     if (startMs > nowMs) throw invalidField("start", "it has not come yet");
-    const endMs = body.end === undefined ? nowMs : readEndTime(body.end, zone);
+    const endMs = body.end === undefined ? nowMs : parseEndTimeField(body.end, zone);
     if (endMs < startMs) throw invalidField("end", "it is before the start");
     if (endMs > nowMs) throw invalidField("end", "it has not come yet");
-    const everyMs = readDuration("every", body.every);
+    const everyMs = parseDurationField("every", body.every);
     await changeSchedule(services, name, { kind: "backfill", startMs, endMs, everyMs });
     return { status: 202, json: toScheduleReplyWithUpcoming(await findSchedule(services, name)) };
   },
@@ -291,8 +303,8 @@ const putScheduleSet = route({
   refusesBodyIn,
   query: z.object({
     force,
-    dry_run: queryBoolean().describe("Only tell what would change"),
-    replace: queryBoolean().describe(
+    dry_run: queryBooleanSchema().describe("Only tell what would change"),
+    replace: queryBooleanSchema().describe(
       "Also take schedules from other sets, and delete all of this one if none is declared",
     ),
   }),
@@ -325,7 +337,7 @@ const putScheduleSet = route({
     if (query.dry_run === true)
       return { status: 200, json: { changes } satisfies ApplyDeclaredSetReply };
     if (accept?.includes(NDJSON_CONTENT_TYPE)) {
-      return { status: 200, stream: applyWithProgress(plan, services, { signal }) };
+      return { status: 200, stream: applyScheduleSetWithProgress(plan, services, { signal }) };
     }
     await applyScheduleSetPlan(plan, services, { signal });
     return { status: 200, json: { changes } satisfies ApplyDeclaredSetReply };

@@ -6,7 +6,7 @@ import { parseDeploymentId } from "#core/model/index";
 import type { SchemaSnapshot, StoredDeployment } from "#runtime/schema/index";
 import { AdminError, deploymentNotFound } from "../admin-error.ts";
 import type { DiscoverResponse } from "../discovery.ts";
-import { describeErrorResponse, withDeploymentUri } from "../discovery-failure.ts";
+import { describeErrorResponse, prefixWithDeploymentUri } from "../discovery-failure.ts";
 import { findService } from "../find-service.ts";
 import { type Route, route } from "../route.ts";
 
@@ -85,7 +85,7 @@ export const serdeRoutes: readonly Route[] = Object.entries(DIRECTIONS).map(
             body,
           });
         } catch (cause) {
-          throw failed(withDeploymentUri(uri, errorMessage(cause)), cause);
+          throw failed(prefixWithDeploymentUri(uri, errorMessage(cause)), cause);
         }
         const isSuccess = answer.status >= 200 && answer.status <= 299;
         if (isSuccess) return { status: 200, bytes: answer.body };

@@ -4,7 +4,7 @@ import { ADMIN_API_VERSION_MAX, ADMIN_API_VERSION_MIN } from "../router.ts";
 
 const about = { method: "GET", access: "read", subject: "server" } as const;
 
-export const health = route({
+export const healthRoute = route({
   ...about,
   path: "/health",
   operationId: "health",
@@ -15,7 +15,7 @@ export const health = route({
   handle: () => ({ status: 200 }),
 });
 
-export const version = route({
+export const versionRoute = route({
   ...about,
   path: "/version",
   operationId: "version",
@@ -39,7 +39,7 @@ export const version = route({
   },
 });
 
-export const openApi = route({
+export const adminOpenApiRoute = route({
   ...about,
   path: "/openapi",
   operationId: "openapi_spec",

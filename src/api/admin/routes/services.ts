@@ -17,13 +17,13 @@ import type { Identity } from "#security/auth/identity";
 import { clientVisibilityOf } from "#security/permissions/view";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { awaitDeclaredLimits } from "../declared-limits.ts";
+import { awaitServiceSettingsApplied } from "../declared-limits.ts";
 import { durationSchema } from "../duration-schema.ts";
 import { forecastExpiryChange } from "../expiry-forecast.ts";
 import { findService } from "../find-service.ts";
 import { withCallsOnOldLimits } from "../missed-calls.ts";
 import { route } from "../route.ts";
-import { handlerBody, serviceBody } from "../service-body.ts";
+import { handlerReplyOf, serviceReplyOf } from "../service-body.ts";
 import { listServiceSettings } from "../views/service-settings.ts";
 import { requireRulesApplied } from "./rules.ts";
 
@@ -49,7 +49,7 @@ function reportsFor(identity: Identity, { rules }: AdminServices, snapshot: Sche
     : new ServiceMetadataReports(snapshot, undefined);
 }
 
-export const listServices = route({
+export const listServicesRoute = route({
   ...about,
   method: "GET",
   path: "/services",
@@ -62,12 +62,14 @@ export const listServices = route({
   handle({ identity }, services) {
     const snapshot = services.registry.view();
     const reports = reportsFor(identity, services, snapshot);
-    const all = snapshot.latestRevisions().map((latest) => serviceBody(latest, snapshot, reports));
+    const all = snapshot
+      .latestRevisions()
+      .map((latest) => serviceReplyOf(latest, snapshot, reports));
     return { status: 200, json: { services: all } satisfies ServiceList };
   },
 });
 
-export const getService = route({
+export const getServiceRoute = route({
   ...about,
   method: "GET",
   path: PATH,
@@ -80,7 +82,7 @@ export const getService = route({
     const snapshot = services.registry.view();
     const latest = findService(snapshot, params["service"]);
     const reports = reportsFor(identity, services, snapshot);
-    return { status: 200, json: serviceBody(latest, snapshot, reports) };
+    return { status: 200, json: serviceReplyOf(latest, snapshot, reports) };
   },
 });
 
@@ -109,7 +111,7 @@ const settings = Object.fromEntries(
   SERVICE_SETTINGS.map((each) => [each.name, schemaOf(each).describe(each.description)]),
 ) as Record<SettingName, z.ZodType<SettingValue | undefined>>;
 
-export const modifyService = route({
+export const modifyServiceRoute = route({
   ...about,
   method: "PATCH",
   path: PATH,
@@ -147,7 +149,7 @@ export const modifyService = route({
         : before;
     if (isDryRun) {
       const reports = reportsFor(identity, services, changed);
-      const planned = serviceBody(findService(changed, name), changed, reports);
+      const planned = serviceReplyOf(findService(changed, name), changed, reports);
       const expiry = await forecastExpiryChange(services, before, changed);
       const [json] = await withCallsOnOldLimits(services, [planned], { before, after: changed });
       return { status: 200, json: { ...json, expiry } };
@@ -159,14 +161,14 @@ export const modifyService = route({
     const namesExpiry =
       withdrawn.length > 0 || PERSISTENT_SETTINGS.some((each) => body[each] !== undefined);
     if (namesExpiry) await requireRulesApplied(services.awaitLimits);
-    else await awaitDeclaredLimits(services, [latest.service], before);
-    const described = serviceBody(latest, snapshot, reportsFor(identity, services, snapshot));
+    else await awaitServiceSettingsApplied(services, [latest.service], before);
+    const described = serviceReplyOf(latest, snapshot, reportsFor(identity, services, snapshot));
     const [json] = await withCallsOnOldLimits(services, [described], { before, after: changed });
     return { status: 200, json };
   },
 });
 
-export const getServiceOpenApi = route({
+export const serviceOpenApiRoute = route({
   ...about,
   method: "GET",
   path: `${PATH}/openapi`,
@@ -181,7 +183,7 @@ export const getServiceOpenApi = route({
   },
 });
 
-export const listHandlers = route({
+export const listHandlersRoute = route({
   ...about,
   method: "GET",
   path: `${PATH}/handlers`,
@@ -195,13 +197,13 @@ export const listHandlers = route({
     const snapshot = registry.view();
     const latest = findService(snapshot, params["service"]);
     const handlers = latest.service.handlers.map((handler) =>
-      handlerBody(latest, handler, snapshot),
+      handlerReplyOf(latest, handler, snapshot),
     );
     return { status: 200, json: { handlers } };
   },
 });
 
-export const getHandler = route({
+export const getHandlerRoute = route({
   ...about,
   method: "GET",
   path: `${PATH}/handlers/{handler}`,
@@ -222,11 +224,11 @@ export const getHandler = route({
         `The requested handler '${handler}' on service '${service}' does not exist`,
       );
     }
-    return { status: 200, json: handlerBody(latest, found, snapshot) };
+    return { status: 200, json: handlerReplyOf(latest, found, snapshot) };
   },
 });
 
-export const viewSettings = route({
+export const serviceSettingsRoute = route({
   ...about,
   method: "GET",
   path: "/stet/services/{service}/settings",

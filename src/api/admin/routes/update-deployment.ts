@@ -1,12 +1,12 @@
 import { z } from "zod";
 import { AdminError, deploymentNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { awaitDeclaredLimits, awaitExpiryChange } from "../declared-limits.ts";
+import { awaitObjectExpiryApplied, awaitServiceSettingsApplied } from "../declared-limits.ts";
 import { deploymentDetails } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,
   parseDeploymentConnection,
-  requireReplaySchema,
+  requireReplayFlagSchema,
 } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
 import { changeWithExpiryForecast } from "../expiry-forecast.ts";
@@ -24,7 +24,7 @@ const bodySchema = z.object({
   additional_headers: additionalHeadersSchema.describe("Replaces all headers"),
   overwrite: z.boolean().default(false).describe("Replace the services too, in place"),
   dry_run: z.boolean().default(false),
-  require_replay: requireReplaySchema,
+  require_replay: requireReplayFlagSchema,
 });
 
 const definition = {
@@ -36,7 +36,7 @@ const definition = {
   errors: [400, 404, 409, 422, 500],
 };
 
-export const updateDeployment = route({
+export const updateDeploymentRoute = route({
   ...definition,
   method: "PATCH",
   operationId: "update_deployment",
@@ -56,7 +56,7 @@ export const updateDeployment = route({
 /**
  * The form of `PATCH /deployments/{deployment}` in version 2 of the API. Later versions refuse it.
  */
-export const putDeployment = route({
+export const putDeploymentRoute = route({
   ...definition,
   method: "PUT",
   operationId: "update_deployment_deprecated",
@@ -109,8 +109,9 @@ async function update(
   const updated = await changeWithExpiryForecast(services, plan, (isDryRun) =>
     registry.updateDeployment(change, isDryRun),
   );
-  if (!body.dry_run) await awaitDeclaredLimits(services, updated.deployment.services, snapshot);
-  if (!body.dry_run) await awaitExpiryChange(services, snapshot);
+  if (!body.dry_run)
+    await awaitServiceSettingsApplied(services, updated.deployment.services, snapshot);
+  if (!body.dry_run) await awaitObjectExpiryApplied(services, snapshot);
   const details = deploymentDetails(updated.deployment, updated.snapshot, { rules });
   const changed = { before: snapshot, after: updated.snapshot };
   const described = await withCallsOnOldLimits(services, details.services, changed);

@@ -24,7 +24,7 @@ export function invocationNotFoundError(id: InvocationId): AdminError {
  * Fetches the view of an invocation from the leader of its partition.
  * @throws AdminError if there is no such invocation
  */
-export async function readInvocation(
+export async function fetchInvocationView(
   id: InvocationId,
   inspection: AdminServices["inspection"],
 ): Promise<InvocationView> {
@@ -34,7 +34,7 @@ export async function readInvocation(
   return decodeJson<InvocationView>(view);
 }
 
-export const viewInvocation = route({
+export const viewInvocationRoute = route({
   method: "GET",
   path: "/stet/invocations/{invocation_id}",
   operationId: "view_invocation",
@@ -49,7 +49,7 @@ export const viewInvocation = route({
 
   async handle({ params }, { inspection, introspection }) {
     const id = invocationIdOf(params["invocation_id"]);
-    const view = await readInvocation(id, inspection);
+    const view = await fetchInvocationView(id, inspection);
     return { status: 200, json: { ...view, ...(await findUsual(view, introspection)) } };
   },
 });

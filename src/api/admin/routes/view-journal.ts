@@ -1,10 +1,10 @@
 import { z } from "zod";
 import { AdminError, invalidField } from "../admin-error.ts";
 import { invocationIdOf } from "../path-parameters.ts";
-import { queryNumber } from "../request-body.ts";
+import { queryIntegerSchema } from "../request-body.ts";
 import { type Route, type RouteReply, route } from "../route.ts";
 import { queryPartition } from "../views/inspectors.ts";
-import { previewOf } from "../views/payload-preview.ts";
+import { payloadPreviewOf } from "../views/payload-preview.ts";
 import { encodedJsonReply, invocationNotFoundError } from "./view-invocation.ts";
 
 const STEPS_MAX = 5_000;
@@ -28,9 +28,9 @@ const viewJournal = route({
     "Get the steps of an invocation as columns, with the beginning of their inputs " +
     "and results",
   query: z.object({
-    from: queryNumber().default(0).describe("Place of the first step"),
-    limit: queryNumber(1).max(STEPS_MAX).default(STEPS_MAX),
-    preview: queryNumber()
+    from: queryIntegerSchema().default(0).describe("Place of the first step"),
+    limit: queryIntegerSchema(1).max(STEPS_MAX).default(STEPS_MAX),
+    preview: queryIntegerSchema()
       .max(PREVIEW_MAX)
       .default(PREVIEW_DEFAULT)
       .describe("Bytes of each payload; fewer steps are answered at a time if they are many"),
@@ -104,7 +104,7 @@ async function* chunksOf(payload: Uint8Array): AsyncIterable<Uint8Array> {
 }
 
 function endingOf(payload: Uint8Array): string {
-  const { text, isText } = previewOf(payload, CHUNK_BYTES);
+  const { text, isText } = payloadPreviewOf(payload, CHUNK_BYTES);
   if (!isText) return "bin";
   return /^\s*(?:[[{"\d-]|true|false|null)/.test(text) ? "json" : "txt";
 }

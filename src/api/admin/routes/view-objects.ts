@@ -11,11 +11,11 @@ import type { SchemaRegistry } from "#runtime/schema/index";
 import { AdminError, serviceNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { parsePageCursor, printPageCursor } from "../page-cursor.ts";
-import { queryNumber } from "../request-body.ts";
+import { queryIntegerSchema } from "../request-body.ts";
 import { route } from "../route.ts";
 import { queryPartition } from "../views/inspectors.ts";
-import type { ObjectsQuery, ObjectsResponse } from "../views/object-list.ts";
-import { NOT_MODIFIED_DESCRIPTION, replyWithLongPoll, waitParameterSchema } from "./reply-live.ts";
+import type { ObjectPageQuery, ObjectPageResponse } from "../views/object-list.ts";
+import { longPollWaitSchema, NOT_MODIFIED_DESCRIPTION, replyWithLongPoll } from "./reply-live.ts";
 import { encodedJsonReply } from "./view-invocation.ts";
 import { attachmentReply } from "./view-journal.ts";
 
@@ -41,8 +41,8 @@ const listObjects = route({
     prefix: z.string().default("").describe("Beginning of the key"),
     scope,
     after: z.string().optional().describe("The next_page of the page before"),
-    limit: queryNumber(1).max(PAGE_MAX).default(PAGE_DEFAULT),
-    wait: waitParameterSchema,
+    limit: queryIntegerSchema(1).max(PAGE_MAX).default(PAGE_DEFAULT),
+    wait: longPollWaitSchema,
   }),
   replies: {
     200: "Objects, and next_page unless these are the last; a page may be empty",
@@ -106,14 +106,14 @@ async function findObjects(
  * the end of the partition.
  */
 async function readPage(
-  partitionQuery: ObjectsQuery & { readonly partitionId: number },
+  partitionQuery: ObjectPageQuery & { readonly partitionId: number },
   { inspection, clock }: AdminServices,
   { signal, endMs }: { readonly signal: AbortSignal; readonly endMs: number },
-): Promise<ObjectsResponse> {
+): Promise<ObjectPageResponse> {
   for (let { after } = partitionQuery; ; ) {
     if (signal.aborted) throw new AdminError("REQUEST_ABORTED", "The client has left");
     const found = await queryPartition(inspection, "console.objects", { ...partitionQuery, after });
-    const page = decodeJson<ObjectsResponse>(found ?? NOTHING);
+    const page = decodeJson<ObjectPageResponse>(found ?? NOTHING);
     if (page.isNextOutside !== true) return page;
     const last = page.objects.at(-1);
     if (last !== undefined) {
@@ -158,7 +158,7 @@ const viewObject = route({
   summary: "Get an object or workflow: state, holder and queue of its lock, promises",
   query: z.object({
     scope,
-    preview: queryNumber()
+    preview: queryIntegerSchema()
       .max(PREVIEW_MAX)
       .default(PREVIEW_DEFAULT)
       .describe("Bytes of each value"),

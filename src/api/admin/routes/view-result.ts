@@ -11,7 +11,7 @@ import { invocationNotFoundError } from "./view-invocation.ts";
 const IDS_MAX = 100;
 const PAGE_BYTES = 4 * 1024 * 1024;
 
-export const viewResult = route({
+export const invocationResultRoute = route({
   method: "GET",
   path: "/stet/invocations/{invocation_id}/result",
   operationId: "view_result",
@@ -39,7 +39,7 @@ export const viewResult = route({
   },
 });
 
-export const viewPayloads = route({
+export const invocationPayloadsRoute = route({
   method: "GET",
   path: "/stet/payloads",
   operationId: "view_payloads",

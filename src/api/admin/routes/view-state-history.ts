@@ -2,18 +2,22 @@ import { z } from "zod";
 import type { InvocationId } from "#core/model/index";
 import { AdminError } from "../admin-error.ts";
 import { invocationIdOf } from "../path-parameters.ts";
-import { queryNumber } from "../request-body.ts";
+import { queryIntegerSchema } from "../request-body.ts";
 import { route } from "../route.ts";
 import { queryPartition } from "../views/inspectors.ts";
 import { searchInvocations } from "../views/search-invocations.ts";
-import { encodedJsonReply, invocationNotFoundError, readInvocation } from "./view-invocation.ts";
+import {
+  encodedJsonReply,
+  fetchInvocationView,
+  invocationNotFoundError,
+} from "./view-invocation.ts";
 
 /** Maximum invocations of the same key that are read on each side of the requested invocation. */
 const NEIGHBOURS_MAX = 100;
 const PREVIEW_DEFAULT = 4_000;
 const PREVIEW_MAX = 1024 * 1024;
 
-export const viewStateHistory = route({
+export const stateHistoryRoute = route({
   method: "GET",
   path: "/stet/invocations/{invocation_id}/state",
   operationId: "view_state_history",
@@ -23,7 +27,7 @@ export const viewStateHistory = route({
   summary: "Get the state of an object before an invocation, and the changes while it ran",
   tag: "invocation",
   query: z.object({
-    preview: queryNumber()
+    preview: queryIntegerSchema()
       .max(PREVIEW_MAX)
       .default(PREVIEW_DEFAULT)
       .describe("Bytes of each value"),
@@ -35,7 +39,10 @@ export const viewStateHistory = route({
   async handle({ params, query }, services) {
     const { inspection } = services;
     const id = invocationIdOf(params["invocation_id"]);
-    const { service, key, scope, created_at, started_at } = await readInvocation(id, inspection);
+    const { service, key, scope, created_at, started_at } = await fetchInvocationView(
+      id,
+      inspection,
+    );
     if (key === null) {
       const text = `'${service}' is a service: only virtual objects and workflows have state`;
       throw new AdminError("INVALID_ARGUMENT", text);

@@ -39,10 +39,10 @@ import { seesStream } from "#security/permissions/stream-visibility";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { durationSchema } from "../duration-schema.ts";
-import { queryNumber } from "../request-body.ts";
+import { queryIntegerSchema } from "../request-body.ts";
 import { createRouteBuilder, type RouteRequest } from "../route.ts";
 import { queryPartition } from "../views/inspectors.ts";
-import type { StreamsQuery, StreamsResponse } from "../views/stream-view.ts";
+import type { StreamPageQuery, StreamPageResponse } from "../views/stream-view.ts";
 
 export interface StreamViewServices {
   readonly streamService: Pick<StreamService, "read" | "write">;
@@ -73,7 +73,7 @@ const listStreams = route({
     prefix: z.string().default("").describe("Beginning of the name"),
     scope: z.string().optional().describe("Only streams of this scope"),
     after: z.string().optional().describe("The next_page of the page before"),
-    limit: queryNumber(1).max(PAGE_MAX).default(PAGE_DEFAULT),
+    limit: queryIntegerSchema(1).max(PAGE_MAX).default(PAGE_DEFAULT),
   }),
   replies: { 200: "Streams, and next_page unless these are the last; a page may be empty" },
   errors: [400, 500, 503],
@@ -116,14 +116,14 @@ const listStreams = route({
  * see.
  */
 async function readPage(
-  partitionQuery: StreamsQuery & { readonly partitionId: number },
+  partitionQuery: StreamPageQuery & { readonly partitionId: number },
   { inspection, clock, queryTimeoutMs }: AdminServices,
   { signal, startMs }: { readonly signal: AbortSignal; readonly startMs: number },
-): Promise<StreamsResponse> {
+): Promise<StreamPageResponse> {
   for (let { after } = partitionQuery; ; ) {
     if (signal.aborted) throw new AdminError("REQUEST_ABORTED", "The client has left");
     const found = await queryPartition(inspection, "console.streams", { ...partitionQuery, after });
-    const page = found === undefined ? { streams: [] } : decodeJson<StreamsResponse>(found);
+    const page = found === undefined ? { streams: [] } : decodeJson<StreamPageResponse>(found);
     if (partitionQuery.limits === undefined || page.next === undefined) return page;
     const last = page.streams.at(-1);
     if (last !== undefined) {
@@ -196,7 +196,9 @@ const readMessages = route({
   summary: "Read messages of a stream, or wait for them, without extending its TTL",
   query: z.object({
     offset: z.string().optional().describe("The next_offset of the page before; -1 or now"),
-    last: queryNumber().optional().describe("In place of an offset: begin so many appends back"),
+    last: queryIntegerSchema()
+      .optional()
+      .describe("In place of an offset: begin so many appends back"),
     view: z
       .enum(["all", "committed"])
       .default("all")

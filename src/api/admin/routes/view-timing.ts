@@ -3,8 +3,8 @@ import { AdminError, serviceNotFound } from "../admin-error.ts";
 import { invocationIdOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
 import { viewTiming } from "../views/timing-view.ts";
-import { sampleHandlerRuns, typicalStepTimings } from "../views/usual-steps.ts";
-import { readInvocation } from "./view-invocation.ts";
+import { sampleHandlerTimings, typicalStepTimings } from "../views/usual-steps.ts";
+import { fetchInvocationView } from "./view-invocation.ts";
 
 const about = {
   method: "GET",
@@ -25,7 +25,7 @@ const getTiming = route({
 
   async handle({ params }, services) {
     const id = invocationIdOf(params["invocation_id"]);
-    await readInvocation(id, services.inspection);
+    await fetchInvocationView(id, services.inspection);
     return { status: 200, json: await viewTiming(id, services) };
   },
 });
@@ -48,7 +48,7 @@ const getSteps = route({
     }
     return {
       status: 200,
-      json: typicalStepTimings(await sampleHandlerRuns({ service, handler }, services)),
+      json: typicalStepTimings(await sampleHandlerTimings({ service, handler }, services)),
     };
   },
 });

@@ -1,13 +1,13 @@
 import { z } from "zod";
 import { invocationIdOf } from "../path-parameters.ts";
-import { queryNumber } from "../request-body.ts";
+import { queryIntegerSchema } from "../request-body.ts";
 import { route } from "../route.ts";
-import { eventStream } from "../views/event-stream.ts";
-import { followInvocation, parseFollowPosition } from "../views/follow-invocation.ts";
+import { eventStreamReply } from "../views/event-stream.ts";
+import { followInvocation, parseInvocationEventCursor } from "../views/follow-invocation.ts";
 import { watchInvocations } from "../views/watch-invocations.ts";
-import { readInvocation } from "./view-invocation.ts";
+import { fetchInvocationView } from "./view-invocation.ts";
 
-export const watchChanges = route({
+export const watchInvocationsRoute = route({
   method: "GET",
   path: "/stet/changes",
   operationId: "watch_changes",
@@ -18,7 +18,9 @@ export const watchChanges = route({
   tag: "invocation",
   query: z.object({
     invocation: z.string().optional().describe("Id of the invocation to follow"),
-    from: queryNumber().default(0).describe("The length of the journal that is known already"),
+    from: queryIntegerSchema()
+      .default(0)
+      .describe("The length of the journal that is known already"),
   }),
   replies: {
     200: "Events, at most four a second; last-event-id goes on behind one",
@@ -32,13 +34,13 @@ export const watchChanges = route({
     if (query.invocation === undefined) {
       streams.take(client);
       const isResumed = lastEventId !== undefined;
-      return eventStream(watchInvocations(changes, { client, isResumed }));
+      return eventStreamReply(watchInvocations(changes, { client, isResumed }));
     }
     const id = invocationIdOf(query.invocation);
-    const from = parseFollowPosition(lastEventId, query.from);
+    const from = parseInvocationEventCursor(lastEventId, query.from);
     if (from.isOver) return { status: 204 };
-    await readInvocation(id, inspection);
+    await fetchInvocationView(id, inspection);
     streams.take(client);
-    return eventStream(followInvocation(id, { from, client }, services));
+    return eventStreamReply(followInvocation(id, { from, client }, services));
   },
 });

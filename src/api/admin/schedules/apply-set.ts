@@ -4,10 +4,10 @@ import type { ScheduleDefinition } from "#core/model/index";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { toScheduleDefinitionJson } from "./print-schedule.ts";
-import { readSchedule, type ScheduleContext } from "./read-schedule.ts";
+import { parseScheduleBody, type ScheduleValidationContext } from "./read-schedule.ts";
 import type { ScheduleBody } from "./schedule-body.ts";
 import { changeSchedule, putSchedule, type ScheduleServices } from "./stored-schedules.ts";
-import { type BulkChangeObserver, writeSchedules } from "./write-many.ts";
+import { type BulkScheduleWriteOptions, writeSchedules } from "./write-many.ts";
 
 /** Maximum number of invalid schedules that one error lists. */
 const REFUSALS_MAX = 20;
@@ -39,7 +39,7 @@ export interface ScheduleSetPlan {
 export async function planScheduleSet(
   { schedules }: Pick<ScheduleServices, "schedules">,
   { set, bodies, isReplacing }: DeclaredScheduleSet,
-  context: ScheduleContext,
+  context: ScheduleValidationContext,
 ): Promise<ScheduleSetPlan> {
   const declared = readAll(set, bodies, context);
   const stored = await readStored(schedules, declared, set);
@@ -62,7 +62,7 @@ export async function planScheduleSet(
 export async function applyScheduleSetPlan(
   { writes }: ScheduleSetPlan,
   services: ScheduleServices & Pick<AdminServices, "pause">,
-  follower: BulkChangeObserver,
+  follower: BulkScheduleWriteOptions,
 ): Promise<void> {
   const { pause } = services;
   const write = ([name, definition]: readonly [string, ScheduleDefinition | undefined]) =>
@@ -79,7 +79,7 @@ export async function applyScheduleSetPlan(
 function readAll(
   set: string,
   bodies: readonly ScheduleBody[],
-  context: ScheduleContext,
+  context: ScheduleValidationContext,
 ): ReadonlyMap<string, ScheduleDefinition> {
   const declared = new Map<string, ScheduleDefinition>();
   const refusals: AdminError[] = [];
@@ -87,7 +87,7 @@ function readAll(
     const { name } = body;
     try {
       if (declared.has(name)) throw invalidField("name", "another schedule here has it too");
-      declared.set(name, readSchedule({ ...body, set }, context));
+      declared.set(name, parseScheduleBody({ ...body, set }, context));
     } catch (error) {
       if (!(error instanceof AdminError)) throw error;
       refusals.push(new AdminError(error.code, `Schedule '${name}': ${error.message}`));

@@ -3,7 +3,7 @@ import type { ScheduleStatus } from "#core/model/index";
 import { scheduleStateOf } from "#core/schedules/index";
 import type { AdminServices } from "../admin-services.ts";
 import { changeSchedule, type ScheduleServices } from "./stored-schedules.ts";
-import { type BulkChangeObserver, writeSchedules } from "./write-many.ts";
+import { type BulkScheduleWriteOptions, writeSchedules } from "./write-many.ts";
 
 /**
  * Pauses all schedules or those of one set, or resumes the schedules that were paused in this way.
@@ -11,7 +11,7 @@ import { type BulkChangeObserver, writeSchedules } from "./write-many.ts";
 export async function pauseOrResumeSchedules(
   services: ScheduleServices & Pick<AdminServices, "pause">,
   { kind, set }: { readonly kind: "pause" | "resume"; readonly set: string | undefined },
-  { signal }: BulkChangeObserver,
+  { signal }: BulkScheduleWriteOptions,
 ): Promise<BulkScheduleChange> {
   const chosen: string[] = [];
   const others: string[] = [];

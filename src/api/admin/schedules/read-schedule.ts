@@ -30,7 +30,7 @@ const DATE = /^\d{4}-\d\d-\d\d$/;
 const RESERVED = /^(x-restate-|stet-(?!priority$))/;
 
 /** The registered services and the current time, against which a schedule is validated. */
-export interface ScheduleContext {
+export interface ScheduleValidationContext {
   /**
    * The registered services. If undefined, a schedule may call a handler that is not registered
    * yet.
@@ -44,9 +44,9 @@ export interface ScheduleContext {
  *
  * @throws AdminError that names the invalid field
  */
-export function readSchedule(
+export function parseScheduleBody(
   body: ScheduleBody,
-  { schema, nowMs }: ScheduleContext,
+  { schema, nowMs }: ScheduleValidationContext,
 ): ScheduleDefinition {
   const zone = readZone(body.zone);
   const definition: ScheduleDefinition = {
@@ -54,13 +54,13 @@ export function readSchedule(
     set: body.set,
     call: readCall(body),
     timing: readTiming(body, { zone, nowMs }),
-    startMs: body.start === undefined ? undefined : readTime("start", body.start, zone),
-    endMs: body.end === undefined ? undefined : readEndTime(body.end, zone),
+    startMs: body.start === undefined ? undefined : parseTimeField("start", body.start, zone),
+    endMs: body.end === undefined ? undefined : parseEndTimeField(body.end, zone),
     callsMax: body.times,
-    jitterMs: readDuration("jitter", body.jitter ?? "0"),
+    jitterMs: parseDurationField("jitter", body.jitter ?? "0"),
     overlap: body.overlap ?? "skip",
     catchUp: body.catch_up ?? "last",
-    catchUpWindowMs: readDuration("catch_up_window", body.catch_up_window ?? "1d"),
+    catchUpWindowMs: parseDurationField("catch_up_window", body.catch_up_window ?? "1d"),
     failuresMax: body.pause_after_failures ?? 0,
   };
   checkDueTimes(definition, nowMs);
@@ -163,12 +163,12 @@ function readTiming(
     return timing;
   }
   if (at !== undefined) {
-    const timesMs = at.map((time) => readTime("at", time, zone));
+    const timesMs = at.map((time) => parseTimeField("at", time, zone));
     return { kind: "dates", timesMs: [...new Set(timesMs)].sort((a, b) => a - b) };
   }
-  const everyMs = readDuration("every", every ?? "0");
+  const everyMs = parseDurationField("every", every ?? "0");
   if (everyMs < 1_000) throw invalidField("every", "the least is a second");
-  return { kind: "interval", everyMs, offsetMs: readDuration("offset", offset ?? "0") };
+  return { kind: "interval", everyMs, offsetMs: parseDurationField("offset", offset ?? "0") };
 }
 
 /**
@@ -192,15 +192,15 @@ function readZone(zone = "UTC"): string {
  *
  * @throws AdminError that names the field
  */
-export function readTime(field: string, text: string, zone: string): number {
+export function parseTimeField(field: string, text: string, zone: string): number {
   const timeMs = WITH_OFFSET.test(text) ? parseDateMs(text) : parseLocalTime(text, zone);
   if (timeMs !== undefined && timeMs >= 0) return timeMs;
   throw invalidField(field, `"${text}" is no time; one is "2027-01-31T09:00:00"`);
 }
 
 /** Parses the end of a time range. A date without a time includes that whole day. */
-export function readEndTime(text: string, zone: string): number {
-  return readTime("end", DATE.test(text) ? `${text}T23:59:59` : text, zone);
+export function parseEndTimeField(text: string, zone: string): number {
+  return parseTimeField("end", DATE.test(text) ? `${text}T23:59:59` : text, zone);
 }
 
 /**
@@ -208,7 +208,7 @@ export function readEndTime(text: string, zone: string): number {
  *
  * @throws AdminError that names the field
  */
-export function readDuration(field: string, text: string): number {
+export function parseDurationField(field: string, text: string): number {
   try {
     return Math.round(parseDurationMs(text));
   } catch (error) {

@@ -3,7 +3,7 @@ import { type ScheduleDefinition, type ScheduleStatus, scheduleIdOf } from "#cor
 import type { PartitionReply, ScheduleRefusal, ScheduleRequest } from "#runtime/partition/index";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import type { ScheduleContext } from "./read-schedule.ts";
+import type { ScheduleValidationContext } from "./read-schedule.ts";
 
 export type ScheduleServices = Pick<AdminServices, "partitions" | "schedules">;
 
@@ -37,7 +37,7 @@ export async function findSchedule(
 export function scheduleContextOf(
   { registry, clock }: Pick<AdminServices, "registry" | "clock">,
   isForced = false,
-): ScheduleContext {
+): ScheduleValidationContext {
   return { schema: isForced ? undefined : registry.view(), nowMs: clock.nowMs() };
 }
 

@@ -7,7 +7,7 @@ import type { AdminServices } from "../admin-services.ts";
 import { toAdminError } from "../error-mapping.ts";
 import type { ReplyStream } from "../route.ts";
 import { applyScheduleSetPlan, type ScheduleSetPlan } from "./apply-set.ts";
-import type { BulkChangeObserver } from "./write-many.ts";
+import type { BulkScheduleWriteOptions } from "./write-many.ts";
 
 /** A client asks for progress lines by accepting this content type. */
 export const NDJSON_CONTENT_TYPE = "application/x-ndjson";
@@ -17,10 +17,10 @@ const PROGRESS_MS = 500;
  * Applies the planned changes to a set of schedules, and returns a response stream that reports the
  * progress.
  */
-export function applyWithProgress(
+export function applyScheduleSetWithProgress(
   plan: ScheduleSetPlan,
   services: AdminServices,
-  follower: Pick<BulkChangeObserver, "signal">,
+  follower: Pick<BulkScheduleWriteOptions, "signal">,
 ): ReplyStream {
   return { contentType: NDJSON_CONTENT_TYPE, chunks: linesOf(plan, services, follower) };
 }
@@ -28,7 +28,7 @@ export function applyWithProgress(
 async function* linesOf(
   plan: ScheduleSetPlan,
   services: AdminServices,
-  { signal }: Pick<BulkChangeObserver, "signal">,
+  { signal }: Pick<BulkScheduleWriteOptions, "signal">,
 ): AsyncGenerator<Uint8Array> {
   let done = 0;
   const onWritten = (): void => void done++;

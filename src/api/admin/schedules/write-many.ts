@@ -11,7 +11,7 @@ const TRIES_MAX = 300;
 const TRY_AGAIN_MS = 100;
 
 /** Cancellation and progress callback of a request that changes many schedules. */
-export interface BulkChangeObserver {
+export interface BulkScheduleWriteOptions {
   /** No further write starts once this signal is aborted. */
   readonly signal: AbortSignal;
   readonly onWritten?: () => void;
@@ -25,7 +25,7 @@ export interface BulkChangeObserver {
 export async function writeSchedules<T>(
   items: readonly T[],
   write: (item: T) => Promise<unknown>,
-  { pause, signal, onWritten }: BulkChangeObserver & Pick<AdminServices, "pause">,
+  { pause, signal, onWritten }: BulkScheduleWriteOptions & Pick<AdminServices, "pause">,
 ): Promise<void> {
   let count = 0;
   let failure: unknown;

@@ -1,13 +1,13 @@
 /** Counts the sleeps of a partition by the minute in which they end. */
 import type { InspectedPartition } from "#runtime/partition/index";
 
-export interface TimersQuery {
+export interface SleepCountsQuery {
   /** Start of the first minute. */
   readonly fromMs: number;
   readonly minutes: number;
 }
 
-export interface UpcomingTimerCounts {
+export interface UpcomingSleepCounts {
   /** Sleeps that end in each minute. Overdue sleeps count for the first minute. */
   readonly counts: readonly number[];
   readonly isWhole: boolean;
@@ -17,10 +17,10 @@ const MINUTE_MS = 60_000;
 /** Most partitions have few timers that are due soon, so pages start small and grow. */
 const PAGES = [16, 256, 1_000, 1_000, 1_000, 1_000, 1_000];
 
-export async function countTimers(
+export async function countSleepsByEndMinute(
   partition: InspectedPartition,
-  { fromMs, minutes }: TimersQuery,
-): Promise<UpcomingTimerCounts> {
+  { fromMs, minutes }: SleepCountsQuery,
+): Promise<UpcomingSleepCounts> {
   const tables = await partition.tables();
   const counts = new Array<number>(minutes).fill(0);
   let page: Awaited<ReturnType<typeof tables.timers>> = [];

@@ -2,7 +2,7 @@
  * Describes in a sentence why an invocation waits in a call group (debounce, batch or singleton).
  */
 import type { SentencePart, WaitingFor } from "#core/api-types/views";
-import { plain, strong, timeSince, timeUntil } from "./sentence-parts.ts";
+import { plain, strong, timeSincePart, timeUntilPart } from "./sentence-parts.ts";
 
 const WAITS = {
   debounce: "for the run of the last call",
@@ -32,12 +32,12 @@ export function describeCallGroupWait(
     strong("Waits in its group"),
     plain(isLast ? " as the last call" : ` ${WAITS[mode]}`),
     ...link,
-    ...(wait.since ? [plain(", since "), timeSince(Date.parse(wait.since), nowMs)] : []),
+    ...(wait.since ? [plain(", since "), timeSincePart(Date.parse(wait.since), nowMs)] : []),
     plain("."),
     ...(dueAt
       ? [
           plain(` ${isLast ? "It" : "That"} runs in `),
-          timeUntil(Date.parse(dueAt), nowMs),
+          timeUntilPart(Date.parse(dueAt), nowMs),
           plain(unless),
         ]
       : []),

@@ -10,12 +10,12 @@ import { describeLimitWait, nameOfLimit } from "./describe-limit-wait.ts";
 import { describeMissingHandler } from "./missing-code.ts";
 import {
   formatCountWithNoun,
-  ordinal,
+  formatOrdinal,
   plain,
   quoted,
   strong,
-  timeSince,
-  timeUntil,
+  timeSincePart,
+  timeUntilPart,
 } from "./sentence-parts.ts";
 
 /** The fields of an invocation's view from which its sentence is built. */
@@ -105,7 +105,7 @@ function describeState(invocation: DescribedInvocation, { nowMs, holder }: Sente
       return [
         strong("Starts later"),
         plain(", in "),
-        timeUntil(timeOf(first.until), nowMs),
+        timeUntilPart(timeOf(first.until), nowMs),
         plain("."),
       ];
     case "queued":
@@ -149,7 +149,7 @@ function describeFailing(invocation: DescribedInvocation, nowMs: number): Parts 
     ...(isHeld
       ? [plain(" "), ...describeLimitWait(limit, nowMs)]
       : isWaiting
-        ? [plain(" Next try in "), timeUntil(timeOf(next), nowMs), plain(".")]
+        ? [plain(" Next try in "), timeUntilPart(timeOf(next), nowMs), plain(".")]
         : [plain(" It is being tried again.")]),
   ];
 }
@@ -158,7 +158,7 @@ function describeQueue(
   { id, waiting_for: [wait] }: DescribedInvocation,
   { nowMs, holder }: SentenceContext,
 ): Parts {
-  const for_ = wait?.since ? [plain(" since "), timeSince(timeOf(wait.since), nowMs)] : [];
+  const for_ = wait?.since ? [plain(" since "), timeSincePart(timeOf(wait.since), nowMs)] : [];
   if (wait?.kind === "limit") return describeLimitWait(wait, nowMs);
   if (wait?.kind === "group") return describeCallGroupWait(wait, id, nowMs);
   if (wait?.kind === "release") {
@@ -172,7 +172,7 @@ function describeQueue(
   if (wait?.kind !== "lock") {
     return [strong("Waits for a place to run"), ...for_, plain(": its node runs all it may.")];
   }
-  const positionParts = [strong(`${ordinal(wait.position)} in line`)];
+  const positionParts = [strong(`${formatOrdinal(wait.position)} in line`)];
   if (wait.holder === null) return [...positionParts, ...for_, plain(".")];
   return [
     ...positionParts,
@@ -201,7 +201,7 @@ function doing(invocation: DescribedInvocation, nowMs: number): Parts {
   if (first?.kind === "limit") return [plain("waits for "), ...nameOfLimit(first)];
   if (invocation.state !== "waiting" || first === undefined) return [plain("is running")];
   if (first.kind === "timer")
-    return [plain("sleeps for another "), timeUntil(timeOf(first.until), nowMs)];
+    return [plain("sleeps for another "), timeUntilPart(timeOf(first.until), nowMs)];
   return [plain("waits for "), ...nameOf(first)];
 }
 
@@ -225,12 +225,12 @@ function describeWaits({ waiting_for: waits, needs }: DescribedInvocation, nowMs
     plain(" for "),
     ...nameOf(first),
     ...(first.kind === "timer"
-      ? [plain(" that ends in "), timeUntil(timeOf(first.until), nowMs)]
+      ? [plain(" that ends in "), timeUntilPart(timeOf(first.until), nowMs)]
       : []),
     plain(others === 0 ? "" : ` ${together} ${formatCountWithNoun(others, "other")}`),
     ...(first.since === null || first.kind === "timer"
       ? []
-      : [plain(", since "), timeSince(timeOf(first.since), nowMs)]),
+      : [plain(", since "), timeSincePart(timeOf(first.since), nowMs)]),
     plain(`.${end ?? ""}`),
   ].filter(({ text }) => text !== "");
 }
@@ -269,7 +269,7 @@ function describeRunning(invocation: DescribedInvocation, nowMs: number): Parts 
   const { started_at, created_at, step_count: steps, waiting_for: waits } = invocation;
   const [first] = waits;
   const at = first?.kind === "run" ? [plain(" “"), quoted(first.name ?? ""), plain("”")] : [];
-  const began = timeSince(
+  const began = timeSincePart(
     timeOf((at.length > 0 && first?.since) || (started_at ?? created_at)),
     nowMs,
   );

@@ -1,7 +1,14 @@
 /** Describes in a sentence why an invocation waits for a limit. */
 import type { SentencePart } from "#core/api-types/views";
 import type { LimitWait } from "./limit-waits.ts";
-import { ordinal, plain, quoted, strong, timeSince, timeUntil } from "./sentence-parts.ts";
+import {
+  formatOrdinal,
+  plain,
+  quoted,
+  strong,
+  timeSincePart,
+  timeUntilPart,
+} from "./sentence-parts.ts";
 
 const NAMED_HOLDERS_MAX = 2;
 
@@ -28,15 +35,21 @@ export function describeLimitWait(wait: LimitWait, nowMs: number): readonly Sent
     ...(wait.held_in
       ? [plain(", behind earlier calls of “"), quoted(wait.held_in), plain("”")]
       : []),
-    ...(wait.since === null ? [] : [plain(", since "), timeSince(Date.parse(wait.since), nowMs)]),
+    ...(wait.since === null
+      ? []
+      : [plain(", since "), timeSincePart(Date.parse(wait.since), nowMs)]),
     plain("."),
     ...(position ? [plain(" It is "), strong(describePosition(position))] : []),
     ...(position && expected
-      ? [plain(", and may go in about "), timeUntil(Date.parse(expected), nowMs)]
+      ? [plain(", and may go in about "), timeUntilPart(Date.parse(expected), nowMs)]
       : []),
     ...(position ? [plain(".")] : []),
     ...(wait.resets_at && !(position && expected)
-      ? [plain(" The budget resets in "), timeUntil(Date.parse(wait.resets_at), nowMs), plain(".")]
+      ? [
+          plain(" The budget resets in "),
+          timeUntilPart(Date.parse(wait.resets_at), nowMs),
+          plain("."),
+        ]
       : []),
     ...describeHolders(wait),
   ];
@@ -55,5 +68,5 @@ function describeHolders({ holders = [], limit }: LimitWait): readonly SentenceP
 }
 
 function describePosition(position: number): string {
-  return position === 1 ? "next in line" : `about ${ordinal(position)} in line`;
+  return position === 1 ? "next in line" : `about ${formatOrdinal(position)} in line`;
 }

@@ -18,7 +18,7 @@ import {
 } from "./describe-list-rows.ts";
 import { queryPartition } from "./inspectors.ts";
 import type { InspectorContext } from "./invocation-view.ts";
-import { describeMissingHandler, findMissingHandler } from "./missing-code.ts";
+import { describeMissingHandler, diagnoseMissingHandler } from "./missing-code.ts";
 
 /**
  * Maximum invocations of a page that are read from their partitions. The rest are described from
@@ -32,7 +32,7 @@ export interface ListDescriptionSources {
   readonly caches: DecryptedContentCaches;
 }
 
-export async function describeInvocationList(
+export async function addStatusSentences(
   list: InvocationList,
   { inspection, registry }: ListDescriptionSources,
 ): Promise<InvocationList> {
@@ -57,7 +57,7 @@ export async function describeInvocationList(
  * Adds to a summary's failure causes what the SQL index lacks: why invocations were paused, and
  * which have lost their deployment.
  */
-export async function explainFailureCauses(
+export async function addFailureCauseMessages(
   summary: InvocationSummary,
   { inspection, registry, caches }: ListDescriptionSources,
 ): Promise<InvocationSummary> {
@@ -94,7 +94,7 @@ function withMissing(
   if (state === "failed" || deployment === null || handler === null) return error;
   if (state !== "waiting") return `Its deployment was removed. ${error ?? ""}`.trimEnd();
   const pin = { deploymentId: deployment as DeploymentId };
-  const missing = findMissingHandler(schema, { target: { service, handler }, pin });
+  const missing = diagnoseMissingHandler(schema, { target: { service, handler }, pin });
   return missing && sentenceText(describeMissingHandler({ ...missing, is_running: false }, state));
 }
 
@@ -143,7 +143,7 @@ function describeRow(
     error === null ? null : { code: 0, message: error, stack: null, step_index: null, step };
   const pin =
     row.deployment === null ? undefined : { deploymentId: row.deployment as DeploymentId };
-  const missing = ended_at === null ? findMissingHandler(schema, { target: row, pin }) : null;
+  const missing = ended_at === null ? diagnoseMissingHandler(schema, { target: row, pin }) : null;
   const missing_code = missing && { ...missing, is_running: state === "running" };
   const described = { ...row, failure, missing_code, waiting_for: [], needs: "all" } as const;
   return sentenceText(describeInvocation(described, { nowMs }));

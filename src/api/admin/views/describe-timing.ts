@@ -1,16 +1,16 @@
 /** Explains in a sentence why an invocation takes as long as it does. */
 import { formatElapsed } from "#base/elapsed";
 import type { SentencePart, TimeCategory } from "#core/api-types/views";
-import { plain, quoted, strong, timeSince } from "./sentence-parts.ts";
-import type { StepGroup, TimeSpent } from "./time-spent.ts";
+import { plain, quoted, strong, timeSincePart } from "./sentence-parts.ts";
+import type { InvocationTiming, StepGroupTiming } from "./time-spent.ts";
 
 /**
  * The group of similarly named steps that took longest, in the invocation itself or in an
  * invocation that it called.
  */
 export interface SlowestStepGroup {
-  readonly run: TimeSpent;
-  readonly group: StepGroup;
+  readonly run: InvocationTiming;
+  readonly group: StepGroupTiming;
   /**
    * Usual duration of all steps of the group together. Undefined if there are too few other runs to
    * compare.
@@ -19,7 +19,7 @@ export interface SlowestStepGroup {
 }
 
 interface Timing {
-  readonly run: TimeSpent;
+  readonly run: InvocationTiming;
   readonly culprit: SlowestStepGroup | undefined;
   /** Usual duration of a whole invocation of the handler. */
   readonly usualMs: number | undefined;
@@ -44,7 +44,7 @@ export function describeTiming({ run, culprit, usualMs, nowMs }: Timing): Parts 
 }
 
 function describeCulprit(
-  own: TimeSpent,
+  own: InvocationTiming,
   { run, group, usualMs }: SlowestStepGroup,
   nowMs: number,
 ): Parts {
@@ -57,7 +57,7 @@ function describeCulprit(
   ];
   const usual = usualMs === undefined ? "" : `, usually ${formatElapsed(usualMs)}`;
   if (longest?.isOpen === true && count === 1) {
-    const end = [plain(": "), timeSince(longest.startMs, nowMs), plain(` so far${usual}.`)];
+    const end = [plain(": "), timeSincePart(longest.startMs, nowMs), plain(` so far${usual}.`)];
     return [plain("The time goes into "), ...what, ...end];
   }
   const tries = failedTries === 1 ? "1 try" : `${failedTries} tries`;
@@ -86,7 +86,7 @@ const WORDS: Readonly<Record<TimeCategory, readonly [string, string?]>> = {
   between: ["the time between steps"],
 };
 
-function nameOf({ kind, name }: StepGroup): Parts {
+function nameOf({ kind, name }: StepGroupTiming): Parts {
   const [unnamed, before = ""] = WORDS[kind];
   if (name === "") return [plain(unnamed)];
   if (kind === "call" || kind === "attach") return [plain(before), quoted(name)];

@@ -9,7 +9,7 @@ const STREAMS_MAX = 64;
 const RETRY = Buffer.from("retry: 1000\n\n");
 
 /** An empty comment that keeps an idle connection alive. */
-export const KEEP_ALIVE_COMMENT = Buffer.from(":\n\n");
+export const SSE_KEEP_ALIVE_COMMENT = Buffer.from(":\n\n");
 
 /** Encodes one event. A client that reconnects sends the last `id` back as `last-event-id`. */
 export function encodeServerSentEvent<Name extends keyof LiveUpdateEvents>(
@@ -47,7 +47,7 @@ export class EventStreamLimiter {
   }
 }
 
-export function eventStream(events: AsyncIterable<Uint8Array>): RouteReply {
+export function eventStreamReply(events: AsyncIterable<Uint8Array>): RouteReply {
   const headers = { "cache-control": "no-store", "x-accel-buffering": "no" };
   return {
     status: 200,

@@ -15,7 +15,7 @@ import {
 } from "#core/model/index";
 import { stripStreamScopePrefix } from "#runtime/calls/inherited-scope";
 import { type InvocationWait, type PartitionState, waitOf } from "#runtime/partition/index";
-import { type AttemptInfo, type AttemptLookup, linkToInvocation } from "./invocation-link.ts";
+import { type AttemptInfo, type AttemptInfoLookup, linkToInvocation } from "./invocation-link.ts";
 import { type KeyQueue, positionInKeyQueue } from "./key-queue.ts";
 import { limitWaitOf, type QueuePositions } from "./limit-waits.ts";
 
@@ -35,7 +35,7 @@ export interface InspectedInvocation {
   readonly id: InvocationId;
   readonly status: InvocationStatus;
   readonly state: PartitionState;
-  readonly attemptOf: AttemptLookup;
+  readonly attemptOf: AttemptInfoLookup;
   /** The queue of calls that wait for the lock on the invocation's object key. */
   readonly keyQueue: KeyQueue;
   readonly positions?: QueuePositions | undefined;

@@ -11,13 +11,13 @@ import {
   type ProgressUpdate,
 } from "#runtime/partition/index";
 import { invalidField } from "../admin-error.ts";
-import { encodeServerSentEvent, KEEP_ALIVE_COMMENT } from "./event-stream.ts";
+import { encodeServerSentEvent, SSE_KEEP_ALIVE_COMMENT } from "./event-stream.ts";
 import { queryPartition } from "./inspectors.ts";
 import { stepColumnsOf } from "./step-columns.ts";
 import { throttleEvents, waitForUpdate } from "./wait-for-update.ts";
 
 /** The position from which a client resumes following an invocation. */
-export interface FollowPosition {
+export interface InvocationEventCursor {
   /**
    * Identifies the followed invocation among those that have used the same id. Undefined if the
    * client has received no event yet.
@@ -49,10 +49,10 @@ const POLL_INTERVAL_MS = 2_000;
  * the client gave.
  * @throws AdminError if `lastEventId` does not have the form that nodes send
  */
-export function parseFollowPosition(
+export function parseInvocationEventCursor(
   lastEventId: string | undefined,
   length: number,
-): FollowPosition {
+): InvocationEventCursor {
   if (lastEventId === undefined || lastEventId === "") {
     return { incarnation: undefined, length, isOver: false };
   }
@@ -64,7 +64,7 @@ export function parseFollowPosition(
 /** Yields the events of an invocation, until the invocation ends or the client disconnects. */
 export async function* followInvocation(
   id: InvocationId,
-  { from, client }: { readonly from: FollowPosition; readonly client: AbortSignal },
+  { from, client }: { readonly from: InvocationEventCursor; readonly client: AbortSignal },
   services: FollowInvocationServices,
 ): AsyncGenerator<Uint8Array> {
   const events = new PageEvents(id, from, services);
@@ -82,7 +82,7 @@ export async function* followInvocation(
 class PageEvents {
   readonly #id: InvocationId;
   readonly #inspection: InspectorClient;
-  readonly #from: FollowPosition;
+  readonly #from: InvocationEventCursor;
   readonly #follower: ProgressFollower;
   readonly #reader: StepReader;
   #epochMs: number | undefined;
@@ -92,7 +92,7 @@ class PageEvents {
 
   constructor(
     id: InvocationId,
-    from: FollowPosition,
+    from: InvocationEventCursor,
     { partitions, inspection }: FollowInvocationServices,
   ) {
     this.#id = id;
@@ -109,7 +109,7 @@ class PageEvents {
     this.#pendingUpdate ??= this.#follower.next(client);
     const received = await waitForUpdate(this.#pendingUpdate, POLL_INTERVAL_MS, client);
     if (received === undefined) {
-      if (!client.aborted) yield (await this.#viewEventIfChanged()) ?? KEEP_ALIVE_COMMENT;
+      if (!client.aborted) yield (await this.#viewEventIfChanged()) ?? SSE_KEEP_ALIVE_COMMENT;
       return;
     }
     this.#pendingUpdate = undefined;

@@ -6,23 +6,23 @@ import type { Clock } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
 import type { InspectedPartition, Inspector, InspectorClient } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
-import { countTimers, type TimersQuery } from "./coming-timers.ts";
+import { countSleepsByEndMinute, type SleepCountsQuery } from "./coming-timers.ts";
 import { describeListRows } from "./describe-list-rows.ts";
 import { type InspectorContext, viewInvocation } from "./invocation-view.ts";
 import {
   findSteps,
   type JournalQuery,
-  readPayload,
+  readStepPayload,
   type StepPayloadQuery,
   type StepsQuery,
   viewJournal,
 } from "./journal-view.ts";
 import { compareRerunState, type RerunStateQuery } from "./kept-state.ts";
-import { KeyQueues } from "./key-queue.ts";
-import { countExpiringObjects, type ExpiryQuery } from "./object-expiry.ts";
-import { listObjects, type ObjectsQuery } from "./object-list.ts";
+import { KeyQueueCache } from "./key-queue.ts";
+import { countExpiringObjects, type ObjectExpiryQuery } from "./object-expiry.ts";
+import { listObjects, type ObjectPageQuery } from "./object-list.ts";
 import {
-  type ObjectQuery,
+  type ObjectViewQuery,
   readStateValue,
   type StateValueQuery,
   viewObject,
@@ -30,13 +30,13 @@ import {
 import { type PayloadSummaryQuery, readPayloadSummaries } from "./payload-summaries.ts";
 import { type StateHistoryQuery, viewStateHistory } from "./state-history.ts";
 import {
-  findLastAppends,
+  findOffsetOfLastAppends,
   type LastAppendsQuery,
   listStreams,
-  type StreamsQuery,
+  type StreamPageQuery,
   viewStream,
 } from "./stream-view.ts";
-import { readTimeSpent, type TimeSpentQuery } from "./time-spent.ts";
+import { type InvocationTimingQuery, readInvocationTimings } from "./time-spent.ts";
 import { type PayloadsQuery, readWholePayloads } from "./whole-payloads.ts";
 
 /**
@@ -46,21 +46,21 @@ import { type PayloadsQuery, readWholePayloads } from "./whole-payloads.ts";
 export interface InspectorQueries {
   readonly "console.invocation": { readonly id: InvocationId };
   readonly "console.lines": { readonly ids: readonly InvocationId[] };
-  readonly "console.expiry": ExpiryQuery;
-  readonly "console.timers": TimersQuery;
+  readonly "console.expiry": ObjectExpiryQuery;
+  readonly "console.timers": SleepCountsQuery;
   readonly "console.about": PayloadSummaryQuery;
   readonly "console.journal": JournalQuery;
   readonly "console.payload": StepPayloadQuery;
   readonly "console.payloads": PayloadsQuery;
   readonly "console.steps": StepsQuery;
   readonly "console.times": { readonly id: InvocationId };
-  readonly "console.sampled-times": TimeSpentQuery;
+  readonly "console.sampled-times": InvocationTimingQuery;
   readonly "console.state-history": StateHistoryQuery;
   readonly "console.kept-state": RerunStateQuery;
-  readonly "console.objects": ObjectsQuery;
-  readonly "console.object": ObjectQuery;
+  readonly "console.objects": ObjectPageQuery;
+  readonly "console.object": ObjectViewQuery;
   readonly "console.state-value": StateValueQuery;
-  readonly "console.streams": StreamsQuery;
+  readonly "console.streams": StreamPageQuery;
   readonly "console.stream": { readonly id: InvocationId };
   readonly "console.last-appends": LastAppendsQuery;
 }
@@ -77,14 +77,15 @@ const ANSWERS: Answers = {
   "console.invocation": (partition, { id }, context) => viewInvocation(partition, id, context),
   "console.lines": describeListRows,
   "console.expiry": countExpiringObjects,
-  "console.timers": countTimers,
+  "console.timers": countSleepsByEndMinute,
   "console.about": readPayloadSummaries,
   "console.journal": viewJournal,
-  "console.payload": readPayload,
+  "console.payload": readStepPayload,
   "console.payloads": readWholePayloads,
   "console.steps": findSteps,
-  "console.times": (partition, { id }, context) => readTimeSpent(partition, { ids: [id] }, context),
-  "console.sampled-times": readTimeSpent,
+  "console.times": (partition, { id }, context) =>
+    readInvocationTimings(partition, { ids: [id] }, context),
+  "console.sampled-times": readInvocationTimings,
   "console.state-history": viewStateHistory,
   "console.kept-state": compareRerunState,
   "console.objects": listObjects,
@@ -92,7 +93,7 @@ const ANSWERS: Answers = {
   "console.state-value": readStateValue,
   "console.streams": listStreams,
   "console.stream": viewStream,
-  "console.last-appends": findLastAppends,
+  "console.last-appends": findOffsetOfLastAppends,
 };
 
 /** Creates the inspectors for all queries, to be registered with the partitions of a node. */
@@ -103,7 +104,7 @@ export function createInspectors(
   cluster?: Pick<InspectorContext, "coordinators" | "isHeld">,
 ): ReadonlyMap<string, Inspector> {
   const answers = Object.entries(ANSWERS) as [string, Answers[keyof Answers]][];
-  const queues = new KeyQueues(clock);
+  const queues = new KeyQueueCache(clock);
   return new Map(
     answers.map(([name, answer]) => [
       name,

@@ -8,7 +8,7 @@ import type { InspectedPartition, PartitionState } from "#runtime/partition/inde
 /** Status of an invocation's attempts, as the node that runs the invocation reports it. */
 export type AttemptInfo = NonNullable<ReturnType<InspectedPartition["attemptOf"]>>;
 
-export type AttemptLookup = InspectedPartition["attemptOf"];
+export type AttemptInfoLookup = InspectedPartition["attemptOf"];
 
 /**
  * Returns a link to another invocation, or undefined if its target is unknown. The link has no
@@ -17,7 +17,10 @@ export type AttemptLookup = InspectedPartition["attemptOf"];
 export function linkToInvocation(
   state: PartitionState,
   id: InvocationId,
-  { attemptOf, target }: { readonly attemptOf: AttemptLookup; readonly target?: TargetView | null },
+  {
+    attemptOf,
+    target,
+  }: { readonly attemptOf: AttemptInfoLookup; readonly target?: TargetView | null },
 ): InvocationLink | undefined {
   const status = state.isLocal(id) ? state.invocations.get(id) : undefined;
   const known = target ?? (status && toTargetView(status.metadata.target));

@@ -37,10 +37,10 @@ import { findHeldResources } from "./describe-holds.ts";
 import { describeInvocation } from "./describe-invocation.ts";
 import { findInvocationWaits, type InspectedInvocation } from "./find-waits.ts";
 import { readStepsInChunks } from "./in-chunks.ts";
-import { type AttemptInfo, type AttemptLookup, linkToInvocation } from "./invocation-link.ts";
-import { EMPTY_KEY_QUEUE, type KeyQueues } from "./key-queue.ts";
+import { type AttemptInfo, type AttemptInfoLookup, linkToInvocation } from "./invocation-link.ts";
+import { EMPTY_KEY_QUEUE, type KeyQueueCache } from "./key-queue.ts";
 import { findQueuePositions, type QueuePositions, withSlotHolders } from "./limit-waits.ts";
-import { findMissingHandler } from "./missing-code.ts";
+import { diagnoseMissingHandler } from "./missing-code.ts";
 import { plain } from "./sentence-parts.ts";
 
 /**
@@ -50,7 +50,7 @@ import { plain } from "./sentence-parts.ts";
 export interface InspectorContext {
   readonly nowMs: number;
   readonly schema: SchemaSnapshot;
-  readonly queues: KeyQueues;
+  readonly queues: KeyQueueCache;
   /**
    * Queries the partitions that coordinate flow-control limits. Without it, waiting calls show no
    * queue position.
@@ -84,7 +84,7 @@ export async function viewInvocation(
   context: InspectorContext,
 ): Promise<InvocationView | undefined> {
   const { nowMs } = context;
-  const attemptOf: AttemptLookup = (each) => partition.attemptOf(each);
+  const attemptOf: AttemptInfoLookup = (each) => partition.attemptOf(each);
   const before = await partition.read((state) => state.invocations.get(id));
   const reason = before?.kind === "paused" ? await reasonOfPause(partition, id) : undefined;
   const target = before?.kind === "completed" ? undefined : before?.metadata.target;
@@ -182,7 +182,7 @@ function viewFieldsOf(
     step_count: stepCountOf(status),
     deployment: pinOf(status)?.deploymentId ?? attempt?.lastAttemptDeploymentId ?? null,
     is_being_cancelled: isBeingCancelled(state, id, status),
-    missing_code: missingHandlerOf(status, attempt, schema),
+    missing_code: missingHandlerViewOf(status, attempt, schema),
     idempotency_key: metadata.idempotencyKey ?? null,
     limit_key: metadata.limitKey ?? null,
     called_by:
@@ -288,14 +288,14 @@ function isBeingCancelled(state: PartitionState, id: InvocationId, { kind }: Inv
  * Returns why an invocation's handler cannot be found. Returns null if the handler is registered,
  * or if the invocation has ended.
  */
-export function missingHandlerOf(
+export function missingHandlerViewOf(
   status: InvocationStatus,
   attempt: AttemptInfo | undefined,
   schema: SchemaSnapshot,
 ): MissingDeploymentView | null {
   if (status.kind === "completed") return null;
   const { target } = status.metadata;
-  const missing = findMissingHandler(schema, { target, pin: pinOf(status) });
+  const missing = diagnoseMissingHandler(schema, { target, pin: pinOf(status) });
   const is_running = attempt?.phase === "running" && attempt.isFailing !== true;
   return missing && { ...missing, is_running };
 }

@@ -57,7 +57,7 @@ export async function viewJournal(
   });
   if (view === undefined) return undefined;
   const { status, ...answer } = view;
-  const attempts = await failedAttempts(partition, id, { status });
+  const attempts = await readFailedAttempts(partition, id, { status });
   return { ...answer, attempts: attempts.slice(-ATTEMPTS_MAX) };
 }
 
@@ -71,7 +71,7 @@ function hasEvents(status: InvocationStatus): boolean {
  * Returns the input or result of a step. Returns undefined if the step does not exist or has no
  * such payload.
  */
-export function readPayload(
+export function readStepPayload(
   partition: InspectedPartition,
   { id, index, part }: StepPayloadQuery,
 ): Promise<Uint8Array | undefined> {
@@ -154,7 +154,7 @@ export function findSteps(
  * Returns an invocation's latest failed attempts, up to `COUNTED_ATTEMPTS_MAX`, oldest first.
  * @param reader a reader that has already read the journal
  */
-export async function failedAttempts(
+export async function readFailedAttempts(
   partition: InspectedPartition,
   id: InvocationId,
   { status, reader }: { readonly status: InvocationStatus; readonly reader?: StepReader },

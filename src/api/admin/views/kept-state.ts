@@ -5,7 +5,7 @@
 import { findStaleState, type StaleStateValue } from "#core/journal/index";
 import { type InvocationId, serviceInstanceKeyOf, shortenText } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
-import { previewOf } from "./payload-preview.ts";
+import { payloadPreviewOf } from "./payload-preview.ts";
 
 export interface RerunStateQuery {
   readonly id: InvocationId;
@@ -56,7 +56,7 @@ function describe({ name, seen, now }: StaleStateValue): string {
 function show(value: Uint8Array | undefined): string {
   if (value === undefined) return "not set";
   if (value.length === 0) return "empty";
-  const { text, isText, isWhole } = previewOf(value, SHOWN_BYTES_MAX);
+  const { text, isText, isWhole } = payloadPreviewOf(value, SHOWN_BYTES_MAX);
   const line = isText ? text.replace(/\p{Cc}+/gu, " ") : `0x${text}`;
   return isWhole ? line : `${line}… (${value.length} bytes)`;
 }

@@ -28,7 +28,7 @@ interface Kept {
  * Reads the queues of calls that wait for object locks. It caches long queues briefly, since a list
  * needs the queue for each of its rows.
  */
-export class KeyQueues {
+export class KeyQueueCache {
   readonly #clock: Pick<Clock, "monotonicMs">;
   readonly #kept = new Map<string, Kept>();
 

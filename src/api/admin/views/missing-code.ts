@@ -12,7 +12,7 @@ import { plain, quoted, strong } from "./sentence-parts.ts";
  * An invocation's target handler and pinned deployment, which together decide on which deployment
  * it runs.
  */
-export interface InvocationRouting {
+export interface InvocationTargetAndPin {
   readonly target: { readonly service: string; readonly handler: string };
   /**
    * The deployment on which the invocation started. The protocol version is left out if it is
@@ -27,9 +27,9 @@ export interface InvocationRouting {
  * Returns why the invocation's handler cannot be found, or null if its next attempt will find the
  * handler.
  */
-export function findMissingHandler(
+export function diagnoseMissingHandler(
   schema: SchemaSnapshot,
-  { target: { service, handler }, pin }: InvocationRouting,
+  { target: { service, handler }, pin }: InvocationTargetAndPin,
 ): Omit<MissingDeploymentView, "is_running"> | null {
   const latest = schema.resolveHandler(service, handler)?.deploymentId;
   const has = (id: DeploymentId) => schema.resolvePinnedHandler(id, service, handler) !== undefined;
@@ -56,7 +56,11 @@ export function findMissingHandler(
  * Returns whether the invocation can move to a deployment. A started invocation keeps its protocol
  * version.
  */
-function canMove(schema: SchemaSnapshot, id: DeploymentId, pin: InvocationRouting["pin"]): boolean {
+function canMove(
+  schema: SchemaSnapshot,
+  id: DeploymentId,
+  pin: InvocationTargetAndPin["pin"],
+): boolean {
   const { minProtocolVersion: min = 0, maxProtocolVersion: max = 0 } = schema.deployment(id) ?? {};
   const { protocolVersion: version = max } = pin ?? {};
   return version >= min && version <= max;

@@ -8,7 +8,7 @@ import { formatRfc3339, splitServiceInstanceKey } from "#core/model/index";
 import type { ObjectExpiryTimes } from "#core/state-machine/objects/catalogue";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
 
-export interface ExpiryQuery {
+export interface ObjectExpiryQuery {
   readonly service: string;
   /** Idle time after which an object expires. If null, the objects are only counted. */
   readonly expiresAfterMs: number | null;
@@ -16,7 +16,7 @@ export interface ExpiryQuery {
   readonly after: string | null;
 }
 
-export interface ExpiryResponse extends ExpiryCounts {
+export interface ObjectExpiryResponse extends ExpiryCounts {
   /** Number of rows that were read, including those of other services. */
   readonly rowCount: number;
   /** Cursor of the next page, or null at the end of the partition. */
@@ -49,9 +49,9 @@ export function objectExpiryOf(state: PartitionState, instance: string): ObjectE
 
 export async function countExpiringObjects(
   partition: InspectedPartition,
-  { service, expiresAfterMs, after }: ExpiryQuery,
+  { service, expiresAfterMs, after }: ObjectExpiryQuery,
   { nowMs }: { readonly nowMs: number },
-): Promise<ExpiryResponse> {
+): Promise<ObjectExpiryResponse> {
   const row = await partition.read((state) => state.catalogue.services().get(service));
   // Objects' writes are not timestamped while the service has no expiry setting, so assume that
   // their idle time starts now.

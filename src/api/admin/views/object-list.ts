@@ -10,9 +10,9 @@ import {
   type TokenRestrictions,
 } from "#security/permissions/token-restrictions";
 import type { InspectorContext } from "./invocation-view.ts";
-import type { KeyQueues } from "./key-queue.ts";
+import type { KeyQueueCache } from "./key-queue.ts";
 
-export interface ObjectsQuery {
+export interface ObjectPageQuery {
   readonly service: string;
   /** Prefix of the key. */
   readonly prefix: string;
@@ -25,7 +25,7 @@ export interface ObjectsQuery {
   readonly limits?: TokenRestrictions | undefined;
 }
 
-export interface ObjectsResponse {
+export interface ObjectPageResponse {
   readonly objects: readonly ListedObject[];
   /** Cursor of the next page, or null at the end of the partition. */
   readonly next: string | null;
@@ -45,9 +45,9 @@ const STATE_BYTES_MAX = 16 * 1024 * 1024;
 
 export async function listObjects(
   partition: InspectedPartition,
-  { service, prefix, scope, after, limit, limits }: ObjectsQuery,
+  { service, prefix, scope, after, limit, limits }: ObjectPageQuery,
   { queues }: InspectorContext,
-): Promise<ObjectsResponse> {
+): Promise<ObjectPageResponse> {
   const tables = await partition.tables();
   const objects: ListedObject[] = [];
   let bytes = 0;
@@ -78,10 +78,10 @@ export async function listPermittedObjects(
   call: Parameters<InspectorClient["inspect"]>[0],
   limits: TokenRestrictions,
 ): Promise<Uint8Array | undefined> {
-  const query = { ...(call.request as ObjectsQuery), limits };
+  const query = { ...(call.request as ObjectPageQuery), limits };
   const answer = await inspection.inspect({ ...call, request: query });
   if (answer === undefined) return undefined;
-  const { objects, next } = decodeJson<ObjectsResponse>(answer);
+  const { objects, next } = decodeJson<ObjectPageResponse>(answer);
   const { service } = query;
   // Filter again here, because leaders of earlier versions ignore the token's restrictions.
   const shown = objects.filter(({ key, scope }) =>
@@ -89,7 +89,7 @@ export async function listPermittedObjects(
   );
   const isNextOutside =
     next !== null && !isWithinRestrictions(limits, splitServiceInstanceKey(next));
-  return encodeJson({ objects: shown, next, isNextOutside } satisfies ObjectsResponse);
+  return encodeJson({ objects: shown, next, isNextOutside } satisfies ObjectPageResponse);
 }
 
 /**
@@ -99,7 +99,7 @@ export async function listPermittedObjects(
 async function lineOf(
   partition: InspectedPartition,
   instance: string,
-  { queues, tables }: { readonly queues: KeyQueues; readonly tables: Tables },
+  { queues, tables }: { readonly queues: KeyQueueCache; readonly tables: Tables },
 ): Promise<ListedObject | undefined> {
   const { length: waiting } = await queues.read(partition, instance);
   const holder = (await partition.read((state) => state.objects.lock(instance))) ?? null;

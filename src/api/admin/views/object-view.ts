@@ -11,10 +11,10 @@ import {
 } from "#core/model/index";
 import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
-import { type AttemptInfo, type AttemptLookup, linkToInvocation } from "./invocation-link.ts";
-import { type InspectorContext, missingHandlerOf } from "./invocation-view.ts";
+import { type AttemptInfo, type AttemptInfoLookup, linkToInvocation } from "./invocation-link.ts";
+import { type InspectorContext, missingHandlerViewOf } from "./invocation-view.ts";
 import { objectExpiryOf } from "./object-expiry.ts";
-import { previewOf } from "./payload-preview.ts";
+import { payloadPreviewOf } from "./payload-preview.ts";
 
 interface NamedObject {
   readonly service: string;
@@ -22,7 +22,7 @@ interface NamedObject {
   readonly scope: string | null;
 }
 
-export interface ObjectQuery extends NamedObject {
+export interface ObjectViewQuery extends NamedObject {
   readonly previewBytes: number;
 }
 
@@ -42,16 +42,18 @@ function isMissing(
   attempt: AttemptInfo | undefined,
   schema: SchemaSnapshot,
 ): boolean {
-  return status !== undefined && missingHandlerOf(status, attempt, schema)?.is_running === false;
+  return (
+    status !== undefined && missingHandlerViewOf(status, attempt, schema)?.is_running === false
+  );
 }
 
 /** Returns the view of an object. An object that was never used appears empty. */
 export async function viewObject(
   partition: InspectedPartition,
-  { service, key, scope, previewBytes }: ObjectQuery,
+  { service, key, scope, previewBytes }: ObjectViewQuery,
   { nowMs, schema, queues }: InspectorContext,
 ): Promise<ObjectView> {
-  const attemptOf: AttemptLookup = (id) => partition.attemptOf(id);
+  const attemptOf: AttemptInfoLookup = (id) => partition.attemptOf(id);
   const instance = serviceInstanceKeyOf({ service, key, scope: scope ?? undefined });
   const { length: waiting } = await queues.read(partition, instance);
   return partition.read((state) => {
@@ -96,7 +98,7 @@ function valuesOf(
     .slice(0, VALUES_MAX)
     .map(([name, value]) => {
       const shown = Math.min(previewBytes, Math.max(LITTLE_BYTES, left));
-      const { text, isText, isWhole } = previewOf(value, shown);
+      const { text, isText, isWhole } = payloadPreviewOf(value, shown);
       left -= text.length;
       return { name, value: text, bytes: value.length, is_text: isText, is_whole: isWhole };
     });
@@ -105,7 +107,7 @@ function valuesOf(
 function queueOf(
   state: PartitionState,
   instance: string,
-  attemptOf: AttemptLookup,
+  attemptOf: AttemptInfoLookup,
 ): readonly LockWaiterView[] {
   const queue: LockWaiterView[] = [];
   for (const item of state.objects.inbox(instance, QUEUE_MAX).values()) {
@@ -129,7 +131,7 @@ function promisesOf(
     return {
       name,
       state: result === undefined ? "open" : isRejected ? "rejected" : "resolved",
-      value: result?.kind === "success" ? previewOf(result.value, previewBytes).text : null,
+      value: result?.kind === "success" ? payloadPreviewOf(result.value, previewBytes).text : null,
       failure: isRejected
         ? { code: result.failure.code, message: hideSignedTokens(result.failure.message) }
         : null,

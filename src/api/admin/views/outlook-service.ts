@@ -13,7 +13,7 @@ import type { SchemaSnapshot } from "#runtime/schema/index";
 import type { ClientVisibility } from "#security/permissions/view";
 import type { AdminServices } from "../admin-services.ts";
 import { findAuditEntries } from "../routes/audit-search.ts";
-import type { TimersQuery, UpcomingTimerCounts } from "./coming-timers.ts";
+import type { SleepCountsQuery, UpcomingSleepCounts } from "./coming-timers.ts";
 import { queryPartition } from "./inspectors.ts";
 import {
   changesOfBulkOperations,
@@ -22,8 +22,8 @@ import {
   changesOfRules,
   changesOfSchedules,
   changesOfSettings,
+  listNotableReleases,
   mergeAuditEntries,
-  releaseUpdatesOf,
 } from "./recent-changes.ts";
 import {
   countScheduledCalls,
@@ -196,7 +196,7 @@ export class ActivityOverviewService {
       next_schedules: findNextSchedules(known),
       failing_schedules: findFailingSchedules(known),
       changes: latest([...changes, ...changesOfSchedules(known)], as_of),
-      releases: isLimited ? [] : releaseUpdatesOf(registry.view().document, nowMs),
+      releases: isLimited ? [] : listNotableReleases(registry.view().document, nowMs),
     };
     return { outlook, entries: audited?.entries ?? [] };
   }
@@ -243,10 +243,10 @@ async function readSchedules({ schedules }: AdminServices): Promise<readonly Sch
 async function readTimers(
   { inspection }: AdminServices,
   partitionId: number,
-  span: TimersQuery,
-): Promise<UpcomingTimerCounts | undefined> {
+  span: SleepCountsQuery,
+): Promise<UpcomingSleepCounts | undefined> {
   const answer = await queryPartition(inspection, "console.timers", { partitionId, ...span });
-  return answer && decodeJson<UpcomingTimerCounts>(answer);
+  return answer && decodeJson<UpcomingSleepCounts>(answer);
 }
 
 /** Resolves with `undefined` if the promise rejects or takes too long. */

@@ -12,7 +12,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
  * Returns the start of a payload as text, or as hexadecimal digits if it is not UTF-8.
  * @param bytesMax maximum bytes of the value that are shown
  */
-export function previewOf(value: Uint8Array, bytesMax: number): PayloadPreview {
+export function payloadPreviewOf(value: Uint8Array, bytesMax: number): PayloadPreview {
   const isWhole = value.length <= bytesMax;
   const shown = isWhole ? value : value.subarray(0, endOfText(value, bytesMax));
   try {

@@ -96,7 +96,7 @@ function describeStep({ state, percent, by }: ReleaseChange): string {
  * Lists running gradual releases and recent rollbacks. A rollback is dropped once a later
  * deployment registers one of its services.
  */
-export function releaseUpdatesOf(document: Document, nowMs: number): readonly ReleaseUpdate[] {
+export function listNotableReleases(document: Document, nowMs: number): readonly ReleaseUpdate[] {
   const { deployments, releases = [] } = document;
   const updates = releases.toReversed().flatMap((release): readonly ReleaseUpdate[] => {
     const { deploymentId: deployment_id, services } = release;

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import type { FailingSchedule, NextSchedule } from "#core/api-types/overview";
 import { formatRfc3339, type ScheduleStatus, scheduleProblemOf } from "#core/model/index";
 import { nextDueOf } from "#core/schedules/index";
-import type { TimersQuery } from "./coming-timers.ts";
+import type { SleepCountsQuery } from "./coming-timers.ts";
 
 const MINUTE_MS = 60_000;
 const NEXT_MAX = 5;
@@ -19,7 +19,7 @@ const FINGERPRINT_CHARACTERS = 12;
 /** Counts the scheduled calls in each of the coming minutes. */
 export function countScheduledCalls(
   schedules: readonly ScheduleStatus[],
-  { fromMs, minutes }: TimersQuery,
+  { fromMs, minutes }: SleepCountsQuery,
 ): { readonly counts: readonly number[]; readonly isWhole: boolean } {
   const counts = new Array<number>(minutes).fill(0);
   let budget = BUDGET;

@@ -14,7 +14,7 @@ export function formatCountWithNoun(count: number, one: string): string {
 }
 
 /** Formats an ordinal number: `1st`, `2nd`, `3rd`, `11th`. */
-export function ordinal(position: number): string {
+export function formatOrdinal(position: number): string {
   const isTeen = Math.floor(position / 10) % 10 === 1;
   const ending = isTeen ? undefined : ["th", "st", "nd", "rd"][position % 10];
   return `${position}${ending ?? "th"}`;
@@ -38,10 +38,10 @@ export function quoted(text: string): SentencePart {
   return { text: isCut ? `${line.slice(0, QUOTED_LENGTH_MAX)}…` : line, is: "quoted" };
 }
 
-export function timeUntil(atMs: number, nowMs: number): SentencePart {
+export function timeUntilPart(atMs: number, nowMs: number): SentencePart {
   return { text: formatElapsed(atMs - nowMs), is: "until", at: formatRfc3339(atMs) };
 }
 
-export function timeSince(atMs: number, nowMs: number): SentencePart {
+export function timeSincePart(atMs: number, nowMs: number): SentencePart {
   return { text: formatElapsed(nowMs - atMs), is: "since", at: formatRfc3339(atMs) };
 }

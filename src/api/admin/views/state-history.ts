@@ -14,7 +14,7 @@ import {
 import type { InspectedPartition } from "#runtime/partition/index";
 import { type InspectorContext, startedAtOf } from "./invocation-view.ts";
 import { stepsExcludingCopied } from "./journal-view.ts";
-import { previewOf } from "./payload-preview.ts";
+import { payloadPreviewOf } from "./payload-preview.ts";
 
 export interface StateHistoryQuery {
   readonly id: InvocationId;
@@ -231,7 +231,7 @@ function showing(previewBytes: number): Show {
   return (value) => {
     if (value === undefined) return null;
     const bytesMax = Math.min(previewBytes, Math.max(LITTLE_BYTES, left));
-    const { text, isText, isWhole } = previewOf(value, bytesMax);
+    const { text, isText, isWhole } = payloadPreviewOf(value, bytesMax);
     left -= text.length;
     return { text, bytes: value.length, is_text: isText, is_whole: isWhole };
   };

@@ -3,7 +3,7 @@
 import type { StepColumns } from "#core/api-types/views";
 import type { Step } from "#core/journal/index";
 import { formatRfc3339, hideSignedTokens, shortenText } from "#core/model/index";
-import { previewOf } from "./payload-preview.ts";
+import { payloadPreviewOf } from "./payload-preview.ts";
 
 /** Maximum length of a failure message, which may contain a handler's stack trace. */
 const MESSAGE_LENGTH_MAX = 2_000;
@@ -49,7 +49,7 @@ function cellOf(
   previewBytes: number,
 ): { readonly text: string | null; readonly bytes: number } {
   if (payload === undefined) return NOTHING;
-  const { text, isText } = previewOf(payload, previewBytes);
+  const { text, isText } = payloadPreviewOf(payload, previewBytes);
   return { text, bytes: isText ? payload.length : -payload.length };
 }
 

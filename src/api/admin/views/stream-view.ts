@@ -17,7 +17,7 @@ import type { InspectedPartition } from "#runtime/partition/index";
 import { seesStream } from "#security/permissions/stream-visibility";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 
-export interface StreamsQuery {
+export interface StreamPageQuery {
   /** Prefix of the name. */
   readonly prefix: string;
   /** If undefined, streams of all scopes and streams without a scope are listed. */
@@ -28,7 +28,7 @@ export interface StreamsQuery {
   readonly limits: TokenRestrictions | undefined;
 }
 
-export interface StreamsResponse {
+export interface StreamPageResponse {
   readonly streams: readonly ListedStream[];
   /** The last stream that was scanned. Left out at the end of the partition. */
   readonly next?: InvocationId | undefined;
@@ -48,9 +48,9 @@ const WAITING_SHOWN = 20;
 
 export async function listStreams(
   partition: Pick<InspectedPartition, "tables">,
-  { prefix, scope, after, limit, limits }: StreamsQuery,
+  { prefix, scope, after, limit, limits }: StreamPageQuery,
   { nowMs }: Now,
-): Promise<StreamsResponse> {
+): Promise<StreamPageResponse> {
   const tables = await partition.tables();
   const streams: ListedStream[] = [];
   let [workUnits, next] = [0, after];
@@ -118,7 +118,7 @@ export interface LastAppendsQuery {
  * Returns the offset before the last `count` appends, or undefined if the stream has no earlier
  * appends.
  */
-export async function findLastAppends(
+export async function findOffsetOfLastAppends(
   partition: InspectedPartition,
   { id, count }: LastAppendsQuery,
 ): Promise<StreamOffset | undefined> {

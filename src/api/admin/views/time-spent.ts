@@ -14,10 +14,10 @@ import type { InspectedPartition } from "#runtime/partition/index";
 import { decodeJournalRun, type StoredJournalRun } from "#runtime/partition/stored-runs";
 import { inChunks } from "./in-chunks.ts";
 import { type InspectorContext, startedAtOf } from "./invocation-view.ts";
-import { failedAttempts, hasNoJournal } from "./journal-view.ts";
+import { hasNoJournal, readFailedAttempts } from "./journal-view.ts";
 
 /** Steps of one invocation that have the same kind and a similar name. */
-export interface StepGroup {
+export interface StepGroupTiming {
   readonly kind: TimeCategory;
   readonly name: string;
   readonly count: number;
@@ -44,7 +44,7 @@ export interface TimedStep extends TimeSpan {
   readonly calledId: string | null;
 }
 
-export interface TimeSpent {
+export interface InvocationTiming {
   readonly id: InvocationId;
   readonly service: string;
   readonly handler: string;
@@ -54,10 +54,10 @@ export interface TimeSpent {
   /** Size of the payloads in the invocation's journal. */
   readonly bytes: number;
   /** The groups of steps, in order of their first occurrence. */
-  readonly groups: readonly StepGroup[];
+  readonly groups: readonly StepGroupTiming[];
 }
 
-export interface TimeSpentQuery {
+export interface InvocationTimingQuery {
   readonly ids: readonly InvocationId[];
   /** Once this many bytes of journals have been read, the remaining invocations are left out. */
   readonly bytesMax?: number;
@@ -79,12 +79,12 @@ const TIMED_KINDS: ReadonlySet<string> = new Set([
  * Returns the timing of invocations. Leaves out those that are unknown, have not started, or no
  * longer have a journal.
  */
-export async function readTimeSpent(
+export async function readInvocationTimings(
   partition: InspectedPartition,
-  { ids, bytesMax = Number.POSITIVE_INFINITY }: TimeSpentQuery,
+  { ids, bytesMax = Number.POSITIVE_INFINITY }: InvocationTimingQuery,
   { nowMs }: InspectorContext,
-): Promise<readonly TimeSpent[]> {
-  const found: TimeSpent[] = [];
+): Promise<readonly InvocationTiming[]> {
+  const found: InvocationTiming[] = [];
   const statuses = await partition.read((state) => ids.map((id) => state.invocations.get(id)));
   const tables = await partition.tables();
   for (const [at, id] of ids.entries()) {
@@ -92,9 +92,9 @@ export async function readTimeSpent(
     const status = statuses[at];
     if (status === undefined || hasNoJournal(status) || startedAtOf(status) === undefined) continue;
     const { reader, ...read } = await readTimedSteps(tables.journalRuns(id), id, status);
-    const attempts = await failedAttempts(partition, id, { status, reader });
+    const attempts = await readFailedAttempts(partition, id, { status, reader });
     const failedAt = attempts.map(({ step_index }) => step_index);
-    found.push(await computeTimeSpent(id, { ...read, status, failedAt, nowMs }));
+    found.push(await computeInvocationTiming(id, { ...read, status, failedAt, nowMs }));
   }
   return found;
 }
@@ -125,7 +125,7 @@ async function readTimedSteps(
   return { reader, steps, bytes };
 }
 
-export function totalPayloadBytes(runs: readonly TimeSpent[]): number {
+export function totalPayloadBytes(runs: readonly InvocationTiming[]): number {
   return runs.reduce((sum, { bytes }) => sum + bytes, 0);
 }
 
@@ -139,7 +139,10 @@ interface Recorded {
   readonly nowMs: number;
 }
 
-export async function computeTimeSpent(id: InvocationId, recorded: Recorded): Promise<TimeSpent> {
+export async function computeInvocationTiming(
+  id: InvocationId,
+  recorded: Recorded,
+): Promise<InvocationTiming> {
   const { status, steps, bytes, failedAt } = recorded;
   const { target, createdAtMs, executionTimeMs = 0 } = status.metadata;
   const startMs = startedAtOf(status) ?? createdAtMs;
@@ -163,7 +166,11 @@ export async function computeTimeSpent(id: InvocationId, recorded: Recorded): Pr
   };
 }
 
-function outside(kind: TimeCategory, totalMs: number, failedTries: number): readonly StepGroup[] {
+function outside(
+  kind: TimeCategory,
+  totalMs: number,
+  failedTries: number,
+): readonly StepGroupTiming[] {
   const group = { kind, name: "", count: 1, totalMs, pathMs: totalMs, failedTries, longest: null };
   return totalMs > 0 ? [group] : [];
 }
@@ -219,7 +226,7 @@ async function groupSteps(timed: readonly TimedStep[], failuresAt: (index: numbe
       if (alike.get(name)?.push(...steps) === undefined) alike.set(name, steps);
     }
   }
-  const describe = (steps: readonly TimedStep[]): StepGroup => {
+  const describe = (steps: readonly TimedStep[]): StepGroupTiming => {
     const onPath = steps.filter((step) => path.has(step));
     const longest = (onPath.length > 0 ? onPath : steps).reduce((most, step) =>
       lengthOf(step) > lengthOf(most) ? step : most,
@@ -231,7 +238,7 @@ async function groupSteps(timed: readonly TimedStep[], failuresAt: (index: numbe
       failedTries: steps.reduce((count, { index }) => count + failuresAt(index), 0),
     };
   };
-  const groups: StepGroup[] = [];
+  const groups: StepGroupTiming[] = [];
   for await (const some of inChunks([...alike.values()], ({ length }) => length)) {
     groups.push(...some.map(describe));
   }

@@ -9,8 +9,8 @@ import { formatRfc3339, type InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
 import { describeTiming } from "./describe-timing.ts";
 import { queryPartition } from "./inspectors.ts";
-import type { StepGroup, TimeSpent } from "./time-spent.ts";
-import { sampleHandlerRuns, typicalStepTimings } from "./usual-steps.ts";
+import type { InvocationTiming, StepGroupTiming } from "./time-spent.ts";
+import { sampleHandlerTimings, typicalStepTimings } from "./usual-steps.ts";
 
 /** Maximum callees that are read. The longest calls are read first. */
 const CALLED_MAX = 32;
@@ -19,7 +19,7 @@ const CALL_SHARE_MIN = 0.05;
 /** Minimum number of other runs from which the usual timing is computed. */
 const USUAL_RUNS_MIN = 3;
 
-type Called = ReadonlyMap<StepGroup, TimeSpent>;
+type Called = ReadonlyMap<StepGroupTiming, InvocationTiming>;
 
 export async function viewTiming(id: InvocationId, services: AdminServices): Promise<TimingView> {
   const nowMs = Math.floor(services.clock.nowMs());
@@ -38,11 +38,11 @@ export async function viewTiming(id: InvocationId, services: AdminServices): Pro
 async function readOne(id: InvocationId, { inspection }: AdminServices) {
   const partitionId = inspection.partitionOf(id);
   const answer = await queryPartition(inspection, "console.times", { partitionId, id });
-  return answer && decodeJson<readonly TimeSpent[]>(answer)[0];
+  return answer && decodeJson<readonly InvocationTiming[]>(answer)[0];
 }
 
-async function readCalled(root: TimeSpent, services: AdminServices): Promise<Called> {
-  const called = new Map<StepGroup, TimeSpent>();
+async function readCalled(root: InvocationTiming, services: AdminServices): Promise<Called> {
+  const called = new Map<StepGroupTiming, InvocationTiming>();
   const calls = [...root.groups];
   for (let reads = 0; reads < CALLED_MAX; ) {
     const group = calls.sort((left, right) => left.pathMs - right.pathMs).pop();
@@ -62,13 +62,16 @@ async function readCalled(root: TimeSpent, services: AdminServices): Promise<Cal
  * Returns the handler's typical timing, or null if there are too few other runs. A failure of the
  * SQL index also gives null, since the comparison is optional.
  */
-async function usualFor(run: TimeSpent, services: AdminServices): Promise<HandlerStepStats | null> {
-  const sample = await sampleHandlerRuns(run, services).catch(() => []);
+async function usualFor(
+  run: InvocationTiming,
+  services: AdminServices,
+): Promise<HandlerStepStats | null> {
+  const sample = await sampleHandlerTimings(run, services).catch(() => []);
   const others = sample.filter(({ id }) => id !== run.id);
   return others.length < USUAL_RUNS_MIN ? null : typicalStepTimings(others);
 }
 
-function usualOf(group: StepGroup, usual: HandlerStepStats | null): number | undefined {
+function usualOf(group: StepGroupTiming, usual: HandlerStepStats | null): number | undefined {
   const step = usual?.steps.find((each) => stepGroupKeyOf(each) === stepGroupKeyOf(group));
   // Scale the typical duration by the steps' share on the critical path, since concurrent steps
   // overlap.
@@ -80,10 +83,10 @@ function usualOf(group: StepGroup, usual: HandlerStepStats | null): number | und
  * such group in the callee took most of the call's time.
  */
 function longestIn(
-  run: TimeSpent,
+  run: InvocationTiming,
   called: Called,
   isRoot = false,
-): { readonly run: TimeSpent; readonly group: StepGroup } | undefined {
+): { readonly run: InvocationTiming; readonly group: StepGroupTiming } | undefined {
   const hasSteps = run.groups.some(({ longest }) => longest !== null);
   const [group] = run.groups
     .filter(({ kind, pathMs }) => pathMs > 0 && (kind === "queue" ? !isRoot : hasSteps))
@@ -95,7 +98,7 @@ function longestIn(
 }
 
 function pathOf(
-  run: TimeSpent,
+  run: InvocationTiming,
   called: Called,
   usual: HandlerStepStats | null,
   depth = 0,

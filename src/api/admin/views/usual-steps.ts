@@ -6,9 +6,9 @@ import type { InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
 import { queryPartition } from "./inspectors.ts";
 import { searchInvocations } from "./search-invocations.ts";
-import { type TimeSpent, totalPayloadBytes } from "./time-spent.ts";
+import { type InvocationTiming, totalPayloadBytes } from "./time-spent.ts";
 
-export interface NamedHandler {
+export interface ServiceAndHandlerName {
   readonly service: string;
   readonly handler: string;
 }
@@ -33,7 +33,7 @@ const KEPT_MAX = 100;
 
 interface Kept {
   readonly untilMs: number;
-  readonly sample: Promise<readonly TimeSpent[]>;
+  readonly sample: Promise<readonly InvocationTiming[]>;
 }
 
 const newSamples = () => new Map<string, Kept>();
@@ -42,10 +42,10 @@ const newSamples = () => new Map<string, Kept>();
  * Returns a sample of a handler's successful invocations. It is empty while the index of
  * invocations is being built.
  */
-export function sampleHandlerRuns(
-  of: NamedHandler,
+export function sampleHandlerTimings(
+  of: ServiceAndHandlerName,
   services: AdminServices,
-): Promise<readonly TimeSpent[]> {
+): Promise<readonly InvocationTiming[]> {
   // Clients with access restrictions get a separate `inspection` for each request, so they share no
   // cached sample.
   const kept = services.caches.of(services.inspection, newSamples);
@@ -61,9 +61,9 @@ export function sampleHandlerRuns(
 }
 
 async function readSample(
-  { service, handler }: NamedHandler,
+  { service, handler }: ServiceAndHandlerName,
   services: AdminServices,
-): Promise<readonly TimeSpent[]> {
+): Promise<readonly InvocationTiming[]> {
   const { invocations } = await searchInvocations(services, {
     names: { service, handler },
     others: [{ field: "state", values: ["succeeded"] }],
@@ -77,7 +77,7 @@ async function readSample(
     return fits ? [id as InvocationId] : [];
   });
   const { inspection } = services;
-  const sample: TimeSpent[] = [];
+  const sample: InvocationTiming[] = [];
   let failure: unknown;
   for (const [partitionId, own] of Map.groupBy(ids, (id) => inspection.partitionOf(id))) {
     const bytesMax = SAMPLE_BYTES_MAX - totalPayloadBytes(sample);
@@ -85,7 +85,7 @@ async function readSample(
     try {
       const query = { partitionId, ids: own, bytesMax };
       const answer = await queryPartition(inspection, "console.sampled-times", query);
-      if (answer !== undefined) sample.push(...decodeJson<readonly TimeSpent[]>(answer));
+      if (answer !== undefined) sample.push(...decodeJson<readonly InvocationTiming[]>(answer));
     } catch (error) {
       failure = error;
     }
@@ -96,7 +96,7 @@ async function readSample(
 }
 
 /** Summarises the steps of a sample. The steps that take the most time come first. */
-export function typicalStepTimings(sample: readonly TimeSpent[]): HandlerStepStats {
+export function typicalStepTimings(sample: readonly InvocationTiming[]): HandlerStepStats {
   const all = sample.flatMap(({ id, groups }) => groups.map((group) => ({ ...group, id })));
   const wholeMs = all.reduce((sum, { pathMs }) => sum + pathMs, 0);
   const steps = [...Map.groupBy(all, stepGroupKeyOf).values()].map((groups) => {

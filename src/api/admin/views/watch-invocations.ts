@@ -1,13 +1,13 @@
 /** Streams the ids of invocations that change, so that lists know when to refresh. */
 import type { ClusterInvocationChanges, InvocationChangeReader } from "#runtime/partition/index";
-import { encodeServerSentEvent, KEEP_ALIVE_COMMENT } from "./event-stream.ts";
+import { encodeServerSentEvent, SSE_KEEP_ALIVE_COMMENT } from "./event-stream.ts";
 import { throttleEvents, waitForUpdate } from "./wait-for-update.ts";
 
 const IDS_MAX = 200;
 const KEEP_ALIVE_MS = 15_000;
 const EVENT_ID = "changed";
 
-export interface WatchOptions {
+export interface WatchInvocationsOptions {
   readonly client: AbortSignal;
   /** The client has reconnected, and may have missed events. */
   readonly isResumed: boolean;
@@ -15,7 +15,7 @@ export interface WatchOptions {
 
 export async function* watchInvocations(
   changes: Pick<ClusterInvocationChanges, "subscribe">,
-  options: WatchOptions,
+  options: WatchInvocationsOptions,
 ): AsyncGenerator<Uint8Array> {
   const reader = changes.subscribe();
   const { client } = options;
@@ -37,7 +37,7 @@ async function* read(
   while (!client.aborted) {
     const update = await waitForUpdate(next, KEEP_ALIVE_MS, client);
     if (update === undefined) {
-      yield KEEP_ALIVE_COMMENT;
+      yield SSE_KEEP_ALIVE_COMMENT;
       continue;
     }
     if (update.value === undefined) return;

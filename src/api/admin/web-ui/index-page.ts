@@ -20,7 +20,7 @@ const FIRST_REQUEST_PRELOAD =
  * Returns whether a file is the script of `rare-pages.ts`, which the console loads only when such a
  * page is opened.
  */
-export function isLoadedOnDemand(name: string): boolean {
+export function isLazyConsoleScript(name: string): boolean {
   return name.startsWith("rare-pages-");
 }
 
@@ -35,7 +35,7 @@ export function indexPage(names: readonly string[], path: string): string {
   const up = "../".repeat(path.split("/").length - 1);
   const linksTo = (extension: string, print: (address: string) => string): string =>
     names
-      .filter((name) => name.endsWith(extension) && !isLoadedOnDemand(name))
+      .filter((name) => name.endsWith(extension) && !isLazyConsoleScript(name))
       .map((name) => print(up + name))
       .join("\n");
   return `<!doctype html>

@@ -8,7 +8,11 @@ import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { RouteResponse } from "../http/environment.ts";
-import { type IngressRequest, READ_REQUEST_BYTES_MAX, withBody } from "../http/ingress-request.ts";
+import {
+  type IngressRequest,
+  READ_ONLY_REQUEST_BYTES_MAX,
+  readBodyThen,
+} from "../http/ingress-request.ts";
 import { retryWithLatestRegistry } from "../latest-registry.ts";
 import {
   BUILT_IN_SERVICES,
@@ -16,16 +20,20 @@ import {
   type GrpcCall,
   type StreamingMethod,
 } from "./built-in-methods.ts";
-import { callContract, findContractCall } from "./call-contract.ts";
-import { callMethod } from "./call-method.ts";
+import { callContractMethod, findContractMethodTarget } from "./call-contract.ts";
+import { callHandlerAsMethod } from "./call-method.ts";
 import { dialInHeaders } from "./dial-in.ts";
 import { type GrpcFormat, grpcResponse, type UnaryResponse } from "./grpc-format.ts";
 import { refusalTrailers } from "./grpc-status.ts";
 import { HEALTH_SERVICE } from "./health.ts";
-import { type MessageReadOptions, readMessage } from "./message-frame.ts";
-import { type OversizedMessageHandler, readMessages, streamAnswers } from "./message-stream.ts";
+import { type MessageReadOptions, readUnaryMessage } from "./message-frame.ts";
+import {
+  type OversizedMessageHandler,
+  readMessages,
+  streamGrpcResponse,
+} from "./message-stream.ts";
 import type { UnaryMethodHandler } from "./method.ts";
-import { findMethod } from "./method-names.ts";
+import { findHandlerByGrpcName } from "./method-names.ts";
 import { RESTATE_INGEST_PATH } from "./restate-ingest.ts";
 
 const ENCODINGS = ["identity", "gzip"];
@@ -49,7 +57,7 @@ export async function answerGrpc(
     const found = withLatestRegistry(call, find);
     const method = found instanceof Promise ? await found : found;
     await loadFor(request);
-    const received = await withBody(request, (body) => unpack(call, body));
+    const received = await readBodyThen(request, (body) => unpack(call, body));
     return grpcResponse(format, await method(received));
   } catch (error) {
     return refuse(call, error);
@@ -94,17 +102,17 @@ function findUnary(
   if (BUILT_IN_SERVICES.includes(service)) {
     throw new IngressError("NOT_SUPPORTED", `the method ${request.path} does not exist`);
   }
-  const entry = findMethod(environment.handlers, service, name);
-  return (received) => callMethod(entry, { ...call, received });
+  const entry = findHandlerByGrpcName(environment.handlers, service, name);
+  return (received) => callHandlerAsMethod(entry, { ...call, received });
 }
 
 function findOfContract(call: GrpcCall, contract: Contract): UnaryMethod {
-  const target = findContractCall(contract, call.request, call.environment);
-  return (received) => callContract(target, { ...call, received });
+  const target = findContractMethodTarget(contract, call.request, call.environment);
+  return (received) => callContractMethod(target, { ...call, received });
 }
 
 function unpack(call: GrpcCall, body: Uint8Array): Uint8Array | Promise<Uint8Array> {
-  return readMessage(bytesOf(call.format, body), bodyOptionsOf(call));
+  return readUnaryMessage(bytesOf(call.format, body), bodyOptionsOf(call));
 }
 
 function bytesOf({ isText }: GrpcFormat, body: Uint8Array): Uint8Array {
@@ -115,7 +123,7 @@ function bodyOptionsOf({ request, environment }: GrpcCall): MessageReadOptions {
   const encoding = findHeader(request.exchange.headers, "grpc-encoding");
   const { requestBytesMax: most } = environment;
   const isRead = request.operation?.access === "read";
-  return { encoding, bytesMax: isRead ? Math.min(most, READ_REQUEST_BYTES_MAX) : most };
+  return { encoding, bytesMax: isRead ? Math.min(most, READ_ONLY_REQUEST_BYTES_MAX) : most };
 }
 
 /**
@@ -164,7 +172,7 @@ async function openStream(call: GrpcCall, method: StreamingMethod): Promise<Stre
   const options = { ...bodyOptionsOf(call), budget: environment.bodies };
   // gRPC-Web clients send the whole request before they read the response.
   const parts = format.isWeb
-    ? inOnePart(bytesOf(format, await withBody(request, (body) => body)))
+    ? inOnePart(bytesOf(format, await readBodyThen(request, (body) => body)))
     : request.exchange.readParts();
   const read = (onTooLarge?: OversizedMessageHandler) =>
     readMessages(parts, { ...options, onTooLarge });
@@ -178,7 +186,7 @@ async function openStream(call: GrpcCall, method: StreamingMethod): Promise<Stre
       authorizer.pace(read(onTooLarge), pass.identity, signal);
     return pass.watch(method(call, operation === INGRESS_OPERATIONS.ingest ? paced : read, signal));
   };
-  return streamAnswers(format, answer, headers);
+  return streamGrpcResponse(format, answer, headers);
 }
 
 async function* inOnePart(body: Uint8Array): AsyncGenerator<Uint8Array> {

@@ -11,15 +11,15 @@ import {
   readResponsePieceHeaders,
 } from "./dial-in.ts";
 import { streamInvocationEvents } from "./follow.ts";
-import { followChanges } from "./follow-changes.ts";
+import { streamChangeFeed } from "./follow-changes.ts";
 import type { GrpcFormat } from "./grpc-format.ts";
 import { okTrailers } from "./grpc-status.ts";
 import { checkHealth, HEALTH_SERVICE, watchHealth } from "./health.ts";
-import { ingest } from "./ingest.ts";
+import { ingestRecords } from "./ingest.ts";
 import { INGRESS_METHODS, INGRESS_SERVICE } from "./ingress-service.ts";
 import type { OversizedMessageHandler } from "./message-stream.ts";
 import type { UnaryMethodHandler } from "./method.ts";
-import type { Reflection } from "./reflection.ts";
+import type { GrpcReflectionService } from "./reflection.ts";
 import { ingestAsRestate, RESTATE_INGEST_PATH } from "./restate-ingest.ts";
 
 /** The request, wire format and environment of one gRPC call. */
@@ -64,7 +64,7 @@ const { health, ingest: records, reflect: reflection, serve } = INGRESS_OPERATIO
 const METHODS: Readonly<Record<string, BuiltInMethod>> = {
   [`/${INGRESS_SERVICE}/Ingest`]: {
     operation: records,
-    stream: (call, read) => ingest(read, call),
+    stream: (call, read) => ingestRecords(read, call),
   },
   [`/${INGRESS_SERVICE}/Follow`]: {
     operation: INGRESS_OPERATIONS.follow,
@@ -72,7 +72,7 @@ const METHODS: Readonly<Record<string, BuiltInMethod>> = {
   },
   [`/${INGRESS_SERVICE}/FollowChanges`]: {
     operation: INGRESS_OPERATIONS.follow_changes,
-    stream: (call, read, signal) => followChanges(read(), call, signal),
+    stream: (call, read, signal) => streamChangeFeed(read(), call, signal),
   },
   [RESTATE_INGEST_PATH]: {
     operation: records,
@@ -118,15 +118,15 @@ export const BUILT_IN_METHODS: ReadonlyMap<string, BuiltInMethod> = new Map<stri
   ),
 ]);
 
-const reflections = new WeakMap<RouteEnvironment, Reflection>();
+const reflections = new WeakMap<RouteEnvironment, GrpcReflectionService>();
 
 /** Serves gRPC reflection. Few clients use it, so its module is loaded with the first request. */
 async function* reflect(
   { environment }: GrpcCall,
   read: () => AsyncGenerator<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
-  const { Reflection } = await import("./reflection.ts");
-  const answering = reflections.get(environment) ?? new Reflection(environment, builtIn);
+  const { Reflection: GrpcReflectionService } = await import("./reflection.ts");
+  const answering = reflections.get(environment) ?? new GrpcReflectionService(environment, builtIn);
   reflections.set(environment, answering);
   for await (const received of read()) yield answering.answer(received);
 }

@@ -17,14 +17,14 @@ import {
 } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import { type ReceivedCall, readHandlerCallOptions } from "./call-method.ts";
+import { type GrpcCallWithMessage, readHandlerCallOptions } from "./call-method.ts";
 import type { UnaryResponse } from "./grpc-format.ts";
 import { failureTrailers, okTrailers, refusalTrailers } from "./grpc-status.ts";
-import { type HandlerCall, invokeHandler } from "./invoke-handler.ts";
-import { inputFormOf, outputFormOf } from "./payload-form.ts";
+import { invokeHandler, type ResolvedGrpcCall } from "./invoke-handler.ts";
+import { inputPayloadFormOf, outputPayloadFormOf } from "./payload-form.ts";
 
 /** A method of a contract, and the handler that it maps to. */
-export interface ContractCall {
+export interface ContractMethodTarget {
   readonly method: ContractMethod;
   readonly entry: HandlerEntry;
 }
@@ -34,11 +34,11 @@ export interface ContractCall {
  *
  * @throws IngressError
  */
-export function findContractCall(
+export function findContractMethodTarget(
   contract: Contract,
   { path, segments }: IngressRequest,
   { handlers }: RouteEnvironment,
-): ContractCall {
+): ContractMethodTarget {
   const { service: name, protobufService } = contract.stored;
   const [, methodName = ""] = segments;
   const method = contract.methods().find(methodName);
@@ -83,17 +83,17 @@ function handlerOf(
  *
  * @throws IngressError
  */
-export async function callContract(
-  { method, entry }: ContractCall,
-  { request, received, format, environment }: ReceivedCall,
+export async function callContractMethod(
+  { method, entry }: ContractMethodTarget,
+  { request, received, format, environment }: GrpcCallWithMessage,
 ): Promise<UnaryResponse> {
   const metadata = readHandlerCallOptions(request.exchange.headers);
-  const isBinaryInside = inputFormOf(entry) === "bytes";
+  const isBinaryInside = inputPayloadFormOf(entry) === "bytes";
   const { payload, key } = readRequest(method, received, {
     isJson: format.isJson,
     isBinaryInside,
   });
-  const call: HandlerCall = {
+  const call: ResolvedGrpcCall = {
     ...metadata,
     wayIn: "contract",
     entry,
@@ -104,7 +104,7 @@ export async function callContract(
   const reply = await invokeHandler(request, call, environment);
   return answerOf(reply, method, {
     isJson: format.isJson,
-    isBinaryInside: outputFormOf(entry) === "bytes",
+    isBinaryInside: outputPayloadFormOf(entry) === "bytes",
   });
 }
 

@@ -3,7 +3,7 @@ import { EMPTY_BODY } from "#platform/listener/server-exchange";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { CallMetadata } from "./call-metadata.ts";
-import type { HandlerCall } from "./invoke-handler.ts";
+import type { ResolvedGrpcCall } from "./invoke-handler.ts";
 import { protobufValueToJson } from "./json-value.ts";
 import { findNamedHandler } from "./method-names.ts";
 
@@ -36,7 +36,7 @@ export function resolveCallMessage(
   { target, input, ...own }: CallMessage,
   metadata: CallMetadata,
   { handlers }: RouteEnvironment,
-): Omit<HandlerCall, "wayIn" | "isSend" | "delay"> {
+): Omit<ResolvedGrpcCall, "wayIn" | "isSend" | "delay"> {
   const { service = "", handler = "", key, scope = metadata.scope } = target ?? {};
   const entry = findNamedHandler(handlers, service, handler);
   // Ignore metadata that does not apply, since a client's interceptor sets it on all calls.

@@ -8,11 +8,11 @@ import type { IngressRequest } from "../http/ingress-request.ts";
 import { CALL_METADATA_NAMES, readCallMetadata } from "./call-metadata.ts";
 import type { GrpcFormat, UnaryResponse } from "./grpc-format.ts";
 import { failureTrailers, okTrailers } from "./grpc-status.ts";
-import { type HandlerCall, invokeHandler } from "./invoke-handler.ts";
+import { invokeHandler, type ResolvedGrpcCall } from "./invoke-handler.ts";
 import {
-  inputFormOf,
+  inputPayloadFormOf,
   messageToPayload,
-  outputFormOf,
+  outputPayloadFormOf,
   type PayloadForm,
   payloadToMessage,
 } from "./payload-form.ts";
@@ -20,7 +20,7 @@ import {
 const strictUtf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** A call with its message, which is already unframed and decompressed. */
-export interface ReceivedCall {
+export interface GrpcCallWithMessage {
   readonly request: IngressRequest;
   readonly received: Uint8Array;
   readonly format: GrpcFormat;
@@ -28,18 +28,18 @@ export interface ReceivedCall {
 }
 
 /** Calls the handler that the path names. */
-export async function callMethod(
+export async function callHandlerAsMethod(
   entry: HandlerEntry,
-  { request, received, format, environment }: ReceivedCall,
+  { request, received, format, environment }: GrpcCallWithMessage,
 ): Promise<UnaryResponse> {
   const metadata = readHandlerCallOptions(request.exchange.headers);
-  const payload = format.isJson ? received : messageToPayload(received, inputFormOf(entry));
+  const payload = format.isJson ? received : messageToPayload(received, inputPayloadFormOf(entry));
   const reply = await invokeHandler(
     request,
     { ...metadata, wayIn: "grpc", entry, payload },
     environment,
   );
-  return answerOf(reply, { format, form: outputFormOf(entry) });
+  return answerOf(reply, { format, form: outputPayloadFormOf(entry) });
 }
 
 /**
@@ -49,7 +49,7 @@ export async function callMethod(
  */
 export function readHandlerCallOptions(
   headers: readonly string[],
-): Omit<HandlerCall, "wayIn" | "entry" | "payload"> {
+): Omit<ResolvedGrpcCall, "wayIn" | "entry" | "payload"> {
   const send = findAsciiHeader(headers, CALL_METADATA_NAMES.send);
   return {
     key: keyOf(headers),

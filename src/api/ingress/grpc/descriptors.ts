@@ -60,7 +60,7 @@ export interface EncodedFileDescriptor {
   readonly symbols: readonly string[];
 }
 
-export interface FileSource {
+export interface ProtoFileSource {
   readonly name: string;
   readonly package: string;
   readonly dependencies: readonly string[];
@@ -68,13 +68,16 @@ export interface FileSource {
 }
 
 /** Returns the declarations of a package from the JSON form of a file. */
-export function declarationsOf(root: ProtoNamespace, name: string): FileSource["declarations"] {
+export function protoDeclarationsOf(
+  root: ProtoNamespace,
+  name: string,
+): ProtoFileSource["declarations"] {
   let at = root;
   for (const part of name.split(".")) at = at.nested?.[part] ?? {};
   return at.nested ?? {};
 }
 
-export function buildFileDescriptor(source: FileSource): EncodedFileDescriptor {
+export function buildFileDescriptor(source: ProtoFileSource): EncodedFileDescriptor {
   const { name, dependencies, declarations } = source;
   const nodes = Object.entries(declarations);
   const scope = new Scope(source.package, declarations);

@@ -41,7 +41,7 @@ interface FeedCall {
  *
  * @throws IngressError
  */
-export async function* followChanges(
+export async function* streamChangeFeed(
   messages: AsyncIterator<Uint8Array>,
   call: FeedCall,
   client: AbortSignal,

@@ -12,13 +12,13 @@ import { IngressError } from "#runtime/submit/ingress-error";
 import { rethrowAsIngressError, shuttingDownError } from "#runtime/submit/routing-failure";
 import type { PayloadMessage } from "./call-message.ts";
 import { ingressMessageCodec } from "./ingress-message.ts";
-import type { MethodRequest } from "./method.ts";
+import type { BuiltInMethodRequest } from "./method.ts";
 import {
   type InvocationSelector,
   invocationNotFoundError,
   resolveInvocationId,
 } from "./named-invocation.ts";
-import { outcomeFieldsOf } from "./outcome.ts";
+import { eventResultFieldsOf } from "./outcome.ts";
 import { toStatusMessage } from "./status.ts";
 import { toStepMessage } from "./step.ts";
 
@@ -46,7 +46,7 @@ const CURSOR = /^(\d{1,15})\.(\d{1,15})\.([a-z]+(?:-[a-z0-9]+)*)?$/;
  */
 export async function* streamInvocationEvents(
   messages: AsyncIterator<Uint8Array>,
-  { request, environment }: Omit<MethodRequest, "received">,
+  { request, environment }: Omit<BuiltInMethodRequest, "received">,
   client: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
   const { value } = await messages.next();
@@ -133,7 +133,7 @@ class FollowMessages {
   #end(result: InvocationResult, isJournalKept: boolean): Uint8Array {
     this.isOver = true;
     const stepsAreLost = !isJournalKept && this.#lastType !== COMMAND_TYPES.output;
-    const { value: output, ...fields } = outcomeFieldsOf(result);
+    const { value: output, ...fields } = eventResultFieldsOf(result);
     const known = { ...this.#follower.known, mark: OVER };
     return encodeEvent(known, { end: { ...fields, output, stepsAreLost } });
   }

@@ -1,6 +1,6 @@
 /** The wire formats of gRPC: native gRPC over HTTP/2, and gRPC-Web for browsers. */
 import type { IngressResponse } from "#platform/listener/server-exchange";
-import { frameOf, trailersFrame } from "./message-frame.ts";
+import { frameGrpcMessage, trailersFrame } from "./message-frame.ts";
 
 /** The wire format that a gRPC content type selects. */
 export interface GrpcFormat {
@@ -45,7 +45,7 @@ export interface UnaryResponse {
 
 export function grpcResponse(format: GrpcFormat, answer: UnaryResponse): IngressResponse {
   const headers = ["content-type", format.contentType, ...answer.headers];
-  const body = answer.message === undefined ? new Uint8Array(0) : frameOf(answer.message);
+  const body = answer.message === undefined ? new Uint8Array(0) : frameGrpcMessage(answer.message);
   if (!format.isWeb) return { status: 200, headers, body, trailers: answer.trailers };
   const whole = Buffer.concat([body, trailersFrame(answer.trailers)]);
   return { status: 200, headers, body: format.isText ? toBase64Body(whole) : whole };

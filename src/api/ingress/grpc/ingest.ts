@@ -26,7 +26,7 @@ const progressMessage = ingressMessageCodec<RecordStreamProgress<RefusedRecord>>
  *
  * @throws IngressError
  */
-export async function* ingest(
+export async function* ingestRecords(
   read: (onTooLarge: OversizedMessageHandler) => AsyncGenerator<Uint8Array>,
   source: IngestionRequest,
 ): AsyncGenerator<Uint8Array> {

@@ -13,7 +13,7 @@ import { RecordGate, withRecordPosition } from "#runtime/submit/record-gate";
 import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
 import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
-import { buildCallContent, type HandlerCall } from "./invoke-handler.ts";
+import { buildCallContent, type ResolvedGrpcCall } from "./invoke-handler.ts";
 
 /** The ingestion request that streams in the records, and its route environment. */
 export interface IngestionRequest {
@@ -42,10 +42,10 @@ export class IngestedRecordSubmitter {
    */
   async take(
     { producer, offset }: { readonly producer: string; readonly offset: number },
-    read: () => HandlerCall,
+    read: () => ResolvedGrpcCall,
   ): Promise<RefusedRecord | undefined> {
     const { request: outer, environment } = this.#source;
-    let call: HandlerCall;
+    let call: ResolvedGrpcCall;
     let command: CallCommand;
     try {
       call = read();

@@ -21,10 +21,10 @@ import { failureTrailers } from "./grpc-status.ts";
 import { ingressMessageCodec } from "./ingress-message.ts";
 import { invokeHandler } from "./invoke-handler.ts";
 import {
+  type BuiltInMethodRequest,
   EMPTY_OK_RESPONSE,
-  type MethodRequest,
   okUnaryResponse,
-  requestPartition,
+  sendPartitionRequest,
   type UnaryMethodHandler,
 } from "./method.ts";
 import {
@@ -33,7 +33,7 @@ import {
   resolveInvocationId,
 } from "./named-invocation.ts";
 import { packPayload, readCompletionResult, resultPayloadFormOf } from "./outcome.ts";
-import { outputFormOf, type PayloadForm } from "./payload-form.ts";
+import { outputPayloadFormOf, type PayloadForm } from "./payload-form.ts";
 import { completePromise, peekPromise, sendSignal } from "./promises.ts";
 import { getInvocationStatus } from "./status.ts";
 
@@ -81,7 +81,7 @@ export const INGRESS_METHODS = {
   Record<string, { readonly operation: Operation; readonly answer: UnaryMethodHandler }>
 >;
 
-function send(request: MethodRequest): Promise<UnaryResponse> {
+function send(request: BuiltInMethodRequest): Promise<UnaryResponse> {
   const { call: sent = {}, ...start } = sendMessage.decode(request.received);
   const isTimed = (start.delay ?? start.time) !== undefined;
   const { headers } = request.request.exchange;
@@ -93,7 +93,7 @@ function send(request: MethodRequest): Promise<UnaryResponse> {
 }
 
 async function call(
-  { request, environment }: MethodRequest,
+  { request, environment }: BuiltInMethodRequest,
   named: CallMessage,
   sending: OptionalFields<{ delay: string; time: string }> | undefined,
 ): Promise<UnaryResponse> {
@@ -110,18 +110,18 @@ async function call(
   );
   const id = reply.invocationId;
   if (reply.kind === "submitted") return okUnaryResponse(sentMessage, { invocationId: id });
-  return resultAnswer(reply, outputFormOf(understood.entry));
+  return resultAnswer(reply, outputPayloadFormOf(understood.entry));
 }
 
 async function readResult(
-  method: MethodRequest,
+  method: BuiltInMethodRequest,
   kind: "attach-invocation" | "get-invocation-output",
 ): Promise<UnaryResponse> {
   const invocationId = resolveInvocationId(
     invocationSelectorCodec.decode(method.received),
     method.request,
   );
-  const reply = await requestPartition(method, { kind, invocationId }, "read");
+  const reply = await sendPartitionRequest(method, { kind, invocationId }, "read");
   switch (reply.kind) {
     case "result": {
       const target = reply.target ?? { service: "", handler: "" };
@@ -134,12 +134,12 @@ async function readResult(
   }
 }
 
-async function cancel(method: MethodRequest): Promise<UnaryResponse> {
+async function cancel(method: BuiltInMethodRequest): Promise<UnaryResponse> {
   const invocationId = resolveInvocationId(
     invocationSelectorCodec.decode(method.received),
     method.request,
   );
-  const reply = await requestPartition(
+  const reply = await sendPartitionRequest(
     method,
     { kind: "cancel-invocation", invocationId },
     "complete",
@@ -149,7 +149,7 @@ async function cancel(method: MethodRequest): Promise<UnaryResponse> {
   return EMPTY_OK_RESPONSE;
 }
 
-async function completeAwakeable(method: MethodRequest): Promise<UnaryResponse> {
+async function completeAwakeable(method: BuiltInMethodRequest): Promise<UnaryResponse> {
   const { awakeableId: id = "", value, failure } = completionMessage.decode(method.received);
   const parsed = parseAwakeableId(id);
   if (!parsed.ok) {
@@ -160,7 +160,7 @@ async function completeAwakeable(method: MethodRequest): Promise<UnaryResponse> 
   // have ended long ago.
   if (parsed.value.kind === "legacy") return EMPTY_OK_RESPONSE;
   const { invocationId, index: signal } = parsed.value;
-  await requestPartition(
+  await sendPartitionRequest(
     method,
     { kind: "append-signal", invocationId, signal, result },
     "complete",

@@ -11,12 +11,12 @@ import {
 import { buildHandlerHeaders, findTraceParent } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import { overloadedError } from "#runtime/submit/routing-failure";
-import { parseExecutionTime, parseTime } from "../http/delay.ts";
+import { parseExecutionTime, parseRfc3339Time } from "../http/delay.ts";
 import type { RouteEnvironment } from "../http/environment.ts";
 import { credentialsToRedact, type IngressRequest } from "../http/ingress-request.ts";
 import { inputContentTypeOf } from "./payload-form.ts";
 
-export interface HandlerCall extends CallAddress {
+export interface ResolvedGrpcCall extends CallAddress {
   readonly wayIn: CallEntryPoint;
   /** Describes where the client passes the key, for error messages. */
   readonly keyLocation: string;
@@ -40,7 +40,7 @@ const TRANSPORT_HEADER = /^(content-type|content-length|te|grpc-.*|stet-(?!prior
  */
 export async function invokeHandler(
   request: IngressRequest,
-  call: HandlerCall,
+  call: ResolvedGrpcCall,
   environment: RouteEnvironment,
 ): Promise<CallReply> {
   const { admission } = environment;
@@ -58,7 +58,7 @@ export async function invokeHandler(
  */
 export function buildCallContent(
   request: IngressRequest,
-  call: HandlerCall,
+  call: ResolvedGrpcCall,
   environment: RouteEnvironment,
 ): CallContent {
   const { wayIn, entry, payload, limitKey } = call;
@@ -92,11 +92,11 @@ export function buildCallContent(
  *
  * @throws IngressError
  */
-function startOf({ delay, time }: HandlerCall, clock: Clock): number | undefined {
+function startOf({ delay, time }: ResolvedGrpcCall, clock: Clock): number | undefined {
   if (delay !== undefined && time !== undefined) {
     throw invalidArgument("give a delay or a time, and not both");
   }
-  if (time !== undefined) return parseTime(time);
+  if (time !== undefined) return parseRfc3339Time(time);
   return delay === undefined ? undefined : parseExecutionTime(delay, clock.nowMs(), "delay");
 }
 

@@ -26,7 +26,7 @@ export interface MessageReadOptions {
  *
  * @throws IngressError synchronously or as a rejection
  */
-export function readMessage(
+export function readUnaryMessage(
   body: Uint8Array,
   options: MessageReadOptions,
 ): Uint8Array | Promise<Uint8Array> {
@@ -44,7 +44,7 @@ export function readMessage(
  * Returns the offset at which the first message ends, or the length of the prefix if that is still
  * incomplete.
  */
-export function endOfMessage(bytes: Uint8Array): number {
+export function endOfFirstFrame(bytes: Uint8Array): number {
   if (bytes.length < MESSAGE_PREFIX_BYTES) return MESSAGE_PREFIX_BYTES;
   return (
     MESSAGE_PREFIX_BYTES + new DataView(bytes.buffer, bytes.byteOffset, bytes.length).getUint32(1)
@@ -52,7 +52,9 @@ export function endOfMessage(bytes: Uint8Array): number {
 }
 
 /** Returns the error for a message above the size limit. */
-export function messageTooLarge({ bytesMax }: Pick<MessageReadOptions, "bytesMax">): IngressError {
+export function messageTooLargeError({
+  bytesMax,
+}: Pick<MessageReadOptions, "bytesMax">): IngressError {
   const text = `cannot read body: a message has more than ${bytesMax} bytes`;
   return new IngressError("PAYLOAD_TOO_LARGE", text);
 }
@@ -90,7 +92,7 @@ async function unpack(
 }
 
 /** Frames a message for sending. */
-export function frameOf(message: Uint8Array): Uint8Array {
+export function frameGrpcMessage(message: Uint8Array): Uint8Array {
   return framed(0, message);
 }
 

@@ -6,18 +6,18 @@ import { BodyError } from "#platform/listener/server-exchange";
 import type { StreamedResponse } from "#platform/listener/streamed-response";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { overloadedError } from "#runtime/submit/routing-failure";
-import { bodyRefusal } from "../http/ingress-request.ts";
+import { ingressErrorOfBodyError } from "../http/ingress-request.ts";
 import { type GrpcFormat, toBase64Body } from "./grpc-format.ts";
 import { okTrailers, refusalTrailers } from "./grpc-status.ts";
 import {
-  endOfMessage,
-  frameOf,
+  endOfFirstFrame,
+  frameGrpcMessage,
   MESSAGE_PREFIX_BYTES,
   type MessageReadOptions,
-  messageTooLarge,
+  messageTooLargeError,
   OVERSIZED_PEEK_BYTES,
   peekOversizedMessage,
-  readMessage,
+  readUnaryMessage,
   trailersFrame,
 } from "./message-frame.ts";
 
@@ -72,9 +72,9 @@ export async function* readMessages(
       budget.release(held.byteCount);
       let rest = held.take();
       for (;;) {
-        const end = endOfMessage(rest);
+        const end = endOfFirstFrame(rest);
         const isTooLarge = end - MESSAGE_PREFIX_BYTES > options.bytesMax;
-        if (isTooLarge && onTooLarge === undefined) throw messageTooLarge(options);
+        if (isTooLarge && onTooLarge === undefined) throw messageTooLargeError(options);
         wantedBytes = isTooLarge ? Math.min(end, MESSAGE_PREFIX_BYTES + OVERSIZED_PEEK_BYTES) : end;
         if (wantedBytes > rest.length) break;
         const message = await readOrLeave(rest.subarray(0, end), isTooLarge, options);
@@ -97,9 +97,9 @@ async function readOrLeave(
   isTooLarge: boolean,
   { onTooLarge, ...options }: MessageStreamOptions,
 ): Promise<Uint8Array | undefined> {
-  if (onTooLarge === undefined) return await readMessage(frame, options);
+  if (onTooLarge === undefined) return await readUnaryMessage(frame, options);
   try {
-    if (!isTooLarge) return await readMessage(frame, options);
+    if (!isTooLarge) return await readUnaryMessage(frame, options);
   } catch (error) {
     if (!(error instanceof IngressError) || error.code !== "PAYLOAD_TOO_LARGE") throw error;
   }
@@ -121,7 +121,7 @@ async function inTime<T>(arriving: Promise<T>, timeoutMs: number): Promise<T> {
 /**
  * Streams responses as they are produced. An error that ends them becomes the stream's gRPC status.
  */
-export function streamAnswers(
+export function streamGrpcResponse(
   format: GrpcFormat,
   answers: (signal: AbortSignal) => AsyncIterable<Uint8Array>,
   headers: readonly string[] = [],
@@ -133,11 +133,11 @@ export function streamAnswers(
     headers: ["content-type", format.contentType, ...headers],
     async *parts(signal) {
       try {
-        for await (const answer of answers(signal)) yield pack(frameOf(answer));
+        for await (const answer of answers(signal)) yield pack(frameGrpcMessage(answer));
       } catch (error) {
         // A client that disconnects is not a server error.
         if (error instanceof BodyError && error.reason === "aborted") return;
-        const refusal = error instanceof BodyError ? bodyRefusal(error) : error;
+        const refusal = error instanceof BodyError ? ingressErrorOfBodyError(error) : error;
         if (!(refusal instanceof IngressError)) throw error;
         const { code, message, headers } = refusal;
         trailers = [...refusalTrailers(code, message, { headers }), ...headers];

@@ -27,7 +27,7 @@ export function findNamedHandler(
   }
   const service = handlers.service(serviceName);
   const exact = service && handlers.handler(service, handlerName);
-  return exact ?? findMethod(handlers, serviceName, handlerName);
+  return exact ?? findHandlerByGrpcName(handlers, serviceName, handlerName);
 }
 
 /**
@@ -35,7 +35,7 @@ export function findNamedHandler(
  *
  * @throws IngressError if no handler matches, or more than one
  */
-export function findMethod(
+export function findHandlerByGrpcName(
   handlers: HandlerCache,
   serviceName: string,
   methodName: string,

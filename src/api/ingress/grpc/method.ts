@@ -10,7 +10,7 @@ import type { IngressRequest } from "../http/ingress-request.ts";
 import type { UnaryResponse } from "./grpc-format.ts";
 import { okTrailers } from "./grpc-status.ts";
 
-export interface MethodRequest {
+export interface BuiltInMethodRequest {
   readonly request: IngressRequest;
   readonly received: Uint8Array;
   readonly environment: RouteEnvironment;
@@ -19,11 +19,11 @@ export interface MethodRequest {
 /**
  * Handles a unary request. It refuses a request by throwing or rejecting with an `IngressError`.
  */
-export type UnaryMethodHandler = (request: MethodRequest) => Promise<UnaryResponse>;
+export type UnaryMethodHandler = (request: BuiltInMethodRequest) => Promise<UnaryResponse>;
 
 /** Sends a request to the partition of an invocation. */
-export function requestPartition(
-  { request: { exchange }, environment }: Omit<MethodRequest, "received">,
+export function sendPartitionRequest(
+  { request: { exchange }, environment }: Omit<BuiltInMethodRequest, "received">,
   request: Extract<PartitionRequest, { readonly invocationId: InvocationId }>,
   operation: RetryAdviceKind,
 ): Promise<PartitionReply> {

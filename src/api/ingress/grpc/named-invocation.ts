@@ -10,14 +10,14 @@ import { readCallMetadata } from "./call-metadata.ts";
 import { ingressMessageCodec } from "./ingress-message.ts";
 
 /** Identifies the run of a workflow. */
-export type WorkflowRun = OptionalFields<{ workflow: string; key: string; scope: string }>;
+export type WorkflowRunSelector = OptionalFields<{ workflow: string; key: string; scope: string }>;
 
 type IdempotentCall = OptionalFields<{ target: TargetMessage; idempotencyKey: string }>;
 
 /** Identifies an invocation by its id, its workflow or its idempotency key. */
 export type InvocationSelector = OptionalFields<{
   invocationId: string;
-  workflow: WorkflowRun;
+  workflow: WorkflowRunSelector;
   idempotent: IdempotentCall;
 }>;
 export const invocationSelectorCodec = ingressMessageCodec<InvocationSelector>("Invocation");
@@ -64,7 +64,7 @@ export function deriveInvocationId(subject: InvocationLookupKey): InvocationId {
 }
 
 function subjectOf(
-  run: WorkflowRun | undefined,
+  run: WorkflowRunSelector | undefined,
   request: IdempotentCall | undefined,
 ): InvocationLookupKey | undefined {
   if (run?.workflow !== undefined && run.key !== undefined) {

@@ -6,7 +6,7 @@ import { invalidArgument } from "#runtime/submit/ingress-error";
 import type { RouteEnvironment } from "../http/environment.ts";
 import { type OptionalFields, type PayloadMessage, payloadBytesOf } from "./call-message.ts";
 import { jsonToProtobufValue } from "./json-value.ts";
-import { outputFormOf, type PayloadForm } from "./payload-form.ts";
+import { outputPayloadFormOf, type PayloadForm } from "./payload-form.ts";
 
 /** Failure code for an awakeable, promise or signal that a client rejects. */
 const REJECTED_CODE = 500;
@@ -26,7 +26,7 @@ export function failureMessageOf({ code, message, metadata = [] }: Failure): Fai
 }
 
 /** The fields that carry a result in the events of a stream. */
-export type OutcomeFields = OptionalFields<{
+export type EventResultFields = OptionalFields<{
   value: PayloadMessage;
   failure: FailureMessage;
   omittedBytes: number;
@@ -39,7 +39,7 @@ export type OutcomeFields = OptionalFields<{
 const EVENT_VALUE_BYTES_MAX = 1024 * 1024;
 
 /** Returns the fields for a result. A large value is replaced by its size. */
-export function outcomeFieldsOf(result: InvocationResult | undefined): OutcomeFields {
+export function eventResultFieldsOf(result: InvocationResult | undefined): EventResultFields {
   if (result?.kind === "failure") {
     return { failure: failureMessageOf(result.failure) };
   }
@@ -92,5 +92,5 @@ export function resultPayloadFormOf(
 ): PayloadForm {
   const known = handlers.service(service);
   const entry: HandlerEntry | undefined = known && handlers.handler(known, handler);
-  return entry === undefined ? "json" : outputFormOf(entry);
+  return entry === undefined ? "json" : outputPayloadFormOf(entry);
 }

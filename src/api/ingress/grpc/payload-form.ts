@@ -19,7 +19,7 @@ const BYTES_TYPE = "application/octet-stream";
 const bytesMessage = protoCodecOf<{ value: Uint8Array }>("google.protobuf.BytesValue");
 
 /** Returns whether a handler takes its input as JSON or as bytes. */
-export function inputFormOf({ resolved }: HandlerEntry): PayloadForm {
+export function inputPayloadFormOf({ resolved }: HandlerEntry): PayloadForm {
   const takesJson = resolved.inputRules.every(
     (rule) => rule.kind === "nothing" || matchesContentType(JSON_TYPE, rule.contentType),
   );
@@ -28,7 +28,7 @@ export function inputFormOf({ resolved }: HandlerEntry): PayloadForm {
 
 /** Returns the content type for a handler's input, since gRPC messages carry none. */
 export function inputContentTypeOf(entry: HandlerEntry): string {
-  if (inputFormOf(entry) === "json") return JSON_TYPE;
+  if (inputPayloadFormOf(entry) === "json") return JSON_TYPE;
   for (const rule of entry.resolved.inputRules) {
     if (rule.kind === "content-type" && !rule.contentType.includes("*")) return rule.contentType;
   }
@@ -36,7 +36,7 @@ export function inputContentTypeOf(entry: HandlerEntry): string {
 }
 
 /** Returns whether a handler's result is JSON or bytes. */
-export function outputFormOf({ resolved }: HandlerEntry): PayloadForm {
+export function outputPayloadFormOf({ resolved }: HandlerEntry): PayloadForm {
   const { contentType } = resolved.output;
   return contentType === undefined || matchesContentType(contentType, JSON_TYPE) ? "json" : "bytes";
 }

@@ -16,14 +16,14 @@ import { mayAllowService, type TokenRestrictions } from "#security/permissions/t
 import type { ContractSource, RouteEnvironment } from "../http/environment.ts";
 import {
   buildFileDescriptor,
-  declarationsOf,
   type EncodedFileDescriptor,
   type ProtoMethod,
   type ProtoNamespace,
+  protoDeclarationsOf,
 } from "./descriptors.ts";
 import { clientMessageCodec } from "./ingress-message.ts";
 import { grpcNameOf } from "./method-names.ts";
-import { inputFormOf, outputFormOf, type PayloadForm } from "./payload-form.ts";
+import { inputPayloadFormOf, outputPayloadFormOf, type PayloadForm } from "./payload-form.ts";
 
 const STRUCT_FILE = "google/protobuf/struct.proto";
 const WRAPPERS_FILE = "google/protobuf/wrappers.proto";
@@ -63,7 +63,7 @@ function builtInFiles(): readonly EncodedFileDescriptor[] {
       name,
       package: pkg,
       dependencies: json === ingress ? [STRUCT_FILE] : [],
-      declarations: declarationsOf(json, source),
+      declarations: protoDeclarationsOf(json, source),
     });
   return [
     file(STRUCT_FILE, "google.protobuf", struct),
@@ -81,7 +81,7 @@ function builtInFiles(): readonly EncodedFileDescriptor[] {
   ];
 }
 
-export class Reflection {
+export class GrpcReflectionService {
   readonly #handlers: HandlerCache;
   readonly #contracts: ContractSource | undefined;
   readonly #limits: TokenRestrictions | undefined;
@@ -196,8 +196,8 @@ export class Reflection {
     const methods = this.#handlers.handlerNames(name).flatMap((handler) => {
       const entry = this.#handlers.handler(service, handler);
       if (entry?.resolved.options.public !== true) return [];
-      const requestType = typeOf(inputFormOf(entry));
-      const responseType = typeOf(outputFormOf(entry));
+      const requestType = typeOf(inputPayloadFormOf(entry));
+      const responseType = typeOf(outputPayloadFormOf(entry));
       return [[grpcNameOf(handler), { requestType, responseType }] as const];
     });
     return Object.fromEntries(methods);

@@ -13,7 +13,7 @@ import type { RouteEnvironment } from "../http/environment.ts";
 import type { OptionalFields } from "./call-message.ts";
 import { IngestedRecordSubmitter, type IngestionRequest } from "./ingested-call.ts";
 import { clientMessageCodec } from "./ingress-message.ts";
-import type { HandlerCall } from "./invoke-handler.ts";
+import type { ResolvedGrpcCall } from "./invoke-handler.ts";
 
 /** Path of the only method of Restate's ingestion service. */
 export const RESTATE_INGEST_PATH = "/dev.restate.ingress.ingestion.v1.IngestionSvc/Ingest";
@@ -159,7 +159,7 @@ function callOf(
   { idempotencyKey, payload = EMPTY_BODY, ...own }: Invocation,
   defaults: Defaults | undefined,
   { handlers }: RouteEnvironment,
-): HandlerCall {
+): ResolvedGrpcCall {
   const service = own.service ?? defaults?.service;
   const handler = own.handler ?? defaults?.handler ?? "";
   const key = own.key ?? defaults?.key;

@@ -1,11 +1,11 @@
 /** The gRPC method `Status`, and its message. */
 import type { InvocationId } from "#core/model/index";
 import type { InvocationProgress, ProgressState } from "#runtime/partition/index";
-import { readProgress } from "../http/stage.ts";
+import { readInvocationProgress } from "../http/stage.ts";
 import type { TargetMessage } from "./call-message.ts";
 import type { UnaryResponse } from "./grpc-format.ts";
 import { ingressMessageCodec } from "./ingress-message.ts";
-import { type MethodRequest, okUnaryResponse } from "./method.ts";
+import { type BuiltInMethodRequest, okUnaryResponse } from "./method.ts";
 import {
   invocationNotFoundError,
   invocationSelectorCodec,
@@ -58,9 +58,9 @@ export async function getInvocationStatus({
   request,
   received,
   environment,
-}: MethodRequest): Promise<UnaryResponse> {
+}: BuiltInMethodRequest): Promise<UnaryResponse> {
   const id = resolveInvocationId(invocationSelectorCodec.decode(received), request);
-  const progress = await readProgress(environment, id);
+  const progress = await readInvocationProgress(environment, id);
   if (progress === undefined) throw invocationNotFoundError(id);
   return okUnaryResponse(statusMessage, toStatusMessage(id, progress));
 }

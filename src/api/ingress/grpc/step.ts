@@ -6,7 +6,7 @@ import {
   isNotificationType,
   type JournalEntry,
 } from "#core/model/index";
-import { outcomeFieldsOf } from "./outcome.ts";
+import { eventResultFieldsOf } from "./outcome.ts";
 import { formatTime } from "./status.ts";
 
 /** Describes a journal entry, with the field names of the message `Step`. */
@@ -21,7 +21,7 @@ export function toStepMessage(id: InvocationId, index: number, entry: JournalEnt
     name: name === "" ? undefined : name,
     until: untilMs === undefined ? undefined : formatTime(untilMs),
     ...details,
-    ...outcomeFieldsOf(
+    ...eventResultFieldsOf(
       failure ? { kind: "failure", failure } : value && { kind: "success", value },
     ),
   };

@@ -9,7 +9,7 @@ import type { HandlerCache } from "#runtime/calls/handler-cache";
 import type { PartitionReply, WaitingCaller } from "#runtime/partition/index";
 import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
-import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
+import type { RouteEnvironment, RouteResponseOrPromise } from "./environment.ts";
 import {
   DEFAULT_RESULT_FORMAT,
   failureResponse,
@@ -50,7 +50,7 @@ export function answerWithResult(
   subject: ResultTarget,
   { mode, caller }: { readonly mode: ResultMode; readonly caller: WaitingCaller },
   environment: RouteEnvironment,
-): RouteAnswer {
+): RouteResponseOrPromise {
   const { invocationId } = subject;
   if (mode === "status") return answerWithInvocationStage(invocationId, environment);
   const kind = mode === "attach" ? "attach-invocation" : "get-invocation-output";

@@ -11,8 +11,8 @@ import {
   notFound,
 } from "#runtime/submit/ingress-error";
 import { rethrowAsIngressError } from "#runtime/submit/routing-failure";
-import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
-import { type IngressRequest, withBody } from "./ingress-request.ts";
+import type { RouteEnvironment, RouteResponseOrPromise } from "./environment.ts";
+import { type IngressRequest, readBodyThen } from "./ingress-request.ts";
 import { emptyResponse } from "./responses.ts";
 
 const SHAPE = "either /restate/awakeables/:id/resolve or /restate/awakeables/:id/reject";
@@ -24,13 +24,13 @@ const lossyUtf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 export function completeAwakeable(
   request: IngressRequest,
   environment: RouteEnvironment,
-): RouteAnswer {
+): RouteResponseOrPromise {
   const [, , text, verb] = request.segments;
   if (text === undefined || verb === undefined) throw badPathShape(SHAPE);
   if (verb !== "resolve" && verb !== "reject") throw notFound();
   if (request.exchange.method !== "POST") throw methodNotAllowed("POST");
   const id = parseId(text);
-  return withBody(request, (body) => {
+  return readBodyThen(request, (body) => {
     const result: NotificationResult =
       verb === "resolve"
         ? { kind: "success", value: body }
@@ -49,7 +49,7 @@ function complete(
   id: AwakeableId,
   result: NotificationResult,
   { partitions }: RouteEnvironment,
-): RouteAnswer {
+): RouteResponseOrPromise {
   const accepted = emptyResponse(202);
   // Only invocations on protocol versions that are no longer supported can wait for a legacy id, so
   // there is nothing to complete. As with every unknown id, the response does not reveal that.

@@ -36,7 +36,7 @@ const RFC_3339 = /^\d{4}-\d\d-\d\d[Tt ]\d\d:\d\d:\d\d(\.\d+)?([Zz]|[+-]\d\d:\d\d
  *
  * @throws IngressError if it is not written as RFC 3339 says
  */
-export function parseTime(text: string): number {
+export function parseRfc3339Time(text: string): number {
   const timeMs = RFC_3339.test(text)
     ? parseDateMs(text.toUpperCase().replace(" ", "T"))
     : Number.NaN;

@@ -153,7 +153,10 @@ export type RouteResponse = IngressResponse | StreamedResponse;
  * The response of a route, or a promise of it. To refuse a request, a route throws or rejects with
  * an `IngressError`.
  */
-export type RouteAnswer = RouteResponse | Promise<RouteResponse>;
+export type RouteResponseOrPromise = RouteResponse | Promise<RouteResponse>;
 
 /** Handles the requests for one family of paths. */
-export type Route = (request: IngressRequest, environment: RouteEnvironment) => RouteAnswer;
+export type Route = (
+  request: IngressRequest,
+  environment: RouteEnvironment,
+) => RouteResponseOrPromise;

@@ -2,7 +2,7 @@ import { OBJECTS_SERVICE } from "#core/model/index";
 import type { HandlerCache } from "#runtime/calls/handler-cache";
 import { notFound } from "#runtime/submit/ingress-error";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
-import { invoke } from "./invoke.ts";
+import { answerCallOrSend } from "./invoke.ts";
 import { parseShortInvokePath } from "./invoke-path.ts";
 import { LIST_OBJECTS_ROUTE } from "./list-objects.ts";
 import { findRestateRoute, type HttpRoute } from "./restate-routes.ts";
@@ -11,7 +11,11 @@ import { findRestateRoute, type HttpRoute } from "./restate-routes.ts";
 const SHORT_CALL: HttpRoute = {
   operation: INGRESS_OPERATIONS.call,
   answer: (request, environment) =>
-    invoke(request, parseShortInvokePath(request.segments, environment.handlers), environment),
+    answerCallOrSend(
+      request,
+      parseShortInvokePath(request.segments, environment.handlers),
+      environment,
+    ),
 };
 
 /**

@@ -11,7 +11,7 @@ import type { RequestPath } from "./request-path.ts";
  * Maximum body size of a read-only request. Anonymous and read-only clients may send such requests,
  * and parsing larger bodies would delay calls.
  */
-export const READ_REQUEST_BYTES_MAX = 1024 * 1024;
+export const READ_ONLY_REQUEST_BYTES_MAX = 1024 * 1024;
 
 /** A request as the routes see it. */
 export interface IngressRequest extends RequestPath {
@@ -53,7 +53,7 @@ export interface CallMetricLabels {
  *
  * @throws IngressError also as a rejection, if the body cannot be read
  */
-export function withBody<T>(
+export function readBodyThen<T>(
   { exchange, operation }: IngressRequest,
   next: (body: Uint8Array) => T | Promise<T>,
 ): T | Promise<T> {
@@ -87,16 +87,16 @@ export function readBoundedBody(
 }
 
 function requireSmall(body: Uint8Array): Uint8Array {
-  if (body.length <= READ_REQUEST_BYTES_MAX) return body;
+  if (body.length <= READ_ONLY_REQUEST_BYTES_MAX) return body;
   throw new IngressError("PAYLOAD_TOO_LARGE", "a request without a payload has at most 1 MiB");
 }
 
 function refuseBody(error: unknown): never {
-  throw error instanceof BodyError ? bodyRefusal(error) : error;
+  throw error instanceof BodyError ? ingressErrorOfBodyError(error) : error;
 }
 
 /** Returns the error that a client gets when its request body cannot be read. */
-export function bodyRefusal({ reason, message }: BodyError): IngressError {
+export function ingressErrorOfBodyError({ reason, message }: BodyError): IngressError {
   if (reason === "overloaded") return overloadedError();
   if (reason !== "too-large") return unreadableBody(message);
   return new IngressError("PAYLOAD_TOO_LARGE", `cannot read body: ${message}`);

@@ -1,7 +1,7 @@
 import type { HandlerCache, ServiceEntry } from "#runtime/calls/handler-cache";
 import { badPathShape, serviceNotFound } from "#runtime/submit/ingress-error";
 import type { InvokePath } from "./invoke.ts";
-import { decodeKey } from "./request-path.ts";
+import { decodePathSegment } from "./request-path.ts";
 
 const SHORT_SHAPE = "either /:service-name/:handler or /:object-name/:object-key/:handler";
 
@@ -21,7 +21,7 @@ export function parseShortInvokePath(
   handlers: HandlerCache,
 ): InvokePath {
   const service = findService(segments[0] as string, handlers);
-  const { key, handler, rest } = splitTarget(segments, 1, service);
+  const { key, handler, rest } = readKeyAndHandlerSegments(segments, 1, service);
   const mode = rest === segments.length ? "call" : "send";
   const complete = mode === "call" || (segments[rest] === "send" && rest + 1 === segments.length);
   if (handler === undefined || !complete) throw badPathShape(SHORT_SHAPE);
@@ -44,7 +44,7 @@ export function parseLongInvokePath(
   if ((mode !== "call" && mode !== "send") || name === undefined)
     throw badPathShape(LONG_INVOKE_PATH_PATTERNS);
   const service = findService(name, handlers);
-  const { key, handler, rest } = splitTarget(segments, start + 2, service);
+  const { key, handler, rest } = readKeyAndHandlerSegments(segments, start + 2, service);
   if (handler === undefined || rest !== segments.length)
     throw badPathShape(LONG_INVOKE_PATH_PATTERNS);
   return { service, handler, key, scope, mode };
@@ -65,7 +65,7 @@ interface TargetSegments {
 }
 
 /** Reads the key, if the service has keys, and the handler. */
-export function splitTarget(
+export function readKeyAndHandlerSegments(
   segments: readonly string[],
   start: number,
   service: ServiceEntry,
@@ -74,6 +74,6 @@ export function splitTarget(
     return { key: undefined, handler: segments[start], rest: start + 1 };
   }
   const key = segments[start];
-  const decoded = key === undefined ? undefined : decodeKey(key);
+  const decoded = key === undefined ? undefined : decodePathSegment(key);
   return { key: decoded, handler: segments[start + 1], rest: start + 2 };
 }

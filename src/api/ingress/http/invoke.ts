@@ -18,10 +18,10 @@ import {
 import { handlerNotFound, methodNotAllowed } from "#runtime/submit/ingress-error";
 import { overloadedError } from "#runtime/submit/routing-failure";
 import { parseExecutionTime } from "./delay.ts";
-import type { RouteAnswer, RouteEnvironment } from "./environment.ts";
-import { credentialsToRedact, type IngressRequest, withBody } from "./ingress-request.ts";
+import type { RouteEnvironment, RouteResponseOrPromise } from "./environment.ts";
+import { credentialsToRedact, type IngressRequest, readBodyThen } from "./ingress-request.ts";
 import { findQueryParameter } from "./query-parameters.ts";
-import { ingressErrorResponse, resultResponse, submissionResponse } from "./responses.ts";
+import { ingressErrorResponse, resultResponse, sendAcknowledgementResponse } from "./responses.ts";
 
 /** The parsed path of a call or send. */
 export interface InvokePath {
@@ -38,11 +38,11 @@ export interface InvokePath {
 const OVERLOADED = ingressErrorResponse(overloadedError());
 
 /** Invokes a handler. A call waits for the result, a send only until the invocation is durable. */
-export function invoke(
+export function answerCallOrSend(
   request: IngressRequest,
   path: InvokePath,
   environment: RouteEnvironment,
-): RouteAnswer {
+): RouteResponseOrPromise {
   const { service, mode } = path;
   request.call = { service: service.name, mode };
   const entry = environment.handlers.handler(service, path.handler);
@@ -54,7 +54,9 @@ export function invoke(
   // HEAD is refused, because its senders do not expect a handler to run.
   if (method !== "POST" && method !== "GET") throw methodNotAllowed("GET, POST");
   if (environment.admission?.refuses("client")) return OVERLOADED;
-  return withBody(request, (payload) => submit(request, { admitted, mode, payload }, environment));
+  return readBodyThen(request, (payload) =>
+    submit(request, { admitted, mode, payload }, environment),
+  );
 }
 
 /** Runs the checks that need the body, then submits the call to its partition. */
@@ -66,7 +68,7 @@ function submit(
     payload,
   }: { readonly admitted: AdmittedCall } & Pick<CallContent, "mode" | "payload">,
   environment: RouteEnvironment,
-): RouteAnswer {
+): RouteResponseOrPromise {
   const { headers } = request.exchange;
   const send = prepareCall(
     admitted,
@@ -114,7 +116,7 @@ function limitKeyOf({ exchange, query }: IngressRequest): string | undefined {
 }
 
 function answerOf(reply: CallReply, entry: HandlerEntry): IngressResponse {
-  if (reply.kind === "submitted") return submissionResponse(reply);
+  if (reply.kind === "submitted") return sendAcknowledgementResponse(reply);
   const { setContentTypeIfEmpty } = entry.resolved.output;
   return resultResponse(reply, { contentType: entry.contentType, setContentTypeIfEmpty });
 }

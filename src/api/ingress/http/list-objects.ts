@@ -16,7 +16,7 @@ import { describeListRefusal, mayListObjects } from "#security/permissions/token
 import type { RouteEnvironment } from "./environment.ts";
 import { type IngressRequest, readBoundedBody } from "./ingress-request.ts";
 import { findService } from "./invoke-path.ts";
-import { decodeKey } from "./request-path.ts";
+import { decodePathSegment } from "./request-path.ts";
 import { jsonResponse } from "./responses.ts";
 import type { HttpRoute } from "./restate-routes.ts";
 
@@ -53,7 +53,7 @@ async function answer(
 }
 
 function readPath(segments: readonly string[]): { service: string; scope: string | undefined } {
-  const [first = "", second, ...others] = segments.slice(1).map(decodeKey);
+  const [first = "", second, ...others] = segments.slice(1).map(decodePathSegment);
   const isScoped = first.startsWith("@");
   if (others.length > 0 || isScoped !== (second !== undefined)) throw badPathShape(SHAPE);
   return { service: second ?? first, scope: isScoped ? first.slice(1) : undefined };

@@ -72,7 +72,7 @@ function decodeTarget(target: string): string {
  * space, and an invalid escape stays unchanged.
  * @throws IngressError if the decoded bytes are not UTF-8
  */
-export function decodeKey(segment: string): string {
+export function decodePathSegment(segment: string): string {
   if (!segment.includes("%")) return segment;
   const bytes = percentDecode(segment);
   try {

@@ -89,14 +89,14 @@ export function ingressErrorResponse(error: IngressError): IngressResponse {
 }
 
 /** The result of a send, as reported to the client. */
-export interface Submission {
+export interface SendAcknowledgement {
   readonly invocationId: InvocationId;
   readonly executionTimeMs: number | undefined;
   readonly status: "accepted" | "previously-accepted";
 }
 
 /** Builds the response to a send. */
-export function submissionResponse(submission: Submission): IngressResponse {
+export function sendAcknowledgementResponse(submission: SendAcknowledgement): IngressResponse {
   const { invocationId, executionTimeMs, status } = submission;
   const time =
     executionTimeMs === undefined

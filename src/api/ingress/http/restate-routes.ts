@@ -7,18 +7,18 @@ import { mayAllowService } from "#security/permissions/token-restrictions";
 import { credentialsOf } from "../admit-request.ts";
 import { answerWithResult, type ResultMode, resultTargetOf, resultTargetOfId } from "./attach.ts";
 import { completeAwakeable } from "./awakeable.ts";
-import type { Route, RouteAnswer, RouteEnvironment } from "./environment.ts";
-import { type IngressRequest, withBody } from "./ingress-request.ts";
-import { invoke } from "./invoke.ts";
+import type { Route, RouteEnvironment, RouteResponseOrPromise } from "./environment.ts";
+import { type IngressRequest, readBodyThen } from "./ingress-request.ts";
+import { answerCallOrSend } from "./invoke.ts";
 import {
   findService,
   LONG_INVOKE_PATH_PATTERNS,
   parseLongInvokePath,
-  splitTarget,
+  readKeyAndHandlerSegments,
 } from "./invoke-path.ts";
-import { decodeKey } from "./request-path.ts";
+import { decodePathSegment } from "./request-path.ts";
 import { jsonResponse } from "./responses.ts";
-import { parseTargetBody } from "./target-body.ts";
+import { parseResultTargetBody } from "./target-body.ts";
 
 const INVOCATION_SHAPE =
   "either /restate/invocation/:invocation_id/output or " +
@@ -94,7 +94,7 @@ export function findRestateRoute(segments: readonly string[]): HttpRoute {
 function health(
   { exchange }: IngressRequest,
   { handlers, authorizer }: RouteEnvironment,
-): RouteAnswer {
+): RouteResponseOrPromise {
   requireMethod(exchange.method, "GET");
   const names = handlers.serviceNames();
   if (authorizer === undefined) return jsonResponse({ services: names });
@@ -106,25 +106,34 @@ function health(
   });
 }
 
-function invokeByLongPath(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
+function invokeByLongPath(
+  request: IngressRequest,
+  environment: RouteEnvironment,
+): RouteResponseOrPromise {
   const at = { start: 1, scope: undefined };
   const path = parseLongInvokePath(request.segments, at, environment.handlers);
-  return invoke(request, path, environment);
+  return answerCallOrSend(request, path, environment);
 }
 
-function invokeInScope(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
+function invokeInScope(
+  request: IngressRequest,
+  environment: RouteEnvironment,
+): RouteResponseOrPromise {
   const { segments } = request;
   if (segments[2] === undefined) throw badPathShape(LONG_INVOKE_PATH_PATTERNS);
-  const at = { start: 3, scope: decodeKey(segments[2]) };
+  const at = { start: 3, scope: decodePathSegment(segments[2]) };
   const path = parseLongInvokePath(segments, at, environment.handlers);
-  return invoke(request, path, environment);
+  return answerCallOrSend(request, path, environment);
 }
 
 /**
  * Handles `GET /restate/attach/{id}` and `POST /restate/attach` with the target in the body, and
  * the same forms of output and status.
  */
-function resultByIdOrBody(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
+function resultByIdOrBody(
+  request: IngressRequest,
+  environment: RouteEnvironment,
+): RouteResponseOrPromise {
   const { segments, exchange } = request;
   const mode = segments[1] as ResultMode;
   if (segments.length > 3) throw badPathShape(LONG_INVOKE_PATH_PATTERNS);
@@ -134,19 +143,19 @@ function resultByIdOrBody(request: IngressRequest, environment: RouteEnvironment
     return answerWithResult(resultTargetOfId(id), { mode, caller: exchange }, environment);
   }
   requireMethod(exchange.method, "POST");
-  return withBody(request, (body) =>
-    answerWithResult(parseTargetBody(body), { mode, caller: exchange }, environment),
+  return readBodyThen(request, (body) =>
+    answerWithResult(parseResultTargetBody(body), { mode, caller: exchange }, environment),
   );
 }
 
 /**
  * Handles `POST /restate/lookup`: computes an invocation id, whether or not that invocation exists.
  */
-function lookup(request: IngressRequest): RouteAnswer {
+function lookup(request: IngressRequest): RouteResponseOrPromise {
   if (request.segments.length > 2) throw badPathShape(LONG_INVOKE_PATH_PATTERNS);
   requireMethod(request.exchange.method, "POST");
-  return withBody(request, (body) => {
-    const { invocationId } = parseTargetBody(body);
+  return readBodyThen(request, (body) => {
+    const { invocationId } = parseResultTargetBody(body);
     return jsonResponse({ invocationId });
   });
 }
@@ -155,7 +164,7 @@ function lookup(request: IngressRequest): RouteAnswer {
 function resultByInvocationPath(
   request: IngressRequest,
   environment: RouteEnvironment,
-): RouteAnswer {
+): RouteResponseOrPromise {
   const { segments, exchange } = request;
   const last = segments.at(-1) as string;
   if (segments.length < 4) throw badPathShape(INVOCATION_SHAPE);
@@ -169,7 +178,7 @@ function resultByInvocationPath(
     );
   }
   const service = findService(segments[2] as string, environment.handlers);
-  const { key, handler, rest } = splitTarget(segments, 3, service);
+  const { key, handler, rest } = readKeyAndHandlerSegments(segments, 3, service);
   const idempotencyKey = segments[rest];
   if (handler === undefined || idempotencyKey === undefined || rest + 2 !== segments.length) {
     throw badPathShape(INVOCATION_SHAPE);
@@ -185,12 +194,15 @@ function resultByInvocationPath(
 }
 
 /** `GET /restate/workflow/{name}/{key}/{attach, output or status}`. */
-function resultByWorkflowPath(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
+function resultByWorkflowPath(
+  request: IngressRequest,
+  environment: RouteEnvironment,
+): RouteResponseOrPromise {
   const [, , name, key, verb] = request.segments;
   if (name === undefined || key === undefined || verb === undefined) {
     throw badPathShape(WORKFLOW_SHAPE);
   }
-  const decodedKey = decodeKey(key);
+  const decodedKey = decodePathSegment(key);
   const mode = requireResultMode(verb);
   requireMethod(request.exchange.method, "GET");
   const named = { workflow: name, key: decodedKey, scope: undefined };

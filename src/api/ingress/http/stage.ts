@@ -12,7 +12,7 @@ import { jsonResponse } from "./responses.ts";
  * Queries the partition for an invocation's progress. Resolves to undefined if the invocation does
  * not exist.
  */
-export function readProgress(
+export function readInvocationProgress(
   { partitions }: Pick<RouteEnvironment, "partitions">,
   invocationId: InvocationId,
 ): Promise<InvocationProgress | undefined> {
@@ -26,7 +26,7 @@ export async function answerWithInvocationStage(
   id: InvocationId,
   environment: RouteEnvironment,
 ): Promise<IngressResponse> {
-  const progress = await readProgress(environment, id);
+  const progress = await readInvocationProgress(environment, id);
   if (progress === undefined)
     throw new IngressError("INVOCATION_NOT_FOUND", "invocation not found");
   const answer = jsonResponse(stageOf(progress));

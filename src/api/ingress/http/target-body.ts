@@ -8,7 +8,7 @@ import { type ResultTarget, resultTargetOf, resultTargetOfId } from "./attach.ts
  * fields are ignored.
  * @throws IngressError 400 for anything that is not such a body
  */
-export function parseTargetBody(body: Uint8Array): ResultTarget {
+export function parseResultTargetBody(body: Uint8Array): ResultTarget {
   const fields = new Fields(parseJson(body));
   const target = fields.text("target");
   switch (target) {

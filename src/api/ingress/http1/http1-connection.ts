@@ -27,7 +27,7 @@ import type { RequestHead } from "./request-head.ts";
 import { RequestParser, type RequestParserEvents } from "./request-parser.ts";
 import { mayHaveBody, writeResponseHead } from "./response-encoder.ts";
 
-export interface ConnectionHost {
+export interface Http1ConnectionHost {
   readonly connectionInfo: ConnectionInfo;
   readonly onExchange: ExchangeHandler;
   readonly bodies: BodyLimits;
@@ -42,7 +42,7 @@ export interface ConnectionHost {
 }
 
 /** The event that a connection is waiting for from its client. It selects the timeout. */
-export type WaitReason =
+export type ClientWaitReason =
   | "request"
   | "head"
   | "body"
@@ -95,7 +95,7 @@ const output = new ByteWriter(2 * COPY_BYTES_MAX);
  */
 export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   readonly #socket: Socket;
-  readonly #host: ConnectionHost;
+  readonly #host: Http1ConnectionHost;
   readonly #parser: RequestParser;
   /** The requests whose responses are not yet written, in order of arrival. */
   readonly #queue: Http1Exchange[] = [];
@@ -121,7 +121,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   #isParsing = false;
   #since: number;
 
-  constructor(socket: Socket, host: ConnectionHost) {
+  constructor(socket: Socket, host: Http1ConnectionHost) {
     this.#socket = socket;
     this.#host = host;
     this.#parser = new RequestParser(this);
@@ -148,7 +148,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
    * The event that the connection is waiting for from its client, or undefined if the server has to
    * act next.
    */
-  get waitReason(): WaitReason | undefined {
+  get waitReason(): ClientWaitReason | undefined {
     if (this.#socket.writableLength > 0) return "drain";
     if (this.#state === "lingering") return "close";
     if (this.#parser.isInBody && !this.#isReadingPaused) return "body";
@@ -208,7 +208,7 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   }
 
   /** Handles the timeout of a wait for the client. */
-  expire(reason: WaitReason): void {
+  expire(reason: ClientWaitReason): void {
     if (reason === "head" || (reason === "body" && this.#receiving?.isAnswered !== true)) {
       this.#parser.stop();
       this.onError(new FramingError("REQUEST_TIMED_OUT", "The request did not arrive in time"));

@@ -7,7 +7,7 @@ import type { IdleConnection } from "#platform/listener/idle-connection";
 import type { ExchangeHandler, IngressResponse } from "#platform/listener/server-exchange";
 import type { BodyLimits } from "../transport/body-collector.ts";
 import { DateHeader } from "../transport/date-header.ts";
-import { Http1Connection, type WaitReason } from "./http1-connection.ts";
+import { type ClientWaitReason, Http1Connection } from "./http1-connection.ts";
 
 export interface Http1ServerOptions {
   readonly onExchange: ExchangeHandler;
@@ -29,7 +29,7 @@ const SWEEP_INTERVAL_MS = 1_000;
  * The timeout between requests is long, because closing an idle connection races with the next
  * request on it, and Restate never closes idle connections. TCP keep-alive detects dead peers.
  */
-const SWEEPS_MAX: Readonly<Record<WaitReason, number>> = {
+const SWEEPS_MAX: Readonly<Record<ClientWaitReason, number>> = {
   request: 3_600,
   head: 60,
   body: 60,

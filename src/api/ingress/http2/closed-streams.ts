@@ -12,7 +12,7 @@ const REMEMBERED = 256;
  */
 const ENDS = [undefined, "ended", "cancelled", "reset"] as const;
 
-export type StreamEnd =
+export type StreamEndReason =
   /** The client had sent its whole request. */
   | "ended"
   /** The client reset the stream. Netty still sends the frames that it had queued. */
@@ -23,8 +23,8 @@ export type StreamEnd =
   | "reset";
 
 /** The state of a stream that is not open. */
-export type ClosedStream =
-  | StreamEnd
+export type ClosedStreamState =
+  | StreamEndReason
   /** The client skipped this stream id. */
   | "unused"
   | "forgotten";
@@ -36,7 +36,7 @@ export class ClosedStreams {
   /**
    * Records how a stream ended. A long-lived stream does not overwrite the slot of a newer stream.
    */
-  add(streamId: number, how: StreamEnd): void {
+  add(streamId: number, how: StreamEndReason): void {
     const slot = slotOf(streamId);
     const base = baseOf(streamId);
     if ((this.#slots[slot] as number) < base + ENDS.length) {
@@ -44,7 +44,7 @@ export class ClosedStreams {
     }
   }
 
-  find(streamId: number): ClosedStream {
+  find(streamId: number): ClosedStreamState {
     const found = this.#slots[slotOf(streamId)] as number;
     const base = baseOf(streamId);
     if (found >= base + ENDS.length) return "forgotten";

@@ -46,11 +46,11 @@ import {
 } from "#platform/listener/server-exchange";
 import type { BodyLimits } from "../transport/body-collector.ts";
 import type { DateHeader } from "../transport/date-header.ts";
-import { ClosedStreams, type StreamEnd } from "./closed-streams.ts";
+import { ClosedStreams, type StreamEndReason } from "./closed-streams.ts";
 import { GracefulClose, type GracefulCloseOwner } from "./graceful-close.ts";
 import { Http2Exchange, STREAM_WINDOW_BYTES } from "./http2-exchange.ts";
 import { type RequestHead, requestHeadDecoder } from "./request-head.ts";
-import type { ResponseFields } from "./response-fields.ts";
+import type { ResponseHeaderEncoder } from "./response-fields.ts";
 import { PendingUploadResets } from "./unwanted-uploads.ts";
 
 /** Bytes that a client may send on all streams of a connection together. */
@@ -95,7 +95,7 @@ export interface Http2Host {
   readonly onExchange: ExchangeHandler;
   readonly bodies: BodyLimits;
   readonly answers: ByteBudget;
-  readonly fields: ResponseFields;
+  readonly fields: ResponseHeaderEncoder;
   readonly date: DateHeader;
   readonly concurrentStreamsMax: number;
   readonly waits: Http2Timeouts;
@@ -376,7 +376,7 @@ export class Http2Connection
     this.#writer.schedule();
   }
 
-  #remove(exchange: Http2Exchange, how: StreamEnd): void {
+  #remove(exchange: Http2Exchange, how: StreamEndReason): void {
     if (!this.#streams.delete(exchange.id)) return;
     this.#closedStreams.add(exchange.id, how);
     exchange.close();

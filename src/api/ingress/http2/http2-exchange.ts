@@ -12,7 +12,7 @@ import {
   type StreamedResponse,
   sendResponseParts,
 } from "#platform/listener/streamed-response";
-import { announcedLength } from "../transport/announced-length.ts";
+import { http2ContentLengthOf } from "../transport/announced-length.ts";
 import { BodyCollector } from "../transport/body-collector.ts";
 import { expectsContinue } from "../transport/request-fields.ts";
 import type { Http2Connection } from "./http2-connection.ts";
@@ -192,7 +192,7 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
     if (this.#isAnswered || this.#isOver) return;
     const { status, body } = response;
     if (response.trailers !== undefined) this.#trailers = response.trailers;
-    this.#begin(response, announcedLength(response));
+    this.#begin(response, http2ContentLengthOf(response));
     if (body.length > 0 && this.#mayHaveBody(status)) this.#write(body, true);
     else this.#end();
   }

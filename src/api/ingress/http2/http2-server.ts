@@ -8,7 +8,7 @@ import type { ExchangeHandler, IngressResponse } from "#platform/listener/server
 import type { BodyLimits } from "../transport/body-collector.ts";
 import { DateHeader } from "../transport/date-header.ts";
 import { Http2Connection, type Http2Host, type Http2Timeouts } from "./http2-connection.ts";
-import { ResponseFields } from "./response-fields.ts";
+import { ResponseHeaderEncoder } from "./response-fields.ts";
 
 export interface Http2ServerOptions {
   readonly onExchange: ExchangeHandler;
@@ -42,7 +42,7 @@ export class Http2Server implements ConnectionServer {
   constructor({ clock, waits, ...options }: Http2ServerOptions) {
     this.#host = {
       ...options,
-      fields: new ResponseFields(),
+      fields: new ResponseHeaderEncoder(),
       date: new DateHeader(clock),
       waits: { ...DEFAULT_TIMEOUTS, ...waits },
       nowMs: () => performance.now(),

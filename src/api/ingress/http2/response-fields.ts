@@ -20,7 +20,7 @@ export interface ResponseFraming {
 }
 
 /** Encodes the heads and trailers of responses. All connections share one instance. */
-export class ResponseFields {
+export class ResponseHeaderEncoder {
   readonly #writer = new HeaderBlockWriter();
 
   /**

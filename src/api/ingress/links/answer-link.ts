@@ -21,13 +21,17 @@ import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";
 import type { LinkGrant } from "#security/signing/grant";
 import { auditOutcomeOf } from "../admit-request.ts";
 import { resultFormatOf } from "../http/attach.ts";
-import type { RouteAnswer, RouteEnvironment, SignedLinkServices } from "../http/environment.ts";
+import type {
+  RouteEnvironment,
+  RouteResponseOrPromise,
+  SignedLinkServices,
+} from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
 import {
   completedLinkResponse,
   linkRefusalResponse,
   linkResultResponse,
-  openLinkResponse,
+  pendingLinkResponse,
 } from "./link-answers.ts";
 import { readLinkBody } from "./link-body.ts";
 
@@ -63,7 +67,10 @@ export function isLinkRequest({ segments }: IngressRequest): boolean {
 /**
  * Handles a request for a signed link. It needs no caller's token, so a public port can serve it.
  */
-export function answerLink(request: IngressRequest, environment: RouteEnvironment): RouteAnswer {
+export function answerLink(
+  request: IngressRequest,
+  environment: RouteEnvironment,
+): RouteResponseOrPromise {
   const { headers, method } = request.exchange;
   const wantsPage = findHeader(headers, "accept")?.includes("text/html") === true;
   return useLink(request, environment, wantsPage).catch((error: unknown) => {
@@ -173,7 +180,7 @@ function requireOpen({ state, endedWait }: LinkStatus): void {
 
 async function showLink(use: VerifiedLinkRequest): Promise<IngressResponse> {
   requireOpen(await inspect(use, { madeAtMs: use.grant.madeAtMs }));
-  return openLinkResponse(use.grant, use.wantsPage);
+  return pendingLinkResponse(use.grant, use.wantsPage);
 }
 
 async function complete(use: VerifiedLinkRequest): Promise<IngressResponse> {

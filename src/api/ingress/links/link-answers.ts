@@ -5,7 +5,7 @@ import type { IngressResponse } from "#platform/listener/server-exchange";
 import type { IngressError } from "#runtime/submit/ingress-error";
 import type { LinkGrant } from "#security/signing/grant";
 import { httpStatusOfFailure, jsonResponse } from "../http/responses.ts";
-import { LINK_PRIVACY_HEADERS, pageResponse } from "./link-page.ts";
+import { LINK_PRIVACY_HEADERS, linkPageResponse } from "./link-page.ts";
 
 const INERT_POLICY = "default-src 'none'; frame-ancestors 'none'; sandbox";
 /** Content types that a browser displays without running any code. */
@@ -43,7 +43,7 @@ const REFUSALS: Partial<Record<ErrorCode, readonly [heading: string, text: strin
   INVOCATION_NOT_READY: ["The result is not ready yet", "This page looks again every few seconds."],
 };
 
-export function openLinkResponse(grant: LinkGrant, wantsPage: boolean): IngressResponse {
+export function pendingLinkResponse(grant: LinkGrant, wantsPage: boolean): IngressResponse {
   const { action, title, body, bytesMax } = grant;
   const expires_at = new Date(grant.expiresAtMs).toISOString();
   if (!wantsPage) {
@@ -52,9 +52,9 @@ export function openLinkResponse(grant: LinkGrant, wantsPage: boolean): IngressR
   const note = `This link works once, until ${expires_at.slice(0, 16).replace("T", " ")} UTC.`;
   if (body !== undefined) {
     const text = `A program sends its answer here with a POST request. ${NOTHING_CHANGED}`;
-    return pageResponse(200, { heading: "This link is for a program", text, note });
+    return linkPageResponse(200, { heading: "This link is for a program", text, note });
   }
-  return pageResponse(200, {
+  return linkPageResponse(200, {
     heading: title ?? (action === "resolve" ? "Confirm this request?" : "Reject this request?"),
     text: "Nothing happens until you press the button.",
     button: buttonOf(grant),
@@ -67,7 +67,7 @@ export function completedLinkResponse(grant: LinkGrant, wantsPage: boolean): Ing
     return json(200, { status: grant.action === "resolve" ? "resolved" : "rejected" });
   const text = [grant.title, `You chose “${buttonOf(grant)}”.`].filter(Boolean).join("\n");
   const note = "You can close this page.";
-  return pageResponse(200, { heading: "Your answer is recorded", text, note });
+  return linkPageResponse(200, { heading: "Your answer is recorded", text, note });
 }
 
 function buttonOf({ action, button }: LinkGrant): string {
@@ -89,7 +89,7 @@ export function linkResultResponse(
     // A handler may choose any failure code. A code below 400 becomes status 500, so that it does
     // not look like success.
     const status = code >= 400 ? httpStatusOfFailure(code) : 500;
-    if (wantsPage) return pageResponse(status, { heading: "This has failed", text: message });
+    if (wantsPage) return linkPageResponse(status, { heading: "This has failed", text: message });
     const source = "invocation";
     return json(status, { code, message, source }, ["x-restate-error-source", source]);
   }
@@ -113,7 +113,7 @@ export function linkRefusalResponse(
       : (["This did not work", message] as const);
   const [heading, text] = REFUSALS[code] ?? other;
   const refresh = code === "INVOCATION_NOT_READY" ? ["refresh", REFRESH_SECONDS] : [];
-  return pageResponse(status, { heading, text }, [...headers, ...refresh]);
+  return linkPageResponse(status, { heading, text }, [...headers, ...refresh]);
 }
 
 function json(status: number, value: object, more: readonly string[] = []): IngressResponse {

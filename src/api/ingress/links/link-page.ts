@@ -40,7 +40,7 @@ const POLICY =
   `default-src 'none'; style-src 'sha256-${hash("sha256", STYLE, "base64")}'; ` +
   "form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
-export function pageResponse(
+export function linkPageResponse(
   status: number,
   { heading, text, button, note }: LinkPage,
   more: readonly string[] = [],

@@ -3,7 +3,7 @@ import type { StreamOffset } from "#core/model/index";
 import type { StreamReadOptions } from "#runtime/streams/stream-service";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { StreamBatch } from "./batch.ts";
-import type { StreamOptions } from "./stream-options.ts";
+import type { IngressStreamOptions } from "./stream-options.ts";
 
 /**
  * Identifies the stream that a feed tails: its address, its view (all or only committed messages),
@@ -29,7 +29,7 @@ export interface FeedWaiter {
 /**
  * Target size of a batch of messages for a live reader. A reader leaves at most one batch unread.
  */
-export const BATCH_BYTES = 32 * 1024;
+export const LIVE_BATCH_BYTES = 32 * 1024;
 /**
  * Maximum time that the feed waits for an append on the local replica before it queries the leader.
  * An isolated replica receives no appends.
@@ -55,14 +55,17 @@ const READERS_PER_YIELD = 250;
 export class StreamFeed {
   /** The number of readers that use the feed, whether or not they are waiting. */
   members = 0;
-  readonly #options: Pick<StreamOptions, "service" | "scheduler">;
+  readonly #options: Pick<IngressStreamOptions, "service" | "scheduler">;
   readonly #followed: FollowedStream;
   readonly #closed = new AbortController();
   #waiters = new Set<FeedWaiter>();
   /** The offset at which the next batch begins, or undefined while the feed is idle. */
   #offset: StreamOffset | undefined;
 
-  constructor(options: Pick<StreamOptions, "service" | "scheduler">, followed: FollowedStream) {
+  constructor(
+    options: Pick<IngressStreamOptions, "service" | "scheduler">,
+    followed: FollowedStream,
+  ) {
     this.#options = options;
     this.#followed = followed;
   }
@@ -119,7 +122,7 @@ export class StreamFeed {
     // Each read renews the stream's TTL. Wait at most half the TTL, so that the stream does not
     // expire while it has readers.
     const waitMs = Math.min(WAIT_MS, Math.max(100, Math.ceil(ttlMs / 2)));
-    return { address, from, view, bytesMax: BATCH_BYTES, waitMs, born };
+    return { address, from, view, bytesMax: LIVE_BATCH_BYTES, waitMs, born };
   }
 
   async #publish(batch: StreamBatch): Promise<void> {

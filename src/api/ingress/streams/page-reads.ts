@@ -3,16 +3,19 @@ import { formatOffset, formatStreamAddress } from "#core/model/index";
 import type { StreamReadOptions } from "#runtime/streams/stream-service";
 import { IngressError } from "#runtime/submit/ingress-error";
 import { StreamBatch } from "./batch.ts";
-import type { StreamOptions } from "./stream-options.ts";
+import type { IngressStreamOptions } from "./stream-options.ts";
 
-export type PageRead = Omit<StreamReadOptions, "waitMs">;
+export type StreamPageReadOptions = Omit<StreamReadOptions, "waitMs">;
 
 /** Maximum number of concurrent reads per partition. It bounds the pages that are being loaded. */
 const RUNNING_MAX = 4;
 
 interface Queue {
   running: number;
-  readonly waiting: Map<string, PromiseWithResolvers<StreamBatch> & { readonly read: PageRead }>;
+  readonly waiting: Map<
+    string,
+    PromiseWithResolvers<StreamBatch> & { readonly read: StreamPageReadOptions }
+  >;
 }
 
 /**
@@ -22,10 +25,10 @@ interface Queue {
  * that read may miss what the reader has just written.
  */
 export class PageReadQueue {
-  readonly #service: StreamOptions["service"];
+  readonly #service: IngressStreamOptions["service"];
   readonly #queues = new Map<number, Queue>();
 
-  constructor(service: StreamOptions["service"]) {
+  constructor(service: IngressStreamOptions["service"]) {
     this.#service = service;
   }
 
@@ -33,7 +36,7 @@ export class PageReadQueue {
    * Reads a page, or queues the read if its partition has too many running. Rejects with
    * `IngressError` if the read is refused, or with the errors of `StreamService`.
    */
-  read(read: PageRead): Promise<StreamBatch> {
+  read(read: StreamPageReadOptions): Promise<StreamBatch> {
     const partitionId = this.#service.partitionOf(read.address);
     const queue = this.#queues.get(partitionId) ?? { running: 0, waiting: new Map() };
     this.#queues.set(partitionId, queue);
@@ -44,7 +47,7 @@ export class PageReadQueue {
     return waiting.promise;
   }
 
-  async #run(queue: Queue, read: PageRead): Promise<StreamBatch> {
+  async #run(queue: Queue, read: StreamPageReadOptions): Promise<StreamBatch> {
     queue.running++;
     try {
       const page = await this.#service.read({ ...read, waitMs: 0 });
@@ -69,7 +72,7 @@ export class PageReadQueue {
   }
 }
 
-function keyOf({ address, from, view, bytesMax, born, isQuiet }: PageRead): string {
+function keyOf({ address, from, view, bytesMax, born, isQuiet }: StreamPageReadOptions): string {
   const offset = typeof from === "string" ? from : formatOffset(from);
   return `${offset} ${view} ${bytesMax} ${born} ${isQuiet} ${formatStreamAddress(address)}`;
 }

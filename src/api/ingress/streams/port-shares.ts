@@ -2,7 +2,7 @@ import type { ByteBudget } from "#async/byte-budget";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import { IngressError } from "#runtime/submit/ingress-error";
 import type { StreamReader } from "./reader.ts";
-import { type FairShareOwner, FairShares } from "./shares.ts";
+import { type FairShareOwner, FairShareTracker } from "./shares.ts";
 
 export interface PortCapacity {
   readonly connectionsMax: number;
@@ -29,9 +29,9 @@ export class PortReaderQuotas {
    * Connections with stream readers, for fair sharing. Each counts against the tenant and token of
    * its first reader.
    */
-  readonly #connections = new FairShares<ConnectionInfo>();
+  readonly #connections = new FairShareTracker<ConnectionInfo>();
   readonly #readers = new Map<ConnectionInfo, Set<StreamReader>>();
-  readonly #unread = new FairShares<() => void>();
+  readonly #unread = new FairShareTracker<() => void>();
 
   constructor(capacity: PortCapacity) {
     this.#capacity = capacity;

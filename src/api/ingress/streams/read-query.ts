@@ -5,16 +5,16 @@ import { findHeader } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
 import { CLOSED_EVENT_ID_SUFFIX } from "./batch.ts";
 import type { ParsedStreamRequest } from "./stream-access.ts";
-import { findParameter } from "./stream-target.ts";
+import { findUniqueQueryParameter } from "./stream-target.ts";
 
-export interface ReadQuery extends Pick<StreamReadOptions, "address" | "from" | "view"> {
+export interface StreamReadQuery extends Pick<StreamReadOptions, "address" | "from" | "view"> {
   readonly live: "long-poll" | "sse" | undefined;
   /**
    * True if an `EventSource` is reconnecting after it received the event that the stream is closed.
    */
   readonly knowsClose: boolean;
   /**
-   * The cache-busting number from the client's previous response (see `nextCursor`), or 0 if it
+   * The cache-busting number from the client's previous response (see `nextCacheBustingCursor`), or 0 if it
    * sent none.
    */
   readonly cursor: number;
@@ -27,20 +27,20 @@ const CURSOR_MS = 20_000;
  *
  * @throws IngressError if a parameter is invalid
  */
-export function parseReadQuery({
+export function parseStreamReadQuery({
   exchange,
   target: { address, query },
-}: ParsedStreamRequest): ReadQuery {
-  const live = findParameter(query, "live");
+}: ParsedStreamRequest): StreamReadQuery {
+  const live = findUniqueQueryParameter(query, "live");
   if (live !== undefined && live !== "long-poll" && live !== "sse") {
     throw invalidArgument('"live" must be long-poll or sse');
   }
-  const view = findParameter(query, "view") ?? "all";
+  const view = findUniqueQueryParameter(query, "view") ?? "all";
   if (view !== "all" && view !== "committed") {
     throw invalidArgument('"view" must be all or committed');
   }
   const lastId = (live === "sse" && findHeader(exchange.headers, "last-event-id")) || undefined;
-  const offset = lastId ?? findParameter(query, "offset") ?? (live ? undefined : "-1");
+  const offset = lastId ?? findUniqueQueryParameter(query, "offset") ?? (live ? undefined : "-1");
   if (offset === undefined) throw invalidArgument('a live read needs an "offset"; the start is -1');
   // Web pages may pass their last event id as `offset` too, so strip the suffix that marks a closed
   // stream in either case.
@@ -51,7 +51,7 @@ export function parseReadQuery({
     const name = lastId === undefined ? '"offset"' : "Last-Event-ID";
     throw invalidArgument(`${name} must be -1, now, or an offset that this stream has returned`);
   }
-  const cursor = findParameter(query, "cursor") ?? "";
+  const cursor = findUniqueQueryParameter(query, "cursor") ?? "";
   const knowsClose = isMarked && lastId !== undefined;
   return { address, from, view, live, knowsClose, cursor: /^\d{1,15}$/.test(cursor) ? +cursor : 0 };
 }
@@ -60,6 +60,6 @@ export function parseReadQuery({
  * Returns the cache-busting number that a client puts into its next URL as `cursor`. It is higher
  * than `last`, so a cache never serves that client the same response twice.
  */
-export function nextCursor(nowMs: number, last = 0): number {
+export function nextCacheBustingCursor(nowMs: number, last = 0): number {
   return Math.max(Math.floor(nowMs / CURSOR_MS), last + 1);
 }

@@ -3,8 +3,8 @@ import { ERRORS, type ErrorCode, ServerError } from "#core/errors/index";
 import { FIRST_OFFSET, type StreamOffset } from "#core/model/index";
 import type { ConnectionInfo } from "#platform/listener/connection-info";
 import type { StreamBatch } from "./batch.ts";
-import { BATCH_BYTES, type FeedWaiter, type FollowedStream, type StreamFeed } from "./feed.ts";
-import type { PageRead, PageReadQueue } from "./page-reads.ts";
+import { type FeedWaiter, type FollowedStream, LIVE_BATCH_BYTES, type StreamFeed } from "./feed.ts";
+import type { PageReadQueue, StreamPageReadOptions } from "./page-reads.ts";
 import type { PortReaderQuotas } from "./port-shares.ts";
 import type { FairShareOwner } from "./shares.ts";
 
@@ -67,7 +67,7 @@ export class StreamReader implements FeedWaiter {
   }
 
   /** Reads the first page from the leader, so that a writer sees its own append. */
-  async first(read: PageRead): Promise<StreamBatch> {
+  async first(read: StreamPageReadOptions): Promise<StreamBatch> {
     const batch = await this.#host.pages.read(read);
     const { born, ttlMs, next, isUpToDate } = batch.page;
     this.#followed = { address: read.address, view: read.view, born, ttlMs };
@@ -170,17 +170,19 @@ export class StreamReader implements FeedWaiter {
     const { address, view, born } = this.#followed as FollowedStream;
     this.#isFetching = true;
     this.#isUpToDate = false;
-    this.#host.pages.read({ address, view, born, from: this.offset, bytesMax: BATCH_BYTES }).then(
-      (batch) => {
-        const { from, next, isAtEnd, isUpToDate } = batch.page;
-        if (next.position > from.position || isAtEnd) return this.take(batch);
-        // The page is empty, for example because a new leader has not yet applied the appends that
-        // the feed has seen. Retry later.
-        this.#isUpToDate = isUpToDate;
-        return this.#fetchLater();
-      },
-      (error: unknown) => this.fail(error),
-    );
+    this.#host.pages
+      .read({ address, view, born, from: this.offset, bytesMax: LIVE_BATCH_BYTES })
+      .then(
+        (batch) => {
+          const { from, next, isAtEnd, isUpToDate } = batch.page;
+          if (next.position > from.position || isAtEnd) return this.take(batch);
+          // The page is empty, for example because a new leader has not yet applied the appends that
+          // the feed has seen. Retry later.
+          this.#isUpToDate = isUpToDate;
+          return this.#fetchLater();
+        },
+        (error: unknown) => this.fail(error),
+      );
   }
 
   #fetchLater(): void {

@@ -4,21 +4,21 @@ import { IngressError } from "#runtime/submit/ingress-error";
 import { type FollowedStream, StreamFeed } from "./feed.ts";
 import { PageReadQueue } from "./page-reads.ts";
 import { type ReaderClient, type ReaderHost, StreamReader } from "./reader.ts";
-import { FairShares } from "./shares.ts";
-import type { StreamOptions } from "./stream-options.ts";
+import { FairShareTracker } from "./shares.ts";
+import type { IngressStreamOptions } from "./stream-options.ts";
 
 /** The stream readers of a node, and the feeds that they share. Enforces `streams.max-readers`. */
 export class StreamReaders implements ReaderHost {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly pages: PageReadQueue;
-  readonly #options: StreamOptions;
+  readonly #options: IngressStreamOptions;
   readonly #readers = new Set<StreamReader>();
-  readonly #shares = new FairShares<StreamReader>();
+  readonly #shares = new FairShareTracker<StreamReader>();
   readonly #feeds = new Map<string, StreamFeed>();
   #isClosed = false;
 
-  constructor(options: StreamOptions, clock: Clock) {
+  constructor(options: IngressStreamOptions, clock: Clock) {
     this.#options = options;
     this.clock = clock;
     this.scheduler = options.scheduler;

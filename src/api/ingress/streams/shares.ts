@@ -34,7 +34,7 @@ interface Tenant<Item> {
  * when the resource runs out. It reserves nothing, so one token can use all capacity that is
  * otherwise idle.
  */
-export class FairShares<Item> {
+export class FairShareTracker<Item> {
   readonly #tenants = new Map<string, Tenant<Item>>();
   readonly #owners = new Map<Item, FairShareOwner>();
   #total = 0;

@@ -14,13 +14,13 @@ import {
 } from "#security/permissions/token-restrictions";
 import { SIGNED_TOKEN_PREFIX, type SignedGrant } from "#security/signing/grant";
 import { admitRequest, auditOutcomeOf, credentialsOf } from "../admit-request.ts";
-import type { RouteAnswer, RouteEnvironment } from "../http/environment.ts";
+import type { RouteEnvironment, RouteResponseOrPromise } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
 import type { PortReaderQuotas } from "./port-shares.ts";
 import type { StreamReader } from "./reader.ts";
 import type { FairShareOwner } from "./shares.ts";
-import type { StreamOptions } from "./stream-options.ts";
-import { findParameter, type StreamTarget } from "./stream-target.ts";
+import type { IngressStreamOptions } from "./stream-options.ts";
+import { findUniqueQueryParameter, type StreamTarget } from "./stream-target.ts";
 
 /** A request for a stream. */
 export interface ParsedStreamRequest {
@@ -45,17 +45,17 @@ export interface StreamCredentials {
   readonly isStillValid?: () => Promise<boolean>;
 }
 
-type Answer = (pass: StreamCredentials) => RouteAnswer;
+type Answer = (pass: StreamCredentials) => RouteResponseOrPromise;
 
 /** The identity of a signed token's holder in the audit log. No API token can have this name. */
 const HOLDER: Identity = { name: "a signed token", proof: "token", roles: [] };
 const BEARER = /^bearer +/i;
 
-export class StreamAccess {
-  readonly #options: StreamOptions;
+export class StreamAuthorizer {
+  readonly #options: IngressStreamOptions;
   readonly #environment: RouteEnvironment;
 
-  constructor(options: StreamOptions, environment: RouteEnvironment) {
+  constructor(options: IngressStreamOptions, environment: RouteEnvironment) {
     this.#options = options;
     this.#environment = environment;
   }
@@ -65,7 +65,7 @@ export class StreamAccess {
    *
    * @throws IngressError also as a rejection
    */
-  admit(streamRequest: ParsedStreamRequest, answer: Answer): RouteAnswer {
+  admit(streamRequest: ParsedStreamRequest, answer: Answer): RouteResponseOrPromise {
     const token = findSignedToken(streamRequest);
     if (token === undefined) {
       return this.#requiresToken(streamRequest)
@@ -103,7 +103,7 @@ export class StreamAccess {
     streamRequest: ParsedStreamRequest,
     grant: SignedGrant,
     answer: Answer,
-  ): RouteAnswer {
+  ): RouteResponseOrPromise {
     const { exchange, target, operation } = streamRequest;
     const problem = findGrantProblem(grant, streamRequest);
     if (problem !== undefined) {
@@ -120,7 +120,10 @@ export class StreamAccess {
     return audit.record(event, () => answer({ grant }), auditOutcomeOf);
   }
 
-  #admitCaller({ exchange, target, operation }: ParsedStreamRequest, answer: Answer): RouteAnswer {
+  #admitCaller(
+    { exchange, target, operation }: ParsedStreamRequest,
+    answer: Answer,
+  ): RouteResponseOrPromise {
     const { authorizer } = this.#options;
     const { path, address } = target;
     const request: IngressRequest = {
@@ -178,7 +181,7 @@ export function fairShareOwnerOf(
  * because API tokens do not belong in URLs.
  */
 function findSignedToken({ exchange, target }: ParsedStreamRequest): string | undefined {
-  const inQuery = findParameter(target.query, "token");
+  const inQuery = findUniqueQueryParameter(target.query, "token");
   if (inQuery !== undefined) return inQuery;
   const token = findHeader(exchange.headers, "authorization")?.replace(BEARER, "");
   return token?.startsWith(SIGNED_TOKEN_PREFIX) ? token : undefined;

@@ -5,7 +5,7 @@ import type { Authorizer } from "#security/auth/authorizer";
 import type { SigningKeys } from "#security/signing/signing-keys";
 
 /** The dependencies and limits with which the ingress serves streams. */
-export interface StreamOptions {
+export interface IngressStreamOptions {
   readonly service: Pick<StreamService, "read" | "write" | "partitionOf">;
   readonly signingKeys: Pick<SigningKeys, "sign" | "verify" | "generation" | "onRotation">;
   /**

@@ -13,8 +13,12 @@ import { findHeader } from "#runtime/submit/header-fields";
 import { IngressError } from "#runtime/submit/ingress-error";
 import type { RouteResponse } from "../http/environment.ts";
 import { isBinaryStream, type StreamBatch } from "./batch.ts";
-import { BATCH_BYTES } from "./feed.ts";
-import { nextCursor, parseReadQuery, type ReadQuery } from "./read-query.ts";
+import { LIVE_BATCH_BYTES } from "./feed.ts";
+import {
+  nextCacheBustingCursor,
+  parseStreamReadQuery,
+  type StreamReadQuery,
+} from "./read-query.ts";
 import type { StreamReader } from "./reader.ts";
 import type { StreamReaders } from "./readers.ts";
 import {
@@ -51,7 +55,7 @@ export class StreamReadHandler {
   }
 
   async head(request: ParsedStreamRequest, pass: StreamCredentials): Promise<IngressResponse> {
-    const { address, view } = parseReadQuery(request);
+    const { address, view } = parseStreamReadQuery(request);
     const read = { address, view, from: "now", bytesMax: 1, isQuiet: true } as const;
     const { page } = await this.#open(request, pass).first(read);
     const { contentType, next, isAtEnd, ttlMs, expiresAtMs } = page;
@@ -65,10 +69,10 @@ export class StreamReadHandler {
   }
 
   async get(request: ParsedStreamRequest, pass: StreamCredentials): Promise<RouteResponse> {
-    const query = parseReadQuery(request);
+    const query = parseStreamReadQuery(request);
     const { address, from, view, live } = query;
     const reader = this.#open(request, pass);
-    const bytesMax = live === "sse" ? BATCH_BYTES : PAGE_BYTES;
+    const bytesMax = live === "sse" ? LIVE_BATCH_BYTES : PAGE_BYTES;
     let batch = await reader.first({ address, from, view, bytesMax });
     const isEmpty = batch.page.chunks.length === 0;
     // Only a 204 keeps an `EventSource` from connecting again.
@@ -104,13 +108,13 @@ export class StreamReadHandler {
     return reader;
   }
 
-  #answer(batch: StreamBatch, query: ReadQuery, known: string | undefined): IngressResponse {
+  #answer(batch: StreamBatch, query: StreamReadQuery, known: string | undefined): IngressResponse {
     const { page } = batch;
     const headers = ["stream-next-offset", formatOffset(page.next)];
     if (page.isUpToDate) headers.push("stream-up-to-date", "true");
     if (page.isAtEnd) headers.push("stream-closed", "true");
     else if (query.live !== undefined) {
-      headers.push("stream-cursor", `${nextCursor(this.#clock.nowMs(), query.cursor)}`);
+      headers.push("stream-cursor", `${nextCacheBustingCursor(this.#clock.nowMs(), query.cursor)}`);
     }
     if (query.live !== undefined && page.chunks.length === 0) {
       return { status: 204, headers: [...headers, ...NOT_STORED], body: EMPTY_BODY };
@@ -129,14 +133,14 @@ export class StreamReadHandler {
   #events(
     reader: StreamReader,
     first: StreamBatch,
-    { query, pass }: { readonly query: ReadQuery; readonly pass: StreamCredentials },
+    { query, pass }: { readonly query: StreamReadQuery; readonly pass: StreamCredentials },
   ): StreamedResponse {
     const { contentType, isAtEnd } = first.page;
     const headers = ["content-type", "text/event-stream", "x-accel-buffering", "no"];
     headers.push("cache-control", "private, no-cache, no-store, no-transform");
     if (isBinaryStream(contentType)) headers.push("stream-sse-data-encoding", "base64");
     const opening = Buffer.concat([
-      first.events(nextCursor(this.#clock.nowMs(), query.cursor)),
+      first.events(nextCacheBustingCursor(this.#clock.nowMs(), query.cursor)),
       RETRY,
     ]);
     const events = new Events({ reader, clock: this.#clock, pass }, opening, isAtEnd);
@@ -233,7 +237,7 @@ class Events implements AsyncIterableIterator<Uint8Array> {
       if (pass.isStillValid !== undefined && !(await pass.isStillValid())) return DONE;
       if (batch === undefined) return reader.isEnded ? DONE : this.#part(COMMENT);
       this.#isOver = batch.page.isAtEnd;
-      return this.#part(batch.events(nextCursor(clock.nowMs())));
+      return this.#part(batch.events(nextCacheBustingCursor(clock.nowMs())));
     } catch (error) {
       // End the event stream normally on an error. The client reconnects, and then gets the error
       // with its HTTP status.

@@ -9,14 +9,22 @@ import {
 } from "#platform/listener/server-exchange";
 import { IngressError, methodNotAllowed } from "#runtime/submit/ingress-error";
 import { STREAM_OPERATIONS } from "#security/permissions/ingress-operations";
-import { withCrossOrigin } from "../cross-origin.ts";
-import type { RouteAnswer, RouteEnvironment, RouteResponse } from "../http/environment.ts";
+import { appendCorsHeaders } from "../cross-origin.ts";
+import type {
+  RouteEnvironment,
+  RouteResponse,
+  RouteResponseOrPromise,
+} from "../http/environment.ts";
 import { ingressErrorResponse } from "../http/responses.ts";
 import type { PortReaderQuotas } from "./port-shares.ts";
 import { ReaderStalled } from "./reader.ts";
 import { StreamReaders } from "./readers.ts";
-import { type ParsedStreamRequest, StreamAccess, type StreamCredentials } from "./stream-access.ts";
-import type { StreamOptions } from "./stream-options.ts";
+import {
+  type ParsedStreamRequest,
+  StreamAuthorizer,
+  type StreamCredentials,
+} from "./stream-access.ts";
+import type { IngressStreamOptions } from "./stream-options.ts";
 import { StreamReadHandler } from "./stream-reads.ts";
 import { parseStreamTarget } from "./stream-target.ts";
 import { StreamWriteHandler } from "./stream-writes.ts";
@@ -53,17 +61,17 @@ const DRAFT_HEAD: IngressResponse = {
 /** Handles all requests for streams. They are not calls, and have separate limits. */
 export class StreamRequestHandler {
   readonly readers: StreamReaders;
-  readonly #options: StreamOptions;
+  readonly #options: IngressStreamOptions;
   readonly #logger: Logger;
-  readonly #access: StreamAccess;
+  readonly #access: StreamAuthorizer;
   readonly #reads: StreamReadHandler;
   readonly #writes: StreamWriteHandler;
 
-  constructor(options: StreamOptions, environment: RouteEnvironment, logger: Logger) {
+  constructor(options: IngressStreamOptions, environment: RouteEnvironment, logger: Logger) {
     this.#options = options;
     this.#logger = logger;
     this.readers = new StreamReaders(options, environment.clock);
-    this.#access = new StreamAccess(options, environment);
+    this.#access = new StreamAuthorizer(options, environment);
     this.#reads = new StreamReadHandler(this.readers, options.longPollMs);
     this.#writes = new StreamWriteHandler(options);
   }
@@ -79,7 +87,7 @@ export class StreamRequestHandler {
     } catch (error) {
       response = this.#refusal(exchange, error);
     }
-    const headers = withCrossOrigin(response.headers, exchange.headers);
+    const headers = appendCorsHeaders(response.headers, exchange.headers);
     headers.push(...PROTECTION);
     try {
       if ("parts" in response) await exchange.stream({ ...response, headers });
@@ -92,7 +100,7 @@ export class StreamRequestHandler {
     }
   }
 
-  #answer(request: ParsedStreamRequest, pass: StreamCredentials): RouteAnswer {
+  #answer(request: ParsedStreamRequest, pass: StreamCredentials): RouteResponseOrPromise {
     const { grant } = pass;
     const draft = grant?.kind === "draft" ? grant.draft : undefined;
     switch (request.exchange.method) {

@@ -26,7 +26,7 @@ export function parseStreamTarget(target: string): StreamTarget {
   const address = parseStreamAddress(decodeName(path.slice(STREAMS_PATH.length)));
   if (typeof address === "string") throw new IngressError("INVALID_PATH", `bad path, ${address}`);
   if (RESERVED.test(address.name)) {
-    throw unsupportedStreamFeature(
+    throw unsupportedStreamFeatureError(
       "subscriptions",
       "follow the stream with live=sse, or read it in a handler",
     );
@@ -38,7 +38,7 @@ export function parseStreamTarget(target: string): StreamTarget {
  * Returns the error for an unsupported feature of the Durable Streams protocol. It is a 400, since
  * the protocol's clients retry a 501 forever.
  */
-export function unsupportedStreamFeature(feature: string, advice: string): IngressError {
+export function unsupportedStreamFeatureError(feature: string, advice: string): IngressError {
   return invalidArgument(`Stet does not have the ${feature} of Durable Streams: ${advice}`);
 }
 
@@ -47,7 +47,7 @@ export function unsupportedStreamFeature(feature: string, advice: string): Ingre
  *
  * @throws IngressError if the query has the parameter twice
  */
-export function findParameter(query: string, name: string): string | undefined {
+export function findUniqueQueryParameter(query: string, name: string): string | undefined {
   let found: string | undefined;
   for (const pair of query.split("&")) {
     if (!pair.startsWith(name) || (pair.length > name.length && pair[name.length] !== "=")) {

@@ -22,13 +22,13 @@ import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 import { readBoundedBody } from "../http/ingress-request.ts";
 import { emptyResponse, jsonResponse } from "../http/responses.ts";
 import type { ParsedStreamRequest } from "./stream-access.ts";
-import type { StreamOptions } from "./stream-options.ts";
+import type { IngressStreamOptions } from "./stream-options.ts";
 import {
   readContentType,
-  readExpiry,
-  readProducer,
-  readStreamClosed,
-  readStreamSeq,
+  readExpiryHeaders,
+  readProducerHeaders,
+  readStreamClosedHeader,
+  readStreamSeqHeader,
   refuseStreamForkHeaders,
 } from "./write-headers.ts";
 
@@ -45,9 +45,9 @@ const LAST_EPOCH = ["producer-epoch", `${Number.MAX_SAFE_INTEGER}`];
  * `StreamService`.
  */
 export class StreamWriteHandler {
-  readonly #options: StreamOptions;
+  readonly #options: IngressStreamOptions;
 
-  constructor(options: StreamOptions) {
+  constructor(options: IngressStreamOptions) {
     this.#options = options;
   }
 
@@ -55,7 +55,11 @@ export class StreamWriteHandler {
     const { headers } = request.exchange;
     refuseStreamForkHeaders(headers);
     const contentType = readContentType(headers) ?? "application/octet-stream";
-    const settings = { contentType, closes: readStreamClosed(headers), ...readExpiry(headers) };
+    const settings = {
+      contentType,
+      closes: readStreamClosedHeader(headers),
+      ...readExpiryHeaders(headers),
+    };
     const messages = messagesOf(await this.#readBody(request.exchange), contentType);
     const done = await this.#write(request, { kind: "create", messages, ...settings });
     const answer = ["content-type", contentType, ...endHeaders(done)];
@@ -66,9 +70,9 @@ export class StreamWriteHandler {
   async append(request: ParsedStreamRequest, draft: string | undefined): Promise<IngressResponse> {
     const { headers } = request.exchange;
     const [producer, order, closes] = [
-      readProducer(headers),
-      readStreamSeq(headers),
-      readStreamClosed(headers),
+      readProducerHeaders(headers),
+      readStreamSeqHeader(headers),
+      readStreamClosedHeader(headers),
     ];
     if (draft !== undefined && closes) {
       const text = "A draft cannot close its stream: flush the producer, and let the handler close";

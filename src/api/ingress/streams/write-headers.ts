@@ -4,7 +4,7 @@ import { parseStreamTime } from "#runtime/streams/handler-calls";
 import { STREAM_TTL_MS_MAX } from "#runtime/streams/parameters";
 import { findHeader } from "#runtime/submit/header-fields";
 import { invalidArgument } from "#runtime/submit/ingress-error";
-import { unsupportedStreamFeature } from "./stream-target.ts";
+import { unsupportedStreamFeatureError } from "./stream-target.ts";
 
 type Headers = readonly string[];
 
@@ -29,11 +29,11 @@ export function readContentType(headers: Headers): string | undefined {
   throw invalidArgument(`Content-Type must be a type like application/json, of ${bound}`);
 }
 
-export function readStreamClosed(headers: Headers): boolean {
+export function readStreamClosedHeader(headers: Headers): boolean {
   return findHeader(headers, "stream-closed")?.toLowerCase() === "true";
 }
 
-export function readExpiry(headers: Headers): StreamExpiry {
+export function readExpiryHeaders(headers: Headers): StreamExpiry {
   const [ttl, time] = [findHeader(headers, "stream-ttl"), findHeader(headers, "stream-expires-at")];
   if (ttl !== undefined && time !== undefined) {
     throw invalidArgument("send Stream-TTL or Stream-Expires-At, and not both");
@@ -46,12 +46,12 @@ export function readExpiry(headers: Headers): StreamExpiry {
   return { ttlMs: 1_000 * readNumber("Stream-TTL", ttl, STREAM_TTL_MS_MAX / 1_000), expiresAtMs };
 }
 
-export function readStreamSeq(headers: Headers): string | undefined {
+export function readStreamSeqHeader(headers: Headers): string | undefined {
   const order = findHeader(headers, "stream-seq");
   return order === undefined ? undefined : readLabel("Stream-Seq", order);
 }
 
-export function readProducer(headers: Headers): StreamProducer | undefined {
+export function readProducerHeaders(headers: Headers): StreamProducer | undefined {
   const id = findHeader(headers, "producer-id");
   const epoch = findHeader(headers, "producer-epoch");
   const sequence = findHeader(headers, "producer-seq");
@@ -68,7 +68,10 @@ export function readProducer(headers: Headers): StreamProducer | undefined {
 
 export function refuseStreamForkHeaders(headers: Headers): void {
   if (FORK_HEADERS.every((name) => findHeader(headers, name) === undefined)) return;
-  throw unsupportedStreamFeature("forks", "read the stream, and append what you need to a new one");
+  throw unsupportedStreamFeatureError(
+    "forks",
+    "read the stream, and append what you need to a new one",
+  );
 }
 
 function readLabel(name: string, text: string): string {

@@ -6,6 +6,10 @@ import type { IngressResponse } from "#platform/listener/server-exchange";
  * Responses with trailers omit it: nginx drops the trailers of a response whose length is 0, and
  * with them the status of a gRPC call.
  */
-export function announcedLength({ status, body, trailers }: IngressResponse): number | undefined {
+export function http2ContentLengthOf({
+  status,
+  body,
+  trailers,
+}: IngressResponse): number | undefined {
   return status === 204 || status === 304 || trailers !== undefined ? undefined : body.length;
 }

@@ -25,7 +25,7 @@ import {
   type ServerExchange,
 } from "#platform/listener/server-exchange";
 import { type StreamedResponse, sendResponseParts } from "#platform/listener/streamed-response";
-import { announcedLength } from "./announced-length.ts";
+import { http2ContentLengthOf } from "./announced-length.ts";
 import { BodyCollector, type BodyLimits } from "./body-collector.ts";
 import { expectsContinue, normalizeHeaderFields } from "./request-fields.ts";
 
@@ -243,7 +243,7 @@ class Http2Exchange implements ServerExchange {
     const waitForTrailers = trailers !== undefined;
     if (waitForTrailers) stream.once("wantTrailers", () => stream.sendTrailers(fieldsOf(trailers)));
     const isBodiless = body.length === 0 || !this.#mayHaveBody(status);
-    const length = announcedLength(response);
+    const length = http2ContentLengthOf(response);
     if (length !== undefined) fields["content-length"] = length;
     stream.respond(fields, { endStream: isBodiless && !waitForTrailers, waitForTrailers });
     if (!isBodiless) this.#send(body);

@@ -1,4 +1,4 @@
-import { executionError, notImplemented } from "../query-error.ts";
+import { executionError, notImplementedError } from "../query-error.ts";
 
 /** The unit of a time, timestamp or duration. */
 export type TimeUnit = "s" | "ms" | "µs" | "ns";
@@ -81,7 +81,7 @@ export const UINT64 = integer(64, false);
 /** Maximum number of digits of a DuckDB decimal. */
 const DIGITS_MAX = 38;
 
-export function decimal(precision: number, scale: number): ArrowType {
+export function arrowDecimalType(precision: number, scale: number): ArrowType {
   const digits = Math.min(precision, DIGITS_MAX);
   return {
     name: `Decimal128(${digits}, ${scale})`,
@@ -92,7 +92,7 @@ export function decimal(precision: number, scale: number): ArrowType {
   };
 }
 
-export function timestamp(unit: TimeUnit, zone?: string): ArrowType {
+export function arrowTimestampType(unit: TimeUnit, zone?: string): ArrowType {
   if (zone === undefined) {
     return { name: `Timestamp(${unit})`, kind: "timestamp", engine: "TIMESTAMP", unit };
   }
@@ -100,7 +100,7 @@ export function timestamp(unit: TimeUnit, zone?: string): ArrowType {
   return { name, kind: "timestamp", engine: "TIMESTAMPTZ", unit, zone };
 }
 
-export function duration(unit: TimeUnit): ArrowType {
+export function arrowDurationType(unit: TimeUnit): ArrowType {
   return { name: `Duration(${unit})`, kind: "duration", engine: "INTERVAL", unit };
 }
 
@@ -108,7 +108,7 @@ export function arrowListType(item: ArrowType): ArrowType {
   return { name: `List(${item.name})`, kind: "list", engine: `${item.engine}[]`, item };
 }
 
-export const TIMESTAMP = timestamp("ns");
+export const TIMESTAMP = arrowTimestampType("ns");
 
 const SIMPLE_TYPES: ReadonlyMap<string, ArrowType> = new Map(
   [
@@ -138,13 +138,13 @@ export function parseArrowType(name: string): ArrowType {
   const [first = "", second = ""] = body.split(",").map((part) => part.trim());
   const unit = UNITS[first];
   if (head === "List") return arrowListType(parseArrowType(body));
-  if (head === "Duration" && unit !== undefined) return duration(unit);
+  if (head === "Duration" && unit !== undefined) return arrowDurationType(unit);
   if (head === "Timestamp" && unit !== undefined) {
     const zone = /^(?:Some\()?"(.*)"\)?$/.exec(second)?.[1];
-    return timestamp(unit, zone);
+    return arrowTimestampType(unit, zone);
   }
   if (head === "Decimal128" && /^\d+$/.test(first) && /^\d+$/.test(second)) {
-    return decimal(Number(first), Number(second));
+    return arrowDecimalType(Number(first), Number(second));
   }
   throw executionError(
     `Unsupported type '${name}'. Must be a supported arrow type name such as ` +
@@ -173,7 +173,7 @@ const SQL_NAMES: readonly (readonly [type: ArrowType, ...names: string[]])[] = [
   [INTERVAL, "interval"],
   [TIMESTAMP, "timestamp", "timestamptz"],
   [TIMESTAMP, "timestamp with time zone", "timestamp without time zone"],
-  [decimal(38, 10), "decimal", "numeric"],
+  [arrowDecimalType(38, 10), "decimal", "numeric"],
 ];
 const SQL_TYPES = new Map(
   SQL_NAMES.flatMap(([type, ...names]) => names.map((name) => [name, type] as const)),
@@ -187,12 +187,13 @@ export function parseSqlType(text: string): ArrowType {
   const [, name = text, size = "", rest = ""] = /^([^(]+)\(([^)]*)\)(.*)$/.exec(text) ?? [];
   const [first = "", second = "0"] = size.split(",");
   if (size !== "" && (name === "decimal" || name === "numeric")) {
-    return decimal(Number(first), Number(second));
+    return arrowDecimalType(Number(first), Number(second));
   }
   const unit = TIMESTAMP_UNITS[first];
-  if (size !== "" && name.startsWith("timestamp") && unit !== undefined) return timestamp(unit);
+  if (size !== "" && name.startsWith("timestamp") && unit !== undefined)
+    return arrowTimestampType(unit);
   const type = SQL_TYPES.get(`${name}${rest}`);
   if (type !== undefined) return type;
   const written = text.toUpperCase();
-  throw notImplemented(`Unsupported SQL type ${written}`);
+  throw notImplementedError(`Unsupported SQL type ${written}`);
 }

@@ -1,7 +1,7 @@
-import { notImplemented, planningError } from "../query-error.ts";
+import { notImplementedError, planningError } from "../query-error.ts";
 import { INT64 } from "./arrow-type.ts";
-import { FUNCTION_ALIASES, REFUSED_FUNCTIONS } from "./functions/function-names.ts";
-import { findFunction } from "./functions/function-table.ts";
+import { FUNCTION_ALIASES, UNSUPPORTED_FUNCTION_ADVICE } from "./functions/function-names.ts";
+import { resolveFunctionCall } from "./functions/function-table.ts";
 import { SPECIAL_FUNCTIONS, translateCurrentTime } from "./functions/special-functions.ts";
 import type { NameScope } from "./scope.ts";
 import type { Expression, FunctionCall, SortKey, WindowSpec } from "./syntax.ts";
@@ -13,7 +13,7 @@ const PRINTED_WITH_BRACKETS = new Set(["array_element", "array_slice"]);
 const UNBOUNDED = "UNBOUNDED PRECEDING";
 
 /** Translates a function call with its arguments and its clauses, such as FILTER and OVER. */
-export function translateCall(
+export function translateFunctionCall(
   call: FunctionCall,
   scope: NameScope,
   translate: Translate,
@@ -48,7 +48,7 @@ export function translateCall(
     return { print, ...special([first, ...others], name, scope.context.nowMs) };
   }
   const given = call.isWithinGroup ? [...clauses.ordered(), ...parameters] : parameters;
-  const found = findFunction(name, given, over !== undefined);
+  const found = resolveFunctionCall(name, given, over !== undefined);
   if (found === undefined) throw unknownFunction(call.name);
   if (!found.isAggregate && (over !== undefined || call.filter !== undefined || call.isDistinct)) {
     throw planningError(`${call.name} looks at one row, so that nothing can stand around it`);
@@ -81,9 +81,9 @@ function canonicalNameOf(name: string): string {
 }
 
 function unknownFunction(name: string): Error {
-  const instead = REFUSED_FUNCTIONS.get(canonicalNameOf(name));
+  const instead = UNSUPPORTED_FUNCTION_ADVICE.get(canonicalNameOf(name));
   if (instead !== undefined) {
-    return notImplemented(`there is no function '${name}' here: ${instead}`);
+    return notImplementedError(`there is no function '${name}' here: ${instead}`);
   }
   return planningError(`Invalid function '${name}'.`);
 }

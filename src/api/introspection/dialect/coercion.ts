@@ -1,9 +1,10 @@
 import { planningError } from "../query-error.ts";
 import {
   type ArrowType,
+  arrowDecimalType,
+  arrowDurationType,
   arrowListType,
-  decimal,
-  duration,
+  arrowTimestampType,
   FLOAT32,
   FLOAT64,
   INT64,
@@ -12,11 +13,10 @@ import {
   NULL,
   parseArrowType,
   type TimeUnit,
-  timestamp,
   UTF8,
   UTF8_VIEW,
 } from "./arrow-type.ts";
-import { convert } from "./conversion.ts";
+import { convertToType } from "./conversion.ts";
 import { sqlWithExactType, type TypedExpression } from "./typed.ts";
 
 const NUMBERS = new Set(["integer", "float", "decimal"]);
@@ -42,13 +42,13 @@ export function commonNumericType(left: ArrowType, right: ArrowType): ArrowType 
   if (left.kind === "decimal" || right.kind === "decimal") {
     const [a, b] = [decimalTypeFor(left), decimalTypeFor(right)];
     const scale = Math.max(a.scale ?? 0, b.scale ?? 0);
-    return decimal(Math.max(wholeDigits(a), wholeDigits(b)) + scale, scale);
+    return arrowDecimalType(Math.max(wholeDigits(a), wholeDigits(b)) + scale, scale);
   }
   const bits = Math.max(left.bits ?? 0, right.bits ?? 0);
   if (left.isSigned === right.isSigned) return (left.bits ?? 0) === bits ? left : right;
   const [signed, unsigned] = left.isSigned === true ? [left, right] : [right, left];
   if ((signed.bits ?? 0) > (unsigned.bits ?? 0)) return signed;
-  if (bits === BITS_MAX) return decimal(DIGITS_OF_64_BITS, 0);
+  if (bits === BITS_MAX) return arrowDecimalType(DIGITS_OF_64_BITS, 0);
   return parseArrowType(`Int${2 * bits}`);
 }
 
@@ -57,7 +57,7 @@ export function commonNumericType(left: ArrowType, right: ArrowType): ArrowType 
  * any other type.
  */
 export function decimalTypeFor(type: ArrowType): ArrowType {
-  return type.kind === "decimal" ? type : decimal(DIGITS_OF_64_BITS, 0);
+  return type.kind === "decimal" ? type : arrowDecimalType(DIGITS_OF_64_BITS, 0);
 }
 
 function wholeDigits({ precision = 0, scale = 0 }: ArrowType): number {
@@ -105,11 +105,11 @@ function commonTime(left: ArrowType, right: ArrowType): ArrowType | undefined {
   const isOf = (...expected: string[]): boolean =>
     expected.every((kind) => kinds.delete(kind as never)) && kinds.size === 0;
   if (left.kind === "timestamp" && right.kind === "timestamp") {
-    return timestamp(finerUnit(left, right), left.zone ?? right.zone);
+    return arrowTimestampType(finerUnit(left, right), left.zone ?? right.zone);
   }
   if (left.kind === "duration" && right.kind === "duration")
-    return duration(finerUnit(left, right));
-  if (isOf("date", "timestamp")) return timestamp("ns");
+    return arrowDurationType(finerUnit(left, right));
+  if (isOf("date", "timestamp")) return arrowTimestampType("ns");
   return undefined;
 }
 
@@ -151,7 +151,7 @@ export function convertToCommonType(
 }
 
 function convertedTo(value: TypedExpression, type: ArrowType): TypedExpression {
-  const converted = convert(value, type);
+  const converted = convertToType(value, type);
   return { ...converted, sql: sqlWithExactType(converted), isExact: true };
 }
 
@@ -182,7 +182,9 @@ export function alignForComparison(
     );
   }
   const sqlOf = (value: TypedExpression): string => {
-    return isSameEngine(value.type, type) ? value.sql : sqlWithExactType(convert(value, type));
+    return isSameEngine(value.type, type)
+      ? value.sql
+      : sqlWithExactType(convertToType(value, type));
   };
   return [sqlOf(left), sqlOf(right)];
 }
@@ -197,7 +199,7 @@ function isSameEngine(left: ArrowType, right: ArrowType): boolean {
  */
 function jsonAs(value: TypedExpression, type: ArrowType): string {
   if (type.kind === "text" || type.kind === "json") return `(${value.sql} ->> '$')`;
-  return convert(value, isNumeric(type) ? FLOAT64 : type, { isTry: true }).sql;
+  return convertToType(value, isNumeric(type) ? FLOAT64 : type, { isTry: true }).sql;
 }
 
 function comparedAs(left: ArrowType, right: ArrowType): ArrowType | undefined {
@@ -207,6 +209,6 @@ function comparedAs(left: ArrowType, right: ArrowType): ArrowType | undefined {
   if (kinds.includes("date") && kinds.includes("integer")) return INT64;
   const common = commonType(left, right);
   const zone = left.zone ?? right.zone;
-  if (common?.kind === "timestamp" && zone !== undefined) return timestamp("ns", zone);
+  if (common?.kind === "timestamp" && zone !== undefined) return arrowTimestampType("ns", zone);
   return common;
 }

@@ -20,7 +20,7 @@ export interface ConversionOptions {
  *
  * @throws QueryError if the types have no conversion, or if a constant does not convert
  */
-export function convert(
+export function convertToType(
   value: TypedExpression,
   type: ArrowType,
   options: ConversionOptions = {},
@@ -150,7 +150,7 @@ function castTo(sql: string, type: ArrowType): string {
 function listAsText(value: TypedExpression, type: ArrowType): string {
   const item = value.type.item ?? UTF8;
   const variable: TypedExpression = { sql: "item", type: item, print: value.print, isExact: true };
-  const text = convert(variable, type).sql;
+  const text = convertToType(variable, type).sql;
   const texts = `list_transform(${sqlWithExactType(value)}, lambda item: coalesce(${text}, ''))`;
   return `('[' || array_to_string(${texts}, ', ') || ']')`;
 }
@@ -260,22 +260,22 @@ function listOfItems(value: TypedExpression, type: ArrowType): string | undefine
   const { item: from } = value.type;
   const { item: to } = type;
   if (to === undefined) return undefined;
-  if (from === undefined) return `[${withExactType(convert(value, to)).sql}]`;
+  if (from === undefined) return `[${withExactType(convertToType(value, to)).sql}]`;
   if (from.kind === "null") return castTo(value.sql, type);
   if (from.engine === to.engine) return value.sql;
   const variable: TypedExpression = { sql: "item", type: from, print: value.print, isExact: true };
   return (
     `list_transform(${sqlWithExactType(value)}, lambda ` +
-    `item: ${sqlWithExactType(convert(variable, to))})`
+    `item: ${sqlWithExactType(convertToType(variable, to))})`
   );
 }
 
 /** Converts a value to text, for `||` and `concat`. */
 export function asText(value: TypedExpression): TypedExpression {
-  return value.type.kind === "text" ? value : { ...convert(value, UTF8), print: value.print };
+  return value.type.kind === "text" ? value : { ...convertToType(value, UTF8), print: value.print };
 }
 
 /** Converts a number to Float64, for mathematical functions. */
 export function asFloat(value: TypedExpression): TypedExpression {
-  return withExactType(convert(value, FLOAT64));
+  return withExactType(convertToType(value, FLOAT64));
 }

@@ -1,4 +1,4 @@
-import { executionError, notImplemented, sqlError } from "../query-error.ts";
+import { executionError, notImplementedError, sqlError } from "../query-error.ts";
 import type { StatementReader } from "./statement-reader.ts";
 import type { Expression, FunctionCall, SortKey, WindowFrame, WindowSpec } from "./syntax.ts";
 
@@ -389,7 +389,7 @@ function readQuantified(
   }
   const list = reader.within(() => readExpression(reader));
   if (isAll || (operator !== "=" && operator !== "==")) {
-    throw notImplemented(`${operator} ANY with a list`);
+    throw notImplementedError(`${operator} ANY with a list`);
   }
   return callOf("array_has", [list, operand]);
 }

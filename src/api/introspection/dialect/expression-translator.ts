@@ -1,35 +1,35 @@
-import { invalidStatement, notImplemented, planningError } from "../query-error.ts";
+import { invalidStatementError, notImplementedError, planningError } from "../query-error.ts";
 import {
+  arrowTimestampType,
   BINARY,
   BOOLEAN,
   INTERVAL,
   NULL,
   parseSqlType,
   TIMESTAMP,
-  timestamp,
 } from "./arrow-type.ts";
-import { translateCall } from "./call-translator.ts";
+import { translateFunctionCall } from "./call-translator.ts";
 import { alignForComparison, convertToCommonType, isNumeric } from "./coercion.ts";
-import { convert } from "./conversion.ts";
-import { matchPattern, translateOperator } from "./operators.ts";
+import { convertToType } from "./conversion.ts";
+import { translateBinaryOperator, translatePatternMatch } from "./operators.ts";
 import type { NameScope, TranslatedQuery } from "./scope.ts";
 import type {
   BetweenExpression,
   CaseExpression,
   Expression,
   InList,
-  InQuery,
+  InSubquery,
   IsExpression,
   Query,
 } from "./syntax.ts";
 import { intervalColumnName, intervalSql } from "./time-text.ts";
 import {
-  NULL_VALUE,
-  numberValue,
+  NULL_EXPRESSION,
+  numberLiteralExpression,
   quoteText,
   sqlWithExactType,
+  stringLiteralExpression,
   type TypedExpression,
-  textValue,
   withExactType,
 } from "./typed.ts";
 
@@ -48,10 +48,10 @@ const TRANSLATORS: {
     scope: NameScope,
   ) => TypedExpression;
 } = {
-  number: ({ text }) => numberValue(text),
-  text: ({ value }) => textValue(value),
+  number: ({ text }) => numberLiteralExpression(text),
+  text: ({ value }) => stringLiteralExpression(value),
   boolean: ({ value }) => truth(String(value), () => `Boolean(${value})`),
-  null: () => NULL_VALUE,
+  null: () => NULL_EXPRESSION,
   bytes: ({ value }) => {
     const print = (): string => `Binary("${Buffer.from(value, "hex").join(",")}")`;
     return { sql: `unhex(${quoteText(value)})`, type: BINARY, print, isExact: true };
@@ -61,10 +61,10 @@ const TRANSLATORS: {
     return { sql: intervalSql(text), type: INTERVAL, print, isExact: true, constant: text };
   },
   column: ({ names }, scope) => scope.resolve(names),
-  call: (call, scope) => translateCall(call, scope, translateExpression),
+  call: (call, scope) => translateFunctionCall(call, scope, translateExpression),
   negative: ({ operand }, scope) => negate(translateExpression(operand, scope)),
   binary: ({ operator, left, right }, scope) =>
-    translateOperator(
+    translateBinaryOperator(
       operator,
       translateExpression(left, scope),
       translateExpression(right, scope),
@@ -82,7 +82,7 @@ const TRANSLATORS: {
     const words = `${isNegated ? "NOT " : ""}${operator}`;
     const print: TypedExpression["print"] = (s) =>
       `${operand.print(s)} ${words} ${pattern.print(s)}`;
-    return { ...matchPattern(operand, pattern, operator, isNegated), print };
+    return { ...translatePatternMatch(operand, pattern, operator, isNegated), print };
   },
   between: translateBetween,
   in: translateIn,
@@ -99,7 +99,7 @@ const TRANSLATORS: {
   cast: ({ operand: from, type: written, isTry }, scope) => {
     const operand = translateExpression(from, scope);
     const type = parseSqlType(written);
-    const converted = convert(operand, type, { isTry, countsSeconds: true });
+    const converted = convertToType(operand, type, { isTry, countsSeconds: true });
     const print: TypedExpression["print"] = (style) =>
       style === "name" ? operand.print(style) : `CAST(${operand.print(style)} AS ${type.name})`;
     return { ...withExactType(converted), type, print };
@@ -143,7 +143,7 @@ function negate(operand: TypedExpression): TypedExpression {
 export function requireBoolean(value: TypedExpression, what: string): TypedExpression {
   if (value.type.kind === "boolean") return value;
   if (value.type.kind === "null") return { ...value, sql: "CAST(NULL AS BOOLEAN)" };
-  throw invalidStatement(`'${what}' requires a boolean expression, got ${value.type.name}`);
+  throw invalidStatementError(`'${what}' requires a boolean expression, got ${value.type.name}`);
 }
 
 function joinConditions(
@@ -207,7 +207,7 @@ function translateIn({ operand, values, isNegated }: InList, scope: NameScope): 
   }
 }
 
-function translateInQuery(expression: InQuery, scope: NameScope): TypedExpression {
+function translateInQuery(expression: InSubquery, scope: NameScope): TypedExpression {
   const operand = translateExpression(expression.operand, scope);
   const { sql, column } = translateColumn(expression.query, scope, "InSubquery");
   const { comparison, isNegated } = expression;
@@ -270,11 +270,11 @@ function translateZone(
   const operand = translateExpression(expression.operand, scope);
   const { constant } = translateExpression(expression.zone, scope);
   if (constant === undefined || !/^(?:utc|\+00:00|z)$/i.test(constant)) {
-    throw notImplemented("times are shown in UTC only");
+    throw notImplementedError("times are shown in UTC only");
   }
-  const type = timestamp("ns", constant);
+  const type = arrowTimestampType("ns", constant);
   return {
-    ...withExactType(convert(convert(operand, TIMESTAMP), type)),
+    ...withExactType(convertToType(convertToType(operand, TIMESTAMP), type)),
     type,
     print: operand.print,
   };

@@ -1,23 +1,23 @@
-import { invalidStatement, planningError, sqlError } from "../query-error.ts";
+import { invalidStatementError, planningError, sqlError } from "../query-error.ts";
 import { arrowListType, NULL } from "./arrow-type.ts";
 import { requireBoolean, translateExpression } from "./expression-translator.ts";
-import { findFunction } from "./functions/function-table.ts";
+import { resolveFunctionCall } from "./functions/function-table.ts";
 import {
-  columnValue,
+  columnExpression,
   type KnownTable,
   NameScope,
-  type OutputColumn,
-  type ScopeColumn,
   type StatementContext,
+  type TranslatedColumn,
+  type VisibleColumn,
 } from "./scope.ts";
 import type { TableReads } from "./statement-reads.ts";
 import type { Join, TableAlias, TableReference } from "./syntax.ts";
 import { quoteName } from "./typed.ts";
 
 /** The translated tables of a FROM clause, and their columns. */
-export interface TranslatedTables {
+export interface TranslatedFromClause {
   readonly sql: string;
-  readonly columns: readonly ScopeColumn[];
+  readonly columns: readonly VisibleColumn[];
   /**
    * The columns and rows to read from the table. Set only if the FROM clause is a single stored
    * table.
@@ -26,7 +26,7 @@ export interface TranslatedTables {
 }
 
 /** Gives each column a name that is unique in the engine, which ignores case. */
-export function withUniqueEngineNames<Column extends Pick<OutputColumn, "name">>(
+export function withUniqueEngineNames<Column extends Pick<TranslatedColumn, "name">>(
   columns: readonly Column[],
 ): readonly (Column & { readonly engineName: string })[] {
   const used = new Set<string>();
@@ -41,13 +41,13 @@ export function withUniqueEngineNames<Column extends Pick<OutputColumn, "name">>
 }
 
 /** Renames columns to the aliases that follow their table's alias, as in `t(a, b)`. */
-export function aliasColumns<Column extends Pick<OutputColumn, "name">>(
+export function aliasColumns<Column extends Pick<TranslatedColumn, "name">>(
   columns: readonly Column[],
   names: readonly string[],
 ): readonly Column[] {
   if (names.length === 0) return columns;
   if (names.length !== columns.length) {
-    throw invalidStatement(
+    throw invalidStatementError(
       `Source table contains ${columns.length} columns but only ` +
         `${names.length} names given as column alias`,
     );
@@ -60,7 +60,7 @@ export function translateTable(
   reference: TableReference,
   context: StatementContext,
   outer: NameScope | undefined,
-): TranslatedTables {
+): TranslatedFromClause {
   switch (reference.kind) {
     case "table": {
       const [name = ""] = reference.names;
@@ -92,7 +92,7 @@ function namedTable(
   table: KnownTable,
   alias: TableAlias | undefined,
   reading?: TableReads,
-): TranslatedTables {
+): TranslatedFromClause {
   const name = alias?.name ?? table.qualifier;
   const engineAlias = quoteName(name.split(".").at(-1) ?? name);
   const columns = aliasColumns(table.columns, alias?.columns ?? []).map((column) => {
@@ -112,10 +112,10 @@ function namedTable(
  */
 function derivedTable(
   sql: string,
-  columns: readonly OutputColumn[],
+  columns: readonly TranslatedColumn[],
   alias: TableAlias | undefined,
   context: StatementContext,
-): TranslatedTables {
+): TranslatedFromClause {
   const engineAlias = quoteName(alias?.name ?? context.newName("rows"));
   const named = alias === undefined ? columns : aliasColumns(distinctNames(columns), alias.columns);
   return {
@@ -130,7 +130,7 @@ function derivedTable(
 }
 
 /** Two columns of one table cannot have the same name: the second `x` becomes `x:1`. */
-function distinctNames(columns: readonly OutputColumn[]): readonly OutputColumn[] {
+function distinctNames(columns: readonly TranslatedColumn[]): readonly TranslatedColumn[] {
   const counts = new Map<string, number>();
   return columns.map((column) => {
     const count = counts.get(column.name) ?? 0;
@@ -143,12 +143,12 @@ function tableOfFunction(
   { name, parameters, alias }: Extract<TableReference, { readonly kind: "function" }>,
   context: StatementContext,
   outer: NameScope | undefined,
-): TranslatedTables {
+): TranslatedFromClause {
   const values = parameters.map((each) =>
     translateExpression(each, new NameScope(context, [], outer)),
   );
   const isList = name === "unnest";
-  const list = isList ? values[0] : findFunction(name, values, false);
+  const list = isList ? values[0] : resolveFunctionCall(name, values, false);
   const isKnown = isList || name === "range" || name === "generate_series";
   if (!isKnown || list === undefined || values.length === 0) {
     throw planningError(`table function '${name}' not found`);
@@ -160,7 +160,7 @@ function tableOfFunction(
   const rows = isList
     ? `(SELECT unnest(${list.sql}) AS ${engineName})`
     : `(SELECT * FROM ${list.sql} AS series(${engineName}))`;
-  const columns: readonly OutputColumn[] = [{ name: column, type, engineName }];
+  const columns: readonly TranslatedColumn[] = [{ name: column, type, engineName }];
   return derivedTable(rows, columns, alias ?? { name, columns: [] }, context);
 }
 
@@ -168,7 +168,7 @@ function translateJoin(
   join: Join,
   context: StatementContext,
   outer: NameScope | undefined,
-): TranslatedTables {
+): TranslatedFromClause {
   const left = translateTable(join.left, context, outer);
   const right = translateTable(join.right, context, outer);
   const rightSql = join.right.kind === "join" ? `(${right.sql})` : right.sql;
@@ -178,7 +178,9 @@ function translateJoin(
   const scope = new NameScope(context, [...left.columns, ...right.columns], outer);
   const conditions =
     join.on === undefined
-      ? shared.map(([one, other]) => `${columnValue(one).sql} = ${columnValue(other).sql}`)
+      ? shared.map(
+          ([one, other]) => `${columnExpression(one).sql} = ${columnExpression(other).sql}`,
+        )
       : [requireBoolean(translateExpression(join.on, scope), "ON").sql];
   const hidden = new Set(shared.map(([, other]) => other));
   const columns = [
@@ -197,11 +199,11 @@ function translateJoin(
 /** Pairs of columns that USING or NATURAL compares. */
 function sharedColumns(
   { using }: Join,
-  left: TranslatedTables,
-  right: TranslatedTables,
-): readonly (readonly [ScopeColumn, ScopeColumn])[] {
+  left: TranslatedFromClause,
+  right: TranslatedFromClause,
+): readonly (readonly [VisibleColumn, VisibleColumn])[] {
   if (using === undefined) return [];
-  const find = (columns: readonly ScopeColumn[], name: string): ScopeColumn | undefined =>
+  const find = (columns: readonly VisibleColumn[], name: string): VisibleColumn | undefined =>
     columns.find((column) => column.name === name && column.isHidden !== true);
   const names = using === "natural" ? left.columns.map(({ name }) => name) : using;
   return names.flatMap((name) => {

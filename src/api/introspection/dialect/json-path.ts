@@ -55,7 +55,10 @@ function stepSql({ sql, type }: TypedExpression, known: string): string {
 }
 
 /** Extracts a member as JSON, as `->` does. */
-export function jsonMember(document: TypedExpression, path: readonly TypedExpression[]): Value {
+export function extractJsonMember(
+  document: TypedExpression,
+  path: readonly TypedExpression[],
+): Value {
   return {
     sql: `CAST(${member(document, path, "->")} AS VARCHAR)`,
     type: JSON_VALUE,
@@ -64,11 +67,17 @@ export function jsonMember(document: TypedExpression, path: readonly TypedExpres
 }
 
 /** Extracts a member as text, as `->>` does. A string loses its quotes. */
-export function jsonText(document: TypedExpression, path: readonly TypedExpression[]): Value {
+export function extractJsonText(
+  document: TypedExpression,
+  path: readonly TypedExpression[],
+): Value {
   return { sql: member(document, path, "->>"), type: UTF8, isExact: true };
 }
 
-export function hasJsonKey(document: TypedExpression, path: readonly TypedExpression[]): Value {
+export function translateJsonContains(
+  document: TypedExpression,
+  path: readonly TypedExpression[],
+): Value {
   const sql = `coalesce(${member(document, path, "->")} IS NOT NULL, false)`;
   const known = `CASE WHEN ${document.sql} IS NOT NULL THEN ${sql} END`;
   return { sql: known, type: BOOLEAN, isExact: true };
@@ -117,15 +126,15 @@ export const JSON_FUNCTIONS: ReadonlyMap<
   string,
   (document: TypedExpression, path: readonly TypedExpression[]) => Value
 > = new Map([
-  ["json_get", jsonMember],
-  ["json_get_json", (document, path) => ({ ...jsonMember(document, path), type: UTF8 })],
-  ["json_as_text", jsonText],
+  ["json_get", extractJsonMember],
+  ["json_get_json", (document, path) => ({ ...extractJsonMember(document, path), type: UTF8 })],
+  ["json_as_text", extractJsonText],
   ["json_get_str", memberOf("'VARCHAR'", UTF8)],
   ["json_get_int", memberOf(`${NUMBERS}, 'VARCHAR'`, INT64)],
   ["json_get_float", memberOf(`${NUMBERS}, 'DOUBLE', 'VARCHAR'`, FLOAT64)],
   ["json_get_bool", memberOf("'BOOLEAN', 'VARCHAR'", BOOLEAN)],
   ["json_get_array", itemsOf],
-  ["json_contains", hasJsonKey],
+  ["json_contains", translateJsonContains],
   ["json_length", lengthOf],
   ["json_len", lengthOf],
   ["json_keys", keysOf],

@@ -1,16 +1,16 @@
-import { notImplemented, planningError } from "../query-error.ts";
+import { notImplementedError, planningError } from "../query-error.ts";
 import {
   type ArrowType,
+  arrowDecimalType,
+  arrowDurationType,
   arrowListType,
+  arrowTimestampType,
   BOOLEAN,
   DATE,
-  decimal,
-  duration,
   FLOAT64,
   INT64,
   INTERVAL,
   NULL,
-  timestamp,
 } from "./arrow-type.ts";
 import {
   alignForComparison,
@@ -21,9 +21,9 @@ import {
   decimalTypeFor,
   isNumeric,
 } from "./coercion.ts";
-import { asFloat, asText, convert } from "./conversion.ts";
-import { hasJsonKey, jsonMember, jsonText } from "./json-path.ts";
-import { wholeDaysSql } from "./time-text.ts";
+import { asFloat, asText, convertToType } from "./conversion.ts";
+import { extractJsonMember, extractJsonText, translateJsonContains } from "./json-path.ts";
+import { intervalInWholeDaysSql } from "./time-text.ts";
 import { quoteText, sqlWithExactType, type TypedExpression } from "./typed.ts";
 
 const COMPARISONS = new Set(["=", "!=", "<", ">", "<=", ">="]);
@@ -41,7 +41,7 @@ const BITS: Readonly<Record<string, string>> = { "&": "&", "|": "|", "<<": "<<",
 const DIGITS_OF_DIVISION = 4;
 
 /** Translates a binary operator. */
-export function translateOperator(
+export function translateBinaryOperator(
   written: string,
   left: TypedExpression,
   right: TypedExpression,
@@ -59,7 +59,7 @@ export function translateOperator(
   if (REGULAR.has(operator)) return { ...matchRegular(left, right, operator), print };
   const pattern = PATTERNS.get(operator);
   if (pattern !== undefined) {
-    return { ...matchPattern(left, right, pattern, operator.startsWith("!")), print };
+    return { ...translatePatternMatch(left, right, pattern, operator.startsWith("!")), print };
   }
   return operateOnBits(operator, left, right, print) ?? operateOnParts(operator, left, right);
 }
@@ -88,7 +88,9 @@ function calculateNumbers(operator: string, left: TypedExpression, right: TypedE
     return { sql: `CAST(NULL AS ${type.engine})`, type, isExact: true };
   }
   if (type.kind === "decimal") return calculateDecimals(operator, left, right);
-  const [leftSql, rightSql] = [left, right].map((value) => sqlWithExactType(convert(value, type)));
+  const [leftSql, rightSql] = [left, right].map((value) =>
+    sqlWithExactType(convertToType(value, type)),
+  );
   const isDivision = operator === "/" || operator === "%";
   if (type.kind === "float" || !isDivision) {
     return { sql: `(${leftSql} ${operator} ${rightSql})`, type };
@@ -111,13 +113,13 @@ function calculateDecimals(operator: string, left: TypedExpression, right: Typed
   const common = commonNumericType(a, b);
   switch (operator) {
     case "*": {
-      const type = decimal(leftDigits + rightDigits + 1, leftScale + rightScale);
+      const type = arrowDecimalType(leftDigits + rightDigits + 1, leftScale + rightScale);
       return { sql: `(${leftSql} * ${rightSql})`, type };
     }
     case "/": {
       // Digits beyond the result's scale are truncated, not rounded.
       const scale = leftScale + DIGITS_OF_DIVISION;
-      const type = decimal(leftDigits - leftScale + rightScale + scale, scale);
+      const type = arrowDecimalType(leftDigits - leftScale + rightScale + scale, scale);
       const raised = (sql = "", by = 0): string => `CAST(${sql} * ${10 ** by} AS HUGEINT)`;
       const quotient =
         `${raised(leftSql, leftScale + rightScale + DIGITS_OF_DIVISION)} // ` +
@@ -128,7 +130,7 @@ function calculateDecimals(operator: string, left: TypedExpression, right: Typed
     case "%":
       return { sql: `(${leftSql} % ${notZero(rightSql ?? "")})`, type: common };
     default: {
-      const type = decimal((common.precision ?? 0) + 1, common.scale ?? 0);
+      const type = arrowDecimalType((common.precision ?? 0) + 1, common.scale ?? 0);
       return { sql: `(${leftSql} ${operator} ${rightSql})`, type };
     }
   }
@@ -176,7 +178,7 @@ function shiftDate(operator: string, date: TypedExpression, length: TypedExpress
   const days =
     length.constant === undefined
       ? `to_days(CAST(epoch_us(${length.sql}) // 86400000000 AS INTEGER))`
-      : wholeDaysSql(length.constant);
+      : intervalInWholeDaysSql(length.constant);
   return {
     sql: `CAST(${sqlWithExactType(date)} ${operator} ${days} AS DATE)`,
     type: DATE,
@@ -188,17 +190,17 @@ function difference(left: TypedExpression, right: TypedExpression): Value | unde
   const isPoint = ({ kind }: ArrowType): boolean => kind === "timestamp" || kind === "date";
   if (!isPoint(left.type) || !isPoint(right.type)) return undefined;
   const isSame = left.type.name === right.type.name;
-  const type = timestamp("ns", left.type.zone ?? right.type.zone);
+  const type = arrowTimestampType("ns", left.type.zone ?? right.type.zone);
   const [leftSql, rightSql] = [left, right].map((value) =>
     value.type.engine === type.engine
       ? sqlWithExactType(value)
-      : sqlWithExactType(convert(value, type)),
+      : sqlWithExactType(convertToType(value, type)),
   );
   const unit = isSame ? (left.type.unit ?? "ns") : "ns";
   // Subtract the timestamps as microseconds. DuckDB's own subtraction yields an interval with days,
   // which would be printed as days.
   const micros = `(epoch_us(${leftSql}) - epoch_us(${rightSql}))`;
-  return { sql: `to_microseconds(${micros})`, type: duration(unit), isExact: true };
+  return { sql: `to_microseconds(${micros})`, type: arrowDurationType(unit), isExact: true };
 }
 
 function power(base: TypedExpression, exponent: TypedExpression): TypedExpression {
@@ -271,7 +273,7 @@ function matchRegular(value: TypedExpression, pattern: TypedExpression, operator
 /**
  * Translates LIKE, ILIKE and SIMILAR TO. In the first two, a backslash escapes the next character.
  */
-export function matchPattern(
+export function translatePatternMatch(
   value: TypedExpression,
   pattern: TypedExpression,
   operator: "LIKE" | "ILIKE" | "SIMILAR TO",
@@ -323,7 +325,7 @@ function operateOnBits(
   if (operator !== "#" && BITS[operator] === undefined) return undefined;
   const [leftSql, rightSql] = [left, right].map((value) => {
     if (isNumeric(value.type) || value.type.kind === "null")
-      return sqlWithExactType(convert(value, INT64));
+      return sqlWithExactType(convertToType(value, INT64));
     throw planningError(
       "Cannot infer common type for bitwise operation " +
         `${left.type.name} ${operator} ${right.type.name}`,
@@ -351,10 +353,10 @@ function operateOnParts(
     return { sql: `list_has_all(${one?.sql}, ${other?.sql})`, type: BOOLEAN, print, isExact: true };
   }
   const print = (): string => `${bareName(left)} ${operator} ${bareName(right)}`;
-  if (operator === "->") return { ...jsonMember(left, [right]), print };
-  if (operator === "->>") return { ...jsonText(left, [right]), print };
-  if (operator === "?") return { ...hasJsonKey(left, [right]), print };
-  throw notImplemented(`Unsupported binary operator: ${operator}`);
+  if (operator === "->") return { ...extractJsonMember(left, [right]), print };
+  if (operator === "->>") return { ...extractJsonText(left, [right]), print };
+  if (operator === "?") return { ...translateJsonContains(left, [right]), print };
+  throw notImplementedError(`Unsupported binary operator: ${operator}`);
 }
 
 /**

@@ -1,8 +1,8 @@
-import { notImplemented } from "../query-error.ts";
+import { notImplementedError } from "../query-error.ts";
 import { readExpression, readSortKeys, readWindow } from "./expression-parser.ts";
 import { StatementReader } from "./statement-reader.ts";
 import type {
-  CommonTable,
+  CommonTableExpression,
   Expression,
   GroupBy,
   Join,
@@ -28,7 +28,7 @@ export function parseQuery(sql: string): Query {
   while (reader.take(";"));
   if (reader.peek().kind === "end") return query;
   if (!isEnded) throw reader.unexpected("end of statement");
-  throw notImplemented("The context currently only supports a single SQL statement");
+  throw notImplementedError("The context currently only supports a single SQL statement");
 }
 
 function readQuery(reader: StatementReader): Query {
@@ -47,11 +47,11 @@ function readQuery(reader: StatementReader): Query {
       if (!reader.take("rows")) reader.take("row");
     } else break;
   }
-  if (reader.isNext("fetch")) throw notImplemented("FETCH clause is not supported yet");
+  if (reader.isNext("fetch")) throw notImplementedError("FETCH clause is not supported yet");
   return { isRecursive, expressions, body, orderBy, limit, offset };
 }
 
-function readCommonTable(reader: StatementReader): CommonTable {
+function readCommonTable(reader: StatementReader): CommonTableExpression {
   const name = reader.name();
   const columns = reader.isNext("(") ? readNames(reader) : [];
   reader.expect("as");
@@ -216,7 +216,7 @@ function readTable(reader: StatementReader): TableReference {
     return { kind: "function", name, parameters, alias: readTableAlias(reader) };
   }
   const alias = readTableAlias(reader);
-  if (reader.isNext("tablesample")) throw notImplemented("TABLESAMPLE");
+  if (reader.isNext("tablesample")) throw notImplementedError("TABLESAMPLE");
   return { kind: "table", names, alias };
 }
 

@@ -1,19 +1,19 @@
-import { invalidStatement, planningError } from "../query-error.ts";
+import { invalidStatementError, planningError } from "../query-error.ts";
 import { NULL } from "./arrow-type.ts";
 import { orderBySql } from "./call-translator.ts";
 import { commonType, convertToCommonType } from "./coercion.ts";
-import { convert } from "./conversion.ts";
+import { convertToType } from "./conversion.ts";
 import { translateExpression } from "./expression-translator.ts";
 import { aliasColumns, withUniqueEngineNames } from "./from-translator.ts";
 import {
   type KnownTable,
   NameScope,
-  type OutputColumn,
   type StatementContext,
+  type TranslatedColumn,
   type TranslatedQuery,
 } from "./scope.ts";
 import { columnAtPosition, translateSelect } from "./select-translator.ts";
-import type { CommonTable, Expression, Query, QueryBody, SortKey } from "./syntax.ts";
+import type { CommonTableExpression, Expression, Query, QueryBody, SortKey } from "./syntax.ts";
 import { quoteName, sqlWithExactType, type TypedExpression } from "./typed.ts";
 
 /**
@@ -43,7 +43,7 @@ export function translateQuery(
 }
 
 function translateCommonTable(
-  { name, columns, query }: CommonTable,
+  { name, columns, query }: CommonTableExpression,
   context: StatementContext,
   isRecursive: boolean,
 ): { readonly table: KnownTable; readonly sql: string } {
@@ -94,7 +94,7 @@ function translateBody(
 
 function orderValue(
   { expression }: SortKey,
-  columns: readonly (OutputColumn & { readonly sql: string })[],
+  columns: readonly (TranslatedColumn & { readonly sql: string })[],
   scope: NameScope,
 ): TypedExpression {
   const column = columnAtPosition(expression, columns);
@@ -119,7 +119,7 @@ function translatePart(
       const left = translatePart(body.left, context, scope);
       const right = translatePart(body.right, context, scope);
       if (left.columns.length !== right.columns.length) {
-        throw invalidStatement(`${body.operator} queries have different number of columns`);
+        throw invalidStatementError(`${body.operator} queries have different number of columns`);
       }
       const columns = left.columns.map((column, index) => ({
         ...column,
@@ -132,10 +132,10 @@ function translatePart(
   }
 }
 
-function typeOfBoth(left: OutputColumn, right: OutputColumn): OutputColumn["type"] {
+function typeOfBoth(left: TranslatedColumn, right: TranslatedColumn): TranslatedColumn["type"] {
   const type = commonType(left.type, right.type, true);
   if (type !== undefined) return type;
-  throw invalidStatement(
+  throw invalidStatementError(
     `UNION column ${left.name} has types ${left.type.name} and ${right.type.name}`,
   );
 }
@@ -143,7 +143,7 @@ function typeOfBoth(left: OutputColumn, right: OutputColumn): OutputColumn["type
 /** Returns the query's SQL with its columns converted to the given types. */
 function withTypes(
   query: TranslatedQuery,
-  columns: readonly OutputColumn[],
+  columns: readonly TranslatedColumn[],
   context: StatementContext,
 ): string {
   const isSame = query.columns.every(({ type }, at) => type.engine === columns[at]?.type.engine);
@@ -157,7 +157,7 @@ function withTypes(
       print: () => column.name,
       isExact: true,
     };
-    const converted = sqlWithExactType(convert(value, columns[index]?.type ?? column.type));
+    const converted = sqlWithExactType(convertToType(value, columns[index]?.type ?? column.type));
     return `${converted} AS ${quoteName(column.engineName)}`;
   });
   return `SELECT ${items.join(", ")} FROM (${query.sql}) AS ${name}`;
@@ -172,7 +172,7 @@ function translateValues(
   const values = rows.map((row) => row.map((value) => translateExpression(value, scope)));
   const count = values[0]?.length ?? 0;
   if (values.some((row) => row.length !== count)) {
-    throw invalidStatement("Inconsistent data length across values list");
+    throw invalidStatementError("Inconsistent data length across values list");
   }
   const columns = Array.from({ length: count }, (_none, index) =>
     convertToCommonType(

@@ -5,7 +5,7 @@ import type { Query, WindowSpec } from "./syntax.ts";
 import type { TypedExpression } from "./typed.ts";
 
 /** A column that expressions can name. */
-export interface ScopeColumn {
+export interface VisibleColumn {
   /** The column's table as the statement names it, including the schema if that was written. */
   readonly qualifier?: string | undefined;
   readonly name: string;
@@ -25,7 +25,7 @@ export interface ScopeColumn {
 }
 
 /** Returns the value of a column, and records that the column has to be read. */
-export function columnValue(column: ScopeColumn): TypedExpression {
+export function columnExpression(column: VisibleColumn): TypedExpression {
   const { sql, type, source, isWithheld = false } = column;
   source?.table.columns.add(source.name);
   return { sql, type, isExact: true, isWithheld, print: () => nameOf(column) };
@@ -34,11 +34,11 @@ export function columnValue(column: ScopeColumn): TypedExpression {
 /** A query in the engine's SQL. */
 export interface TranslatedQuery {
   readonly sql: string;
-  readonly columns: readonly OutputColumn[];
+  readonly columns: readonly TranslatedColumn[];
 }
 
 /** A result column of a query. */
-export interface OutputColumn {
+export interface TranslatedColumn {
   readonly name: string;
   readonly type: ArrowType;
   /** The name in the engine, which is unique within the query. */
@@ -50,8 +50,8 @@ export interface OutputColumn {
 }
 
 /** A column of a table. */
-type KnownColumn = Pick<OutputColumn, "name" | "engineName" | "type" | "isWithheld"> &
-  Pick<ScopeColumn, "yields">;
+type KnownColumn = Pick<TranslatedColumn, "name" | "engineName" | "type" | "isWithheld"> &
+  Pick<VisibleColumn, "yields">;
 
 /** A table that a query can name. */
 export interface KnownTable {
@@ -100,14 +100,14 @@ const NO_ALIASES: ResultAliases = { values: new Map(), comeFirst: false };
  */
 export class NameScope {
   readonly context: StatementContext;
-  readonly columns: readonly ScopeColumn[];
+  readonly columns: readonly VisibleColumn[];
   readonly windows: ReadonlyMap<string, WindowSpec>;
   readonly #outer: NameScope | undefined;
   readonly #aliases: ResultAliases;
 
   constructor(
     context: StatementContext,
-    columns: readonly ScopeColumn[],
+    columns: readonly VisibleColumn[],
     outer?: NameScope,
     windows: ReadonlyMap<string, WindowSpec> = new Map(),
     aliases: ResultAliases = NO_ALIASES,
@@ -150,7 +150,7 @@ export class NameScope {
 
   #find(names: readonly string[]): TypedExpression | undefined {
     const column = this.ownColumn(names);
-    return column && columnValue(column);
+    return column && columnExpression(column);
   }
 
   /**
@@ -158,12 +158,14 @@ export class NameScope {
    *
    * @throws QueryError if the name is ambiguous
    */
-  ownColumn(names: readonly string[]): ScopeColumn | undefined {
+  ownColumn(names: readonly string[]): VisibleColumn | undefined {
     const name = names.at(-1);
     const table = names.slice(0, -1).join(".");
     const found = this.columns.filter((column) => {
       if (column.name !== name) return false;
-      return table === "" ? column.isHidden !== true : isSameTable(column.qualifier ?? "", table);
+      return table === ""
+        ? column.isHidden !== true
+        : isSameTableName(column.qualifier ?? "", table);
     });
     const preferred = found.filter(({ yields }) => yields !== true);
     const [column, other] = table === "" && preferred.length > 0 ? preferred : found;
@@ -176,15 +178,15 @@ export class NameScope {
 }
 
 /** Compares two table names, either of which may include the schema. */
-export function isSameTable(one: string, other: string): boolean {
+export function isSameTableName(one: string, other: string): boolean {
   return one === other || one.endsWith(`.${other}`) || other.endsWith(`.${one}`);
 }
 
-function nameOf({ qualifier, name }: ScopeColumn): string {
+function nameOf({ qualifier, name }: VisibleColumn): string {
   return qualifier === undefined ? name : `${qualifier}.${name}`;
 }
 
-function fullName({ qualifier, name }: ScopeColumn): string {
+function fullName({ qualifier, name }: VisibleColumn): string {
   return qualifier === undefined ? printedName(name) : `${qualifier}.${printedName(name)}`;
 }
 

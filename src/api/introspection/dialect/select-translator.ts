@@ -1,10 +1,10 @@
-import { invalidStatement } from "../query-error.ts";
+import { invalidStatementError } from "../query-error.ts";
 import { orderBySql } from "./call-translator.ts";
 import { requireBoolean, translateExpression } from "./expression-translator.ts";
 import { translateTable, withUniqueEngineNames } from "./from-translator.ts";
 import {
-  columnValue,
-  isSameTable,
+  columnExpression,
+  isSameTableName,
   NameScope,
   type StatementContext,
   type TranslatedQuery,
@@ -39,7 +39,7 @@ export function translateSelect(
   const scope = new NameScope(context, columns, outer, select.windows);
   const items = select.items.flatMap((item) => translateItem(item, scope));
   if (items.length === 0) {
-    throw invalidStatement("SELECT needs something to select");
+    throw invalidStatementError("SELECT needs something to select");
   }
   refuseSameNames(items);
   const outputs = withUniqueEngineNames(
@@ -86,18 +86,18 @@ function translateItem(item: SelectItem, scope: NameScope): readonly Item[] {
 
 function expandStar(table: string | undefined, scope: NameScope): readonly Item[] {
   const columns = scope.columns.filter(({ qualifier, isHidden }) =>
-    table === undefined ? isHidden !== true : isSameTable(qualifier ?? "", table),
+    table === undefined ? isHidden !== true : isSameTableName(qualifier ?? "", table),
   );
   if (columns.length === 0) {
     const detail =
       table === undefined
         ? "SELECT * with no tables specified is not valid"
         : `Invalid qualifier ${table}`;
-    throw invalidStatement(detail);
+    throw invalidStatementError(detail);
   }
   return columns.map((column) => {
     const { name, qualifier } = column;
-    return { name, qualifier, value: columnValue(column) };
+    return { name, qualifier, value: columnExpression(column) };
   });
 }
 
@@ -107,7 +107,7 @@ function refuseSameNames(items: readonly Item[]): void {
     const full = qualifier === undefined ? name : `${qualifier}.${name}`;
     const earlier = positions.get(full);
     if (earlier !== undefined) {
-      throw invalidStatement(
+      throw invalidStatementError(
         "Projections require unique expression names but the expression " +
           `"${full}" at position ${earlier} and "${full}" at position ${position} have the same ` +
           'name. Consider aliasing ("AS") one of them.',
@@ -155,7 +155,7 @@ export function columnAtPosition<Column>(
   const item = items[Number(expression.text) - 1];
   if (item !== undefined) return item;
   const detail = `specified: ${expression.text}, max: ${items.length}`;
-  throw invalidStatement(`Order by column out of bounds, ${detail}`);
+  throw invalidStatementError(`Order by column out of bounds, ${detail}`);
 }
 
 function ordersSql(orderBy: readonly SortKey[], items: readonly Item[], scope: NameScope): string {

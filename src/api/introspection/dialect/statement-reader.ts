@@ -1,6 +1,6 @@
 import { sqlError } from "../query-error.ts";
 import type { Query } from "./syntax.ts";
-import { formatPosition, type Token, tokensOf } from "./token.ts";
+import { formatLineAndColumn, type Token, tokensOf } from "./token.ts";
 
 /** Maximum nesting of expressions and queries. A handwritten statement has about a dozen levels. */
 const DEPTH_MAX = 50;
@@ -163,7 +163,7 @@ export class StatementReader {
     const found =
       token.kind === "end"
         ? "EOF"
-        : `${this.#sql.slice(token.at, end).trim()} at ${formatPosition(this.#sql, token.at)}`;
+        : `${this.#sql.slice(token.at, end).trim()} at ${formatLineAndColumn(this.#sql, token.at)}`;
     const message = `Expected: ${expected}, found: ${found}`;
     return sqlError("QUERY_INVALID", `SQL error: ParserError(${JSON.stringify(message)})`);
   }

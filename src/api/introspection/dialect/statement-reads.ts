@@ -1,4 +1,4 @@
-import type { NameScope, ScopeColumn } from "./scope.ts";
+import type { NameScope, VisibleColumn } from "./scope.ts";
 import type { Expression, Query, Select } from "./syntax.ts";
 
 /**
@@ -22,7 +22,7 @@ export interface TableReads {
   /** Rows that fail any of these equalities cannot affect the result. */
   readonly equalities: ColumnEquality[];
   /** Rows outside any of these ranges cannot affect the result. */
-  readonly ranges: NumberRange[];
+  readonly ranges: ColumnRange[];
   /** The number of rows after which the scan may stop. Undefined if it must read all rows. */
   rowsMax: number | undefined;
 }
@@ -34,7 +34,7 @@ export interface ColumnEquality {
 }
 
 /** A condition that an integer column is between `min` and `max`, inclusive. */
-export interface NumberRange {
+export interface ColumnRange {
   readonly column: string;
   readonly min: number;
   readonly max: number;
@@ -84,7 +84,10 @@ export function conjuncts(condition: Expression | undefined): readonly Expressio
  * Returns the column that an expression names, if it belongs to this scope and not to an outer
  * scope.
  */
-function ownColumn(expression: Expression | undefined, scope: NameScope): ScopeColumn | undefined {
+function ownColumn(
+  expression: Expression | undefined,
+  scope: NameScope,
+): VisibleColumn | undefined {
   return expression?.kind === "column" ? scope.ownColumn(expression.names) : undefined;
 }
 

@@ -20,7 +20,7 @@ export type Expression =
   | LikeExpression
   | BetweenExpression
   | InList
-  | InQuery
+  | InSubquery
   | { readonly kind: "exists"; readonly query: Query; readonly isNegated: boolean }
   | { readonly kind: "subquery"; readonly query: Query }
   | CaseExpression
@@ -86,7 +86,7 @@ export interface InList {
 }
 
 /** IN with a subquery, or a comparison with ANY or ALL of its rows. */
-export interface InQuery {
+export interface InSubquery {
   readonly kind: "in-query";
   readonly isNegated: boolean;
   readonly operand: Expression;
@@ -142,7 +142,7 @@ export interface WindowFrame {
 /** A query with its WITH, ORDER BY, LIMIT and OFFSET clauses. */
 export interface Query {
   readonly isRecursive: boolean;
-  readonly expressions: readonly CommonTable[];
+  readonly expressions: readonly CommonTableExpression[];
   readonly body: QueryBody;
   readonly orderBy: readonly SortKey[];
   readonly limit: Expression | undefined;
@@ -150,7 +150,7 @@ export interface Query {
 }
 
 /** A common table expression. */
-export interface CommonTable {
+export interface CommonTableExpression {
   readonly name: string;
   readonly columns: readonly string[];
   readonly query: Query;

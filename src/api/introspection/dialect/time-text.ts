@@ -82,7 +82,7 @@ function addTo(length: Record<keyof Length, number>, field: keyof Length, size: 
  * Returns the SQL for the months and whole days of an interval, dropping any part of less than a
  * day.
  */
-export function wholeDaysSql(text: string): string {
+export function intervalInWholeDaysSql(text: string): string {
   const { months, days, nanos } = lengthOf(text);
   const more = nanos / BigInt(HOURS_PER_DAY * 3_600 * SECOND);
   return `INTERVAL '${months} months ${BigInt(days) + more} days'`;

@@ -1,4 +1,4 @@
-import { invalidStatement, sqlError } from "../query-error.ts";
+import { invalidStatementError, sqlError } from "../query-error.ts";
 
 /** A lexical token of an SQL statement. */
 export interface Token {
@@ -46,7 +46,7 @@ export function tokensOf(sql: string): readonly Token[] {
 }
 
 /** Formats an offset as line and column, for error messages. */
-export function formatPosition(sql: string, at: number): string {
+export function formatLineAndColumn(sql: string, at: number): string {
   const lines = sql.slice(0, at).split("\n");
   return `Line: ${lines.length}, Column: ${(lines.at(-1)?.length ?? 0) + 1}`;
 }
@@ -75,7 +75,7 @@ function readToken(sql: string, at: number): Read {
   throw sqlError(
     "QUERY_INVALID",
     `SQL error: ParserError("Expected: an expression, ` +
-      `found: ${character} at ${formatPosition(sql, at)}")`,
+      `found: ${character} at ${formatLineAndColumn(sql, at)}")`,
   );
 }
 
@@ -120,7 +120,7 @@ function readQuoted(sql: string, at: number, start: number, kind: "text" | "byte
   }
   const text = sql.slice(start, end).replaceAll(quote + quote, quote);
   if (kind === "bytes" && !/^(?:[0-9a-fA-F]{2})*$/.test(text)) {
-    throw invalidStatement(`Invalid HexStringLiteral '${text}'`);
+    throw invalidStatementError(`Invalid HexStringLiteral '${text}'`);
   }
   return { token: { kind, text, at }, end: end + 1 };
 }
@@ -149,6 +149,6 @@ function readEscapedText(sql: string, at: number): Read {
 function unended(what: string, sql: string, at: number): Error {
   return sqlError(
     "QUERY_INVALID",
-    `SQL error: TokenizerError("${what} at ${formatPosition(sql, at)}")`,
+    `SQL error: TokenizerError("${what} at ${formatLineAndColumn(sql, at)}")`,
   );
 }

@@ -4,7 +4,7 @@ import { type ArrowType, FLOAT64, INT64, NULL, UINT64, UTF8 } from "./arrow-type
  * The style in which an expression is printed. `name` is for the names of result columns. `full` is
  * for the arguments of a function that was called by an alias, which Restate prints in more detail.
  */
-export type PrintStyle = "name" | "full";
+export type ExpressionPrintStyle = "name" | "full";
 
 /**
  * A translated expression: its SQL for the engine, and the type and printed name that clients see.
@@ -13,7 +13,7 @@ export interface TypedExpression {
   /** The SQL, in parentheses where needed, so that it can be embedded anywhere. */
   readonly sql: string;
   readonly type: ArrowType;
-  readonly print: (style: PrintStyle) => string;
+  readonly print: (style: ExpressionPrintStyle) => string;
   /** True if the SQL already has the type `type.engine`, and needs no cast. */
   readonly isExact?: boolean;
   /** True for a column that the caller may not see. */
@@ -43,9 +43,9 @@ export function withExactType(typed: TypedExpression): TypedExpression {
   return typed.isExact === true ? typed : { ...typed, sql: sqlWithExactType(typed), isExact: true };
 }
 
-export const NULL_VALUE: TypedExpression = { sql: "NULL", type: NULL, print: () => "NULL" };
+export const NULL_EXPRESSION: TypedExpression = { sql: "NULL", type: NULL, print: () => "NULL" };
 
-export function textValue(value: string): TypedExpression {
+export function stringLiteralExpression(value: string): TypedExpression {
   const print = (): string => `Utf8("${value}")`;
   return { sql: quoteText(value), type: UTF8, print, isExact: true, constant: value };
 }
@@ -57,7 +57,7 @@ const INT64_MAX = 2n ** 63n - 1n;
  * Translates a number literal. An integer that fits into 64 bits stays an integer, and any other
  * number becomes a Float64.
  */
-export function numberValue(text: string): TypedExpression {
+export function numberLiteralExpression(text: string): TypedExpression {
   const whole = /^-?\d+$/.test(text) ? BigInt(text) : undefined;
   const isSigned = whole !== undefined && whole <= INT64_MAX && whole >= -INT64_MAX - 1n;
   if (whole !== undefined && (isSigned || (whole > 0n && whole <= UINT64_MAX))) {

@@ -97,12 +97,12 @@ export class QueryEngine {
 }
 
 function lockdown({ spillFolder, databasePaths }: EngineSettings): readonly string[] {
-  const allowed = databasePaths.map(quote);
+  const allowed = databasePaths.map(quoteSqlString);
   return [
     "SET GLOBAL TimeZone = 'UTC'",
     // For ORDER BY with LIMIT, find the top rows before reading their other columns.
     `SET GLOBAL late_materialization_max_rows = ${PAGE_ROWS}`,
-    `SET temp_directory = ${quote(spillFolder ?? "")}`,
+    `SET temp_directory = ${quoteSqlString(spillFolder ?? "")}`,
     ...(spillFolder === undefined ? [] : [`SET max_temp_directory_size = '${SPILL_BYTES_MAX}B'`]),
     `SET allowed_paths = [${allowed.join(", ")}]`,
     "SET enable_external_access = false",
@@ -117,7 +117,8 @@ function lockdown({ spillFolder, databasePaths }: EngineSettings): readonly stri
  * Quotes a string as an SQL literal. A string with a NUL, which would end the statement, becomes an
  * expression.
  */
-export function quote(text: string): string {
-  if (text.includes("\0")) return `(${text.split("\0").map(quote).join(" || chr(0) || ")})`;
+export function quoteSqlString(text: string): string {
+  if (text.includes("\0"))
+    return `(${text.split("\0").map(quoteSqlString).join(" || chr(0) || ")})`;
   return `'${text.replaceAll("'", "''")}'`;
 }

@@ -1,14 +1,14 @@
 import { createHash } from "node:crypto";
 import type { ProblemCause, StateCounts } from "#core/api-types/lists";
 import { type InvocationDisplayState, printFilterWord } from "#core/filter-words/index";
-import { quote } from "../engine/query-engine.ts";
+import { quoteSqlString } from "../engine/query-engine.ts";
 import { HAS_OWN_RESULT_SQL } from "./conditions.ts";
 import { VARIABLE_PART_MARK } from "./problem.ts";
 import {
   formatTimeOrNull,
+  type InvocationRowSource,
   type Row,
-  type RowSource,
-  readByState,
+  readCachedPerState,
   textOrNull,
   timestampSql,
 } from "./row-source.ts";
@@ -31,8 +31,8 @@ const FINGERPRINT_CHARACTERS = 12;
  */
 const ORDER = ["failing", "paused", "waiting", "queued", "failed"] as const;
 
-/** Data that the invocation summary has already computed, and passes to `findCauses`. */
-export interface CauseInputs {
+/** Data that the invocation summary has already computed, and passes to `findProblemCauses`. */
+export interface ProblemCauseInputs {
   readonly counts: StateCounts;
   /** The ids of removed deployments. */
   readonly removed: readonly string[];
@@ -43,9 +43,9 @@ export interface CauseInputs {
  * Finds the invocations that are failing, paused or stuck, or that failed in the last day, and
  * groups them by cause.
  */
-export async function findCauses(
-  source: RowSource,
-  { counts, removed, hour }: CauseInputs,
+export async function findProblemCauses(
+  source: InvocationRowSource,
+  { counts, removed, hour }: ProblemCauseInputs,
 ): Promise<readonly ProblemCause[]> {
   // The histogram has one bucket per minute of the last hour. All older invocations go into one
   // extra bucket before them.
@@ -65,13 +65,13 @@ export async function findCauses(
   const isRemoved =
     removed.length === 0
       ? "false"
-      : `coalesce(deployment IN (${removed.map(quote).join()}), false)`;
+      : `coalesce(deployment IN (${removed.map(quoteSqlString).join()}), false)`;
   const byError = (last: string, where: string) => `
     SELECT state, service, handler, step, problem, ${grouped},
       CASE WHEN min(error) = max(error) THEN min(error) END AS error,
       CASE WHEN bool_and(${isRemoved}) THEN max(deployment) END AS deployment
     FROM (${rows(last)} WHERE ${where}) GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}`;
-  const failing = await readByState(
+  const failing = await readCachedPerState(
     source,
     { name: "causes", states: (["failing", "paused"] as const).filter((state) => hasAny([state])) },
     (isInState) => byError("coalesce(last_start_at, modified_at)", isInState),
@@ -113,7 +113,7 @@ export async function findCauses(
  * the last minutes to be read again.
  */
 async function readFailed(
-  source: RowSource,
+  source: InvocationRowSource,
   hour: TimeBuckets,
   sqlOf: (where: string) => string,
 ): Promise<readonly Row[]> {
@@ -152,7 +152,7 @@ function joinFailed(earlier: Row, later: Row): Row {
  * key's lock.
  */
 async function withHolders(
-  source: RowSource,
+  source: InvocationRowSource,
   queues: readonly Row[],
   counts: StateCounts,
 ): Promise<readonly Row[]> {
@@ -162,7 +162,7 @@ async function withHolders(
   for (const state of HOLDING) {
     const lacking = queues.filter((queue) => !holders.has(nameOf(queue)));
     if (lacking.length === 0 || counts[state] === undefined) continue;
-    const keys = lacking.map((queue) => quote(String(queue["service_key"]))).sort();
+    const keys = lacking.map((queue) => quoteSqlString(String(queue["service_key"]))).sort();
     const sql = `
       SELECT target_service_name AS service, target_service_key AS service_key, scope,
         target_handler_name AS handler, id AS holder FROM ${source.table}

@@ -9,10 +9,10 @@ import {
 } from "#core/filter-words/index";
 import { invocationIdToBytes, parseInvocationId } from "#core/model/index";
 import { AWAIT_KIND_BITS } from "#runtime/partition/sql-index-feed/sql-index-source";
-import { quote } from "../engine/query-engine.ts";
+import { quoteSqlString } from "../engine/query-engine.ts";
 import { matchesPatternSql } from "../pattern-sql.ts";
 import { rowKeyOf } from "../sql-index/index-store.ts";
-import { type RowSource, timestampAgoSql } from "./row-source.ts";
+import { type InvocationRowSource, timestampAgoSql } from "./row-source.ts";
 
 /** For each filter field, the index columns whose whole value has to match. */
 const EXACT: Readonly<Partial<Record<TextField, readonly string[]>>> = {
@@ -57,7 +57,7 @@ export const LOST_WAITS_TABLE = "lost_waits";
 /** Milliseconds from the first attempt to the end, or until now. */
 export const DURATION_MS_SQL = `epoch_ms(coalesce(completed_at, now())) - epoch_ms(running_at)`;
 
-export const IS_UNFINISHED = `state IN (${UNFINISHED_STATES.map(quote).join(", ")})`;
+export const IS_UNFINISHED_SQL = `state IN (${UNFINISHED_STATES.map(quoteSqlString).join(", ")})`;
 
 /**
  * SQL condition that excludes debounced, batched or singleton calls that only received the result
@@ -71,9 +71,9 @@ export const HAS_OWN_RESULT_SQL = "answered_by IS NULL";
  */
 export function bulkOperationFilterSql(
   { terms, onlyRuns }: Pick<InvocationIdsQuery, "terms" | "onlyRuns">,
-  { table, found }: Pick<RowSource, "table" | "found">,
+  { table, found }: Pick<InvocationRowSource, "table" | "found">,
 ): string {
-  const matches = filterSql(terms, found);
+  const matches = invocationFilterSql(terms, found);
   if (onlyRuns !== true) return matches;
   const matching = `SELECT id FROM ${table} WHERE ${matches}`;
   return `${matches} AND (${HAS_OWN_RESULT_SQL} OR answered_by NOT IN (${matching}))`;
@@ -85,7 +85,7 @@ export function bulkOperationFilterSql(
 export type PayloadMatches = ReadonlyMap<FilterTerm, string>;
 
 /** Translates filter terms into an SQL condition on the index. */
-export function filterSql(terms: readonly FilterTerm[], found?: PayloadMatches): string {
+export function invocationFilterSql(terms: readonly FilterTerm[], found?: PayloadMatches): string {
   if (terms.length === 0) return "true";
   return terms
     .map((term) => {
@@ -99,7 +99,7 @@ export function filterSql(terms: readonly FilterTerm[], found?: PayloadMatches):
 function conditionOf(term: FilterTerm, found: string | undefined): string {
   switch (term.field) {
     case "state":
-      return `state IN (${term.values.map(quote).join(", ")})`;
+      return `state IN (${term.values.map(quoteSqlString).join(", ")})`;
     case "waits":
       return any(term.values.map((wait) => WAITS[wait]));
     case "since":
@@ -138,8 +138,8 @@ function matches(field: TextField, pattern: TextPattern): readonly string[] {
 function equals(column: string, text: string): string {
   const id = column === "id" ? parseInvocationId(text) : undefined;
   if (id?.ok === true)
-    return `row_key = ${rowKeyOf(invocationIdToBytes(id.value))}::UBIGINT AND id = ${quote(text)}`;
-  return `${column} = ${quote(text)}`;
+    return `row_key = ${rowKeyOf(invocationIdToBytes(id.value))}::UBIGINT AND id = ${quoteSqlString(text)}`;
+  return `${column} = ${quoteSqlString(text)}`;
 }
 
 /** Returns the condition that a column contains a pattern, in the same case. */
@@ -154,18 +154,18 @@ function containsSql(column: string, pattern: TextPattern): string {
     return matchesPatternSql(
       `lower(${column})`,
       ["", ...pattern.parts, ""],
-      (text) => `lower(${quote(text)})`,
+      (text) => `lower(${quoteSqlString(text)})`,
     );
   }
   const asTyped = containsCaseSensitiveSql(column, pattern);
   if (whole.toLowerCase() === whole.toUpperCase()) return asTyped;
   // Try the exact case first, since lowering the case costs several times as much as searching.
-  const inAnyCase = `contains(lower(${column}), lower(${quote(whole)}))`;
+  const inAnyCase = `contains(lower(${column}), lower(${quoteSqlString(whole)}))`;
   return `CASE WHEN ${asTyped} THEN true ELSE ${inAnyCase} END`;
 }
 
 function timeOf(moment: FilterTime): string {
-  if ("time" in moment) return `TIMESTAMPTZ ${quote(moment.time)}`;
+  if ("time" in moment) return `TIMESTAMPTZ ${quoteSqlString(moment.time)}`;
   return timestampAgoSql(moment.agoMs);
 }
 

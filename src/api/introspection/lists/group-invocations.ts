@@ -1,9 +1,9 @@
 import type { InvocationCountsByStatus, ShortInvocation } from "#core/api-types/lists";
 import type { CountsByStatusQuery } from "#core/filter-words/index";
-import { quote } from "../engine/query-engine.ts";
+import { quoteSqlString } from "../engine/query-engine.ts";
 import { bulkOperationFilterSql } from "./conditions.ts";
 import { listedInvocationColumnsSql, toListedInvocation } from "./invocation-line.ts";
-import type { RowSource } from "./row-source.ts";
+import type { InvocationRowSource } from "./row-source.ts";
 
 const EXAMPLES_MAX = 10;
 const SHORT = ["id", "state", "service", "key", "handler", "scope", "created_at"] as const;
@@ -12,8 +12,8 @@ const SHORT = ["id", "state", "service", "key", "handler", "scope", "created_at"
  * Counts invocations, grouped by the properties that decide whether a bulk operation applies to
  * them.
  */
-export async function groupInvocations(
-  source: RowSource,
+export async function countInvocationsByStatus(
+  source: InvocationRowSource,
   query: CountsByStatusQuery,
 ): Promise<Omit<InvocationCountsByStatus, "indexing">> {
   const rows = await source.read(`
@@ -43,12 +43,12 @@ export async function groupInvocations(
 
 /** Reads the given invocations, oldest first. */
 async function readExamples(
-  source: RowSource,
+  source: InvocationRowSource,
   ids: readonly string[],
 ): Promise<readonly ShortInvocation[]> {
   if (ids.length === 0) return [];
   const rows = await source.read(`
     SELECT ${listedInvocationColumnsSql(SHORT)} FROM ${source.table}
-    WHERE id IN (${ids.map(quote).join()}) ORDER BY created_at, id`);
+    WHERE id IN (${ids.map(quoteSqlString).join()}) ORDER BY created_at, id`);
   return rows.map((row) => toListedInvocation(row, SHORT));
 }

@@ -7,7 +7,7 @@ import type { EngineConnection } from "../engine/engine-connection.ts";
 import type { QueryEngine } from "../engine/query-engine.ts";
 import { RequestSlots } from "../process/request-slots.ts";
 import type { Watchdog } from "../process/watchdog.ts";
-import { type LostInvocations, machineMonotonicMs } from "../queries/worker-protocol.ts";
+import { type LostWaitInvocations, machineMonotonicMs } from "../queries/worker-protocol.ts";
 import { restrictionsSql } from "../restrictions-sql.ts";
 import {
   fillTempInvocationTable,
@@ -17,8 +17,8 @@ import {
 import type { SqlIndex } from "../sql-index/sql-index.ts";
 import type { TableContext } from "../table.ts";
 import { LOST_WAITS_TABLE } from "./conditions.ts";
-import { groupInvocations } from "./group-invocations.ts";
-import { listIds, listInvocations } from "./list-invocations.ts";
+import { countInvocationsByStatus } from "./group-invocations.ts";
+import { listInvocationIds, listInvocations } from "./list-invocations.ts";
 import {
   type NoPayloadSearchReason,
   payloadSearchInfo,
@@ -26,10 +26,10 @@ import {
 } from "./not-searched.ts";
 import { PayloadSearch } from "./payload-search.ts";
 import { RowCache } from "./row-cache.ts";
-import type { RowSource } from "./row-source.ts";
+import type { InvocationRowSource } from "./row-source.ts";
 import { summarizeInvocations } from "./summarize.ts";
-import { findTraffic } from "./traffic.ts";
-import { UsualRuns } from "./usual-runs.ts";
+import { readCallGraph } from "./traffic.ts";
+import { TypicalRunStatsCache } from "./usual-runs.ts";
 
 export interface InvocationListsOptions {
   readonly engine: () => Promise<QueryEngine>;
@@ -79,7 +79,7 @@ export interface ListQueryContext {
    * The invocations that are stuck because a restore has lost what they wait for. Set if the query
    * filters by `waits:lost`.
    */
-  readonly lost?: LostInvocations | undefined;
+  readonly lost?: LostWaitInvocations | undefined;
 }
 
 interface RunningQuery extends ListQueryContext {
@@ -109,7 +109,7 @@ export class InvocationLists {
   readonly #options: InvocationListsOptions;
   readonly #slots = new RequestSlots(CONCURRENCY);
   readonly #encoder = new TextEncoder();
-  readonly #usualRuns: UsualRuns;
+  readonly #usualRuns: TypicalRunStatsCache;
   readonly #freeConnections: PooledConnection[] = [];
   readonly #kept = new RowCache();
   readonly #resumedAtMs: number;
@@ -119,7 +119,7 @@ export class InvocationLists {
 
   constructor(options: InvocationListsOptions) {
     this.#options = options;
-    this.#usualRuns = new UsualRuns(options);
+    this.#usualRuns = new TypicalRunStatsCache(options);
     this.#resumedAtMs = options.isReplacement ? performance.now() + RESUME_MS : 0;
   }
 
@@ -213,7 +213,7 @@ export class InvocationLists {
     // If the index lags, tell the client to poll again soon, so that stale rows do not stay until
     // the next change.
     let renewAtMs = isCaughtUp ? Number.POSITIVE_INFINITY : performance.now() + INDEX_WAIT_MS;
-    const source: RowSource = {
+    const source: InvocationRowSource = {
       table: tableWithin(SQL_INDEX_TABLE, limits),
       isWhole: true,
       found: payloadPosition && (await search.find(terms, payloadPosition)),
@@ -250,7 +250,7 @@ export class InvocationLists {
       tableContext: context,
     });
     const read = (sql: string) => connection.readRows(sql);
-    const source: RowSource = {
+    const source: InvocationRowSource = {
       table: tableWithin(IN_FLIGHT, limits),
       isWhole: false,
       read,
@@ -310,17 +310,17 @@ function leftOf(timeoutMs: number | undefined, requestedAtMs: number): number {
   return Math.max(least, Math.min(timeoutMs, INDEX_WAIT_MS) - waitedMs);
 }
 
-function find(source: RowSource, query: PooledQuery): Promise<object> {
+function find(source: InvocationRowSource, query: PooledQuery): Promise<object> {
   switch (query.kind) {
     case "summary":
       return summarizeInvocations(source, query.removed);
     case "traffic":
-      return findTraffic(source);
+      return readCallGraph(source);
     case "list":
       return listInvocations(source, query);
     case "ids":
-      return listIds(source, query);
+      return listInvocationIds(source, query);
     case "groups":
-      return groupInvocations(source, query);
+      return countInvocationsByStatus(source, query);
   }
 }

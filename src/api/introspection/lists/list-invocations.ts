@@ -6,9 +6,14 @@ import type {
   InvocationSortOrder,
 } from "#core/filter-words/index";
 import { QueryError } from "../query-error.ts";
-import { bulkOperationFilterSql, filterSql } from "./conditions.ts";
+import { bulkOperationFilterSql, invocationFilterSql } from "./conditions.ts";
 import { listedInvocationColumnsSql, toListedInvocation } from "./invocation-line.ts";
-import { formatTimeOrNull, type Row, type RowSource, timestampSql } from "./row-source.ts";
+import {
+  formatTimeOrNull,
+  type InvocationRowSource,
+  type Row,
+  timestampSql,
+} from "./row-source.ts";
 
 type Order = readonly [value: string, order: "ASC" | "DESC"];
 /** The sort expression and direction for each sort order. */
@@ -37,7 +42,7 @@ const CURSOR = /^(-?\d{1,19})\.(\d{1,20})(?:\.(\d{1,15}))?$/;
 
 /** Returns a page of the invocations that match the filter, with counts over all matches. */
 export async function listInvocations(
-  source: RowSource,
+  source: InvocationRowSource,
   query: InvocationListQuery,
 ): Promise<Omit<InvocationList, "as_of" | "indexing">> {
   const { terms, sort, after, limit } = query;
@@ -63,13 +68,13 @@ export async function listInvocations(
   };
 }
 
-function hasSearch({ found }: RowSource): boolean {
+function hasSearch({ found }: InvocationRowSource): boolean {
   return found !== undefined && found.size > 0;
 }
 
 /** Reads a page, plus an extra row that shows whether more follow. */
 function readPage(
-  source: RowSource,
+  source: InvocationRowSource,
   { terms, sort, after, limit }: InvocationListQuery,
   { atMs, bound }: { readonly atMs: number; readonly bound: string },
 ): Promise<readonly Row[]> {
@@ -77,7 +82,7 @@ function readPage(
   const behind = after === undefined ? "true" : conditionBehind(sort, after);
   const first = (where: string) => `FROM ${source.table} WHERE ${where} AND ${bound}
     ORDER BY ${TIMES[sort] ?? value} ${order} NULLS LAST, row_key LIMIT ${limit + 1}`;
-  const matching = first(`${filterSql(terms, source.found)} AND ${behind}`);
+  const matching = first(`${invocationFilterSql(terms, source.found)} AND ${behind}`);
   // Find the page's keys first. After a join, the engine would read all columns of all rows before
   // it sorts them.
   const narrowed = first(`payload_key IN (SELECT payload_key ${matching})`);
@@ -107,7 +112,7 @@ function boundOfNewest(bars: CountSeries | null, count: number): string | undefi
  * the console offers them.
  */
 async function countMatches(
-  source: RowSource,
+  source: InvocationRowSource,
   terms: readonly FilterTerm[],
 ): Promise<Pick<InvocationList, "count" | "states" | "over_time">> {
   const { state: ofState = [], other = [] } = Object.groupBy(terms, ({ field }) =>
@@ -118,14 +123,14 @@ async function countMatches(
     `
     WITH matches AS MATERIALIZED (
       SELECT state, epoch_us(created_at) AS us FROM ${source.table}
-      WHERE ${filterSql(other, source.found)}),
+      WHERE ${invocationFilterSql(other, source.found)}),
     span AS (
       SELECT min(us) AS first,
         greatest(${BAR_MS_MIN}, (max(us) - min(us)) // ${BARS_MAX * 1_000} + 1) AS step_ms
-      FROM matches WHERE ${filterSql(ofState)})
+      FROM matches WHERE ${invocationFilterSql(ofState)})
     SELECT state::VARCHAR AS name, bar, count, first // 1000 AS first, step_ms FROM (
       SELECT state, count(*) AS count,
-        CASE WHEN ${filterSql(ofState)} THEN (us - first) // (step_ms * 1000) END AS bar
+        CASE WHEN ${invocationFilterSql(ofState)} THEN (us - first) // (step_ms * 1000) END AS bar
       FROM matches, span GROUP BY ALL), span ORDER BY name`,
   );
   const states: Record<string, number> = {};
@@ -145,8 +150,8 @@ async function countMatches(
  * Returns a page of the ids of matching invocations, oldest first. Thousands of ids cost no more
  * than one page of full rows.
  */
-export async function listIds(
-  source: RowSource,
+export async function listInvocationIds(
+  source: InvocationRowSource,
   { after, limit, ...query }: InvocationIdsQuery,
 ): Promise<SelectedInvocationIdPage> {
   const behind = after === undefined ? "true" : conditionBehind("oldest", after);

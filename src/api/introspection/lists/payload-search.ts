@@ -6,9 +6,13 @@ import {
 } from "#core/filter-words/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
-import { foldCase, PAYLOAD_TABLE, type PayloadPosition } from "../sql-index/payload-table.ts";
+import { foldCase, PAYLOAD_TABLE, type PayloadTablePosition } from "../sql-index/payload-table.ts";
 import { nonMatchingBlocksSql } from "../sql-index/signatures.ts";
-import { containsCaseSensitiveSql, filterSql, type PayloadMatches } from "./conditions.ts";
+import {
+  containsCaseSensitiveSql,
+  invocationFilterSql,
+  type PayloadMatches,
+} from "./conditions.ts";
 
 /** Maximum number of cached searches. A filter has at most this many terms. */
 const SEARCHES_MAX = 50;
@@ -38,7 +42,7 @@ interface Found {
 
 interface Search {
   readonly table: string;
-  position: PayloadPosition;
+  position: PayloadTablePosition;
   keyCount: number;
 }
 
@@ -62,7 +66,10 @@ export class PayloadSearch {
   }
 
   /** Runs the search for each payload term once, for use by all statements of a query. */
-  async find(terms: readonly FilterTerm[], position: PayloadPosition): Promise<PayloadMatches> {
+  async find(
+    terms: readonly FilterTerm[],
+    position: PayloadTablePosition,
+  ): Promise<PayloadMatches> {
     const searched = searchedIn(terms);
     const used = new Set(searched.map(({ wanted }) => JSON.stringify(wanted)));
     await this.#evict(used, position);
@@ -77,7 +84,7 @@ export class PayloadSearch {
       // not cached.
       const rows = await this.#connection.read(
         `CREATE OR REPLACE TEMP TABLE found_rows_${index} AS SELECT payload_key
-         FROM ${SQL_INDEX_TABLE} WHERE ${filterSql([{ ...term, isNot: false }])}`,
+         FROM ${SQL_INDEX_TABLE} WHERE ${invocationFilterSql([{ ...term, isNot: false }])}`,
       );
       const keys = `FROM ${table} UNION ALL FROM temp.found_rows_${index}`;
       found.push({ term, keys, keyCount: keyCount + Number(rows[0]?.[0]) });
@@ -85,7 +92,7 @@ export class PayloadSearch {
     return narrowed(found);
   }
 
-  async #search(wanted: Wanted, position: PayloadPosition): Promise<Search> {
+  async #search(wanted: Wanted, position: PayloadTablePosition): Promise<Search> {
     const name = JSON.stringify(wanted);
     const search = this.#searches.get(name) ?? (await this.#begin(position));
     this.#searches.delete(name);
@@ -117,13 +124,13 @@ export class PayloadSearch {
     return isNoneOf(rows.map(([block]) => Number(block)));
   }
 
-  async #begin({ edition }: PayloadPosition): Promise<Search> {
+  async #begin({ edition }: PayloadTablePosition): Promise<Search> {
     const name = `found_${++this.#lastNumber}`;
     await this.#connection.run(`CREATE TEMP TABLE ${name} (payload_key UBIGINT)`);
     return { table: `temp.${name}`, position: { edition, batch: 0 }, keyCount: 0 };
   }
 
-  async #evict(used: ReadonlySet<string>, { edition }: PayloadPosition): Promise<void> {
+  async #evict(used: ReadonlySet<string>, { edition }: PayloadTablePosition): Promise<void> {
     let keyCount = [...this.#searches.values()].reduce((sum, each) => sum + each.keyCount, 0);
     for (const [name, search] of this.#searches) {
       const isFull = this.#searches.size > SEARCHES_MAX || keyCount > KEYS_MAX;

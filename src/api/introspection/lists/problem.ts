@@ -26,7 +26,7 @@ export function holdsKeyLock({ status, target }: InvocationRow): boolean {
  * Returns the first line of the invocation's final error, or else of its last attempt's error. It
  * hides signed tokens, and truncates a long line.
  */
-export function errorOf(row: InvocationRow): string | undefined {
+export function errorSummaryOf(row: InvocationRow): string | undefined {
   const failure = failureOf(row);
   if (failure === undefined) return undefined;
   const line = hideSignedTokens(failure.message.split("\n", 1)[0] ?? "");
@@ -38,7 +38,7 @@ export function errorOf(row: InvocationRow): string | undefined {
  * same problem.
  */
 export function normalizedErrorOf(row: InvocationRow): string | undefined {
-  return errorOf(row)?.replaceAll(VARIABLE_PARTS, VARIABLE_PART_MARK);
+  return errorSummaryOf(row)?.replaceAll(VARIABLE_PARTS, VARIABLE_PART_MARK);
 }
 
 function failureOf({ completionFailure, attempt }: InvocationRow): Failure | undefined {

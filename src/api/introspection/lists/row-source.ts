@@ -1,6 +1,6 @@
 import type { FilterTerm, InvocationDisplayState } from "#core/filter-words/index";
 import { formatRfc3339 } from "#core/model/index";
-import type { StateChange } from "../sql-index/state-marks.ts";
+import type { IndexChangeKind } from "../sql-index/state-marks.ts";
 
 /** A result row with plain JavaScript values. */
 export type Row = Readonly<Record<string, unknown>>;
@@ -9,7 +9,7 @@ export type Row = Readonly<Record<string, unknown>>;
  * The table from which list queries read: the SQL index, or a temporary table with the same
  * columns.
  */
-export interface RowSource {
+export interface InvocationRowSource {
   /** The table's name or subquery, for use in FROM. */
   readonly table: string;
   /** False if the table has only the invocations that are running on this node. */
@@ -23,7 +23,7 @@ export interface RowSource {
    *
    * @param name the cache key; a new statement with the same name replaces the cached statement
    */
-  readAfter(change: StateChange, name: string, sql: string): Promise<readonly Row[]>;
+  readAfter(change: IndexChangeKind, name: string, sql: string): Promise<readonly Row[]>;
   /**
    * Reads rows that are expensive and change little. A polled query may get cached rows that are
    * some seconds old.
@@ -37,8 +37,8 @@ export interface RowSource {
  * Runs a statement for each of the states. It reuses the cached rows of states that have not
  * changed.
  */
-export async function readByState(
-  source: RowSource,
+export async function readCachedPerState(
+  source: InvocationRowSource,
   { name, states }: { readonly name: string; readonly states: readonly InvocationDisplayState[] },
   sqlOf: (isInState: string, state: InvocationDisplayState) => string,
 ): Promise<readonly Row[]> {

@@ -11,16 +11,21 @@ import {
   type InvocationDisplayState,
   UNFINISHED_STATES,
 } from "#core/filter-words/index";
-import { findCauses } from "./causes.ts";
-import { HAS_OWN_RESULT_SQL, IS_UNFINISHED } from "./conditions.ts";
-import { type Row, type RowSource, readByState, timestampAgoSql } from "./row-source.ts";
+import { findProblemCauses } from "./causes.ts";
+import { HAS_OWN_RESULT_SQL, IS_UNFINISHED_SQL } from "./conditions.ts";
 import {
-  bucketsUntil,
+  type InvocationRowSource,
+  type Row,
+  readCachedPerState,
+  timestampAgoSql,
+} from "./row-source.ts";
+import {
+  countEndedPerMinute,
   MINUTE_MS,
   readEndedHistograms,
-  readEndedPerMinute,
   readUpcomingHistograms,
   sumByBucket,
+  timeBucketsEndingAt,
 } from "./timeline.ts";
 
 const HANDLERS_MAX = 500;
@@ -49,11 +54,11 @@ const NOTHING: CompletionStats = {
  * problems.
  */
 export async function summarizeInvocations(
-  source: RowSource,
+  source: InvocationRowSource,
   removed: readonly string[] = [],
 ): Promise<Omit<InvocationSummary, "as_of" | "indexing">> {
   const handler = "target_service_name AS service, target_handler_name AS handler, state";
-  const open = await readByState(
+  const open = await readCachedPerState(
     source,
     { name: "open", states: UNFINISHED_STATES },
     (isInState) => `
@@ -64,14 +69,14 @@ export async function summarizeInvocations(
     "ended",
     `
     SELECT ${handler}, count(*) AS count
-    FROM ${source.table} WHERE NOT ${IS_UNFINISHED} AND ${HAS_OWN_RESULT_SQL} GROUP BY ALL`,
+    FROM ${source.table} WHERE NOT ${IS_UNFINISHED_SQL} AND ${HAS_OWN_RESULT_SQL} GROUP BY ALL`,
   );
   const counted = [...open, ...ended];
   const total = sumCountsByState(counted);
   const byHandler = Map.groupBy(counted, ({ service, handler }) => nameOf(service, handler));
   const nowMs = Date.now();
-  const hour = bucketsUntil(nowMs);
-  const minutes = await readEndedPerMinute(source, hour);
+  const hour = timeBucketsEndingAt(nowMs);
+  const minutes = await countEndedPerMinute(source, hour);
   const lately = sumByBucket(minutes, hour).slice(-5);
   const paces = await readPaces(source, lately.reduce((sum, count) => sum + count) > BUSY_RUNS);
   const minutesOf = Map.groupBy(minutes, ({ service, handler }) => nameOf(service, handler));
@@ -87,7 +92,7 @@ export async function summarizeInvocations(
     };
   });
   handlers.sort((left, right) => weightOf(right) - weightOf(left));
-  const causes = await findCauses(source, { counts: total, removed, hour });
+  const causes = await findProblemCauses(source, { counts: total, removed, hour });
   const stranded = causes.filter(({ state }) => state === "waiting");
   const strandedCount = stranded.reduce((sum, { count }) => sum + count, 0);
   return {
@@ -134,7 +139,7 @@ function weightOf({ counts, last_day }: HandlerSummary): number {
 type Paces = ReadonlyMap<string, CompletionStats>;
 
 async function readPaces(
-  source: RowSource,
+  source: InvocationRowSource,
   isBusy: boolean,
 ): Promise<Readonly<Record<Window, Paces>>> {
   const took = "(epoch_us(completed_at) - epoch_us(coalesce(running_at, created_at))) // 1000";

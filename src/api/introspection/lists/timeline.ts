@@ -7,7 +7,12 @@ import type { CountSeries, EndedInvocationCounts, UpcomingWorkCounts } from "#co
 import { formatRfc3339 } from "#core/model/index";
 import { TIME_SLICE_MS, timeSliceOf } from "../sql-index/state-marks.ts";
 import { HAS_OWN_RESULT_SQL } from "./conditions.ts";
-import { type Row, type RowSource, readByState, timestampSql } from "./row-source.ts";
+import {
+  type InvocationRowSource,
+  type Row,
+  readCachedPerState,
+  timestampSql,
+} from "./row-source.ts";
 
 export const MINUTE_MS = 60_000;
 /** The number of past minutes in the histogram. */
@@ -37,7 +42,7 @@ export interface TimeBuckets {
 }
 
 /** Returns the buckets up to now. The last bucket is still in progress. */
-export function bucketsUntil(
+export function timeBucketsEndingAt(
   nowMs: number,
   length = HISTOGRAM_MINUTES,
   stepMs = MINUTE_MS,
@@ -68,8 +73,8 @@ const COUNTS = "count(*) AS count, count(*) FILTER (completion_result = 'failure
  * Counts the invocations that ended in each minute, by service and handler. The `step` column
  * numbers the minute.
  */
-export async function readEndedPerMinute(
-  source: RowSource,
+export async function countEndedPerMinute(
+  source: InvocationRowSource,
   { first, length }: TimeBuckets,
 ): Promise<Row[]> {
   const fresh = first + length - FRESH_MINUTES;
@@ -84,7 +89,11 @@ export async function readEndedPerMinute(
  * Counts the latest minutes. On a busy node it counts them in time slices, and reads only changed
  * slices again.
  */
-async function readFresh(source: RowSource, startMs: number, isBusy: boolean): Promise<Row[]> {
+async function readFresh(
+  source: InvocationRowSource,
+  startMs: number,
+  isBusy: boolean,
+): Promise<Row[]> {
   const parts: (readonly Row[])[] = [];
   let fromMs = startMs;
   for (
@@ -100,7 +109,7 @@ async function readFresh(source: RowSource, startMs: number, isBusy: boolean): P
   return parts.flat();
 }
 
-function countEnded({ table }: RowSource, fromMs: number, untilMs?: number): string {
+function countEnded({ table }: InvocationRowSource, fromMs: number, untilMs?: number): string {
   const isBefore = untilMs === undefined ? "true" : `completed_at < ${timestampSql(untilMs)}`;
   return `
     SELECT target_service_name AS service, target_handler_name AS handler, ${COUNTS},
@@ -113,14 +122,18 @@ function countEnded({ table }: RowSource, fromMs: number, untilMs?: number): str
 /**
  * Returns the histograms of ended invocations for the last hour and the last day.
  *
- * @param minutes the result of `readEndedPerMinute` for `hour`
+ * @param minutes the result of `countEndedPerMinute` for `hour`
  */
 export async function readEndedHistograms(
-  source: RowSource,
+  source: InvocationRowSource,
   minutes: readonly Row[],
   hour: TimeBuckets,
 ) {
-  const day = bucketsUntil((hour.first + hour.length - 1) * MINUTE_MS, HALF_HOURS, HALF_HOUR_MS);
+  const day = timeBucketsEndingAt(
+    (hour.first + hour.length - 1) * MINUTE_MS,
+    HALF_HOURS,
+    HALF_HOUR_MS,
+  );
   const recalled = await source.recall(
     "half hours",
     `SELECT ${COUNTS}, epoch_us(completed_at) // ${HALF_HOUR_MS * 1_000} AS step
@@ -156,7 +169,7 @@ function overTime(rows: readonly Row[], steps: TimeBuckets): CountSeries {
  * @param hasAny false if nothing is scheduled or failing, which skips the queries
  */
 export async function readUpcomingHistograms(
-  source: RowSource,
+  source: InvocationRowSource,
   nowMs: number,
   hasAny: boolean,
 ): Promise<UpcomingWorkCounts> {
@@ -164,7 +177,7 @@ export async function readUpcomingHistograms(
   const at = "CASE state WHEN 'scheduled' THEN scheduled_start_at ELSE next_retry_at END";
   const rows = !hasAny
     ? []
-    : await readByState(
+    : await readCachedPerState(
         source,
         { name: "due", states: ["scheduled", "failing"] },
         (isInState) => `

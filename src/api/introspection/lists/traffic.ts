@@ -1,9 +1,9 @@
 import type { ServiceTraffic, TrafficRoute } from "#core/api-types/overview";
 import { UNFINISHED_STATES } from "#core/filter-words/index";
 import {
+  type InvocationRowSource,
   type Row,
-  type RowSource,
-  readByState,
+  readCachedPerState,
   textOrNull,
   timestampAgoSql,
 } from "./row-source.ts";
@@ -28,9 +28,11 @@ const ROUTE = `CASE invoked_by WHEN 'restart_as_new' THEN 'ingress' ELSE invoked
  * Returns the call graph: which callers call which service, how often, and how many calls are
  * blocked.
  */
-export async function findTraffic(source: RowSource): Promise<Pick<ServiceTraffic, "routes">> {
+export async function readCallGraph(
+  source: InvocationRowSource,
+): Promise<Pick<ServiceTraffic, "routes">> {
   const isOld = `modified_at < ${timestampAgoSql(QUEUED_MS_MAX)}`;
-  const open = await readByState(
+  const open = await readCachedPerState(
     source,
     { name: "routes", states: UNFINISHED_STATES },
     (isInState, state) => `

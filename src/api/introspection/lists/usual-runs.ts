@@ -40,7 +40,7 @@ const LATEST = `
  * Computes a handler's typical duration from its latest successful runs in the index. It has its
  * own connection, so it does not wait for list queries.
  */
-export class UsualRuns {
+export class TypicalRunStatsCache {
   readonly #engine: () => Promise<QueryEngine>;
   readonly #sqlIndex: SqlIndex;
   readonly #turns = new Semaphore();

@@ -8,7 +8,7 @@ const LENGTH_BYTES = 4;
  * Carries length-prefixed messages between the node and its query process. Unlike with
  * `process.send`, each message arrives in a separate buffer, which the receiver may free.
  */
-export class Channel<Sent, Received> {
+export class QueryProcessChannel<Sent, Received> {
   readonly #socket: Duplex;
   readonly #onMessage: (message: Received) => void;
   readonly #length = Buffer.alloc(LENGTH_BYTES);

@@ -18,7 +18,7 @@ const ROW_BYTES = 300;
 const INDEX_IN_MEMORY_BYTES = 1_000_000 * ROW_BYTES;
 
 /** The memory settings that the operator has configured. */
-export interface MemorySettings {
+export interface QueryMemorySettings {
   readonly engineBytes?: number | undefined;
   readonly indexBytes?: number | undefined;
   /** The memory limit of the container. It applies regardless of the other settings. */
@@ -31,7 +31,7 @@ export interface MemorySettings {
  * Memory limits of the query process. They nest: the process's limit includes DuckDB's, which
  * includes the SQL index's.
  */
-export interface MemoryBudget {
+export interface QueryMemoryBudget {
   /** The watchdog kills the process when it uses more than this. */
   readonly processBytesMax: number;
   /** The engine's limit for all statements and tables together. */
@@ -43,9 +43,12 @@ export interface MemoryBudget {
 }
 
 /** Fills in the defaults, and leaves at least half of the engine's memory to statements. */
-export function memoryBudgetOf(settings: MemorySettings): MemoryBudget {
+export function queryMemoryBudgetOf(settings: QueryMemorySettings): QueryMemoryBudget {
   const { isSecret, limitBytes = Number.POSITIVE_INFINITY } = settings;
-  const engineBytes = Math.min(settings.engineBytes ?? ENGINE_BYTES, engineBytesWithin(limitBytes));
+  const engineBytes = Math.min(
+    settings.engineBytes ?? ENGINE_BYTES,
+    engineBytesMaxInContainer(limitBytes),
+  );
   const fitting = Math.max((limitBytes * 3) / 4, limitBytes - NODE_BYTES);
   const { indexBytes = isSecret ? INDEX_IN_MEMORY_BYTES : INDEX_BYTES } = settings;
   const indexBytesMax = Math.min(indexBytes, Math.floor(engineBytes / 2));
@@ -61,6 +64,6 @@ export function memoryBudgetOf(settings: MemorySettings): MemoryBudget {
  * Returns the most memory, in bytes, that DuckDB may use under a container's limit, whatever is
  * configured.
  */
-export function engineBytesWithin(limitBytes = Number.POSITIVE_INFINITY): number {
+export function engineBytesMaxInContainer(limitBytes = Number.POSITIVE_INFINITY): number {
   return Math.floor(Math.max(limitBytes / 4, limitBytes - OVERHEAD_BYTES_MAX - NODE_BYTES));
 }

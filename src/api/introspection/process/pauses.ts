@@ -19,7 +19,7 @@ const PAUSED = new QueryError(
 );
 
 /** Delays the requests of a client that makes the query process restart again and again. */
-export class ClientPauses {
+export class CrashingClientThrottle {
   readonly #restartedAtMs = new Map<string, number>();
   readonly #pauses = new Map<string, Promise<unknown>>();
 

@@ -9,10 +9,10 @@ import type {
   QueryProcessSettings,
   ToQueryProcess,
 } from "../queries/worker-protocol.ts";
-import { Channel } from "./channel.ts";
+import { QueryProcessChannel } from "./channel.ts";
 
 /** Describes why a query process ended without being stopped. */
-export interface ProcessEnd {
+export interface QueryProcessCrash {
   /**
    * `memory` if the watchdog or V8 hit a memory limit, `stalled` if the watchdog found the main
    * thread blocked, otherwise `failure`.
@@ -22,17 +22,17 @@ export interface ProcessEnd {
   readonly detail: string;
 }
 
-export type Environment = Readonly<Record<string, string | undefined>>;
+export type ProcessEnvironment = Readonly<Record<string, string | undefined>>;
 
 /** The settings and callbacks with which the node starts a query process. */
 export interface QueryProcessOptions {
   readonly url: URL;
   readonly settings: QueryProcessSettings;
   /** The node's environment. The process gets only the variables that it needs to run. */
-  readonly environment: Environment;
+  readonly environment: ProcessEnvironment;
   readonly onMessage: (message: FromQueryProcess) => void;
   /** Called when the process ends on its own, and not after `stop`. */
-  readonly onEnd: (end: ProcessEnd) => void;
+  readonly onEnd: (end: QueryProcessCrash) => void;
 }
 
 /**
@@ -70,7 +70,7 @@ const DETAIL_LENGTH_MAX = 4_000;
  */
 export class QueryProcess {
   readonly #child: ChildProcess;
-  readonly #channel: Channel<ToQueryProcess, FromQueryProcess> | undefined;
+  readonly #channel: QueryProcessChannel<ToQueryProcess, FromQueryProcess> | undefined;
   readonly #ended = Promise.withResolvers<void>();
   #isOver = false;
 
@@ -96,7 +96,7 @@ export class QueryProcess {
     errors.on("data", (bytes: Buffer) => {
       printed = `${printed}${bytes}`.slice(-DETAIL_LENGTH_MAX);
     });
-    this.#channel = new Channel(socket, (message: FromQueryProcess) => {
+    this.#channel = new QueryProcessChannel(socket, (message: FromQueryProcess) => {
       if (!this.#isOver) onMessage(message);
     });
     // The child process must not keep the node's event loop alive.
@@ -127,7 +127,7 @@ export class QueryProcess {
   }
 }
 
-function variablesFor(environment: Environment): Environment {
+function variablesFor(environment: ProcessEnvironment): ProcessEnvironment {
   const needed = Object.entries(environment).filter(([name]) => NEEDED_VARIABLES.test(name));
   return {
     ...Object.fromEntries(needed),
@@ -138,7 +138,7 @@ function variablesFor(environment: Environment): Environment {
   };
 }
 
-function causeOf(printed: string): ProcessEnd["cause"] {
+function causeOf(printed: string): QueryProcessCrash["cause"] {
   if (/^watchdog: memory$|heap out of memory/m.test(printed)) return "memory";
   return /^watchdog: stalled$/m.test(printed) ? "stalled" : "failure";
 }

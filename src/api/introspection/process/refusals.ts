@@ -1,7 +1,7 @@
 /** The errors that clients receive when a request reaches a limit. */
 import { operatingSystem } from "#async/operating-system";
 import { QueryError, sqlError } from "../query-error.ts";
-import { engineBytesWithin } from "./memory-budget.ts";
+import { engineBytesMaxInContainer } from "./memory-budget.ts";
 
 /** The progress of building the SQL index. */
 export interface IndexingProgress {
@@ -23,7 +23,7 @@ export const QUERY_STALLED_ERROR = exhausted(
 );
 
 /** True if the error is the engine's out-of-memory error. */
-export function isMemoryFull(error: unknown): boolean {
+export function isOutOfMemoryError(error: unknown): boolean {
   return /^(?:Error: )?(?:[\w ]+: )*Out of Memory/.test(`${error}`);
 }
 
@@ -33,7 +33,7 @@ export function queryTimeoutError(timeoutMs: number): QueryError {
 }
 
 export function queryMemoryError(memoryBytesMax: number): QueryError {
-  const isLowered = memoryBytesMax >= engineBytesWithin(operatingSystem.memoryLimitBytes());
+  const isLowered = memoryBytesMax >= engineBytesMaxInContainer(operatingSystem.memoryLimitBytes());
   const cause = isLowered
     ? "the container's memory limit leaves"
     : "admin.query-engine.memory-size is";

@@ -1,5 +1,5 @@
 /** Limits on the number of concurrent requests. */
-export interface RequestSlotCounts {
+export interface RequestSlotLimits {
   readonly inAll: number;
   /**
    * Maximum concurrent requests of one client. Less than `inAll`, so that one client cannot take
@@ -15,11 +15,11 @@ interface Waiter {
 
 /** Limits concurrent requests. A free slot goes to the waiting client that holds the fewest. */
 export class RequestSlots {
-  readonly #counts: RequestSlotCounts;
+  readonly #counts: RequestSlotLimits;
   readonly #running: string[] = [];
   readonly #waiting: Waiter[] = [];
 
-  constructor(counts: RequestSlotCounts) {
+  constructor(counts: RequestSlotLimits) {
     this.#counts = counts;
   }
 

@@ -3,13 +3,13 @@ import { backgroundScheduler } from "#async/timers";
 import type { Logger } from "#base/logger";
 import type {
   FromQueryProcess,
-  RequestUpdate,
+  QueryRequestUpdate,
   ToQueryProcess,
 } from "../queries/worker-protocol.ts";
 import type { QueryError } from "../query-error.ts";
 import type { FromSqlIndex } from "../sql-index/index-protocol.ts";
-import { ClientPauses } from "./pauses.ts";
-import type { ProcessEnd, QueryProcess, QueryProcessOptions } from "./query-process.ts";
+import { CrashingClientThrottle } from "./pauses.ts";
+import type { QueryProcess, QueryProcessCrash, QueryProcessOptions } from "./query-process.ts";
 import {
   type IndexingProgress,
   QUERY_CANCELLED_ERROR,
@@ -32,7 +32,7 @@ export interface SupervisedRequest {
   readonly isRepeatable: boolean;
   /** Sends the request to the process. Called again, with a new id, if the process is replaced. */
   start(queryId: number, post: (message: ToQueryProcess) => void): void;
-  accept(message: RequestUpdate): void;
+  accept(message: QueryRequestUpdate): void;
   /** Reports the failure to the client, unless the client already has its response. */
   fail(failure: QueryError): void;
   /** Called once, when no work remains for this request. */
@@ -101,13 +101,13 @@ interface Job {
  *
  * After a crash, the supervisor looks for the request that caused it. If there are several
  * suspects, it retries them one at a time, and blames the one that is being retried when the
- * process crashes again. `ClientPauses` delays a client that is blamed repeatedly.
+ * process crashes again. `CrashingClientThrottle` delays a client that is blamed repeatedly.
  */
 export class QuerySupervisor {
   readonly #options: QuerySupervisorOptions;
   readonly #jobs = new Set<Job>();
   readonly #byId = new Map<number, Job>();
-  readonly #pauses = new ClientPauses();
+  readonly #pauses = new CrashingClientThrottle();
   #process: Process | undefined;
   #isReady = false;
   #mayResume = true;
@@ -261,7 +261,7 @@ export class QuerySupervisor {
     }
   }
 
-  #acceptFor(job: Job | undefined, message: RequestUpdate): void {
+  #acceptFor(job: Job | undefined, message: QueryRequestUpdate): void {
     if (job === undefined) return;
     if (job.state === "running" && message.kind === "indexing") {
       job.indexed = message.indexed && { ...message.indexed, hasGrown: true };
@@ -302,7 +302,7 @@ export class QuerySupervisor {
    * Handles a crash: fails the request that caused it and retries the others. That request is the
    * only suspect, or the suspect that was being retried.
    */
-  #onEnd({ cause, detail }: ProcessEnd): void {
+  #onEnd({ cause, detail }: QueryProcessCrash): void {
     const { logger, memoryBytesMax } = this.#options;
     if (cause === "failure") logger.error("The query process failed", { detail });
     else logger.warn("A query has exceeded a bound; restarting the query process", { cause });

@@ -1,7 +1,7 @@
 import { parseQueueNumber } from "#core/model/index";
 import { CATALOG_NAME, SCHEMA_NAME, SQL_TYPES, TABLES } from "../catalogue.ts";
 import { type AnyTable, type Cell, type ColumnShorthand, defineColumns, table } from "../table.ts";
-import { limitSlots } from "../tables/sys-limits.ts";
+import { limitSlotsTable } from "../tables/sys-limits.ts";
 
 const PREFIX = "stet_information_schema_";
 
@@ -68,7 +68,7 @@ const schemata = informationTable(
  * An internal table with the numeric ids of the paused queues. Other tables need it, and users do
  * not query it.
  */
-export const pausedQueues = table<string>({
+export const pausedQueuesTable = table<string>({
   name: "stet_paused_queues",
   description: "Queues that are paused",
   columns: defineColumns([["uint64 number", "", parseQueueNumber]]),
@@ -80,7 +80,7 @@ export const pausedQueues = table<string>({
  * Tables that describe the other tables, and internal helper tables, by their names in the engine.
  */
 export const INFORMATION_TABLES: ReadonlyMap<string, AnyTable> = new Map(
-  [columns, tables, views, schemata, pausedQueues, limitSlots].map((described) => [
+  [columns, tables, views, schemata, pausedQueuesTable, limitSlotsTable].map((described) => [
     described.name,
     described,
   ]),

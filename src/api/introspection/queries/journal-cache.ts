@@ -31,7 +31,7 @@ const VERSIONS = `SELECT id, CASE
   FROM ${SQL_INDEX_TABLE}`;
 
 /** True if the scan reads all journals, without a row limit and without payload columns. */
-export function isWorthCaching({ table, columns, filters, rowsMax }: TableScan): boolean {
+export function isCacheableJournalScan({ table, columns, filters, rowsMax }: TableScan): boolean {
   const { isOfJournals, payloads = [] } = tableNamed(table);
   const { invocationId, scope, withScopes } = filters[0] ?? {};
   const isWhole = filters.length === 1 && (invocationId ?? scope ?? withScopes) === undefined;

@@ -21,7 +21,7 @@ export interface JournalPage {
 
 const NUMBERS = 3;
 
-export function packJournal(runs: readonly StoredJournalRun[]): JournalPage {
+export function packJournalPage(runs: readonly StoredJournalRun[]): JournalPage {
   const numbers = new Uint32Array(runs.length * NUMBERS);
   const size = runs.reduce((sum, { chunk }) => sum + INVOCATION_ID_BYTES + chunk.length, 0);
   const bytes = new Uint8Array(size);
@@ -39,7 +39,7 @@ export function packJournal(runs: readonly StoredJournalRun[]): JournalPage {
   return { numbers, bytes, scopes: hasScopes ? runs.map(({ scope }) => scope) : undefined };
 }
 
-export function unpackJournal({
+export function unpackJournalPage({
   numbers,
   bytes,
   scopes,

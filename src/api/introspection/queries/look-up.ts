@@ -15,7 +15,7 @@ import type { RowChunk } from "../results/row-chunk.ts";
 import type { Cell, TableContext, TableSources } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
 import { scanTablePages, toColumnValues } from "./pages.ts";
-import { planPointRead, selectRows } from "./point-read.ts";
+import { filterAndProjectRows, planPointRead } from "./point-read.ts";
 import type { TableScan } from "./scan-plan.ts";
 import { type PreparedStatement, prepareStatement } from "./statement.ts";
 import type { QueryFormat } from "./worker-protocol.ts";
@@ -100,7 +100,7 @@ export async function tryPointQuery(
     const cells = toColumnValues(columns, rows, tableContext);
     size += sizeOf(cells);
     if (size > BYTES_MAX) return { statement };
-    const chunk = selectRows(read, cells, left);
+    const chunk = filterAndProjectRows(read, cells, left);
     if (chunk !== undefined) chunks.push(chunk);
     left -= chunk?.[0]?.length ?? 0;
   }

@@ -13,7 +13,7 @@ const TURN_MS_MAX = 100;
  * queries that follow each other without a gap would hold up every invocation for as many pages.
  * With the gate, several queries delay invocations no more than one query does.
  */
-export class PageGate {
+export class PageReadGate {
   readonly #turnMsMax: number;
   readonly #turns = new Semaphore();
 

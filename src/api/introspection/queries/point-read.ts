@@ -11,7 +11,7 @@ import {
 } from "../dialect/index.ts";
 import { toEngineValue } from "../results/engine-value.ts";
 import type { ResultValue, RowChunk } from "../results/row-chunk.ts";
-import { utf8OrAbsent } from "../results/utf8-text.ts";
+import { tryDecodeUtf8 } from "../results/utf8-text.ts";
 import { type AnyTable, type Cell, type ColumnType, hasServiceAndKey } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
 import type { TableScan } from "./scan-plan.ts";
@@ -20,7 +20,7 @@ import type { PreparedStatement } from "./statement.ts";
 /**
  * The plan of a statement that selects rows by id or key. The store serves it without the engine.
  */
-export interface PointRead {
+export interface PointReadPlan {
   readonly scan: TableScan;
   /** For each result column, its position among the columns that the scan reads. */
   readonly resultColumns: readonly { readonly position: number; readonly type: ColumnType }[];
@@ -41,7 +41,7 @@ export function planPointRead({
   reading,
   scans,
   isExplained,
-}: PreparedStatement): PointRead | undefined {
+}: PreparedStatement): PointReadPlan | undefined {
   const { expressions, body, orderBy, limit, offset } = query;
   const [scan, ...others] = scans;
   if (isExplained || scan === undefined || others.length > 0) return undefined;
@@ -78,10 +78,10 @@ const LAST_ENTRIES_MAX = 100_000;
  * cannot produce that order.
  */
 function inOrder(
-  read: PointRead,
+  read: PointReadPlan,
   { items, where }: Select,
   [order, ...others]: Query["orderBy"],
-): PointRead | undefined {
+): PointReadPlan | undefined {
   const { expression, isDescending } = order ?? {};
   const isByIndex = expression?.kind === "column" && expression.names.at(-1) === "index";
   // In `ORDER BY`, an alias named `index` takes precedence over the column.
@@ -105,7 +105,7 @@ function readOf(
     readonly equalities: readonly ColumnEquality[];
     readonly rowsMax: number;
   },
-): PointRead {
+): PointReadPlan {
   const positionOf = (name: string): number => scan.columns.indexOf(name);
   const typeOf = (name: string): ColumnType =>
     table.columns.find((column) => column.name === name)?.type ?? "text";
@@ -147,8 +147,8 @@ function itemsOf(items: readonly SelectItem[], table: AnyTable): readonly string
 }
 
 /** Returns the rows of a page that meet the conditions, or undefined if there are none. */
-export function selectRows(
-  { resultColumns, conditions }: PointRead,
+export function filterAndProjectRows(
+  { resultColumns, conditions }: PointReadPlan,
   columns: readonly (readonly Cell[])[],
   rowsMax: number,
 ): RowChunk | undefined {
@@ -171,5 +171,5 @@ export function selectRows(
 }
 
 function textOf(cell: Cell): Cell {
-  return cell instanceof Uint8Array ? utf8OrAbsent(cell) : cell;
+  return cell instanceof Uint8Array ? tryDecodeUtf8(cell) : cell;
 }

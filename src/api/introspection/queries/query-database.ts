@@ -53,7 +53,7 @@ const KEPT_BYTES_MAX = 2 * 1024 * 1024 * 1024;
  * A pool of in-memory databases, each used by one query at a time. Creating a database takes longer
  * than many queries do.
  */
-export class QueryDatabases {
+export class QueryDatabasePool {
   readonly #engine: () => Promise<QueryEngine>;
   readonly #idle: QueryDatabase[] = [];
   /** The database with cached journals, while no query uses it. */
@@ -207,7 +207,7 @@ export class QueryDatabase {
    * Opens a writer that appends rows to a table.
    * @param columns all columns of the table
    */
-  async appendTo(name: string, columns: readonly EngineColumn[]): Promise<TableFiller> {
+  async appendTo(name: string, columns: readonly EngineColumn[]): Promise<TableAppender> {
     const appender = await this.#connection.appendTo(name, this.#name);
     const buffered = columns.flatMap(({ type }) => {
       const form = FORMS[type];
@@ -243,7 +243,7 @@ export class QueryDatabase {
 }
 
 /** Appends rows to a DuckDB table. Each batch is one array of values per column. */
-export interface TableFiller {
+export interface TableAppender {
   append(columns: readonly (readonly Cell[])[]): void;
   finish(): void;
 }

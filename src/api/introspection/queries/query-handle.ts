@@ -6,12 +6,12 @@ import { QueryError, sqlError, toQueryFailure } from "../query-error.ts";
 import { freeBuffer } from "../results/free-buffer.ts";
 import type { AnyTable, TableContext, TableSources } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
-import { packJournal } from "./journal-page.ts";
-import type { PageGate } from "./page-gate.ts";
+import { packJournalPage } from "./journal-page.ts";
+import type { PageReadGate } from "./page-gate.ts";
 import { scanTablePages, toColumnValues } from "./pages.ts";
 import { type TableScan, tableNamed } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
-import type { QueryFormat, RequestUpdate, ToQueryProcess } from "./worker-protocol.ts";
+import type { QueryFormat, QueryRequestUpdate, ToQueryProcess } from "./worker-protocol.ts";
 
 /**
  * The most journal entries that one query may read. It replaces `rowsMax` for journals, because an
@@ -22,7 +22,7 @@ const ENTRIES_MAX = 20_000_000;
 /**
  * A response that is produced while it is consumed. Ending the iteration early cancels the query.
  */
-export interface QueryAnswer {
+export interface StreamedQueryResponse {
   readonly contentType: string;
   readonly chunks: AsyncIterable<Uint8Array>;
   /** The whole response, if it is already available. */
@@ -43,7 +43,7 @@ export interface QueryHandleOptions {
   /** The most rows that the query may read from one table. */
   readonly rowsMax: number;
   /** Lets only one page be read at a time, across all queries. */
-  readonly gate: PageGate;
+  readonly gate: PageReadGate;
   /**
    * Cancels the query if it is still running. Called whenever the client stops reading, also at the
    * end of the response.
@@ -87,7 +87,7 @@ export class QueryHandle implements SupervisedRequest {
   }
 
   /** Waits for the start of the response. */
-  async answer(): Promise<QueryAnswer> {
+  async answer(): Promise<StreamedQueryResponse> {
     const contentType = await this.#started.promise;
     return { contentType, chunks: this.#read(), release: freeBuffer };
   }
@@ -101,7 +101,7 @@ export class QueryHandle implements SupervisedRequest {
   }
 
   /** Handles a message from the query process. */
-  accept(message: RequestUpdate): void {
+  accept(message: QueryRequestUpdate): void {
     switch (message.kind) {
       case "scan":
         if (this.#attempt !== undefined) void this.#serveScan(message.scan, this.#attempt);
@@ -203,7 +203,7 @@ export class QueryHandle implements SupervisedRequest {
       const runs: readonly StoredJournalRun[] = rows;
       const callTargets = rowCount === 0 ? callTargetsOf(sources.schema()) : undefined;
       for (const { count } of runs) rowCount += count;
-      return { kind: "journal-page", queryId, page: packJournal(runs), callTargets };
+      return { kind: "journal-page", queryId, page: packJournalPage(runs), callTargets };
     };
     const pages = scanTablePages(table, sources, scan.filters);
     try {

@@ -3,7 +3,7 @@ import { allowedScopes, isWithinRestrictions } from "#security/permissions/token
 import type { ClientVisibility } from "#security/permissions/view";
 import type { ResultColumn } from "../dialect/index.ts";
 import { JournalDecoder, type JournalRow } from "../journal-decoder.ts";
-import { isMemoryFull, queryMemoryError } from "../process/refusals.ts";
+import { isOutOfMemoryError, queryMemoryError } from "../process/refusals.ts";
 import type { Watchdog } from "../process/watchdog.ts";
 import { QueryError, toQueryFailure } from "../query-error.ts";
 import { encodeRows } from "../results/encode-rows.ts";
@@ -12,12 +12,12 @@ import { selectFromSqlIndex } from "../sql-index/index-columns.ts";
 import { SQL_INDEX_TABLE } from "../sql-index/index-store.ts";
 import type { SqlIndex, SqlIndexProgress } from "../sql-index/sql-index.ts";
 import { type Cell, hasServiceAndKey } from "../table.ts";
-import { isWorthCaching } from "./journal-cache.ts";
-import { unpackJournal } from "./journal-page.ts";
+import { isCacheableJournalScan } from "./journal-cache.ts";
+import { unpackJournalPage } from "./journal-page.ts";
 import { toColumnValues } from "./pages.ts";
-import { type PointRead, planPointRead, selectRows } from "./point-read.ts";
-import type { QueryDatabase, QueryDatabases } from "./query-database.ts";
-import { readStatement } from "./read-statement.ts";
+import { filterAndProjectRows, type PointReadPlan, planPointRead } from "./point-read.ts";
+import type { QueryDatabase, QueryDatabasePool } from "./query-database.ts";
+import { prepareStatementAsync } from "./read-statement.ts";
 import { scannedColumnsOf, sourceTableOf, type TableScan, tableNamed } from "./scan-plan.ts";
 import type { PreparedStatement } from "./statement.ts";
 import {
@@ -52,7 +52,7 @@ export interface QuerySessionOptions {
    */
   readonly view: ClientVisibility;
   readonly settings: QueryProcessSettings;
-  readonly databases: QueryDatabases;
+  readonly databases: QueryDatabasePool;
   /** Without an index, all tables are filled with rows that the node reads. */
   readonly sqlIndex: SqlIndex | undefined;
   readonly watchdog: Pick<Watchdog, "except">;
@@ -76,7 +76,7 @@ export class QuerySession {
   readonly #queryId: number;
   readonly #settings: QueryProcessSettings;
   readonly #view: ClientVisibility;
-  readonly #databases: QueryDatabases;
+  readonly #databases: QueryDatabasePool;
   readonly #sqlIndex: SqlIndex | undefined;
   readonly #send: (message: FromQueryProcess) => void;
   readonly #inbox: ScanMessage[] = [];
@@ -131,7 +131,7 @@ export class QuerySession {
     try {
       const read =
         typeof statement === "string"
-          ? await readStatement(statement, this.#view, signal)
+          ? await prepareStatementAsync(statement, this.#view, signal)
           : statement;
       // Refuse a statement that builds a value larger than the memory limit. The watchdog would
       // catch it too, but only by restarting the process.
@@ -141,7 +141,7 @@ export class QuerySession {
       this.#send({ kind: "end", queryId: this.#queryId });
     } catch (error) {
       const cause =
-        signal.reason ?? (isMemoryFull(error) ? queryMemoryError(memoryBytesMax) : error);
+        signal.reason ?? (isOutOfMemoryError(error) ? queryMemoryError(memoryBytesMax) : error);
       const failure = toQueryFailure(cause, withoutLine);
       this.#send({ kind: "failed", queryId: this.#queryId, failure });
     } finally {
@@ -205,10 +205,10 @@ export class QuerySession {
   }
 
   /** Yields rows straight from the stores, without the engine. */
-  async *#readPoints(read: PointRead): AsyncGenerator<RowChunk> {
+  async *#readPoints(read: PointReadPlan): AsyncGenerator<RowChunk> {
     let left = read.rowsMax;
     for await (const cells of this.#cellsOf(read.scan, "once")) {
-      const rows = selectRows(read, cells, left);
+      const rows = filterAndProjectRows(read, cells, left);
       if (rows !== undefined) yield rows;
       left -= rows?.[0]?.length ?? 0;
       if (left === 0) return;
@@ -222,7 +222,7 @@ export class QuerySession {
    */
   #keeps(scan: TableScan): boolean {
     const isForAll = this.#view.limits === undefined && !this.#settings.isSecret;
-    return isForAll && this.#sqlIndex?.progress.state === "ready" && isWorthCaching(scan);
+    return isForAll && this.#sqlIndex?.progress.state === "ready" && isCacheableJournalScan(scan);
   }
 
   async #showKept(database: QueryDatabase, scan: TableScan): Promise<boolean> {
@@ -326,7 +326,7 @@ export class QuerySession {
       // Acknowledge the page first, so that the node reads the next page while this one is stored.
       this.#send({ kind: "page-taken", queryId });
       if (message.kind === "page") yield message.columns;
-      else yield* decoded(decoder?.decode(unpackJournal(message.page), message.callTargets));
+      else yield* decoded(decoder?.decode(unpackJournalPage(message.page), message.callTargets));
     }
     yield* decoded(decoder?.finish());
   }

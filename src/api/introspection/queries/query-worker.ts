@@ -12,13 +12,17 @@ import { assertPresent } from "#base/assert";
 import { tuneV8, withDefaultV8Flags } from "#platform/v8-flags";
 import { QueryEngine } from "../engine/query-engine.ts";
 import { InvocationLists } from "../lists/invocation-lists.ts";
-import { Channel } from "../process/channel.ts";
-import { isMemoryFull, QUERY_CANCELLED_ERROR, queryMemoryError } from "../process/refusals.ts";
+import { QueryProcessChannel } from "../process/channel.ts";
+import {
+  isOutOfMemoryError,
+  QUERY_CANCELLED_ERROR,
+  queryMemoryError,
+} from "../process/refusals.ts";
 import { Watchdog } from "../process/watchdog.ts";
 import { toQueryFailure } from "../query-error.ts";
 import { databaseAndWalPaths, sqlIndexPaths } from "../sql-index/index-paths.ts";
 import { SqlIndex } from "../sql-index/sql-index.ts";
-import { QueryDatabases } from "./query-database.ts";
+import { QueryDatabasePool } from "./query-database.ts";
 import { QuerySession } from "./query-session.ts";
 import type { FromQueryProcess, QueryProcessSettings, ToQueryProcess } from "./worker-protocol.ts";
 
@@ -30,9 +34,9 @@ const { folder, serverVersion, isSecret, memoryBytesMax } = settings;
 const watchdog = new Watchdog(settings.processBytesMax);
 const sessions = new Map<number, QuerySession>();
 const listQueries = new Map<number, AbortController>();
-const databases = new QueryDatabases(openEngine);
+const databases = new QueryDatabasePool(openEngine);
 const socket = new Socket({ fd: SOCKET_DESCRIPTOR });
-const channel = new Channel<FromQueryProcess, ToQueryProcess>(socket, accept);
+const channel = new QueryProcessChannel<FromQueryProcess, ToQueryProcess>(socket, accept);
 
 const notSearched = isSecret ? "encrypted" : settings.searchesPayloads ? undefined : "disabled";
 const paths = folder === undefined ? [] : sqlIndexPaths(folder);
@@ -144,7 +148,7 @@ async function answer({
     assertPresent(lists, "lists need an index").answer(listQuery, requestContext, client.signal);
   try {
     const bytes = await ask().catch(async (error: unknown) => {
-      const others = isMemoryFull(error) ? runningSessions() : [];
+      const others = isOutOfMemoryError(error) ? runningSessions() : [];
       if (others.length === 0) throw error;
       // List queries have priority over SQL statements: cancel the statements that have taken all
       // memory, and retry.
@@ -155,7 +159,7 @@ async function answer({
     send({ kind: "end", queryId });
   } catch (error) {
     await sqlIndex?.giveUpDamaged(error);
-    const cause = isMemoryFull(error) ? queryMemoryError(memoryBytesMax) : error;
+    const cause = isOutOfMemoryError(error) ? queryMemoryError(memoryBytesMax) : error;
     send({ kind: "failed", queryId, failure: toQueryFailure(cause, (message) => message) });
   } finally {
     listQueries.delete(queryId);

@@ -18,7 +18,7 @@ const context = createContext();
  * Calls `prepareStatement` without blocking other requests for long. Each level of a nested
  * statement may double the work of translating it.
  */
-export async function readStatement(
+export async function prepareStatementAsync(
   text: string,
   view: ClientVisibility,
   signal: AbortSignal,

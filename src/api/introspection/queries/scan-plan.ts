@@ -3,12 +3,12 @@ import { parseInvocationId, parseQueueNumber } from "#core/model/index";
 import type { ScanFilter } from "#runtime/partition/index";
 import { TABLES } from "../catalogue.ts";
 import type { ColumnEquality, TableReads } from "../dialect/index.ts";
-import type { WantedEntries } from "../journal-decoder.ts";
+import type { JournalEntryFilter } from "../journal-decoder.ts";
 import type { AnyTable, PushdownColumns } from "../table.ts";
 import { sysJournal } from "../tables/sys-journal.ts";
-import { limitSlots } from "../tables/sys-limits.ts";
+import { limitSlotsTable } from "../tables/sys-limits.ts";
 import { sysRules } from "../tables/sys-rules.ts";
-import { INFORMATION_TABLES, pausedQueues } from "./information-schema.ts";
+import { INFORMATION_TABLES, pausedQueuesTable } from "./information-schema.ts";
 
 /** Describes the rows and columns to read from one table. */
 export interface TableScan {
@@ -22,7 +22,7 @@ export interface TableScan {
   /** The numeric ids of the queues whose rows are needed, or undefined for all queues. */
   readonly queueNumbers: readonly bigint[] | undefined;
   /** The journal entries that are needed. Set only for a scan of the journal table. */
-  readonly entries?: WantedEntries;
+  readonly entries?: JournalEntryFilter;
 }
 
 /** The longest `IN` list that is split into point reads. The engine filters by a longer list. */
@@ -51,7 +51,7 @@ export function planScans(readings: readonly TableReads[]): readonly TableScan[]
   const scans = [...byTable.values()].map(planTable);
   if (!scans.some(({ table }) => TABLES.get(table)?.derived?.needsRules)) return scans;
   const slots = scans.some(({ table }) => TABLES.get(table)?.derived?.needsSlots);
-  const rules = [sysRules, pausedQueues, ...(slots ? [limitSlots] : [])].map(
+  const rules = [sysRules, pausedQueuesTable, ...(slots ? [limitSlotsTable] : [])].map(
     ({ name: table, columns }) => {
       return { table, columns: columns.map(({ name }) => name), ...WHOLE };
     },
@@ -87,7 +87,10 @@ function planTable(readings: readonly TableReads[]): TableScan {
 
 const ANY_ROW = { equalities: [], ranges: [], rowsMax: undefined };
 
-function entriesOf({ equalities, ranges }: Omit<TableReads, "table" | "columns">): WantedEntries {
+function entriesOf({
+  equalities,
+  ranges,
+}: Omit<TableReads, "table" | "columns">): JournalEntryFilter {
   const indexes = ranges.filter(({ column }) => column === "index");
   return {
     indexMin: indexes.reduce((most, { min }) => Math.max(most, min), 0),

@@ -5,7 +5,7 @@ import {
   type TranslatedStatement,
   translateStatement,
 } from "../dialect/index.ts";
-import { invalidStatement, QueryError, sqlError } from "../query-error.ts";
+import { invalidStatementError, QueryError, sqlError } from "../query-error.ts";
 import { findKnownTable } from "./known-tables.ts";
 import { planScans, type TableScan } from "./scan-plan.ts";
 
@@ -57,7 +57,7 @@ export function prepareStatement(
     .trim()
     .replace(/(?<![;\s])[;\s]+$/, "");
   if (sql === "") {
-    throw invalidStatement("No SQL statements were provided in the query string");
+    throw invalidStatementError("No SQL statements were provided in the query string");
   }
   const findTable = (names: readonly string[]) => findKnownTable(names, view);
   const translate = (statement: string) => translateStatement(statement, { findTable, nowMs });
@@ -88,7 +88,7 @@ function refuseChanges(sql: string): void {
   for (const [pattern, why] of REFUSED) {
     const found = pattern.exec(sql);
     if (found === null) continue;
-    throw invalidStatement(why.replace("$1", found[1] ?? ""));
+    throw invalidStatementError(why.replace("$1", found[1] ?? ""));
   }
   if (SELECT.test(sql)) return;
   const verb = /^\S+/.exec(sql)?.[0] ?? "";

@@ -3,7 +3,7 @@ import type { IndexQuery } from "#core/filter-words/index";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 import type { ClientVisibility } from "#security/permissions/view";
 import type { CallTargets } from "../call-targets.ts";
-import type { MemoryBudget } from "../process/memory-budget.ts";
+import type { QueryMemoryBudget } from "../process/memory-budget.ts";
 import type { IndexingProgress } from "../process/refusals.ts";
 import type { QueryFailure } from "../query-error.ts";
 import type { FromSqlIndex, ToSqlIndex } from "../sql-index/index-protocol.ts";
@@ -26,7 +26,7 @@ export const CONTENT_TYPES: Readonly<Record<QueryFormat, string>> = {
  * The invocations found so far that are stuck because a restore from backup has lost what they wait
  * for.
  */
-export interface LostInvocations {
+export interface LostWaitInvocations {
   /** Concatenated invocation ids of 24 bytes each. */
   readonly ids: Uint8Array;
   /** The progress of the search, from 0 to 1. */
@@ -56,7 +56,7 @@ export type ToQueryProcess =
       /**
        * The invocations that a restore has left stuck. Set if the query filters by `waits:lost`.
        */
-      readonly lost?: LostInvocations | undefined;
+      readonly lost?: LostWaitInvocations | undefined;
     }
   | {
       readonly kind: "query";
@@ -92,7 +92,7 @@ export type ToQueryProcess =
 /** Messages from the query process to the node. */
 export type FromQueryProcess =
   | FromSqlIndex
-  | RequestUpdate
+  | QueryRequestUpdate
   /** The process has loaded, and reads messages. */
   | { readonly kind: "ready" }
   /** The response to `build-index`, sent even if the build failed. */
@@ -101,7 +101,7 @@ export type FromQueryProcess =
 /**
  * Messages from the query process about one statement or list query. The last is `end` or `failed`.
  */
-export type RequestUpdate =
+export type QueryRequestUpdate =
   /** The JSON response to a list query. */
   | { readonly kind: "answer"; readonly queryId: number; readonly bytes: Uint8Array }
   /**
@@ -122,7 +122,7 @@ export type RequestUpdate =
   | { readonly kind: "failed"; readonly queryId: number; readonly failure: QueryFailure };
 
 /** The settings with which the node starts the query process. */
-export interface QueryProcessSettings extends MemoryBudget {
+export interface QueryProcessSettings extends QueryMemoryBudget {
   readonly serverVersion: string;
   /**
    * The folder for the index and for data that spills from memory. If undefined, there is no index

@@ -40,7 +40,7 @@ import type { ArrowType, ResultColumn } from "../dialect/index.ts";
 import { sqlError } from "../query-error.ts";
 import { freeBuffer } from "./free-buffer.ts";
 import { microsOfInterval } from "./result-json.ts";
-import { blobBytesOf, isBinary, isNull, type ResultValue, type RowChunk } from "./row-chunk.ts";
+import { blobBytesOf, isBlobValue, isNull, type ResultValue, type RowChunk } from "./row-chunk.ts";
 
 /** Strings up to this length are stored inline in their Arrow view. */
 const VIEW_LENGTH_MAX = 12;
@@ -192,7 +192,7 @@ function joined(values: readonly ResultValue[]): { ends: Int32Array; data: Uint8
   const ends = new Int32Array(values.length + 1);
   let capacity = 0;
   for (const value of values) {
-    if (isBinary(value)) capacity += blobBytesOf(value).length;
+    if (isBlobValue(value)) capacity += blobBytesOf(value).length;
     else if (!isNull(value)) capacity += UTF8_BYTES_MAX * String(value).length;
   }
   const data = new Uint8Array(Buffer.allocUnsafeSlow(capacity).buffer);
@@ -200,7 +200,7 @@ function joined(values: readonly ResultValue[]): { ends: Int32Array; data: Uint8
     const value = values[index];
     const before = start;
     start = end;
-    if (isBinary(value)) {
+    if (isBlobValue(value)) {
       data.set(blobBytesOf(value), start);
       end += blobBytesOf(value).length;
     } else if (typeof value === "string" && value === values[index - 1]) {

@@ -36,12 +36,12 @@ export function* splitEngineChunk(rows: DuckDBDataChunk): Iterable<RowChunk> {
 function sizeOf(value: ResultValue): number {
   if (typeof value === "string") return value.length;
   if (typeof value !== "object" || value === null) return 1;
-  if (isBinary(value)) return blobBytesOf(value).length;
+  if (isBlobValue(value)) return blobBytesOf(value).length;
   const items: readonly ResultValue[] = "items" in value ? value.items : [];
   return items.reduce((sum: number, item) => sum + ITEM_SIZE + sizeOf(item), 1);
 }
 
-export function isBinary(value: ResultValue): value is Uint8Array | DuckDBBlobValue {
+export function isBlobValue(value: ResultValue): value is Uint8Array | DuckDBBlobValue {
   if (typeof value !== "object" || value === null) return false;
   return value instanceof Uint8Array || "bytes" in value;
 }

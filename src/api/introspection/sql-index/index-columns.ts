@@ -1,10 +1,10 @@
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
-import { quote } from "../engine/query-engine.ts";
+import { quoteSqlString } from "../engine/query-engine.ts";
 import {
   alwaysNull,
   INVOCATION_COLUMNS,
   type InvocationColumn,
-  serverVersion,
+  serverVersionCell,
 } from "../invocation-columns.ts";
 import { restrictionsSql } from "../restrictions-sql.ts";
 import type { AnyTable, ColumnType } from "../table.ts";
@@ -57,11 +57,12 @@ const SQL_TYPES: Readonly<Record<ColumnType, string>> = {
 
 /** The columns that the index stores for each invocation: those of all tables of invocations. */
 export const SQL_INDEX_COLUMNS: readonly SqlIndexColumn[] = Object.entries(INVOCATION_COLUMNS)
-  .filter(([, [, , value, , sql]]) => value !== alwaysNull && value !== serverVersion && !sql)
+  .filter(([, [, , value, , sql]]) => value !== alwaysNull && value !== serverVersionCell && !sql)
   .map(([name, [type, , value, words = []]]) => {
     const sorted = [...new Set(words)].sort();
     const form = words.length > 0 ? "word" : FORMS[type];
-    const sqlType = words.length > 0 ? `ENUM (${sorted.map(quote).join(", ")})` : SQL_TYPES[type];
+    const sqlType =
+      words.length > 0 ? `ENUM (${sorted.map(quoteSqlString).join(", ")})` : SQL_TYPES[type];
     return { name, form, sqlType, words: sorted, value };
   });
 
@@ -79,7 +80,7 @@ export function visibleIndexRowsSql(limits: TokenRestrictions | undefined, from:
 }
 
 /** The parameters with which an SQL table is defined as a view of the index. */
-export interface SqlIndexSelection {
+export interface SqlIndexSelectOptions {
   /** The name of the index table. */
   readonly from: string;
   /** The server version, which is not stored in the index and is inserted as a constant. */
@@ -93,7 +94,7 @@ export interface SqlIndexSelection {
 /** Returns a statement that selects the rows of a table from the index. */
 export function selectFromSqlIndex(
   { columns, indexed }: AnyTable,
-  { from, version, queueNumbers, limits }: SqlIndexSelection,
+  { from, version, queueNumbers, limits }: SqlIndexSelectOptions,
 ): string {
   const expressions = columns.map(({ name, source = name }) => {
     return `${expressionOf(source, version)} AS "${name}"`;
@@ -112,7 +113,7 @@ function expressionOf(source: string, version: string): string {
   if (definition === undefined) throw new Error(`The index has no column "${source}"`);
   const [type, , value, , sql] = definition;
   if (sql !== undefined) return sql;
-  if (value === serverVersion) return quote(version);
+  if (value === serverVersionCell) return quoteSqlString(version);
   if (value === alwaysNull) return `CAST(NULL AS ${SQL_TYPES[type]})`;
   if (type === "duration") return `to_microseconds("${source}")`;
   if (type === "uint32-list") return `CAST("${source}" AS UINTEGER[])`;

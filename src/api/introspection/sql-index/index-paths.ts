@@ -21,6 +21,6 @@ export function databaseAndWalPaths(path: string): readonly string[] {
   return COMPANIONS.map((end) => `${path}${end}`);
 }
 
-export function removeDatabase(path: string): void {
+export function removeDatabaseFiles(path: string): void {
   for (const each of databaseAndWalPaths(path)) rmSync(each, { force: true });
 }

@@ -8,17 +8,17 @@ import {
   toInvocationRow,
 } from "#runtime/partition/sql-index-feed/sql-index-source";
 import type { EngineConnection } from "../engine/engine-connection.ts";
-import { quote } from "../engine/query-engine.ts";
+import { quoteSqlString } from "../engine/query-engine.ts";
 import type { TableContext } from "../table.ts";
 import { CHUNK_ROWS } from "./column-buffer.ts";
 import { SQL_INDEX_COLUMNS } from "./index-columns.ts";
 import { SQL_INDEX_DATABASE } from "./index-paths.ts";
 import { PAYLOAD_COLUMNS, PayloadTable, type PayloadWriter, payloadKey } from "./payload-table.ts";
-import type { PendingRow, TakenChanges } from "./pending-changes.ts";
+import type { IndexChangeBatch, PendingRow } from "./pending-changes.ts";
 import { RowAppender } from "./row-appender.ts";
 import { mapRowErrors } from "./shown-errors.ts";
-import { insertSorted, type SortMemoryBudget } from "./sorted-insert.ts";
-import { StateVersionMarkers, TIME_SLICE_MS } from "./state-marks.ts";
+import { insertInCreationOrder, type SortMemoryBudget } from "./sorted-insert.ts";
+import { IndexVersionMarkers, TIME_SLICE_MS } from "./state-marks.ts";
 
 /** The qualified name of the index table, valid in any statement. */
 export const SQL_INDEX_TABLE = `${SQL_INDEX_DATABASE}.invocation`;
@@ -84,7 +84,7 @@ export class SqlIndexStore {
   readonly #tableContext: TableContext;
   readonly #keepsPayloads: boolean;
   readonly payloads: PayloadTable;
-  readonly marks = new StateVersionMarkers();
+  readonly marks = new IndexVersionMarkers();
   /**
    * The number of the last payload batch from before the current scan of partitions. Undefined
    * while no scan runs.
@@ -140,7 +140,7 @@ export class SqlIndexStore {
   }
 
   /** Replaces rows by their newest versions, in one transaction. */
-  async merge({ rows, reached }: TakenChanges): Promise<void> {
+  async merge({ rows, reached }: IndexChangeBatch): Promise<void> {
     if (rows.length === 0 && reached.size === 0) return;
     const groups = groupsOf(rows.filter(({ isStored }) => isStored));
     await this.#transact(async () => {
@@ -270,7 +270,7 @@ export class SqlIndexStore {
       const rows = `FROM ${SQL_INDEX_DATABASE}.found
         ANTI JOIN ${SQL_INDEX_DATABASE}.touched USING (row_key)
         UNION ALL FROM ${SQL_INDEX_DATABASE}.recent`;
-      await insertSorted(this.#connection, { table: SQL_INDEX_TABLE, rows }, memory);
+      await insertInCreationOrder(this.#connection, { table: SQL_INDEX_TABLE, rows }, memory);
     });
     this.#beforeReading = undefined;
     this.payloads.publish(Symbol());
@@ -321,7 +321,9 @@ export class SqlIndexStore {
   /** Returns a literal that changes whenever rows would be stored differently. */
   #format(): string {
     const payloads = this.#keepsPayloads ? PAYLOAD_COLUMNS : "";
-    return quote(`${FORMAT}, ${this.#tableContext.serverVersion}: ${DESCRIBED}; ${payloads}`);
+    return quoteSqlString(
+      `${FORMAT}, ${this.#tableContext.serverVersion}: ${DESCRIBED}; ${payloads}`,
+    );
   }
 
   /**
@@ -331,7 +333,7 @@ export class SqlIndexStore {
   async #noteStates(states: ReadonlyMap<number, ChangeNotePosition>): Promise<void> {
     if (states.size === 0) return;
     const rows = [...states].map(
-      ([id, { index, session }]) => `(${id}, ${index}, ${quote(session)})`,
+      ([id, { index, session }]) => `(${id}, ${index}, ${quoteSqlString(session)})`,
     );
     await this.#connection.run(`INSERT INTO ${STATES} VALUES ${rows.join(", ")}`);
   }

@@ -1,13 +1,13 @@
 import { encryptedKindOf, toSearchableText } from "#core/model/index";
 import type { EngineConnection } from "../engine/engine-connection.ts";
 import { SQL_INDEX_DATABASE } from "./index-paths.ts";
-import { lowerPlainText } from "./plain-text.ts";
+import { tryLowerCaseAscii } from "./plain-text.ts";
 import { RowAppender } from "./row-appender.ts";
 import {
+  BLOOM_FILTER_COLUMNS,
+  BLOOM_FILTER_TABLE,
   createBloomFilterAppender,
   OpenPayloadBlock,
-  SIGNATURE_COLUMNS,
-  SIGNATURE_TABLE,
 } from "./signatures.ts";
 
 /**
@@ -39,7 +39,7 @@ const UNFLUSHED_CHARACTERS_MAX = 8 * 1024 * 1024;
 const THINNED_OUT = 8;
 
 /** A position in the payload table, from which a search continues an earlier one. */
-export interface PayloadPosition {
+export interface PayloadTablePosition {
   /**
    * A version marker of the payload table. It changes whenever rows may have been added out of
    * batch order.
@@ -80,7 +80,7 @@ export class PayloadTable {
   readonly #block = new OpenPayloadBlock();
   #lastBatch = 0;
   #hasDropped = false;
-  position: PayloadPosition = { edition: Symbol(), batch: 0 };
+  position: PayloadTablePosition = { edition: Symbol(), batch: 0 };
   /** Characters added since the caller last set this to 0. */
   characterCount = 0;
 
@@ -91,12 +91,12 @@ export class PayloadTable {
   async create(): Promise<void> {
     await this.#connection.run(`CREATE TABLE ${PAYLOAD_TABLE} (${PAYLOAD_COLUMNS})`);
     await this.#connection.run(`CREATE TABLE ${DROPPED} (payload_key UBIGINT)`);
-    await this.#connection.run(`CREATE TABLE ${SIGNATURE_TABLE} (${SIGNATURE_COLUMNS})`);
+    await this.#connection.run(`CREATE TABLE ${BLOOM_FILTER_TABLE} (${BLOOM_FILTER_COLUMNS})`);
   }
 
   async resume(): Promise<void> {
     const [[batch, block] = []] = await this.#connection.read(
-      `SELECT max(batch), greatest(max(block), (SELECT max(block) FROM ${SIGNATURE_TABLE}))
+      `SELECT max(batch), greatest(max(block), (SELECT max(block) FROM ${BLOOM_FILTER_TABLE}))
        FROM ${PAYLOAD_TABLE}`,
     );
     this.#lastBatch = Number(batch ?? 0);
@@ -177,8 +177,8 @@ export class PayloadTable {
     );
     await this.#connection.run(`DELETE FROM ${DROPPED}`);
     await this.#connection.run(
-      `DELETE FROM ${SIGNATURE_TABLE} WHERE block IN (
-         SELECT block FROM ${SIGNATURE_TABLE}
+      `DELETE FROM ${BLOOM_FILTER_TABLE} WHERE block IN (
+         SELECT block FROM ${BLOOM_FILTER_TABLE}
          LEFT JOIN (SELECT block, count(*) AS kept FROM ${PAYLOAD_TABLE} GROUP BY block)
            USING (block)
          WHERE slot = 0 AND coalesce(kept, 0) * ${THINNED_OUT} < row_count)`,
@@ -198,5 +198,5 @@ export class PayloadTable {
 /** Returns the text to search in. For plain ASCII, which most payloads are, it makes no string. */
 function textOf(payload: Uint8Array | undefined): string | Uint8Array {
   if (payload === undefined || encryptedKindOf(payload) !== undefined) return "";
-  return lowerPlainText(payload) ?? foldCase(toSearchableText(payload));
+  return tryLowerCaseAscii(payload) ?? foldCase(toSearchableText(payload));
 }

@@ -20,7 +20,7 @@ export interface PendingRow {
 }
 
 /** Changes to merge, and the log positions that the table reaches with them. */
-export interface TakenChanges {
+export interface IndexChangeBatch {
   readonly rows: readonly PendingRow[];
   /**
    * The log position that each partition reaches with these changes. Includes only partitions that
@@ -89,7 +89,7 @@ export class PendingChanges {
    * Takes the pending changes of the wanted partitions. Changes of a partition that was reset stay
    * pending until it is scanned again, since that scan discards all changes taken before it.
    */
-  take(isWanted: (partitionId: number) => boolean): TakenChanges {
+  take(isWanted: (partitionId: number) => boolean): IndexChangeBatch {
     const reached = new Map<number, ChangeNotePosition>();
     for (const [partitionId, state] of this.#reached) {
       if (!isWanted(partitionId) || this.#resets.has(partitionId)) continue;

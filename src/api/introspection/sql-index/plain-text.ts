@@ -6,14 +6,14 @@ const BACKSLASH = 0x5c;
 const UPPER_A = 0x41;
 const UPPER_Z = 0x5a;
 
-/** Shared memory for the results of `lowerPlainText`. Each result starts at a word boundary. */
+/** Shared memory for the results of `tryLowerCaseAscii`. Each result starts at a word boundary. */
 const slab = { bytes: new Uint8Array(0), words: new Int32Array(0), usedWords: 0 };
 
 /**
  * Returns a copy of an ASCII text in lower case, or undefined if it has other bytes, control
  * characters or a backslash. It works on four bytes at a time.
  */
-export function lowerPlainText(text: Uint8Array): Uint8Array | undefined {
+export function tryLowerCaseAscii(text: Uint8Array): Uint8Array | undefined {
   const wordCount = (text.length >> 2) + 1;
   if (slab.usedWords + wordCount > slab.words.length) {
     slab.bytes = new Uint8Array(Math.max(SLAB_BYTES, 4 * wordCount));

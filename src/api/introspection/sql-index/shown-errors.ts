@@ -14,7 +14,7 @@ const HIDDEN = "(encrypted: look at the invocation to read it)";
  * Hides an error's message, metadata and stack trace, and keeps its code. Used for rows that go to
  * the disk.
  */
-export function hideError(failure: Failure): Failure {
+export function redactFailure(failure: Failure): Failure {
   return { ...failure, message: HIDDEN, metadata: undefined, stacktrace: undefined };
 }
 

@@ -7,7 +7,7 @@ import type { DuckDBAppender } from "@duckdb/node-api";
 import { SQL_INDEX_DATABASE } from "./index-paths.ts";
 import { RowAppender } from "./row-appender.ts";
 
-export const SIGNATURE_TABLE = `${SQL_INDEX_DATABASE}.signature`;
+export const BLOOM_FILTER_TABLE = `${SQL_INDEX_DATABASE}.signature`;
 /** A block holds about 2,000 typical payloads, since the engine decompresses no fewer at a time. */
 const BLOCK_CHARACTERS = 768 * 1024;
 /**
@@ -39,7 +39,7 @@ const COLUMNS = NAMES.map(() => ({ form: "uint32", words: [] }) as const);
  * The column definitions of the Bloom filter table. The filter's bits are random, so they are
  * stored uncompressed.
  */
-export const SIGNATURE_COLUMNS = NAMES.map((name) =>
+export const BLOOM_FILTER_COLUMNS = NAMES.map((name) =>
   name.startsWith("word") ? `${name} UINTEGER USING COMPRESSION uncompressed` : `${name} UINTEGER`,
 ).join(", ");
 
@@ -104,7 +104,7 @@ export function nonMatchingBlocksSql(
     `unnest([${tests.map(value).join(", ")}]::UINTEGER[]) AS ${name}`;
   const words = [...new Set(tests.map(({ bit }) => wordOf(bit)))];
   return `
-    SELECT block FROM ${SIGNATURE_TABLE} JOIN (
+    SELECT block FROM ${BLOOM_FILTER_TABLE} JOIN (
       SELECT ${column("alternative", ({ alternative }) => alternative)},
         ${column("slot", ({ bit }) => Math.floor((bit >>> 5) / WORDS_PER_ROW))},
         ${column("word", ({ bit }) => wordOf(bit))}, ${column("shift", ({ bit }) => bit & 31)}

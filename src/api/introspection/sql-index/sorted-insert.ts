@@ -21,7 +21,7 @@ const PIECES_MAX = 12;
  *
  * @param rows a statement that selects all columns of the table
  */
-export async function insertSorted(
+export async function insertInCreationOrder(
   connection: EngineConnection,
   { table, rows }: { readonly table: string; readonly rows: string },
   memory: SortMemoryBudget,

@@ -8,10 +8,10 @@ import {
   type StoredInvocationReader,
 } from "#runtime/partition/sql-index-feed/sql-index-source";
 import type { EngineConnection } from "../engine/engine-connection.ts";
-import { type QueryEngine, quote } from "../engine/query-engine.ts";
-import { isMemoryFull } from "../process/refusals.ts";
+import { type QueryEngine, quoteSqlString } from "../engine/query-engine.ts";
+import { isOutOfMemoryError } from "../process/refusals.ts";
 import type { TableContext } from "../table.ts";
-import { removeDatabase, SQL_INDEX_DATABASE } from "./index-paths.ts";
+import { removeDatabaseFiles, SQL_INDEX_DATABASE } from "./index-paths.ts";
 import {
   type FromSqlIndex,
   INDEX_WORK_SLICE_MS,
@@ -20,10 +20,10 @@ import {
   type ToSqlIndex,
 } from "./index-protocol.ts";
 import { SqlIndexStore } from "./index-store.ts";
-import type { PayloadPosition } from "./payload-table.ts";
-import { PendingChanges, type TakenChanges } from "./pending-changes.ts";
-import { type ErrorDisplayMapper, hideError } from "./shown-errors.ts";
-import type { StateChange } from "./state-marks.ts";
+import type { PayloadTablePosition } from "./payload-table.ts";
+import { type IndexChangeBatch, PendingChanges } from "./pending-changes.ts";
+import { type ErrorDisplayMapper, redactFailure } from "./shown-errors.ts";
+import type { IndexChangeKind } from "./state-marks.ts";
 
 /** The settings and dependencies of a `SqlIndex`. */
 export interface SqlIndexOptions {
@@ -118,7 +118,7 @@ const BACKOFF_MS = 30_000;
 const TURN_ROWS = 200;
 const NO_PARTITIONS: ReadonlySet<number> = new Set();
 const NO_STATES: ReadonlyMap<number, ChangeNotePosition> = new Map();
-const NO_CHANGES: TakenChanges = { rows: [], reached: NO_STATES };
+const NO_CHANGES: IndexChangeBatch = { rows: [], reached: NO_STATES };
 const EMPTY = new Uint8Array(0);
 const TOO_LARGE = new Error("There are too many invocations for an SQL index in memory");
 /** Matches the engine's error for a corrupt block. */
@@ -171,12 +171,12 @@ export class SqlIndex {
   }
 
   /** The current position of the payload table, or undefined if payloads are not searchable. */
-  get payloads(): PayloadPosition | undefined {
+  get payloads(): PayloadTablePosition | undefined {
     return this.#options.keepsPayloads ? this.#store?.payloads.position : undefined;
   }
 
   /** Returns a symbol that stays the same until a change of this kind reaches the index. */
-  markOf(change: StateChange): symbol {
+  markOf(change: IndexChangeKind): symbol {
     return this.#store?.marks.of(change) ?? Symbol();
   }
 
@@ -241,7 +241,7 @@ export class SqlIndex {
       try {
         return await step();
       } catch (error) {
-        if (isMemoryFull(error)) this.#options.onMemoryFull();
+        if (isOutOfMemoryError(error)) this.#options.onMemoryFull();
         await this.#end(error);
         throw error;
       }
@@ -312,7 +312,7 @@ export class SqlIndex {
       return store;
     }
     const path = paths[this.#beginnings++ % paths.length] ?? "";
-    removeDatabase(path);
+    removeDatabaseFiles(path);
     const store = await this.#open(connection, path);
     await store.create();
     return store;
@@ -322,11 +322,11 @@ export class SqlIndex {
     // The file is a cache and needs no write-ahead log: merges since the last checkpoint may be
     // lost.
     const options = `RECOVERY_MODE no_wal_writes, ${FILE_LAYOUT}`;
-    await connection.run(`ATTACH ${quote(path)} AS ${SQL_INDEX_DATABASE} (${options})`);
+    await connection.run(`ATTACH ${quoteSqlString(path)} AS ${SQL_INDEX_DATABASE} (${options})`);
     const { tableContext, memoryRowsMax, keepsPayloads } = this.#options;
     return new SqlIndexStore(
       connection,
-      memoryRowsMax === undefined ? tableContext : { ...tableContext, showError: hideError },
+      memoryRowsMax === undefined ? tableContext : { ...tableContext, showError: redactFailure },
       keepsPayloads,
     );
   }
@@ -348,7 +348,7 @@ export class SqlIndex {
         // The file is incomplete, or this engine cannot read it.
       }
       await connection.run(`DETACH DATABASE IF EXISTS ${SQL_INDEX_DATABASE}`);
-      removeDatabase(path);
+      removeDatabaseFiles(path);
     }
     return undefined;
   }
@@ -551,7 +551,7 @@ export class SqlIndex {
     this.#idleTimer = undefined;
     // A new build may start right away if the index outgrew its memory, had been ready, or was
     // resumed from a file that may be at fault. After other failures the index backs off.
-    const isTooLarge = !this.#isFile && (error === TOO_LARGE || isMemoryFull(error));
+    const isTooLarge = !this.#isFile && (error === TOO_LARGE || isOutOfMemoryError(error));
     if (isTooLarge) this.#isFile = true;
     const mayBeginAgain = isTooLarge || this.progress.state === "ready" || this.#saved.size > 0;
     if (error !== undefined && !mayBeginAgain)
@@ -567,7 +567,7 @@ export class SqlIndex {
     if (store === undefined) return;
     store.close();
     await (await this.#options.engine()).drop(SQL_INDEX_DATABASE).catch(() => undefined);
-    for (const path of this.#options.paths) removeDatabase(path);
+    for (const path of this.#options.paths) removeDatabaseFiles(path);
   }
 
   #request(request: SqlIndexRequest): Promise<SqlIndexResponse> {

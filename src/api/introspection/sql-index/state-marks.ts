@@ -5,7 +5,7 @@ import type { InvocationDisplayState } from "#core/filter-words/index";
  * invocations in a state, only invocations leaving a state, or any change at all. A number is a
  * time slice from `timeSliceOf`, and means a change among the invocations that ended in that slice.
  */
-export type StateChange =
+export type IndexChangeKind =
   | InvocationDisplayState
   | `no longer ${InvocationDisplayState}`
   | "any"
@@ -27,16 +27,16 @@ export function timeSliceOf(timeMs: number): number {
  * Tracks which invocation states have changed, so that readers can tell whether their cached
  * results are still valid.
  */
-export class StateVersionMarkers {
+export class IndexVersionMarkers {
   #all = Symbol();
-  readonly #marks = new Map<StateChange, symbol>();
-  readonly #noted = new Set<StateChange>();
+  readonly #marks = new Map<IndexChangeKind, symbol>();
+  readonly #noted = new Set<IndexChangeKind>();
 
   /**
    * Returns a version marker: a symbol that stays the same until a change of this kind is
    * published.
    */
-  of(change: StateChange): symbol {
+  of(change: IndexChangeKind): symbol {
     return this.#marks.get(change) ?? this.#all;
   }
 

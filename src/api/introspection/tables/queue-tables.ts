@@ -5,11 +5,11 @@ import {
   type ColumnType,
   defineColumns,
   hasServiceAndKey,
-  PARTITION_KEY,
+  PARTITION_KEY_COLUMN,
   type PushdownColumns,
   table,
 } from "../table.ts";
-import { limitSlots } from "./sys-limits.ts";
+import { limitSlotsTable } from "./sys-limits.ts";
 
 /** The source table from which the queue tables are derived. */
 const entries = table({
@@ -79,7 +79,7 @@ function queueTable(definition: QueueTable): AnyTable {
     derived: {
       source: definition.source ?? entries,
       needsRules: needsRules === true,
-      needsSlots: before.includes(limitSlots.name),
+      needsSlots: before.includes(limitSlotsTable.name),
       select: (source) => statement.replaceAll("@", source),
     },
     scan: () => [],
@@ -124,7 +124,7 @@ const STAGE_COLUMNS: readonly QueueColumn[] = [
   ],
   ["boolean has_lock", "Whether it holds the lock of its key", HAS_LOCK],
 ];
-const OWN_PARTITION_KEY: QueueColumn = [...PARTITION_KEY, "partition_key"];
+const OWN_PARTITION_KEY: QueueColumn = [...PARTITION_KEY_COLUMN, "partition_key"];
 const SEQUENCE: QueueColumn = [
   "uint64 sequence_number",
   "Position in the log where it was created",
@@ -247,7 +247,7 @@ const sysVqueueMeta = queueTable({
   from: "@ GROUP BY queue_number",
   needsRules: true,
   columns: [
-    [...PARTITION_KEY, "any_value(partition_key)"],
+    [...PARTITION_KEY_COLUMN, "any_value(partition_key)"],
     ["text id", "Id of the queue", ANY_QUEUE_ID],
     [
       "boolean is_active",

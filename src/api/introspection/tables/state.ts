@@ -1,18 +1,18 @@
 import type { StateRow } from "#runtime/partition/index";
-import { utf8OrAbsent } from "../results/utf8-text.ts";
-import { defineColumns, PARTITION_KEY, table } from "../table.ts";
+import { tryDecodeUtf8 } from "../results/utf8-text.ts";
+import { defineColumns, PARTITION_KEY_COLUMN, table } from "../table.ts";
 
-export const state = table<StateRow>({
+export const stateTable = table<StateRow>({
   name: "state",
   description: "One row for each key of the state of objects and workflows",
   columns: defineColumns([
-    [...PARTITION_KEY, "partitionKey"],
+    [...PARTITION_KEY_COLUMN, "partitionKey"],
     ["text scope", "Scope of the object or workflow", "scope"],
     ["text service_name", "Service that has the state", "service"],
     ["text service_key", "Key of the object or workflow", "serviceKey"],
     ["text key", "Name of the value", "key"],
     ["uint64 key_length", "Bytes of the name", (row) => Buffer.byteLength(row.key)],
-    ["text value_utf8", "The value as text, null if it is none", (row) => utf8OrAbsent(row.value)],
+    ["text value_utf8", "The value as text, null if it is none", (row) => tryDecodeUtf8(row.value)],
     ["bytes value", "The value", "value"],
     ["uint64 value_length", "Bytes of the value", (row) => row.value.length],
   ]),

@@ -1,11 +1,11 @@
 import type { InboxRow } from "#runtime/partition/index";
-import { defineColumns, PARTITION_KEY, table } from "../table.ts";
+import { defineColumns, PARTITION_KEY_COLUMN, table } from "../table.ts";
 
 export const sysInbox = table<InboxRow>({
   name: "sys_inbox",
   description: "One row for each invocation that waits for the invocation that holds its key",
   columns: defineColumns([
-    [...PARTITION_KEY, "partitionKey"],
+    [...PARTITION_KEY_COLUMN, "partitionKey"],
     ["text service_name", "Service of the object", "service"],
     ["text service_key", "Key of the object", "serviceKey"],
     ["text id", "Id of the invocation that waits", "invocationId"],

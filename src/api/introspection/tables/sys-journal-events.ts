@@ -1,12 +1,12 @@
 import { partitionKeyOf } from "#core/model/index";
 import type { JournalEventRow } from "#runtime/partition/index";
-import { defineColumns, PARTITION_KEY, table } from "../table.ts";
+import { defineColumns, PARTITION_KEY_COLUMN, table } from "../table.ts";
 
 export const sysJournalEvents = table<JournalEventRow>({
   name: "sys_journal_events",
   description: "Failed attempts, pauses and suspensions of invocations",
   columns: defineColumns([
-    [...PARTITION_KEY, (row) => partitionKeyOf(row.invocationId)],
+    [...PARTITION_KEY_COLUMN, (row) => partitionKeyOf(row.invocationId)],
     ["text id", "Id of the invocation", "invocationId"],
     ["uint32 after_journal_entry_index", "Last journal entry before it", "afterJournalEntryIndex"],
     ["timestamp appended_at", "When it happened", "appendedAtMs"],

@@ -4,7 +4,7 @@ import { entryTypeName, isNotificationType, nameOfCommand } from "#core/model/in
 import type { StoredJournalRun } from "#runtime/partition/stored-runs";
 import type { JournalRow } from "../journal-decoder.ts";
 import { journalEntryJson } from "../journal-entry-json.ts";
-import { defineColumns, PARTITION_KEY, table } from "../table.ts";
+import { defineColumns, PARTITION_KEY_COLUMN, table } from "../table.ts";
 
 /** Up to this length, checking for ASCII in a loop is cheaper than calling `isUtf8`. */
 const SHORT_BYTES_MAX = 64;
@@ -16,7 +16,7 @@ export const sysJournal = table<JournalRow, StoredJournalRun>({
   name: "sys_journal",
   description: "One row for each entry in the journals of invocations",
   columns: defineColumns([
-    [...PARTITION_KEY, ({ journal }) => journal.partitionKey],
+    [...PARTITION_KEY_COLUMN, ({ journal }) => journal.partitionKey],
     ["text id", "Id of the invocation", ({ journal }) => journal.id],
     ["uint32 index", "Place in the journal, from 0", ({ index }) => index],
     ["text entry_type", "Kind of entry", ({ entry }) => entryTypeName(entry.type)],

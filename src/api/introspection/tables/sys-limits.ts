@@ -122,7 +122,7 @@ type Slots = Pick<LimitPathUsage, "path" | "running" | "cause" | "rule">;
  * An internal table with the used slots of each limit, from which the queue tables read. If
  * coordinator partitions manage the limits, it has a dummy row even while no limit is in use.
  */
-export const limitSlots = table<Slots>({
+export const limitSlotsTable = table<Slots>({
   name: "stet_limit_slots",
   description: "Slots in use, as the homes of limits count them",
   columns: defineColumns<Slots>([

@@ -1,13 +1,13 @@
 import type { PromiseRow } from "#runtime/partition/index";
-import { formatNamedFailure } from "../failure-text.ts";
-import { utf8OrAbsent } from "../results/utf8-text.ts";
-import { defineColumns, PARTITION_KEY, table } from "../table.ts";
+import { formatFailureWithCodeName } from "../failure-text.ts";
+import { tryDecodeUtf8 } from "../results/utf8-text.ts";
+import { defineColumns, PARTITION_KEY_COLUMN, table } from "../table.ts";
 
 export const sysPromise = table<PromiseRow>({
   name: "sys_promise",
   description: "One row for each durable promise of a workflow",
   columns: defineColumns([
-    [...PARTITION_KEY, "partitionKey"],
+    [...PARTITION_KEY_COLUMN, "partitionKey"],
     ["text scope", "Scope of the workflow", "scope"],
     ["text service_name", "Service of the workflow", "service"],
     ["text service_key", "Key of the workflow", "serviceKey"],
@@ -17,12 +17,13 @@ export const sysPromise = table<PromiseRow>({
     [
       "text completion_success_value_utf8",
       "The result as text, null if it is none",
-      (row) => utf8OrAbsent(successValue(row)),
+      (row) => tryDecodeUtf8(successValue(row)),
     ],
     [
       "text completion_failure",
       "The error with which it was rejected",
-      ({ result }) => (result?.kind === "failure" ? formatNamedFailure(result.failure) : undefined),
+      ({ result }) =>
+        result?.kind === "failure" ? formatFailureWithCodeName(result.failure) : undefined,
     ],
   ]),
   pushed: { service: "service_name", serviceKey: "service_key", scope: "scope" },

@@ -1,5 +1,5 @@
 import type { ServiceRevision } from "#runtime/schema/index";
-import { SERVICE_TYPES } from "../invocation-columns.ts";
+import { SQL_SERVICE_TYPE_NAMES } from "../invocation-columns.ts";
 import { defineColumns, table } from "../table.ts";
 
 export const sysService = table<ServiceRevision>({
@@ -16,7 +16,7 @@ export const sysService = table<ServiceRevision>({
     [
       "text ty",
       "service, virtual_object or workflow",
-      ({ service }) => SERVICE_TYPES[service.type],
+      ({ service }) => SQL_SERVICE_TYPE_NAMES[service.type],
     ],
     ["text deployment_id", "Deployment that serves it", ({ deployment }) => deployment.id],
   ]),

@@ -1,13 +1,13 @@
 import { type Step, traitsOfStepKind } from "#core/journal/index";
 import { parseAwakeableId, partitionKeyOf } from "#core/model/index";
 import { type StepRow, scanSteps } from "../step-rows.ts";
-import { defineColumns, PARTITION_KEY, table } from "../table.ts";
+import { defineColumns, PARTITION_KEY_COLUMN, table } from "../table.ts";
 
 export const sysStep = table<StepRow>({
   name: "sys_step",
   description: "One row for each step of invocations: a command of the journal with its result",
   columns: defineColumns([
-    [...PARTITION_KEY, (row) => partitionKeyOf(row.id)],
+    [...PARTITION_KEY_COLUMN, (row) => partitionKeyOf(row.id)],
     ["text id", "Id of the invocation", "id"],
     ["uint32 index", "Place of its command in the journal", ({ step }) => step.index],
     ["text kind", "Such as run, call, sleep or get-promise", ({ step }) => step.kind],

@@ -1,7 +1,7 @@
 import { formatOffset, formatStreamAddress, type StreamAddress } from "#core/model/index";
 import { stateOfStream, streamExpiresAtMs } from "#core/state-machine/streams/stream-rows";
 import type { StreamMessageRow, StreamRow } from "#runtime/partition/index";
-import { utf8OrAbsent } from "../results/utf8-text.ts";
+import { tryDecodeUtf8 } from "../results/utf8-text.ts";
 import { type ColumnShorthand, defineColumns, table } from "../table.ts";
 
 const ADDRESS: readonly ColumnShorthand<StreamAddress>[] = [
@@ -59,7 +59,7 @@ export const sysStreamMessages = table<StreamMessageRow>({
     [
       "text message_utf8",
       "The message as text, null if it is none",
-      ({ message }) => utf8OrAbsent(message),
+      ({ message }) => tryDecodeUtf8(message),
     ],
     ["bytes message", "The message", "message"],
     ["uint64 message_length", "Bytes of the message", ({ message }) => message.length],

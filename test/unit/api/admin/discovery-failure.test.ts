@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { transportFailure } from "#api/admin/discovery-failure";
+import { discoveryTransportFailure } from "#api/admin/discovery-failure";
 
 /** An error of the transport, with what the system said. */
 function failed(code: string, systemCode: string, message = "the reason"): Error {
@@ -20,7 +20,7 @@ test.each([
   ["http://a/", "CONNECTION_LOST", "ECONNRESET", "failing", "the reason"],
   ["http://a/", "TIMEOUT", "", "final", "the reason"],
 ])("%s with %s, %s is %s", (uri, code, systemCode, kind, advice) => {
-  const failure = transportFailure(failed(code, systemCode), { uri, httpVersion: "h2" });
+  const failure = discoveryTransportFailure(failed(code, systemCode), { uri, httpVersion: "h2" });
 
   expect(failure.kind).toBe(kind);
   expect(failure.error.restateCode).toBe("META0003");

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { forecastExpiry } from "#api/admin/expiry-forecast";
-import { countExpiringObjects, type ExpiryQuery } from "#api/admin/views/object-expiry";
+import { forecastObjectExpiry } from "#api/admin/expiry-forecast";
+import { countExpiringObjects, type ObjectExpiryQuery } from "#api/admin/views/object-expiry";
 import { encodeJson } from "#base/json-bytes";
 import { sumExpiryForecastPages } from "#core/api-types/expiry";
 import { NEWEST_FORMAT } from "#core/records/formats";
@@ -28,12 +28,15 @@ const partition = {
 } as unknown as InspectedPartition;
 
 function forecast(after?: string, format = NEWEST_FORMAT) {
-  const inspect = async ({ request }: { readonly request: ExpiryQuery }) =>
+  const inspect = async ({ request }: { readonly request: ObjectExpiryQuery }) =>
     encodeJson(await countExpiringObjects(partition, request, { nowMs: NOW_MS }));
   const inspection = { allPartitionIds: [0, 1], inspect };
   const services = { inspection, clock: { monotonicMs: () => 0 }, format: () => format };
   const question = { service: "Chat", expiresAfterMs: 2 * HOUR_MS, handler: undefined, after };
-  return forecastExpiry(services as unknown as Parameters<typeof forecastExpiry>[0], question);
+  return forecastObjectExpiry(
+    services as unknown as Parameters<typeof forecastObjectExpiry>[0],
+    question,
+  );
 }
 
 test("a count that ends within a partition goes on there, and has each object once", async () => {

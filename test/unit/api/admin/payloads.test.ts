@@ -7,7 +7,7 @@ import type { Route, RouteRequest } from "#api/admin/route";
 import { callHandlerRoute } from "#api/admin/routes/call-handler";
 import { scheduleRoutes } from "#api/admin/routes/schedules";
 import { toScheduleDefinitionJson } from "#api/admin/schedules/print-schedule";
-import { readSchedule } from "#api/admin/schedules/read-schedule";
+import { parseScheduleBody } from "#api/admin/schedules/read-schedule";
 import type { ScheduleBody } from "#api/admin/schedules/schedule-body";
 import { printJson } from "#base/json-text";
 
@@ -42,7 +42,7 @@ test("a call gets its input as it was written", async () => {
 describe("a schedule", () => {
   const find = (id: string) => scheduleRoutes.find(({ operation }) => operation.name === id);
   const START = '{"name":"n","call":"S/h","every":"1h","headers":{"json":"x"},"json"';
-  const read = (body: unknown) => readSchedule(body as ScheduleBody, CONTEXT);
+  const read = (body: unknown) => parseScheduleBody(body as ScheduleBody, CONTEXT);
 
   test.each(["create_schedule", "put_schedule"])("of %s keeps its input", async (operation) => {
     const definition = read(await bodyOf(find(operation), `${START}:${INPUT}}`));

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { RemovedDeployments } from "#api/admin/removed-deployments";
+import { RemovedDeploymentCleaner } from "#api/admin/removed-deployments";
 import type { DeploymentId } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import type { InvocationRow } from "#runtime/partition/index";
@@ -57,7 +57,11 @@ async function setUp(calls: readonly Partial<InvocationRow>[]) {
       },
     },
   };
-  return { registry, looks, removed: new RemovedDeployments(registry, inventory, SILENT_LOGGER) };
+  return {
+    registry,
+    looks,
+    removed: new RemovedDeploymentCleaner(registry, inventory, SILENT_LOGGER),
+  };
 }
 
 /** The id of the removed deployment in place of the word "removed". */

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, test, vi } from "vitest";
-import { ContractFolder } from "#api/contracts/contract-folder";
-import type { ContractRequest } from "#api/contracts/index";
+import { ContractFolderPoller } from "#api/contracts/contract-folder";
+import type { SetContractRequest } from "#api/contracts/index";
 import type { Logger } from "#base/logger";
 import { eventually } from "#fixtures/eventually";
 
@@ -14,7 +14,7 @@ test("a file that cannot be read keeps no other one from its service", async () 
   symlinkSync(join(path, "nowhere"), join(path, "Broken.binpb"));
   writeFileSync(join(path, "Orders.binpb"), "set");
   const quiet = () => undefined;
-  const set = vi.fn(({ service }: ContractRequest) =>
+  const set = vi.fn(({ service }: SetContractRequest) =>
     Promise.resolve({ service, protobufService: "", revision: 1 } as never),
   );
   const warn = vi.fn();
@@ -25,7 +25,12 @@ test("a file that cannot be read keeps no other one from its service", async () 
   });
   const logger: Logger = { error: quiet, warn, info: quiet, debug: quiet, child: () => logger };
 
-  const folder = new ContractFolder({ path, contracts: { set }, scheduler: { after }, logger });
+  const folder = new ContractFolderPoller({
+    path,
+    contracts: { set },
+    scheduler: { after },
+    logger,
+  });
   await eventually(() => expect(after).toHaveBeenCalledTimes(1));
   look();
   await eventually(() => expect(after).toHaveBeenCalledTimes(2));

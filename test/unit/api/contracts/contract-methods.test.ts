@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, test } from "vitest";
 import { ContractMethods } from "#api/contracts/contract-methods";
-import { readContract } from "#api/contracts/read-contract";
+import { buildContract } from "#api/contracts/read-contract";
 import { DESCRIPTOR_SET, withoutJsonNames } from "#fixtures/contracts/descriptor-set";
 
 const PLAIN = { isJson: false, isBinaryInside: false };
@@ -8,7 +8,7 @@ const JSON_CLIENT = { isJson: true, isBinaryInside: false };
 
 function methodsOf(service: string, descriptorSet = DESCRIPTOR_SET): ContractMethods {
   const request = { service, protobufService: undefined, keys: undefined, isForced: false };
-  return new ContractMethods(readContract({ ...request, descriptorSet }, undefined, 0));
+  return new ContractMethods(buildContract({ ...request, descriptorSet }, undefined, 0));
 }
 
 function methodOf(service: string, name: string, descriptorSet?: Uint8Array) {

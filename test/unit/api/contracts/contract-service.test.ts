@@ -1,6 +1,6 @@
 import type { FileDescriptorProto } from "@bufbuild/protobuf/wkt";
 import { beforeEach, describe, expect, test } from "vitest";
-import { ContractRegistry, type ContractRequest, ContractService } from "#api/contracts/index";
+import { ContractRegistry, ContractService, type SetContractRequest } from "#api/contracts/index";
 import { readRawDescriptorFiles } from "#api/contracts/raw-files";
 import { hasCode } from "#core/errors/index";
 import { changedSet, DESCRIPTOR_SET } from "#fixtures/contracts/descriptor-set";
@@ -12,7 +12,7 @@ import {
 } from "../../../integration/admin/admin-harness.ts";
 import { snapshotOf } from "../../../integration/introspection/schema-fixture.ts";
 
-const ORDERS: ContractRequest = {
+const ORDERS: SetContractRequest = {
   service: "Orders",
   protobufService: undefined,
   keys: undefined,
@@ -40,7 +40,7 @@ beforeEach(async () => {
 });
 
 /** Sets a contract and gives the words of the refusal; empty if there is none. */
-async function refusalOf(change: Partial<ContractRequest>): Promise<string> {
+async function refusalOf(change: Partial<SetContractRequest>): Promise<string> {
   return service.set({ ...ORDERS, ...change }, false).then(
     () => "",
     (error: Error) => error.message,

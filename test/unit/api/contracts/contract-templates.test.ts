@@ -4,7 +4,7 @@ import { FieldDescriptorProtoSchema } from "@bufbuild/protobuf/wkt";
 import { describe, expect, test } from "vitest";
 import { businessFieldPathsOf, summarisePayloads } from "#api/admin/views/payload-summaries";
 import { ContractRegistry, ContractService } from "#api/contracts/index";
-import { readContract } from "#api/contracts/read-contract";
+import { buildContract } from "#api/contracts/read-contract";
 import { assertPresent } from "#base/assert";
 import type { ManifestService } from "#core/model/index";
 import { changedSet } from "#fixtures/contracts/descriptor-set";
@@ -43,7 +43,7 @@ const REQUEST = {
   isForced: false,
 };
 /** Reading the set takes most of a test's time, so most tests store this result. */
-const CONTRACT = readContract(REQUEST, undefined, 0);
+const CONTRACT = buildContract(REQUEST, undefined, 0);
 
 async function start(metadata: Metadata, ofService: Metadata = {}) {
   const common = { documents: new MemoryDocuments(), logger: SILENT_LOGGER };

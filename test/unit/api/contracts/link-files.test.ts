@@ -4,7 +4,7 @@ import protobuf from "protobufjs";
 import "protobufjs/ext/descriptor/index.js";
 import { expect, test } from "vitest";
 import { ContractMethods } from "#api/contracts/contract-methods";
-import { readContract } from "#api/contracts/read-contract";
+import { buildContract } from "#api/contracts/read-contract";
 
 const SOURCE = `syntax = "proto3";
 package acme.post.v1;
@@ -32,7 +32,7 @@ function describe(): Uint8Array {
 test("a set without imports and JSON names makes a whole contract", () => {
   const names = { service: "Parcels", protobufService: undefined, keys: ["order_id"] };
   const request = { ...names, isForced: false, descriptorSet: describe() };
-  const method = new ContractMethods(readContract(request, undefined, 0)).find("Send");
+  const method = new ContractMethods(buildContract(request, undefined, 0)).find("Send");
   const json = {
     orderId: "red",
     partsByName: { lid: { addressLine1: "Kai 1", partKind: "KIND_LARGE" } },

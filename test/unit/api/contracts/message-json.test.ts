@@ -10,7 +10,7 @@ import {
 } from "@bufbuild/protobuf/wkt";
 import { expect, test } from "vitest";
 import { ContractMethods } from "#api/contracts/contract-methods";
-import { readContract } from "#api/contracts/read-contract";
+import { buildContract } from "#api/contracts/read-contract";
 
 const TYPES = [
   file_google_protobuf_any,
@@ -55,7 +55,7 @@ const file = {
 };
 const set = create(FileDescriptorSetSchema, { file: [...TYPES.map(({ proto }) => proto), file] });
 const methods = new ContractMethods(
-  readContract(
+  buildContract(
     {
       ...{ service: "Post", protobufService: undefined, keys: ["parcel_id"], isForced: false },
       descriptorSet: toBinary(FileDescriptorSetSchema, set),

@@ -2,7 +2,7 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import type { RouteEnvironment } from "#api/ingress/http/environment";
-import type { StreamOptions } from "#api/ingress/index";
+import type { IngressStreamOptions } from "#api/ingress/index";
 import { PortReaderQuotas } from "#api/ingress/streams/port-shares";
 import { StreamRequestHandler } from "#api/ingress/streams/stream-requests";
 import { ByteBudget } from "#async/byte-budget";
@@ -136,7 +136,7 @@ async function open(readersMax = 1_000) {
   ];
   const keys = await SigningKeys.open({ documents, secrets, clock: time, random, logger });
   await keys.create();
-  const options: StreamOptions = {
+  const options: IngressStreamOptions = {
     service: {
       read: (read) => stream.read(read),
       write: () => Promise.reject(),

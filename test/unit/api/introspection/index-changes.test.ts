@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from "vitest";
 import { foldCase } from "#api/introspection/sql-index/payload-table";
 import { PendingChanges } from "#api/introspection/sql-index/pending-changes";
-import { lowerPlainText } from "#api/introspection/sql-index/plain-text";
+import { tryLowerCaseAscii } from "#api/introspection/sql-index/plain-text";
 import { encode, string } from "#base/wire-codec";
 import { toSearchableText } from "#core/model/index";
 import {
@@ -18,7 +18,9 @@ test("every byte at every place is lowered as a search expects, or left to the s
   );
   const isPlain = (byte: number) => byte >= 0x20 && byte < 0x80 && byte !== 0x5c;
 
-  expect(texts.map(lowerPlainText).map((bytes) => bytes && Buffer.from(bytes).toString())).toEqual(
+  expect(
+    texts.map(tryLowerCaseAscii).map((bytes) => bytes && Buffer.from(bytes).toString()),
+  ).toEqual(
     texts.map((text) => (text.every(isPlain) ? foldCase(toSearchableText(text)) : undefined)),
   );
 });

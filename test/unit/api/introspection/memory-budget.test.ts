@@ -1,12 +1,15 @@
 // The memory of the query process follows the settings.
 import { expect, test } from "vitest";
-import { type MemorySettings, memoryBudgetOf } from "#api/introspection/process/memory-budget";
+import {
+  type QueryMemorySettings,
+  queryMemoryBudgetOf,
+} from "#api/introspection/process/memory-budget";
 
 const MIB = 1024 * 1024;
 
 /** Of process, engine and index, in MiB. */
-function sizesOf(settings: Partial<MemorySettings>): number[] {
-  const budget = memoryBudgetOf({ isSecret: false, ...settings });
+function sizesOf(settings: Partial<QueryMemorySettings>): number[] {
+  const budget = queryMemoryBudgetOf({ isSecret: false, ...settings });
   const { processBytesMax, memoryBytesMax, indexBytesMax } = budget;
   return [processBytesMax, memoryBytesMax, indexBytesMax].map((bytes) => Math.round(bytes / MIB));
 }
@@ -23,8 +26,8 @@ test("the index leaves half of the engine's memory to statements", () => {
 
 test("an index in memory has as many rows as its budget holds", () => {
   const secret = { isSecret: true };
-  expect(memoryBudgetOf(secret).memoryRowsMax).toBe(1_000_000);
-  expect(memoryBudgetOf({ ...secret, indexBytes: 30e6 }).memoryRowsMax).toBe(100_000);
+  expect(queryMemoryBudgetOf(secret).memoryRowsMax).toBe(1_000_000);
+  expect(queryMemoryBudgetOf({ ...secret, indexBytes: 30e6 }).memoryRowsMax).toBe(100_000);
 });
 
 test.each([

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { PageGate } from "#api/introspection/queries/page-gate";
+import { PageReadGate } from "#api/introspection/queries/page-gate";
 
 test("steps run one at a time, in the order in which they asked", async () => {
-  const gate = new PageGate(60_000);
+  const gate = new PageReadGate(60_000);
   const seen: string[] = [];
   const step = (name: string) =>
     gate.run(async () => {
@@ -19,7 +19,7 @@ test("steps run one at a time, in the order in which they asked", async () => {
 });
 
 test("a step that fails passes its turn on", async () => {
-  const gate = new PageGate(60_000);
+  const gate = new PageReadGate(60_000);
 
   await expect(gate.run(() => Promise.reject(new Error("lost")))).rejects.toThrow("lost");
 
@@ -27,7 +27,7 @@ test("a step that fails passes its turn on", async () => {
 });
 
 test("a step that hangs does not hold up the others", async () => {
-  const gate = new PageGate(1);
+  const gate = new PageReadGate(1);
 
   void gate.run(() => new Promise(() => {}));
 

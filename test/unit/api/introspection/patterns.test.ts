@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { EngineConnection } from "#api/introspection/engine/engine-connection";
-import { QueryEngine, quote } from "#api/introspection/engine/query-engine";
-import { filterSql } from "#api/introspection/lists/conditions";
+import { QueryEngine, quoteSqlString } from "#api/introspection/engine/query-engine";
+import { invocationFilterSql } from "#api/introspection/lists/conditions";
 import { matchesPatternSql } from "#api/introspection/pattern-sql";
 import { prepareStatement } from "#api/introspection/queries/statement";
 import { restrictionsSql } from "#api/introspection/restrictions-sql";
@@ -39,7 +39,7 @@ test("a pattern with stars fits the same texts as it does in a token", async () 
   );
 
   const conditions = cases.map(({ pattern, each }) =>
-    matchesPatternSql(quote(each), pattern.split("*")),
+    matchesPatternSql(quoteSqlString(each), pattern.split("*")),
   );
   const [found = []] = await connection.read(`SELECT ${conditions.join(", ")}`);
 
@@ -53,7 +53,7 @@ test.each(["LIKE", "NOT ILIKE"])("%s finds what the engine's own does", async (o
   const cases = fc.sample(fc.tuple(part, part, textOf(...ODD)), 100).map(([one, other, text]) => {
     const pattern = `%${one}%${other}_`;
     const fitting = `${text}${one}${text}${other}${text}`.replace(/\\(.)/g, "$1");
-    return `${quote(fitting.toLowerCase())} ${operator} ${quote(pattern)}`;
+    return `${quoteSqlString(fitting.toLowerCase())} ${operator} ${quoteSqlString(pattern)}`;
   });
 
   const { sql } = prepareStatement(`SELECT ${cases.map((each, at) => `${each} AS c${at}`)}`, 0);
@@ -68,7 +68,7 @@ const STARS = `${"*e".repeat(20)}*order_id*`;
 
 function conditionOf(words: string): string {
   const filter = parseFilter(words);
-  return filter.ok ? filterSql(filter.terms) : "";
+  return filter.ok ? invocationFilterSql(filter.terms) : "";
 }
 
 test.each([
@@ -77,7 +77,7 @@ test.each([
   ["a text anywhere", conditionOf(`contains:${STARS}`)],
   ["the limits of a token", restrictionsSql({ keys: [STARS] })],
 ])("many stars are matched at once in %s", async (_what, condition) => {
-  const text = quote(TEXT);
+  const text = quoteSqlString(TEXT);
   const row = `SELECT ${text} AS error, ${text} AS target_service_key, ${text} AS id`;
 
   expect(await connection.read(`SELECT ${condition} FROM (${row})`)).toEqual([[false]]);

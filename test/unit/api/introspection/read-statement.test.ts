@@ -1,6 +1,6 @@
 import process from "node:process";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { readStatement } from "#api/introspection/queries/read-statement";
+import { prepareStatementAsync } from "#api/introspection/queries/read-statement";
 import { UNRESTRICTED_VISIBILITY } from "#security/permissions/view";
 
 test("a statement whose turn passes without the processor needs no thread", async () => {
@@ -15,7 +15,7 @@ test("a statement whose turn passes without the processor needs no thread", asyn
     },
   });
 
-  const read = await readStatement("EXPLAIN SELECT 1", view, new AbortController().signal);
+  const read = await prepareStatementAsync("EXPLAIN SELECT 1", view, new AbortController().signal);
 
   expect(read.isExplained).toBe(true);
   expect(looks).toBeGreaterThan(1);

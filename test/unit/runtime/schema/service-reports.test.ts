@@ -1,6 +1,6 @@
 // What Stet says about metadata and rules: what is in force, and what has no effect.
 import { describe, expect, test } from "vitest";
-import { getService } from "#api/admin/routes/services";
+import { getServiceRoute } from "#api/admin/routes/services";
 import { toStoredRulePattern } from "#core/model/flow/rule-pattern";
 import type { ManifestOptions } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
@@ -284,7 +284,7 @@ describe("what is in force", () => {
     const request = { params: { service: "Jobs" }, identity: { roles: ["reader"], limits } };
     const services = { registry: { view: () => schema }, rules: { view: () => book } };
 
-    const text = JSON.stringify(await getService.handle(request as never, services as never));
+    const text = JSON.stringify(await getServiceRoute.handle(request as never, services as never));
 
     expect([text.includes("the limit api/{key}"), text.includes("ada@")]).toEqual([true, isNamed]);
   });

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import {
   connectionAuditDetails,
+  formatFilterForAudit,
   kafkaAuditDetails,
-  printFilter,
 } from "#api/admin/route-audit-details";
 import { Secret } from "#base/secret";
 import { printAuditFields } from "#security/audit/audit-fields";
@@ -70,7 +70,7 @@ test("an entry says that a role is assumed, and not which one", () => {
 test("a filter keeps its names, and not what it looks for in payloads", () => {
   const show = "failed -service:Shop* since:1h tries:>3 contains:4711 error:secret secret";
 
-  expect(printFilter(show)).toBe(
+  expect(formatFilterForAudit(show)).toBe(
     "failed -service:Shop* since:3600s tries:>=4 contains:? error:? text:?",
   );
 });

@@ -57,6 +57,6 @@ const REFUSED: readonly (readonly [instead: string, names: string])[] = [
   ["use TRY_CAST", "try_cast_to_type"],
   ["results have no metadata", "with_metadata"],
 ];
-export const REFUSED_FUNCTIONS = new Map(
+export const UNSUPPORTED_FUNCTION_ADVICE = new Map(
   REFUSED.flatMap(([instead, names]) => names.split(" ").map((name) => [name, instead] as const)),
 );

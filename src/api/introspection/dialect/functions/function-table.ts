@@ -1,10 +1,11 @@
-import { invalidStatement, planningError } from "../../query-error.ts";
+import { invalidStatementError, planningError } from "../../query-error.ts";
 import {
   type ArrowType,
+  arrowDecimalType,
   arrowListType,
+  arrowTimestampType,
   BOOLEAN,
   DATE,
-  decimal,
   FLOAT32,
   FLOAT64,
   INT32,
@@ -14,11 +15,10 @@ import {
   NULL,
   parseArrowType,
   TIMESTAMP,
-  timestamp,
   UTF8,
 } from "../arrow-type.ts";
 import { commonTextType, commonType, isNumeric } from "../coercion.ts";
-import { asFloat, asText, convert } from "../conversion.ts";
+import { asFloat, asText, convertToType } from "../conversion.ts";
 import { type TypedExpression, withExactType } from "../typed.ts";
 import { AGGREGATE_FUNCTIONS, WINDOW_FUNCTIONS } from "./aggregate-functions.ts";
 import type { SqlFunctionSpec } from "./function-row.ts";
@@ -58,7 +58,7 @@ const AGGREGATES = tableOf(AGGREGATE_FUNCTIONS);
 const WINDOWS = tableOf(WINDOW_FUNCTIONS);
 
 /** A resolved function call, in the engine's SQL. */
-export interface FoundFunction {
+export interface ResolvedFunctionCall {
   readonly sql: string;
   readonly type: ArrowType;
   /** True for an aggregate or window function. */
@@ -71,11 +71,11 @@ export interface FoundFunction {
  * @returns undefined if no function has this name
  * @throws QueryError if the function exists, but does not accept these arguments
  */
-export function findFunction(
+export function resolveFunctionCall(
   name: string,
   parameters: readonly TypedExpression[],
   hasWindow: boolean,
-): FoundFunction | undefined {
+): ResolvedFunctionCall | undefined {
   const window = hasWindow ? WINDOWS.get(name) : undefined;
   const definitions = window ?? AGGREGATES.get(name) ?? SCALARS.get(name);
   if (definitions === undefined) {
@@ -91,7 +91,7 @@ export function findFunction(
   }
   const given = parameters.map(({ type }) => type.name).join(", ");
   const possible = definitions.map(({ parameters: kinds }) => `${name}(${kinds.join(", ")})`);
-  throw invalidStatement(
+  throw invalidStatementError(
     "No function matches the given name and argument types " +
       `'${name}(${given})'. You might need to add explicit type casts.\n` +
       ["\tCandidate functions:", ...possible].join("\n\t"),
@@ -153,7 +153,7 @@ type Acceptance = (value: TypedExpression) => TypedExpression | undefined;
 const isA =
   (type: ArrowType, ...kinds: readonly string[]): Acceptance =>
   (value) => {
-    if (value.type.kind === "null") return convert(value, type);
+    if (value.type.kind === "null") return convertToType(value, type);
     return kinds.includes(value.type.kind) ? withExactType(value) : undefined;
   };
 
@@ -171,22 +171,22 @@ const ACCEPTANCE: Readonly<Record<string, Acceptance>> = {
     type.kind === "integer" && type.isSigned === false
       ? withExactType({ type, ...value })
       : undefined,
-  int: (value) => (isWhole(value.type) ? withExactType(convert(value, INT64)) : undefined),
+  int: (value) => (isWhole(value.type) ? withExactType(convertToType(value, INT64)) : undefined),
   float: (value) =>
     isNumeric(value.type) || value.type.kind === "null" ? asFloat(value) : undefined,
   interval: (value) =>
     ["interval", "duration", "text"].includes(value.type.kind)
-      ? withExactType(convert(value, INTERVAL))
+      ? withExactType(convertToType(value, INTERVAL))
       : undefined,
   day: isA(DATE, "date"),
   time: acceptTime,
   date: (value) =>
     ["date", "timestamp", "text", "integer", "null"].includes(value.type.kind)
-      ? withExactType(convert(value, DATE))
+      ? withExactType(convertToType(value, DATE))
       : undefined,
   floats: (value) =>
     value.type.kind === "list" && isNumeric(value.type.item ?? NULL)
-      ? withExactType(convert(value, arrowListType(FLOAT64)))
+      ? withExactType(convertToType(value, arrowListType(FLOAT64)))
       : undefined,
 };
 
@@ -197,7 +197,7 @@ function isWhole({ kind }: ArrowType): boolean {
 function acceptTime(value: TypedExpression): TypedExpression | undefined {
   if (value.type.kind === "timestamp") return withExactType(value);
   const isTime = ["date", "text", "null"].includes(value.type.kind);
-  return isTime ? withExactType(convert(value, TIMESTAMP)) : undefined;
+  return isTime ? withExactType(convertToType(value, TIMESTAMP)) : undefined;
 }
 
 function acceptOne(
@@ -205,8 +205,8 @@ function acceptOne(
   value: TypedExpression,
   list: ArrowType | undefined,
 ): TypedExpression | undefined {
-  if (kind === "list") return withExactType(convert(value, list ?? NULL));
-  if (kind === "item") return withExactType(convert(value, list?.item ?? NULL));
+  if (kind === "list") return withExactType(convertToType(value, list ?? NULL));
+  if (kind === "item") return withExactType(convertToType(value, list?.item ?? NULL));
   return ACCEPTANCE[kind]?.(value);
 }
 
@@ -240,9 +240,12 @@ function resultOf(
     case "item":
       return list?.item ?? NULL;
     case "total":
-      return decimal((accepted[0]?.type.precision ?? 0) + 10, accepted[0]?.type.scale ?? 0);
+      return arrowDecimalType(
+        (accepted[0]?.type.precision ?? 0) + 10,
+        accepted[0]?.type.scale ?? 0,
+      );
     case "instant":
-      return timestamp("ns", accepted[1]?.type.zone);
+      return arrowTimestampType("ns", accepted[1]?.type.zone);
     default:
       return parseArrowType(result);
   }

@@ -1,7 +1,8 @@
-import { executionError, notImplemented, planningError } from "../../query-error.ts";
+import { executionError, notImplementedError, planningError } from "../../query-error.ts";
 import {
   type ArrowType,
   arrowListType,
+  arrowTimestampType,
   BINARY,
   BOOLEAN,
   DATE,
@@ -13,29 +14,28 @@ import {
   TIME,
   TIMESTAMP,
   type TimeUnit,
-  timestamp,
   UINT64,
   UTF8,
   UTF8_VIEW,
 } from "../arrow-type.ts";
 import { alignForComparison, commonTextType, convertToCommonType } from "../coercion.ts";
-import { asText, convert } from "../conversion.ts";
+import { asText, convertToType } from "../conversion.ts";
 import { JSON_FUNCTIONS } from "../json-path.ts";
 import { quoteText, sqlWithExactType, type TypedExpression, withExactType } from "../typed.ts";
-import { engineTimeFormat } from "./time-format.ts";
+import { translateTimeFormat } from "./time-format.ts";
 
 /**
  * A translated SQL function call. It has `print` only if the function overrides how the call
  * appears in a result column's name.
  */
-export type TranslatedCall = Omit<TypedExpression, "print"> &
+export type TranslatedFunctionCall = Omit<TypedExpression, "print"> &
   Partial<Pick<TypedExpression, "print">>;
 
 type SpecialFunction = (
   parameters: readonly [TypedExpression, ...TypedExpression[]],
   name: string,
   nowMs: number,
-) => TranslatedCall;
+) => TranslatedFunctionCall;
 
 /** Returns the text of an argument that must be a string constant. */
 function constantOf(value: TypedExpression | undefined, name: string, what: string): string {
@@ -60,7 +60,7 @@ function viewOf(type: ArrowType): ArrowType {
 
 const castArrow: SpecialFunction = ([value, type], name) => {
   const target = parseArrowType(constantOf(type, name, "type"));
-  const { print: _print, ...converted } = convert(value, target, {
+  const { print: _print, ...converted } = convertToType(value, target, {
     isTry: name === "arrow_try_cast",
   });
   return { ...converted, type: target };
@@ -89,7 +89,7 @@ const datePart: SpecialFunction = ([part, value], name) => {
   if (known === undefined || value === undefined) {
     throw executionError(`Date part '${word}' not supported`);
   }
-  const time = value.type.kind === "text" ? convert(value, TIMESTAMP) : value;
+  const time = value.type.kind === "text" ? convertToType(value, TIMESTAMP) : value;
   const type = known === "epoch" ? FLOAT64 : INT32;
   return { sql: `date_part('${known}', ${withoutZone(time)})`, type };
 };
@@ -103,15 +103,15 @@ const dateTrunc: SpecialFunction = ([unit, value], name) => {
       `Unsupported date_trunc granularity: '${word}'. Supported values are: ` + CUTS.join(", "),
     );
   }
-  const time = value.type.kind === "timestamp" ? value : convert(value, TIMESTAMP);
+  const time = value.type.kind === "timestamp" ? value : convertToType(value, TIMESTAMP);
   const cut = `date_trunc('${word}', ${withoutZone(time)})`;
   const isZoned = time.type.zone !== undefined;
   return { sql: isZoned ? `make_timestamptz(epoch_us(${cut}))` : cut, type: time.type };
 };
 
 const toChar: SpecialFunction = ([value, format], name) => {
-  const time = value.type.kind === "text" ? convert(value, TIMESTAMP) : value;
-  const text = engineTimeFormat(constantOf(format, name, "format"));
+  const time = value.type.kind === "text" ? convertToType(value, TIMESTAMP) : value;
+  const text = translateTimeFormat(constantOf(format, name, "format"));
   const sql = `strftime(CAST(${withoutZone(time)} AS TIMESTAMP), ${quoteText(text)})`;
   return { sql, type: UTF8, isExact: true };
 };
@@ -124,18 +124,19 @@ const TIMESTAMP_UNITS: Readonly<Record<string, TimeUnit>> = {
 };
 
 const toTimestamp: SpecialFunction = ([value, format], name) => {
-  const type = timestamp(TIMESTAMP_UNITS[name] ?? "ns");
+  const type = arrowTimestampType(TIMESTAMP_UNITS[name] ?? "ns");
   if (format === undefined) {
     const options = { countsSeconds: name === "to_timestamp" };
-    return { sql: sqlWithExactType(convert(value, type, options)), type, isExact: true };
+    return { sql: sqlWithExactType(convertToType(value, type, options)), type, isExact: true };
   }
-  const text = quoteText(engineTimeFormat(constantOf(format, name, "format")));
+  const text = quoteText(translateTimeFormat(constantOf(format, name, "format")));
   return { sql: `strptime(${asText(value).sql}, ${text})`, type };
 };
 
 const toDate: SpecialFunction = ([value, format], name) => {
-  if (format === undefined) return { sql: sqlWithExactType(convert(value, DATE)), type: DATE };
-  const text = quoteText(engineTimeFormat(constantOf(format, name, "format")));
+  if (format === undefined)
+    return { sql: sqlWithExactType(convertToType(value, DATE)), type: DATE };
+  const text = quoteText(translateTimeFormat(constantOf(format, name, "format")));
   return { sql: `strptime(${asText(value).sql}, ${text})`, type: DATE };
 };
 
@@ -194,7 +195,7 @@ const regexpCount: SpecialFunction = ([text, pattern, start, flags], name) => {
 
 const regexpInstr: SpecialFunction = ([text, pattern, start, ...others], name) => {
   if (others.length > 0) {
-    throw notImplemented(`${name} with more than a start`);
+    throw notImplementedError(`${name} with more than a start`);
   }
   const tail = tailOf(text, start);
   const patternSql = asText(pattern ?? text).sql;
@@ -211,7 +212,7 @@ const regexpInstr: SpecialFunction = ([text, pattern, start, ...others], name) =
 
 const encode: SpecialFunction = ([value, format], name) => {
   const word = constantOf(format, name, "format");
-  const bytes = sqlWithExactType(convert(value, BINARY));
+  const bytes = sqlWithExactType(convertToType(value, BINARY));
   const isLarge = value.type.name.startsWith("Large");
   const type = isLarge ? parseArrowType("LargeUtf8") : commonTextType([value.type]);
   if (word === "hex") return { sql: `lower(hex(${bytes}))`, type, isExact: true };
@@ -243,7 +244,7 @@ const digest: SpecialFunction = ([value, method], name) => {
 };
 
 const element: SpecialFunction = ([list, index]) => {
-  const position = index === undefined ? "" : sqlWithExactType(convert(index, INT64));
+  const position = index === undefined ? "" : sqlWithExactType(convertToType(index, INT64));
   const type = list.type.item;
   if (type === undefined) throw notAList(list.type);
   return { sql: `list_extract(${list.sql}, ${position})`, type, isExact: true };
@@ -251,7 +252,7 @@ const element: SpecialFunction = ([list, index]) => {
 
 const slice: SpecialFunction = ([list, ...bounds]) => {
   if (list.type.item === undefined) throw notAList(list.type);
-  const indexes = bounds.map((bound) => sqlWithExactType(convert(bound, INT64)));
+  const indexes = bounds.map((bound) => sqlWithExactType(convertToType(bound, INT64)));
   const sql = `list_slice(${[list.sql, ...indexes].join(", ")})`;
   return { sql, type: list.type, isExact: true };
 };
@@ -269,7 +270,7 @@ const makeArray: SpecialFunction = (parameters) => {
 /** Translates array_to_string, which prints whole floats without a decimal point. */
 const joinItems: SpecialFunction = ([list, separator, forNull]) => {
   if (list.type.item === undefined) throw notAList(list.type);
-  const items = sqlWithExactType(convert(list, arrowListType(UTF8)));
+  const items = sqlWithExactType(convertToType(list, arrowListType(UTF8)));
   const texts = list.type.item.kind === "float" ? withoutPoint(items) : items;
   const all =
     forNull === undefined
@@ -348,7 +349,7 @@ export const SPECIAL_FUNCTIONS: ReadonlyMap<string, SpecialFunction> = new Map<
   ]),
 ]);
 
-function unnest(list: TypedExpression): TranslatedCall {
+function unnest(list: TypedExpression): TranslatedFunctionCall {
   if (list.type.item === undefined) throw notAList(list.type);
   const print: TypedExpression["print"] = (style) => `UNNEST(${list.print(style)})`;
   return { sql: `unnest(${withExactType(list).sql})`, type: list.type.item, print };
@@ -358,7 +359,10 @@ function unnest(list: TypedExpression): TranslatedCall {
  * Translates `now()` and the other functions that return the current time. Returns undefined for
  * any other name.
  */
-export function translateCurrentTime(name: string, nowMs: number): TranslatedCall | undefined {
+export function translateCurrentTime(
+  name: string,
+  nowMs: number,
+): TranslatedFunctionCall | undefined {
   const time = new Date(nowMs).toISOString().slice(0, -1);
   const [day = "", hour = ""] = time.split("T");
   switch (name) {

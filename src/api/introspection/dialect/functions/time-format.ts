@@ -26,7 +26,7 @@ const PARTS: ReadonlyMap<string, string> = new Map([
  *
  * @throws QueryError for a specifier that the engine lacks
  */
-export function engineTimeFormat(format: string): string {
+export function translateTimeFormat(format: string): string {
   return format.replace(/%(?:\.?\d?f|-?.)/g, (part) => {
     const known = PARTS.get(part);
     if (known !== undefined) return known;

@@ -1,14 +1,14 @@
 import { describe, expect, test } from "vitest";
-import type { InvocationIdPage, PageRequest } from "#api/admin/bulk/invocation-finder";
-import { OperationRun } from "#api/admin/bulk/operation-run";
-import { OperationService } from "#api/admin/bulk/operation-service";
-import type { OperationOutcome } from "#api/admin/invocation-operation";
+import type { InvocationIdPage, InvocationIdPageRequest } from "#api/admin/bulk/invocation-finder";
+import { BulkOperationRun } from "#api/admin/bulk/operation-run";
+import { BulkOperationQueue } from "#api/admin/bulk/operation-service";
+import type { InvocationOperationOutcome } from "#api/admin/invocation-operation";
 import { parseFilter } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 import { FakeClock, SILENT_LOGGER } from "../../../../integration/admin/admin-harness.ts";
 
-const DONE: OperationOutcome = { kind: "done" };
-const GONE: OperationOutcome = {
+const DONE: InvocationOperationOutcome = { kind: "done" };
+const GONE: InvocationOperationOutcome = {
   kind: "failed",
   code: "INVOCATION_NOT_FOUND",
   reason: { single: "", batch: "Invocation 'inv_7' not found" },
@@ -20,16 +20,16 @@ class Trial {
   readonly startMs = this.clock.timeMs;
   /** When each was changed, in milliseconds after the start. */
   readonly times: number[] = [];
-  readonly run: OperationRun;
+  readonly run: BulkOperationRun;
   pagesToFail = 0;
-  outcome: (index: number) => OperationOutcome = () => DONE;
+  outcome: (index: number) => InvocationOperationOutcome = () => DONE;
 
   /** What the pages were asked for with. */
   readonly asked = new Set<string>();
 
   constructor(count: number, perSecond: number) {
     const parsed = parseFilter("failed since:1h");
-    this.run = new OperationRun({
+    this.run = new BulkOperationRun({
       id: "op_1",
       verb: "cancel",
       selection: { kind: "show", show: "failed", terms: parsed.ok ? parsed.terms : [] },
@@ -54,7 +54,7 @@ class Trial {
     });
   }
 
-  #page(count: number, { after = "0", limit }: PageRequest): Promise<InvocationIdPage> {
+  #page(count: number, { after = "0", limit }: InvocationIdPageRequest): Promise<InvocationIdPage> {
     if (this.pagesToFail-- > 0) return Promise.reject(new Error("no leader"));
     const first = Number(after);
     const end = Math.min(count, first + limit);
@@ -105,7 +105,7 @@ describe("an operation", () => {
 });
 
 test("a node runs one operation after the other, and none that was stopped before", async () => {
-  const service = new OperationService();
+  const service = new BulkOperationQueue();
   const trials = [new Trial(2, 1), new Trial(2, 1), new Trial(2, 1)];
   for (const { run } of trials) service.add(run);
   const states = () => trials.map(({ run }) => run.view().state);

@@ -4,7 +4,7 @@ import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { AdminServices } from "#api/admin/admin-services";
 import { addPayloadSummaries } from "#api/admin/views/add-payload-summaries";
 import { createInspectors, queryPartition } from "#api/admin/views/inspectors";
-import { sampleHandlerRuns } from "#api/admin/views/usual-steps";
+import { sampleHandlerTimings } from "#api/admin/views/usual-steps";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { InvocationList } from "#core/api-types/lists";
 import type { InvocationView } from "#core/api-types/views";
@@ -66,7 +66,7 @@ test("lists and samples do without a leader that does not know the question", as
 
   const { invocations } = await addPayloadSummaries(list, [], services);
   expect(invocations.filter(({ input }) => input === "aa").map(({ id }) => id)).toEqual(known);
-  expect((await sampleHandlerRuns(HANDLER, services)).map(({ id }) => id)).toEqual(known);
+  expect((await sampleHandlerTimings(HANDLER, services)).map(({ id }) => id)).toEqual(known);
   await expect(
     queryPartition(services.inspection, "console.timers", {
       partitionId: 1,
@@ -92,7 +92,7 @@ test("whole payloads are soon refused there, since lists of commands wait for th
 test("of large payloads, a sample has few, and a list reads those at its top first", async () => {
   const { list, services } = await listOf([0, 2], 60, MIB);
 
-  expect(await sampleHandlerRuns(HANDLER, services)).toHaveLength(16);
+  expect(await sampleHandlerTimings(HANDLER, services)).toHaveLength(16);
   const { invocations } = await addPayloadSummaries(list, [], services);
   const read = invocations.filter(({ input }) => input !== undefined);
   expect(read.length).toBeLessThanOrEqual(32);

@@ -1,6 +1,6 @@
 // What a token with limits learns of the use of limits.
 import { expect, test } from "vitest";
-import { viewLimitUsage } from "#api/admin/routes/limit-usage";
+import { limitUsageRoute } from "#api/admin/routes/limit-usage";
 import type { LimitUsage } from "#core/api-types/limit-usage";
 
 const level = (path: string) => ({
@@ -30,7 +30,7 @@ test.each([
   const identity = { roles: ["reader"], limits };
   const request = { query: { levels: 1 }, identity, signal: new AbortController().signal };
 
-  const { json } = await viewLimitUsage.handle(request as never, services as never);
+  const { json } = await limitUsageRoute.handle(request as never, services as never);
 
   const { rules, history } = json as LimitUsage;
   expect([rules[0]?.waiting, history.map(({ pattern }) => pattern)]).toEqual([waiting, patterns]);

@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { describeInvocation } from "#api/admin/views/describe-invocation";
 import { sentenceText } from "#api/admin/views/describe-list-rows";
-import { findMissingHandler, type InvocationRouting } from "#api/admin/views/missing-code";
+import { diagnoseMissingHandler, type InvocationTargetAndPin } from "#api/admin/views/missing-code";
 import type { DeploymentId } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { SchemaRegistry } from "#runtime/schema/index";
@@ -56,8 +56,8 @@ async function register(
 const target = { service: "Shop", handler: "buy" };
 
 /** What is said of a run that sleeps, or waits for its time if it has not begun. */
-function say(pin: InvocationRouting["pin"], isRunning = false): string {
-  const missing = findMissingHandler(registry.view(), { target, pin });
+function say(pin: InvocationTargetAndPin["pin"], isRunning = false): string {
+  const missing = diagnoseMissingHandler(registry.view(), { target, pin });
   const at = "2026-12-22T08:30:00.000Z";
   const invocation = {
     id: "inv_1",
@@ -130,7 +130,7 @@ describe("a run whose deployment", () => {
     await register("http://new/", { versions: [7, 7] });
 
     const find = (protocolVersion: number) =>
-      findMissingHandler(registry.view(), { target, pin: { deploymentId, protocolVersion } });
+      diagnoseMissingHandler(registry.view(), { target, pin: { deploymentId, protocolVersion } });
     expect(find(6)?.elsewhere).toBeNull();
     expect(find(7)?.elsewhere).not.toBeNull();
   });

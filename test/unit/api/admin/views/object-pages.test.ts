@@ -3,7 +3,7 @@
 import { expect, test } from "vitest";
 import { objectRoutes } from "#api/admin/routes/view-objects";
 import type { LongPollQuery } from "#api/admin/views/live-responses";
-import { listPermittedObjects, type ObjectsQuery } from "#api/admin/views/object-list";
+import { listPermittedObjects, type ObjectPageQuery } from "#api/admin/views/object-list";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { ObjectList } from "#core/api-types/views";
 import { serviceInstanceKeyOf } from "#core/model/index";
@@ -14,7 +14,7 @@ const nameOf = (key: string) => serviceInstanceKeyOf({ service: "Orders", key, s
 
 const leader = {
   async inspect({ request }) {
-    const { after, limit } = request as ObjectsQuery;
+    const { after, limit } = request as ObjectPageQuery;
     const rest = KEYS.filter((key) => nameOf(key) > (after ?? ""));
     const next = rest.length > limit ? nameOf(rest[limit - 1] ?? "") : null;
     return encodeJson({ objects: rest.slice(0, limit).map((key) => ({ key, scope: null })), next });

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
 import type { AdminServices } from "#api/admin/admin-services";
-import { countTimers } from "#api/admin/views/coming-timers";
+import { countSleepsByEndMinute } from "#api/admin/views/coming-timers";
 import { ActivityOverviewService } from "#api/admin/views/outlook-service";
 import { mergeAuditEntries } from "#api/admin/views/recent-changes";
 import { countScheduledCalls, findFailingSchedules } from "#api/admin/views/schedule-outlook";
@@ -28,13 +28,13 @@ const timersAt = (minute: number, length: number, kind = "sleep") =>
 test("sleeps are counted by minute, across pages, and other timers are not", async () => {
   const timers = [timersAt(99, 2), timersAt(101, 4, "start"), timersAt(102, 300), timersAt(103, 1)];
 
-  const found = await countTimers(partitionWith(timers.flat()), SPAN);
+  const found = await countSleepsByEndMinute(partitionWith(timers.flat()), SPAN);
 
   expect(found).toEqual({ counts: [2, 0, 300], isWhole: true });
 });
 
 test("counting stops at its bound, and says so", async () => {
-  const found = await countTimers(partitionWith(timersAt(100, 6_000)), SPAN);
+  const found = await countSleepsByEndMinute(partitionWith(timersAt(100, 6_000)), SPAN);
 
   expect(found).toEqual({ counts: [5_272, 0, 0], isWhole: false });
 });

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { describeTiming } from "#api/admin/views/describe-timing";
 import { readStepsInChunks } from "#api/admin/views/in-chunks";
-import { computeTimeSpent, type TimeSpent } from "#api/admin/views/time-spent";
+import { computeInvocationTiming, type InvocationTiming } from "#api/admin/views/time-spent";
 import { typicalStepTimings } from "#api/admin/views/usual-steps";
 import {
   cachedStepReaderOf,
@@ -31,10 +31,10 @@ function spent(endMs: number | undefined, timed: readonly Timed[], failedAt: num
       previousMs: timed[index - 1]?.[3] ?? 0,
     } as Step;
   });
-  return computeTimeSpent(local("run"), { status, steps, bytes: 0, failedAt, nowMs: 9_000 });
+  return computeInvocationTiming(local("run"), { status, steps, bytes: 0, failedAt, nowMs: 9_000 });
 }
 
-const partsOf = ({ groups }: TimeSpent) =>
+const partsOf = ({ groups }: InvocationTiming) =>
   groups.map(({ kind, name, count, pathMs }) => `${kind} ${name} ${count}× ${pathMs}`);
 
 test("of steps at the same time, the critical path has the one that ended last", () => {
@@ -92,7 +92,7 @@ test.each([
     [endMs ? ["run", "book", 1_000, endMs] : ["run", "book", 1_000]],
     [0, 0],
   );
-  const culprit = { run, group: run.groups[1] as TimeSpent["groups"][0], usualMs: 190 };
+  const culprit = { run, group: run.groups[1] as InvocationTiming["groups"][0], usualMs: 190 };
 
   const parts = describeTiming({ run, culprit, usualMs: 300, nowMs: 9_000 });
 

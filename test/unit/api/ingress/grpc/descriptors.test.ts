@@ -1,7 +1,7 @@
 import type { Type } from "protobufjs";
 import descriptor from "protobufjs/ext/descriptor/index.js";
 import { expect, test } from "vitest";
-import { buildFileDescriptor, declarationsOf } from "#api/ingress/grpc/descriptors";
+import { buildFileDescriptor, protoDeclarationsOf } from "#api/ingress/grpc/descriptors";
 import ingress from "#proto/ingress.json" with { type: "json" };
 
 // Its types do not know that it exports messages.
@@ -9,7 +9,7 @@ const { FileDescriptorProto } = descriptor as unknown as { readonly FileDescript
 
 test("oneofs of optional fields stand behind all others, as clients in Go demand", () => {
   const name = "stet.ingress.v1";
-  const declarations = declarationsOf(ingress, name);
+  const declarations = protoDeclarationsOf(ingress, name);
   const source = { name: "ingress.proto", package: name, dependencies: [], declarations };
 
   const file = FileDescriptorProto.decode(buildFileDescriptor(source).bytes);

@@ -1,12 +1,12 @@
 import { describe, expect, test } from "vitest";
-import { frameOf } from "#api/ingress/grpc/message-frame";
-import { readMessages, streamAnswers } from "#api/ingress/grpc/message-stream";
+import { frameGrpcMessage } from "#api/ingress/grpc/message-frame";
+import { readMessages, streamGrpcResponse } from "#api/ingress/grpc/message-stream";
 import { ByteBudget } from "#async/byte-budget";
 import { BodyError } from "#platform/listener/server-exchange";
 import { IngressError } from "#runtime/submit/ingress-error";
 
 const MESSAGES = [Buffer.from("one"), Buffer.alloc(0), Buffer.alloc(300, "x")];
-const BYTES = Buffer.concat(MESSAGES.map(frameOf));
+const BYTES = Buffer.concat(MESSAGES.map(frameGrpcMessage));
 
 function start(change: { readonly bytesMax?: number; readonly budgetBytes?: number } = {}) {
   const budget = new ByteBudget(change.budgetBytes ?? 10_000);
@@ -66,7 +66,7 @@ describe("messages of a stream", () => {
 describe("answers of a stream", () => {
   const format = { contentType: "application/grpc", isWeb: false, isText: false, isJson: false };
   const end = async (error: unknown, change = {}) => {
-    const response = streamAnswers({ ...format, ...change }, async function* () {
+    const response = streamGrpcResponse({ ...format, ...change }, async function* () {
       yield Buffer.from("a");
       if (error !== undefined) throw error;
     });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { findMethod, findNamedHandler } from "#api/ingress/grpc/method-names";
+import { findHandlerByGrpcName, findNamedHandler } from "#api/ingress/grpc/method-names";
 import { HandlerCache } from "#runtime/calls/handler-cache";
 import type { ResolvedHandler } from "#runtime/schema/index";
 import { FakeSchema } from "../support.ts";
@@ -14,14 +14,16 @@ function cacheWith(...names: readonly (readonly [service: string, handler: strin
 test("names that protobuf does not allow are found with _ in their place", () => {
   const cache = cacheWith(["my-shop", "add.item"], ["shop.v1", "a"]);
 
-  expect(findMethod(cache, "my_shop", "add.item").resolved.service).toBe("my-shop");
-  expect(findMethod(cache, "shop.v1", "a").resolved.service).toBe("shop.v1");
+  expect(findHandlerByGrpcName(cache, "my_shop", "add.item").resolved.service).toBe("my-shop");
+  expect(findHandlerByGrpcName(cache, "shop.v1", "a").resolved.service).toBe("shop.v1");
 });
 
 test("a name that stands for two services calls neither", () => {
   const cache = cacheWith(["my-x", "h"], ["my_x", "h"]);
 
-  expect(() => findMethod(cache, "my_x", "h")).toThrow("'my_x' stands for 'my-x' and 'my_x'");
+  expect(() => findHandlerByGrpcName(cache, "my_x", "h")).toThrow(
+    "'my_x' stands for 'my-x' and 'my_x'",
+  );
 });
 
 test("calls by name reach services that gRPC cannot tell apart", () => {

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { inputContentTypeOf, inputFormOf } from "#api/ingress/grpc/payload-form";
+import { inputContentTypeOf, inputPayloadFormOf } from "#api/ingress/grpc/payload-form";
 import { HandlerCache, type HandlerEntry } from "#runtime/calls/handler-cache";
 import type { InputRule, ResolvedHandler } from "#runtime/schema/index";
 import { FakeSchema } from "../support.ts";
@@ -25,5 +25,5 @@ test.each([
   [[takes("image/*")], "bytes", "application/octet-stream"],
 ] as const)("a handler that takes %j", (rules, form, type) => {
   const entry = entryWith(...rules);
-  expect([inputFormOf(entry), inputContentTypeOf(entry)]).toEqual([form, type]);
+  expect([inputPayloadFormOf(entry), inputContentTypeOf(entry)]).toEqual([form, type]);
 });

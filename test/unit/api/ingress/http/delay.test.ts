@@ -1,7 +1,7 @@
 // Method: durations that the original accepted or refused, recorded on the wire. Accepted ones are
 // compared in milliseconds, refused ones by their reason.
 import { describe, expect, test } from "vitest";
-import { parseDelayMs, parseExecutionTime, parseTime } from "#api/ingress/http/delay";
+import { parseDelayMs, parseExecutionTime, parseRfc3339Time } from "#api/ingress/http/delay";
 import recorded from "../recorded-delays.json" with { type: "json" };
 import { NOW_MS } from "../support.ts";
 
@@ -43,6 +43,6 @@ describe("delay", () => {
 });
 
 test("a send is not due on a day that its month lacks", () => {
-  expect(parseTime("2028-02-29T09:00:00Z")).toBe(Date.UTC(2028, 1, 29, 9));
-  expect(() => parseTime("2027-02-29T09:00:00Z")).toThrow("bad time");
+  expect(parseRfc3339Time("2028-02-29T09:00:00Z")).toBe(Date.UTC(2028, 1, 29, 9));
+  expect(() => parseRfc3339Time("2027-02-29T09:00:00Z")).toThrow("bad time");
 });
