@@ -11,9 +11,9 @@ import type { Logger } from "#base/logger";
 import type { ServerArguments } from "#cli/program";
 import type { LocatedConfiguration } from "#node/former-location";
 import type { RunningNode } from "#node/index";
-import { findOpenPortsError, protectionOptionsOf } from "#node/ports/open-ports";
-import { countAutoThreads, readMachineSize } from "#node/supervisor/auto-threads";
-import { runMachine, runsSeveralNodes } from "#node/supervisor/machine";
+import { findProtectionError, protectionOptionsOf } from "#node/ports/open-ports";
+import { autoNodeCount, readMachineSize } from "#node/supervisor/auto-threads";
+import { runSupervisor, runsSeveralNodes } from "#node/supervisor/machine";
 import { configureWorker } from "#node/supervisor/worker";
 import { ParentProcessLink, type SendOperatorRequest } from "#node/supervisor/worker-process";
 import type { ConfigurationSources, StetConfiguration } from "#platform/config/index";
@@ -89,7 +89,7 @@ export async function serve(
     return 0;
   }
 
-  const refusal = operatingSystem.refusal ?? findOpenPortsError(configuration);
+  const refusal = operatingSystem.refusal ?? findProtectionError(configuration);
   if (refusal !== undefined) {
     process.stderr.write(`${refusal}\n`);
     return 1;
@@ -107,7 +107,7 @@ export async function serve(
     try {
       await joinProtectedCluster(configuration, logger, stopped);
       if (companion === undefined && runsSeveralNodes(configuration, logger)) {
-        return await runMachine({ configuration, logger, stopped });
+        return await runSupervisor({ configuration, logger, stopped });
       }
     } catch (error) {
       logger.error("Failed to start", { error });
@@ -292,7 +292,7 @@ async function load(
     flags: request.flags,
     environment: process.env,
     hostName: hostname(),
-    autoThreads: countAutoThreads(readMachineSize()),
+    autoThreads: autoNodeCount(readMachineSize()),
     production: request.production,
     hasFile: fileMayExist,
     readFile: (path) => readFileSync(path),

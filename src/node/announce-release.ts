@@ -29,7 +29,7 @@ export type ReleaseAnnouncerParts = NodeParts & { audit: NodeAudit; events: Node
  * Reports one change of a gradual release to the audit log and to the event rules. The names of
  * entries and events are derived from the change, so repeating the call has no effect.
  */
-export async function announceRelease(
+export async function announceReleaseChange(
   parts: ReleaseAnnouncerParts,
   release: Release,
   index: number,

@@ -9,7 +9,7 @@ import type { SchemaRegistry } from "#runtime/schema/index";
 import type { CertificateService } from "#security/ca/certificate-service";
 import type { ClusterKeys } from "#security/encryption/index";
 import type { SigningKeys } from "#security/signing/signing-keys";
-import type { Deployments } from "./deployments/deployments.ts";
+import type { DeploymentClients } from "./deployments/deployments.ts";
 import type { NodeOptionsWithCaches } from "./options.ts";
 import type { NodeObjectStores } from "./stores.ts";
 
@@ -22,7 +22,7 @@ export interface NodeParts extends NodeOptionsWithCaches {
   /** The admission control that paces new invocations. */
   readonly admission: AdmissionControl;
   readonly registry: SchemaRegistry;
-  readonly deployments: Deployments;
+  readonly deployments: DeploymentClients;
   /** Undefined if the node has no master key. */
   readonly keys: ClusterKeys | undefined;
   readonly secrets: SecretEncryptor;
@@ -67,7 +67,7 @@ type RouteServices<Each> = (
   : never;
 
 /** Opens features in order. The compiler checks that each one comes after those that it needs. */
-export class Features<Parts extends object> {
+export class FeatureOpener<Parts extends object> {
   /**
    * Resolves once all features are open, with the node's parts, every feature by its name, and the
    * services that their admin routes need.
@@ -83,7 +83,7 @@ export class Features<Parts extends object> {
   /** Opens these features concurrently, after all earlier features. */
   open<All extends Openers<Parts>>(
     openers: All,
-  ): Features<Parts & Opened<All> & RouteServices<Opened<All>[keyof All]>> {
+  ): FeatureOpener<Parts & Opened<All> & RouteServices<Opened<All>[keyof All]>> {
     const opened = this.opened.then(async (parts: Parts & Pick<Feature, "routeServices">) => {
       const outcomes = await Promise.allSettled(
         Object.entries(openers).map(async ([name, open]) => [name, await open(parts)] as const),
@@ -100,7 +100,7 @@ export class Features<Parts extends object> {
       if (failure !== undefined) throw failure.reason;
       return { ...parts, ...Object.fromEntries(named), routeServices };
     });
-    return new Features(opened as Promise<never>, this.#onOpen);
+    return new FeatureOpener(opened as Promise<never>, this.#onOpen);
   }
 }
 

@@ -15,9 +15,9 @@ import { openLostWaitsCache } from "#runtime/partition/lost-waits/lost-waits";
 import { auditNodeJoin } from "#security/audit/record-join";
 import type { Authorizer } from "#security/auth/authorizer";
 import type { CertificateService } from "#security/ca/certificate-service";
-import { Deployments } from "./deployments/deployments.ts";
-import { type Feature, Features, type NodeParts, runEveryStep } from "./feature.ts";
-import { openAccess, openAuthorizer } from "./features/access.ts";
+import { DeploymentClients } from "./deployments/deployments.ts";
+import { type Feature, FeatureOpener, type NodeParts, runEveryStep } from "./feature.ts";
+import { openAuthentication, openAuthorizer } from "./features/access.ts";
 import { type NodeAudit, openAudit } from "./features/audit.ts";
 import { openBackups } from "./features/backups.ts";
 import { createCertificateService, openCertificates } from "./features/certificates.ts";
@@ -26,11 +26,11 @@ import { openContracts } from "./features/contracts.ts";
 import { openEvents } from "./features/events.ts";
 import { openImport } from "./features/import.ts";
 import { openKafka } from "./features/kafka.ts";
-import { openKeys } from "./features/keys.ts";
+import { openEncryption } from "./features/keys.ts";
 import { openLimitUsage } from "./features/limit-usage.ts";
 import { openSignedLinks } from "./features/links.ts";
-import { openObjects } from "./features/objects.ts";
-import { openRegistry } from "./features/registry.ts";
+import { openObjectLists } from "./features/objects.ts";
+import { openRegistrySync } from "./features/registry.ts";
 import { openReleases } from "./features/releases.ts";
 import { openClusterResume, openRestoreReport } from "./features/restore.ts";
 import { openRules } from "./features/rules.ts";
@@ -39,7 +39,7 @@ import { openSql } from "./features/sql.ts";
 import { openStreams } from "./features/streams.ts";
 import { openSubscriptions } from "./features/subscriptions.ts";
 import { openTracing } from "./features/tracing.ts";
-import { watchNode } from "./health/conditions.ts";
+import { watchNodeConditions } from "./health/conditions.ts";
 import { serveMetricsToNeighbours } from "./health/neighbours.ts";
 import { NodeStatus } from "./health/status.ts";
 import { joinCluster } from "./join-cluster.ts";
@@ -49,8 +49,8 @@ import type { NodeOptions, NodeOptionsWithCaches } from "./options.ts";
 import { NodePartitions } from "./partitions.ts";
 import { openAdmin } from "./ports/admin.ts";
 import { openIngress } from "./ports/ingress.ts";
-import { reportOpenPorts, watchOpenPorts } from "./ports/open-ports.ts";
-import { archivedIndex, type NodeObjectStores, openStores } from "./stores.ts";
+import { warnOfUnauthenticatedPorts, watchUnauthenticatedPorts } from "./ports/open-ports.ts";
+import { archivedLogIndex, type NodeObjectStores, openObjectStores } from "./stores.ts";
 import type { NodePorts } from "./world.ts";
 
 export type { NodeOptions } from "./options.ts";
@@ -109,23 +109,28 @@ export async function startNode(options: NodeOptions): Promise<RunningNode> {
 
 /** The features of a node, in the order in which they open. They close in the opposite order. */
 async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void) {
-  const first = await new Features(parts, onOpen)
-    .open({ registrySync: openRegistry })
-    .open({ encryption: openKeys })
+  const first = await new FeatureOpener(parts, onOpen)
+    .open({ registrySync: openRegistrySync })
+    .open({ encryption: openEncryption })
     .open({ authority: openCertificates })
     .open({ pause: openClusterResume, imports: openImport })
-    .open({ rules: openRules, limits: openLimitUsage, streams: openStreams, objects: openObjects })
+    .open({
+      rules: openRules,
+      limits: openLimitUsage,
+      streams: openStreams,
+      objects: openObjectLists,
+    })
     .open({
       kafka: openKafka,
       contracts: openContracts,
-      access: openAccess,
+      access: openAuthentication,
       links: openSignedLinks,
     })
     .open({ subscriptions: openSubscriptions })
     .open({ restoreReport: openRestoreReport })
     .open({ events: openEvents }).opened;
   parts.host.start();
-  return await new Features(first, onOpen)
+  return await new FeatureOpener(first, onOpen)
     .open({ snapshots: openSnapshots })
     .open({ backups: openBackups })
     .open({ audit: openAudit })
@@ -138,7 +143,7 @@ export type NodeWithFeatures = Awaited<ReturnType<typeof openFeatures>>;
 /** Starts the parts of a node in order, and stops them in the opposite order. */
 class StetNode {
   readonly #options: NodeOptionsWithCaches;
-  readonly #deployments: Deployments;
+  readonly #deployments: DeploymentClients;
   readonly #partitions: NodePartitions;
   readonly #ports: NodePorts;
   readonly #certificateService: CertificateService;
@@ -162,14 +167,14 @@ class StetNode {
     const { host, port } = configuration.ingress.listener;
     this.#options = options;
     this.#ingressUrl = urlOfHostAndPort(host, port);
-    this.#deployments = new Deployments(options, () => this.#partitions.schema(), {
+    this.#deployments = new DeploymentClients(options, () => this.#partitions.schema(), {
       localBuckets: (service) => this.#partitions.host?.localBuckets(service),
       builtIn: (request, call) => this.#partitions.builtIn(request, call),
     });
     const { invoker } = this.#deployments;
     this.#partitions = new NodePartitions(options, {
       invoker,
-      archivedIndex: (partitionId) => archivedIndex(this.#stores, partitionId),
+      archivedIndex: (partitionId) => archivedLogIndex(this.#stores, partitionId),
       onFatal: (error) => this.#end(error),
     });
     this.#status = new NodeStatus(options, () => ({
@@ -206,7 +211,7 @@ class StetNode {
     this.#closers.push(() => this.#options.tracer?.close());
     this.#closers.push(() => this.#deployments.close());
     const isPaused = () => this.#partitions.isPaused;
-    this.#stores = await openStores(this.#options, isPaused);
+    this.#stores = await openObjectStores(this.#options, isPaused);
     this.#closers.push(() => this.#stores.restore?.close());
     // Open the node port first: other nodes need it to form a cluster, and probes use it during the
     // start.
@@ -234,7 +239,7 @@ class StetNode {
     await withTimeout(this.#options.world.scheduler, ADMIN_WAIT_MS, isIngressOpen);
     const adminUrl = await this.#serveAdmin(node);
     await isIngressOpen;
-    reportOpenPorts(this.#options, node.access);
+    warnOfUnauthenticatedPorts(this.#options, node.access);
     this.#isServing = true;
     for (const feature of this.#features) feature.start?.();
     const nodeUrl = await this.#ports.serveNode();
@@ -298,8 +303,8 @@ class StetNode {
     const reportFeatures = () => {
       for (const feature of this.#features) feature.reportConditions?.();
     };
-    this.#closers.push(watchNode(conditions, { ...watched, reportFeatures }));
-    this.#closers.push(watchOpenPorts(this.#options, cluster.membership));
+    this.#closers.push(watchNodeConditions(conditions, { ...watched, reportFeatures }));
+    this.#closers.push(watchUnauthenticatedPorts(this.#options, cluster.membership));
     this.#closers.push(async () => {
       await this.#partitions.host?.close();
       await cluster.close();

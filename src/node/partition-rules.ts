@@ -30,7 +30,7 @@ interface RuleContext {
   readonly nowMs: number;
 }
 
-export function partitionRules(
+export function rulesFromDocument(
   document: RuleDocument,
   present: RuleContext,
 ): readonly PartitionRule[] {
@@ -58,7 +58,10 @@ export function limitRulesFromMetadata(
  * lists the limits of handlers whose limit path does not depend on the call.
  * @param released the services that run although the cluster is paused
  */
-export function waitRule(schema: SchemaSnapshot, released: Iterable<string> = []): PartitionRule {
+export function buildWaitsFeatureRule(
+  schema: SchemaSnapshot,
+  released: Iterable<string> = [],
+): PartitionRule {
   const handlerLimits = constantHandlerLimits(schema.callableServices());
   return { kind: "waits", handlerLimits, released: [...released] };
 }
@@ -67,7 +70,7 @@ export function waitRule(schema: SchemaSnapshot, released: Iterable<string> = []
  * Returns the rules that `stet.expires-after` and `stet.index` declare. An encrypted cluster stores
  * no index.
  */
-export function objectRules(
+export function objectRulesFromMetadata(
   schema: SchemaSnapshot,
   storesIndex: boolean,
   format: number,
@@ -99,7 +102,7 @@ export function findInvalidFlowMetadata(
 }
 
 /** Returns a finding for each service with `stet.*` metadata that has no effect. */
-export function findUnknownMetadata(schema: SchemaSnapshot): readonly ConditionFinding[] {
+export function ineffectiveMetadataFindings(schema: SchemaSnapshot): readonly ConditionFinding[] {
   return byService(
     servingRevisions(schema).flatMap((revision) =>
       findIneffectiveMetadata(revision).map((text) => ({ service: revision.service.name, text })),

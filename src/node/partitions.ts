@@ -16,8 +16,8 @@ import { createBuiltInCallParser } from "#runtime/streams/built-in-calls";
 import type { ClusterKeys } from "#security/encryption/index";
 import { SigningKeys } from "#security/signing/signing-keys";
 import { readEncryptionKeys } from "./features/keys.ts";
-import { CallNotices } from "./health/call-notices.ts";
-import { recordRefusals } from "./metrics/limit-metrics.ts";
+import { ServiceMetadataNotices } from "./health/call-notices.ts";
+import { createLimitRefusalRecorder } from "./metrics/limit-metrics.ts";
 import { instrumentMetadataStore, partitionMetrics, routingObserver } from "./metrics/metrics.ts";
 import type { NodeOptionsWithCaches } from "./options.ts";
 import { schemaDefaults } from "./settings.ts";
@@ -45,7 +45,7 @@ export class NodePartitions {
   readonly #node: NodeOptionsWithCaches;
   readonly #options: NodePartitionsOptions;
   readonly #admission: AdmissionControl;
-  readonly #notices: CallNotices;
+  readonly #notices: ServiceMetadataNotices;
   #host: PartitionHost | undefined;
   #opening: Promise<SchemaRegistry> | undefined;
   #registry: SchemaRegistry | undefined;
@@ -73,7 +73,7 @@ export class NodePartitions {
     this.#node = node;
     this.#options = options;
     const { world, metrics, conditions } = node;
-    this.#notices = new CallNotices(conditions, node.logger, () => this.schema());
+    this.#notices = new ServiceMetadataNotices(conditions, node.logger, () => this.schema());
     const handlers = new HandlerCache(() => this.schema());
     this.builtIn = createBuiltInCallParser({
       isWorkflow: (name) => handlers.service(name)?.type === "workflow",
@@ -263,7 +263,7 @@ export class NodePartitions {
       random: world.random,
       logger: logger.child({ component: "partition" }),
       cleanupIntervalMs: configuration.worker.cleanupIntervalMs,
-      metrics: partitionMetrics(metrics, recordRefusals(metrics, logger, world.clock)),
+      metrics: partitionMetrics(metrics, createLimitRefusalRecorder(metrics, logger, world.clock)),
       tracer: this.#node.tracer,
       builtIn: this.builtIn,
       peers: {

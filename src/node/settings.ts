@@ -36,7 +36,7 @@ export function publishedFeatureFlags(
 }
 
 /** Returns the scope features that calls may use, however they arrive. */
-export function flowFeatures({ features }: StetConfiguration): FlowFeatures {
+export function scopeFeatureFlags({ features }: StetConfiguration): FlowFeatures {
   return { scopes: features.vqueues, scopedVirtualObjects: features.scopedVirtualObjects };
 }
 

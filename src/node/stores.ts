@@ -13,7 +13,7 @@ export interface NodeObjectStores {
 }
 
 /** Opens the configured stores, and loads the code only for those. */
-export async function openStores(
+export async function openObjectStores(
   options: NodeOptions,
   isPaused: () => boolean,
 ): Promise<NodeObjectStores> {
@@ -46,7 +46,7 @@ export async function openStores(
  * Returns the index up to which a partition may compact its log, since snapshots or backups still
  * need the rest. Returns undefined if neither holds the log back.
  */
-export function archivedIndex({ snapshots, backups }: NodeObjectStores, partitionId: number) {
+export function archivedLogIndex({ snapshots, backups }: NodeObjectStores, partitionId: number) {
   const indexes = [snapshots, backups].map((each) => each?.archivedIndex(partitionId));
   const known = indexes.filter((index) => index !== undefined);
   return known.length === 0 ? undefined : Math.min(...known);

@@ -18,7 +18,7 @@ import type { Authorizer } from "#security/auth/authorizer";
 import type { NodeJoinRequest } from "#security/ca/authority";
 import type { createProcessReader } from "./health/process-conditions.ts";
 import type { NodeOptions } from "./options.ts";
-import type { NodeEndpointOptions } from "./ports/node-endpoint.ts";
+import type { NodeStatusSource } from "./ports/node-endpoint.ts";
 
 /**
  * Everything that a node would otherwise take from its machine.
@@ -78,7 +78,7 @@ export interface NodePortsOptions {
    */
   readonly metricsAuthorizer: (() => Authorizer | undefined) | undefined;
   /** Supplies the node port's responses to probes. */
-  readonly status: NodeEndpointOptions;
+  readonly status: NodeStatusSource;
 }
 
 /**

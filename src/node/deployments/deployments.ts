@@ -15,18 +15,18 @@ import {
 } from "#runtime/invoker/index";
 import { ReleaseCallCounter } from "#runtime/releases/trial-counts";
 import { parseDeploymentAddress, type SchemaView } from "#runtime/schema/index";
-import { watchAttempts } from "../health/deployment-conditions.ts";
+import { withDeploymentConditions } from "../health/deployment-conditions.ts";
 import { invokerObserver } from "../metrics/metrics.ts";
 import type { NodeOptions, NodeOptionsWithCaches } from "../options.ts";
-import { flowFeatures, protocolVersionMax } from "../settings.ts";
+import { protocolVersionMax, scopeFeatureFlags } from "../settings.ts";
 import { DeploymentTransports } from "./deployment-transports.ts";
 import { createDiscoverySender, createPostSender, type DeploymentLocation } from "./discover.ts";
-import { LambdaFunctions } from "./lambda.ts";
+import { LambdaTransportFactory } from "./lambda.ts";
 
 /**
  * Everything with which a node reaches deployments: their connections, the invoker, and discovery.
  */
-export class Deployments {
+export class DeploymentClients {
   readonly invoker: NodeInvoker;
   readonly discover: SendDiscoveryRequest;
   readonly post: PostToDeployment;
@@ -68,7 +68,7 @@ export class Deployments {
       ...transportSettings(configuration.invoker),
       metrics: options.metrics.connections,
     };
-    const functions = new LambdaFunctions(options);
+    const functions = new LambdaTransportFactory(options);
     const connect = (
       { uri, httpVersion, lambda = {} }: DeploymentLocation,
       overrides: typeof outbound,
@@ -96,7 +96,7 @@ export class Deployments {
     this.trials = new ReleaseCallCounter(world.clock);
     this.invoker = createInvoker({
       ...invokerSettings(options),
-      observer: watchAttempts(
+      observer: withDeploymentConditions(
         options.conditions,
         invokerObserver(options.metrics),
         (id) => schema().deployment(id) !== undefined,
@@ -149,7 +149,7 @@ function invokerSettings({ configuration, world, logger, tuning }: NodeOptions) 
     random: world.random,
     logger: logger.child({ component: "invoker" }),
     clusterName: node.clusterName,
-    features: flowFeatures(configuration),
+    features: scopeFeatureFlags(configuration),
     protocolVersionMax: protocolVersionMax(configuration),
     limits: {
       ...tuning?.invoker,

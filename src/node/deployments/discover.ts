@@ -17,7 +17,7 @@ const DISCOVERY_BYTES_MAX = 16 * 1024 * 1024;
 const DISCOVERY_TIMEOUT_MS = 60_000;
 
 /** The options with which requests other than invocations identify this cluster to a deployment. */
-export interface DiscoveryOptions {
+export interface DeploymentRequestOptions {
   readonly identity: RequestIdentitySigner | undefined;
   readonly clusterName: string;
   readonly scheduler: Scheduler;
@@ -30,7 +30,7 @@ export interface DiscoveryOptions {
  */
 export function createDiscoverySender(
   connect: Connect,
-  options: DiscoveryOptions,
+  options: DeploymentRequestOptions,
 ): SendDiscoveryRequest {
   return async (request) =>
     await sendAndClose(connect(request), options, {
@@ -44,7 +44,10 @@ export function createDiscoverySender(
  * Returns a function that sends POST requests to deployments. The requests of a `series` share one
  * transport; any other gets a new transport.
  */
-export function createPostSender(connect: Connect, options: DiscoveryOptions): PostToDeployment {
+export function createPostSender(
+  connect: Connect,
+  options: DeploymentRequestOptions,
+): PostToDeployment {
   const shared = new WeakMap<AbortSignal, Transport>();
   return async (request) => {
     const { series } = request;
@@ -74,7 +77,7 @@ function sendAndClose(...parts: Parameters<typeof sendRequest>): Promise<Discove
 
 async function sendRequest(
   transport: Transport,
-  { identity, clusterName, scheduler }: DiscoveryOptions,
+  { identity, clusterName, scheduler }: DeploymentRequestOptions,
   { headers, method, path, body, series, ...location }: DeploymentRequest,
 ): Promise<DiscoverResponse> {
   const response = await fetchWholeResponse(transport, {

@@ -19,7 +19,7 @@ const JITTER_STEPS = 1_000;
  * Creates the transports to Lambda functions. Calls and discovery share the credentials of each
  * role.
  */
-export class LambdaFunctions {
+export class LambdaTransportFactory {
   readonly #options: NodeOptions;
   readonly #host: CredentialDependencies;
   readonly #identities = new Map<string, CredentialProvider>();

@@ -11,15 +11,15 @@ import type { Oidc } from "#security/oidc/oidc";
 import { ratePerSecond } from "#security/permissions/rate";
 import type { NodeParts } from "../feature.ts";
 import type { NodeOptions } from "../options.ts";
-import { reportOpenIngress } from "../ports/open-ports.ts";
+import { reportUnauthenticatedIngress } from "../ports/open-ports.ts";
 import type { NodeAudit } from "./audit.ts";
 
-export type Access = Awaited<ReturnType<typeof openAccess>>;
+export type NodeAuthentication = Awaited<ReturnType<typeof openAuthentication>>;
 
 /**
  * Loads the cluster's tokens and watches them for changes, and sets up the other authenticators.
  */
-export async function openAccess(parts: NodeParts) {
+export async function openAuthentication(parts: NodeParts) {
   const { world, documents } = parts;
   const logger = parts.logger.child({ component: "admin" });
   const oidc = await openOidc(parts);
@@ -31,7 +31,7 @@ export async function openAccess(parts: NodeParts) {
   const others = [...(oidc?.authenticators ?? []), ...certificates];
   const isClosed = parts.isProduction === true && others.length === 0;
   const onChange = (hasTokens: boolean) =>
-    reportOpenIngress(parts, hasTokens || isClosed || others.length > 0);
+    reportUnauthenticatedIngress(parts, hasTokens || isClosed || others.length > 0);
   const tokens = await TokenRegistry.open({ documents, clock: world.clock, logger, onChange });
   // With any authenticator besides tokens, the admin port refuses anonymous clients.
   const services = {
@@ -68,7 +68,7 @@ async function openOidc(parts: NodeParts): Promise<Oidc | undefined> {
 
 /** Creates an authorizer that requires authentication, even while the cluster has no tokens. */
 export function openAuthorizer(
-  parts: NodeParts & { access: Access; audit: NodeAudit },
+  parts: NodeParts & { access: NodeAuthentication; audit: NodeAudit },
   component: "ingress" | "admin",
 ): Authorizer {
   const { logger, world, audit } = parts;

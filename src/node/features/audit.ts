@@ -9,7 +9,7 @@ import { type AuditedRestore, auditRestoreJson } from "#security/audit/entry";
 import { createToolCallAuditor } from "#security/audit/tool-witness";
 import { createCertificateHolderFinder } from "#security/tls/tool-roles";
 import type { NodeParts } from "../feature.ts";
-import type { Access } from "./access.ts";
+import type { NodeAuthentication } from "./access.ts";
 
 /** The number of random bytes that distinguish this run of the node from all other runs. */
 const RUN_BYTES = 12;
@@ -22,7 +22,7 @@ export type NodeAudit = ReturnType<typeof openAudit>;
  * Opens the audit log. Unless configured otherwise, it is enabled once clients have to
  * authenticate.
  */
-export function openAudit(parts: NodeParts & { access: Access }) {
+export function openAudit(parts: NodeParts & { access: NodeAuthentication }) {
   const { configuration, world, logger, conditions, cluster, host, access } = parts;
   const { isEnabled, retentionMs, bytesMax } = configuration.audit;
   const isProtected = () => access.tokens.isProtected || access.authenticators.length > 0;

@@ -9,16 +9,16 @@ import { formatAllows } from "#core/records/formats";
 import { ENABLE_LINEAGES_RULE, type EventRule } from "#core/state-machine/index";
 import type { NodeParts } from "../feature.ts";
 import {
+  buildWaitsFeatureRule,
   findInvalidFlowMetadata,
-  findUnknownMetadata,
+  ineffectiveMetadataFindings,
   limitRulesFromMetadata,
-  objectRules,
-  partitionRules,
+  objectRulesFromMetadata,
+  rulesFromDocument,
   unmatchedLimitFindings,
-  waitRule,
 } from "../partition-rules.ts";
 import type { NodeKafka } from "./kafka.ts";
-import { type NodeRules, RULES_INSPECTOR } from "./rules.ts";
+import { EVENT_RULES_INSPECTOR, type NodeRules } from "./rules.ts";
 
 const DOCUMENT_NAME = "schema/events";
 const MS_PER_SECOND = 1_000;
@@ -173,10 +173,10 @@ class NodeEvents {
     const { host, rules, registry, cluster, world, conditions, keys } = this.#parts;
     const { format } = cluster;
     this.#publishedFormat = format;
-    const limits = partitionRules(rules.registry.view(), { format, nowMs: world.clock.nowMs() });
+    const limits = rulesFromDocument(rules.registry.view(), { format, nowMs: world.clock.nowMs() });
     const declared = limitRulesFromMetadata(rules.registry.view(), registry.view());
     conditions.replace("METADATA_IGNORED", findInvalidFlowMetadata(registry.view()));
-    conditions.replace("METADATA_UNKNOWN", findUnknownMetadata(registry.view()));
+    conditions.replace("METADATA_UNKNOWN", ineffectiveMetadataFindings(registry.view()));
     conditions.replace(
       "LIMIT_UNMATCHED",
       unmatchedLimitFindings(rules.registry.view(), registry.view()),
@@ -184,10 +184,10 @@ class NodeEvents {
     const last = this.#needsLineages() ? [ENABLE_LINEAGES_RULE] : [];
     const storesIndex = keys?.encryption.isActive !== true;
     const objects = formatAllows(format, "object-catalogue")
-      ? objectRules(registry.view(), storesIndex, format)
+      ? objectRulesFromMetadata(registry.view(), storesIndex, format)
       : [];
     const waits = formatAllows(format, "waits")
-      ? [waitRule(registry.view(), this.#parts.released())]
+      ? [buildWaitsFeatureRule(registry.view(), this.#parts.released())]
       : [];
     host.updateRules([...limits, ...declared, ...waits, ...objects, ...this.#rules, ...last]);
   }
@@ -201,7 +201,11 @@ class NodeEvents {
     const { clock } = this.#parts.world;
     const giveUpAtMs = clock.monotonicMs() + RULES_WAIT_MS;
     const follows = async (partitionId: number): Promise<boolean> => {
-      const answer = await host.inspect({ partitionId, name: RULES_INSPECTOR, request: null });
+      const answer = await host.inspect({
+        partitionId,
+        name: EVENT_RULES_INSPECTOR,
+        request: null,
+      });
       return isDeepStrictEqual(answer && decodeJson(answer), decodeJson(encodeJson(this.#rules)));
     };
     for (const partitionId of host.allPartitionIds) {

@@ -111,7 +111,7 @@ interface KeyCommand extends EncryptStateCursor {
 /**
  * Serves `stet keys`, and encrypts older secrets. The keys were already read for the partitions.
  */
-export async function openKeys(parts: NodeParts): Promise<Feature> {
+export async function openEncryption(parts: NodeParts): Promise<Feature> {
   registerCommands(parts);
   if (parts.keys === undefined) return {};
   await parts.keys.join(parts.cluster, parts.copies);

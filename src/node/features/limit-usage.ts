@@ -10,7 +10,7 @@ import {
 } from "#runtime/partition/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { NodeParts } from "../feature.ts";
-import { observeGroups, observeLimits } from "../metrics/limit-metrics.ts";
+import { observeCallGroups, observeLimits } from "../metrics/limit-metrics.ts";
 
 /**
  * The most stalled limits or call groups that the health report of one partition describes. `stet
@@ -27,7 +27,7 @@ export function openLimitUsage(parts: NodeParts) {
   const watch = new LimitUsageMonitor(host, world.clock);
   const stalls = new StallMonitor(host, world.clock, () => hasGroups(registry.view()));
   observeLimits(metrics, world.clock, () => watch.uses);
-  observeGroups(metrics, () => stalls.groups);
+  observeCallGroups(metrics, () => stalls.groups);
   const calls = {
     isHeld: (service: string) => parts.released()?.has(service) === false,
     pause: () => sleep(world.scheduler, 0),

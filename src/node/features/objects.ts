@@ -14,7 +14,7 @@ import type { NodeParts } from "../feature.ts";
  * Serves lists of objects. The partitions index and expire objects by the rules that `events.ts`
  * passes on.
  */
-export function openObjects(parts: NodeParts) {
+export function openObjectLists(parts: NodeParts) {
   const { host, cluster, keys, world } = parts;
   const encryption = () => keys?.encryption;
   const lists = new ObjectLister({

@@ -7,13 +7,13 @@ import type { NodeParts } from "../feature.ts";
 
 const REACH_SERVICE = "registry.reach";
 
-export type NodeRegistrySync = ReturnType<typeof openRegistry>;
+export type NodeRegistrySync = ReturnType<typeof openRegistrySync>;
 
 /**
  * Keeps the registries of all nodes in sync, and reports how an upgrade would affect their
  * services.
  */
-export function openRegistry({ registry, cluster, world }: NodeParts) {
+export function openRegistrySync({ registry, cluster, world }: NodeParts) {
   const { calls, membership } = cluster;
   const sync = new RegistrySync({
     registry,

@@ -11,7 +11,7 @@ import {
 } from "#runtime/releases/release-controller";
 import type { ReleaseCohort } from "#runtime/releases/tally";
 import { isReleaseRunning, type Release, releaseNameOf } from "#runtime/schema/release";
-import { announceRelease, type ReleaseAnnouncerParts } from "../announce-release.ts";
+import { announceReleaseChange, type ReleaseAnnouncerParts } from "../announce-release.ts";
 import type { NodeParts } from "../feature.ts";
 import type { NodeRegistrySync } from "./registry.ts";
 
@@ -34,7 +34,7 @@ export function openReleases(parts: ReleaseAnnouncerParts & { registrySync: Node
     isController: () => host.processor(host.partitionOfKey(0n))?.isLeader === true,
     count: (release) => collectCounts(parts, release),
     isInherited: async (release) => (await findRestoredReleases(parts, [release])).length > 0,
-    announce: (release, index) => announceRelease(parts, release, index),
+    announce: (release, index) => announceReleaseChange(parts, release, index),
   });
   deployments.refreshSchema = parts.registrySync.catchUp;
   cluster.calls.register(COUNTS_SERVICE, async (payload) => {

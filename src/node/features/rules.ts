@@ -12,7 +12,7 @@ import { RECORD_GATE_INSPECTORS } from "#runtime/submit/record-gate";
 import type { NodeParts } from "../feature.ts";
 
 /** The name of the query for the event rules that a partition applies. */
-export const RULES_INSPECTOR = "events.rules";
+export const EVENT_RULES_INSPECTOR = "events.rules";
 /** The name of the query for a digest of the limits that a partition applies. */
 const LIMITS_INSPECTOR = "limits.digest";
 const POLL_MS = 20;
@@ -30,7 +30,7 @@ export async function openRules(parts: NodeParts) {
   });
   const inspectors: Record<string, Inspector> = {
     ...RECORD_GATE_INSPECTORS,
-    [RULES_INSPECTOR]: ({ read }) => read((state) => eventRulesOf(state.rules())),
+    [EVENT_RULES_INSPECTOR]: ({ read }) => read((state) => eventRulesOf(state.rules())),
     [LIMITS_INSPECTOR]: ({ read }) => read((state) => digestOf(state.rules())),
   };
   return {

@@ -17,8 +17,11 @@ import {
   type SubscriptionServiceOptions,
 } from "#connectors/subscriptions/subscription-service";
 import type { NodeParts } from "../feature.ts";
-import { createRecordCounter, observeSubscriptions } from "../metrics/subscription-metrics.ts";
-import { flowFeatures } from "../settings.ts";
+import {
+  createSourceRecordCounter,
+  observeSubscriptions,
+} from "../metrics/subscription-metrics.ts";
+import { scopeFeatureFlags } from "../settings.ts";
 import type { NodeKafka } from "./kafka.ts";
 import { outboxSourceKinds } from "./outbox.ts";
 
@@ -66,7 +69,7 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
       clock,
       random,
       tracer: parts.tracer,
-      features: flowFeatures(configuration),
+      features: scopeFeatureFlags(configuration),
       recordBytesMax: configuration.ingress.requestBytesMax,
       schema: () => schema.view(),
       problemOfScope: keys && ((scope) => keys.encryption.problemOf(scope)),
@@ -75,7 +78,7 @@ export async function openSubscriptions(parts: NodeParts & { kafka: NodeKafka })
     halt: (subscription, reason) => service.halt(subscription, reason),
     settle: (subscription, placement) => service.settle(subscription, placement),
     isBeingRead: (id) => service.isBeingRead(id),
-    count: createRecordCounter(metrics),
+    count: createSourceRecordCounter(metrics),
   });
   observeSubscriptions(metrics, () => runner.readings());
   cluster.calls.register(REPORT_SERVICE, async () => encodeJson(runner.reports()));

@@ -56,7 +56,7 @@ function hasCollector(
  * Returns a function that finds the trace id and URL of an invocation, for the web console. The id
  * may come from the caller's `traceparent`, so the trace may have only the caller's spans.
  */
-export function traceFinder({ tracer, configuration }: NodeOptions) {
+export function createTraceFinder({ tracer, configuration }: NodeOptions) {
   const { linkTemplate } = configuration.tracing;
   return (invocationId: InvocationId, metadata: InvocationMetadata) => {
     const { traceParent } = metadata;

@@ -20,7 +20,7 @@ interface Reported {
  * cleared as soon as the metadata or the contract changes, so users see whether their fix has
  * worked. The size of the registry bounds the number of notices.
  */
-export class CallNotices {
+export class ServiceMetadataNotices {
   readonly #conditions: Conditions;
   readonly #logger: Logger;
   readonly #schema: () => SchemaSnapshot;

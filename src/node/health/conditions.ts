@@ -7,7 +7,7 @@ import type { InvokerStatistics, NodeInvoker } from "#runtime/invoker/index";
 import type { NodeWorld } from "../world.ts";
 import { findClockDifference } from "./clock-conditions.ts";
 import { findUnreachableLeaders } from "./leader-conditions.ts";
-import { reportProcess } from "./process-conditions.ts";
+import { reportProcessConditions } from "./process-conditions.ts";
 
 /** The properties of `Cluster` that every health check reads. */
 export type WatchedCluster = Pick<Cluster, "groups" | "storageState">;
@@ -101,7 +101,7 @@ export function reportScheduleConditions(
 }
 
 /** Checks the node every second, until the returned function is called. */
-export function watchNode(conditions: Conditions, node: WatchedNode): () => void {
+export function watchNodeConditions(conditions: Conditions, node: WatchedNode): () => void {
   const { cluster, invoker, world } = node;
   const { clock, scheduler } = world;
   const readProcess = world.watchProcess(node.dataDirectory, node.queryBytes);
@@ -121,7 +121,7 @@ export function watchNode(conditions: Conditions, node: WatchedNode): () => void
       );
     }
     if (tickCount % TICKS_PER_PROCESS_CHECK === 0) {
-      void readProcess().then((readings) => reportProcess(conditions, readings));
+      void readProcess().then((readings) => reportProcessConditions(conditions, readings));
     }
     if (tickCount % TICKS_PER_CLOCK_CHECK === TICKS_PER_PROCESS_CHECK) {
       void findClockDifference(cluster, clock).then((findings) =>

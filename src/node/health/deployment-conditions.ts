@@ -24,7 +24,7 @@ const REMOVED = "it was removed; pause what has begun there, and resume it on an
  * Wraps an invoker observer: forwards all events to it, and also reports or clears conditions of
  * deployments according to the outcome of attempts.
  */
-export function watchAttempts(
+export function withDeploymentConditions(
   conditions: Conditions,
   observer: InvokerObserver,
   isRegistered: (deployment: DeploymentId) => boolean = () => true,

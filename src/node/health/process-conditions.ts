@@ -28,7 +28,7 @@ const BUSY_SHARE_MAX = 0.97;
  * Reports a condition for each resource that is nearly used up, and clears those of the other
  * resources.
  */
-export function reportProcess(conditions: Conditions, readings: ProcessReadings): void {
+export function reportProcessConditions(conditions: Conditions, readings: ProcessReadings): void {
   const { disk, memory, openFiles, busyShare } = readings;
   const isFull =
     disk !== undefined &&

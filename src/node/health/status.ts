@@ -7,13 +7,13 @@ import type { NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionHost } from "#runtime/partition/index";
 import { observeNode } from "../metrics/readings.ts";
 import type { NodeOptions } from "../options.ts";
-import type { NodeEndpointOptions } from "../ports/node-endpoint.ts";
+import type { NodeStatusSource } from "../ports/node-endpoint.ts";
 import { reportClusterConditions } from "./conditions.ts";
 import { type NodeHealth, readHealth, startingHealth } from "./health.ts";
 import { neighbourConditions, neighbourMetrics } from "./neighbours.ts";
 
 /** The phase of a node's start or stop, and the components that exist so far. */
-export interface NodeProgress {
+export interface NodeLifecycleState {
   readonly invoker: NodeInvoker;
   readonly cluster: Cluster | undefined;
   readonly host: PartitionHost | undefined;
@@ -23,16 +23,16 @@ export interface NodeProgress {
 }
 
 /** Provides a node's health and metrics to probes and scrapes, even while the node is starting. */
-export class NodeStatus implements NodeEndpointOptions {
+export class NodeStatus implements NodeStatusSource {
   readonly contentType: string = METRICS_CONTENT_TYPE;
   /** Refreshes the values for the deployment metrics. It is set once the registry is open. */
   beforeScrape: (() => Promise<void>) | undefined;
   readonly #options: NodeOptions;
-  readonly #progress: () => NodeProgress;
+  readonly #progress: () => NodeLifecycleState;
   readonly #startedAtMs: number;
   #refresh: (() => Promise<void>) | undefined;
 
-  constructor(options: NodeOptions, progress: () => NodeProgress) {
+  constructor(options: NodeOptions, progress: () => NodeLifecycleState) {
     this.#options = options;
     this.#progress = progress;
     this.#startedAtMs = options.world.clock.monotonicMs();

@@ -12,7 +12,7 @@ const LOGGED_MAX = 1_000;
  * Returns a callback that counts and logs calls that a limit has refused, since a refused send may
  * leave no other trace. Repeats within `LOG_EVERY_MS` are counted but not logged.
  */
-export function recordRefusals(
+export function createLimitRefusalRecorder(
   { limits }: Metrics,
   logger: Logger,
   clock: Clock,
@@ -56,7 +56,7 @@ export function observeLimits(
   );
 }
 
-export function observeGroups(
+export function observeCallGroups(
   { limits }: Metrics,
   uses: () => ReadonlyMap<string, CallGroupCounts>,
 ) {

@@ -47,7 +47,7 @@ export function commandLabel(kind: string): string {
 }
 
 /** Label of an effect that a leader has carried out. */
-export function actionLabel(kind: string): string {
+export function effectLabel(kind: string): string {
   return ACTIONS[kind as Effect["kind"]] ?? pascalCase(kind);
 }
 
@@ -59,13 +59,13 @@ function pascalCase(kind: string): string {
 }
 
 /** Returns Restate's label for a journal entry type, such as `Command/Run` or `Completion/Run`. */
-export function entryLabel(type: number): string {
+export function journalEntryLabel(type: number): string {
   const name = entryTypeName(type);
   if (name === "Notification: Signal") return "Signal";
   return name.replace("Notification: ", "Completion/").replace("Command: ", "Command/");
 }
 
 /** Returns the label of a Raft group: its partition id, or `metadata`. */
-export function groupLabel(group: number): string {
+export function raftGroupLabel(group: number): string {
   return group === METADATA_GROUP ? "metadata" : `${group - 1}`;
 }

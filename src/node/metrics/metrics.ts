@@ -7,7 +7,7 @@ import type { Conditions } from "#core/conditions/condition-table";
 import type { Metrics } from "#platform/telemetry/index";
 import type { AttemptMode, InvokerObserver } from "#runtime/invoker/index";
 import type { PartitionMetrics, RoutingObserver } from "#runtime/partition/index";
-import { actionLabel, commandLabel, entryLabel, groupLabel } from "./metric-labels.ts";
+import { commandLabel, effectLabel, journalEntryLabel, raftGroupLabel } from "./metric-labels.ts";
 
 const MS_PER_SECOND = 1_000;
 /** The metrics of at most this many services are cached. A full cache is cleared. */
@@ -146,8 +146,8 @@ export function partitionMetrics(
     byText((kind) => partition.applyDuration.with(commandLabel(kind), leader));
   const led = durations("1");
   const followed = durations("0");
-  const actions = byText((kind) => partition.leaderActions.with(actionLabel(kind)));
-  const entries = byNumber((type) => partition.journalEntries.with(entryLabel(type)));
+  const actions = byText((kind) => partition.leaderActions.with(effectLabel(kind)));
+  const entries = byNumber((type) => partition.journalEntries.with(journalEntryLabel(type)));
   const shuffled = byNumber((id) => partition.shuffledMessages.with(`${id}`));
   const expired = byText((service) => partition.expiredObjects.with(service));
   const requests = byText((status) =>
@@ -246,8 +246,8 @@ export function raftMetrics(
       follower: partition.commitToApply.with("0"),
     },
     onSnapshot: (direction, isOk) => raft.snapshots.with(direction, isOk ? "ok" : "failed").add(),
-    onFailed: (group) => partition.stops.with(groupLabel(group), "error").add(),
-    onLeaderChange: (group) => raft.leaderChanges.with(groupLabel(group)).add(),
+    onFailed: (group) => partition.stops.with(raftGroupLabel(group), "error").add(),
+    onLeaderChange: (group) => raft.leaderChanges.with(raftGroupLabel(group)).add(),
   };
 }
 

@@ -6,7 +6,7 @@ import { ENGINE_PROPERTIES, type Metrics } from "#platform/telemetry/index";
 import { quantilesOf } from "#platform/telemetry/quantiles";
 import type { NodeInvoker } from "#runtime/invoker/index";
 import type { PartitionHost } from "#runtime/partition/index";
-import { groupLabel, METADATA_GROUP } from "./metric-labels.ts";
+import { METADATA_GROUP, raftGroupLabel } from "./metric-labels.ts";
 
 const MS_PER_SECOND = 1_000;
 
@@ -165,7 +165,7 @@ function observeGroups({ raft, log, metadata }: Metrics, cluster: Cluster): void
   raft.failed.fromValue(
     () => cluster.groups().filter(({ failure }) => failure !== undefined).length,
   );
-  raft.term.from(() => cluster.groups().map(({ group, term }) => [[groupLabel(group)], term]));
+  raft.term.from(() => cluster.groups().map(({ group, term }) => [[raftGroupLabel(group)], term]));
   raft.logEntries.from(() =>
     quantilesOf(cluster.groups().map(({ firstIndex, lastIndex }) => lastIndex - firstIndex + 1)),
   );

@@ -17,7 +17,7 @@ const byStream: Labels = ({ id }, stream) => [id, stream];
 const byTopic: Labels = ({ id, source }, stream) =>
   source.startsWith("kafka:") ? [id, source.slice(source.lastIndexOf("/") + 1), stream] : undefined;
 
-export function createRecordCounter({
+export function createSourceRecordCounter({
   subscriptions,
 }: Metrics): RunningSubscriptionOptions["count"] {
   return (subscription, stream, outcome, count) => {

@@ -9,9 +9,9 @@ import { RESTATE_VERSION } from "#platform/version";
 import { createPartitionScanner } from "#runtime/partition/index";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 import { identityRateLimitsOf } from "../features/access.ts";
-import { traceFinder } from "../features/tracing.ts";
+import { createTraceFinder } from "../features/tracing.ts";
 import type { NodeWithFeatures } from "../node.ts";
-import { flowFeatures, publishedFeatureFlags } from "../settings.ts";
+import { publishedFeatureFlags, scopeFeatureFlags } from "../settings.ts";
 
 /**
  * True when running from the built bundle, where the web console and the query worker are beside
@@ -54,10 +54,15 @@ export async function openAdmin(
   const { world, logger, configuration, version, host, registry, cluster } = parts;
   const { discover, post } = parts.deployments;
   const [{ createAdmin, createInspectors }] = await loadAdmin();
-  const inspectors = createInspectors(world.clock, () => registry.view(), traceFinder(parts), {
-    coordinators: host,
-    isHeld: (service) => parts.released()?.has(service) === false,
-  });
+  const inspectors = createInspectors(
+    world.clock,
+    () => registry.view(),
+    createTraceFinder(parts),
+    {
+      coordinators: host,
+      isHeld: (service) => parts.released()?.has(service) === false,
+    },
+  );
   for (const [name, inspector] of inspectors) host.addInspector(name, inspector);
   const { node, features, admin } = configuration;
   const versionInfo = {
@@ -82,7 +87,7 @@ export async function openAdmin(
       findProviderToken: parts.access.oidc?.findToken,
       requestBytesMax: configuration.ingress.requestBytesMax,
       tracer: parts.tracer,
-      features: flowFeatures(configuration),
+      features: scopeFeatureFlags(configuration),
       schema: () => registry.view(),
       partitions: host,
       random: world.random,

@@ -4,7 +4,7 @@ import { openDialInService } from "../deployments/dial-in-service.ts";
 import { openAuthorizer } from "../features/access.ts";
 import { ingressObserver } from "../metrics/metrics.ts";
 import type { NodeWithFeatures } from "../node.ts";
-import { flowFeatures } from "../settings.ts";
+import { scopeFeatureFlags } from "../settings.ts";
 import { portTls } from "./port-tls.ts";
 
 /** Creates the ingress, which serves the calls of clients. */
@@ -14,7 +14,7 @@ export function openIngress(parts: NodeWithFeatures): Ingress {
   const { ingress } = configuration;
   const authorizer = ingress.requiresToken ? openAuthorizer(parts, "ingress") : undefined;
   return new Ingress({
-    features: flowFeatures(configuration),
+    features: scopeFeatureFlags(configuration),
     takesIngestion: ingress.takesIngestion,
     schema: () => registry.view(),
     catchUp: parts.registrySync.catchUp,

@@ -10,7 +10,7 @@ import { handleJoin } from "./join-page.ts";
 import { findScrapeRefusal } from "./metrics-guard.ts";
 
 /** Supplies the metrics and the health that the node port serves. */
-export interface NodeEndpointOptions {
+export interface NodeStatusSource {
   /** Metrics in the Prometheus text format. */
   render(): Promise<string>;
   readonly contentType: string;
@@ -18,7 +18,7 @@ export interface NodeEndpointOptions {
 }
 
 /** Access control for the HTTP pages of the node port. */
-export interface EndpointGuard {
+export interface NodePortGuard {
   /** Returns why the client's certificate does not allow a page, or undefined if it is allowed. */
   refuse(page: Operation, client: Socket): string | undefined;
   readonly admit: NodePortsOptions["admit"];
@@ -30,7 +30,7 @@ export interface EndpointGuard {
 }
 
 /** Allows every page to every client, and issues no certificates. */
-const NO_GUARD: EndpointGuard = {
+const NO_GUARD: NodePortGuard = {
   refuse: () => undefined,
   admit: async () => undefined,
   metricsAuthorizer: undefined,
@@ -39,7 +39,7 @@ const NO_GUARD: EndpointGuard = {
 type NodePath = keyof typeof NODE_PORT_PAGE_OPERATIONS;
 
 /** Writes the response for one page. */
-type AnswerPage = (options: NodeEndpointOptions, response: HttpResponse) => Promise<void> | void;
+type AnswerPage = (options: NodeStatusSource, response: HttpResponse) => Promise<void> | void;
 
 const ANSWERS: Readonly<Record<NodePath, AnswerPage>> = {
   async "/metrics"(options, response) {
@@ -55,9 +55,9 @@ const ANSWERS: Readonly<Record<NodePath, AnswerPage>> = {
 };
 
 /** Creates the HTTP/1 server of the node port, for `/health`, `/metrics` and `/join`. */
-export function createNodeEndpoint(
-  options: NodeEndpointOptions,
-  { refuse, admit, metricsAuthorizer }: EndpointGuard = NO_GUARD,
+export function createNodePortHttpServer(
+  options: NodeStatusSource,
+  { refuse, admit, metricsAuthorizer }: NodePortGuard = NO_GUARD,
 ): HttpServer {
   return new HttpServer((request, response, connection) => {
     const { isEncrypted } = connection;
@@ -75,12 +75,12 @@ interface Exchange {
   readonly request: HttpRequest;
   readonly response: HttpResponse;
   readonly connection: ConnectionInfo;
-  readonly refuse: EndpointGuard["refuse"];
-  readonly metricsAuthorizer: EndpointGuard["metricsAuthorizer"];
+  readonly refuse: NodePortGuard["refuse"];
+  readonly metricsAuthorizer: NodePortGuard["metricsAuthorizer"];
 }
 
 async function answer(
-  options: NodeEndpointOptions,
+  options: NodeStatusSource,
   { request, response, connection, refuse, metricsAuthorizer }: Exchange,
 ): Promise<void> {
   if (request.method !== "GET" && request.method !== "HEAD") {

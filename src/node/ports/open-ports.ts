@@ -25,7 +25,7 @@ interface AdminAuthentication {
  * Returns the ports that other machines can use without authentication.
  * @param adminRequiresAuth whether the admin port requires authentication
  */
-export function findOpenPorts(
+export function findUnauthenticatedPorts(
   configuration: StetConfiguration,
   adminRequiresAuth: boolean,
 ): readonly PortName[] {
@@ -44,14 +44,17 @@ export function findOpenPorts(
 }
 
 /** Logs a warning that lists the open ports, if the admin port or the node port is open. */
-export function reportOpenPorts(
+export function warnOfUnauthenticatedPorts(
   { configuration, logger }: NodeOptions,
   { tokens, authenticators }: AdminAuthentication,
 ): void {
   const { machine, nodeName } = configuration.node;
   // Only the first node of a machine warns, since all its nodes have the same settings.
   if (machine !== undefined && machine !== nodeName) return;
-  const open = findOpenPorts(configuration, tokens.isProtected || authenticators.length > 0);
+  const open = findUnauthenticatedPorts(
+    configuration,
+    tokens.isProtected || authenticators.length > 0,
+  );
   // An open ingress alone is normal, and needs no warning.
   if (!open.includes("admin") && !open.includes("node")) return;
   const powers = open.map((name) => `${POWERS[name]} (port ${portOf(configuration, name)})`);
@@ -64,7 +67,7 @@ export function reportOpenPorts(
  * protect results: a reader gets invocation ids from the admin port, and the ingress gives anyone
  * the result for an id.
  */
-export function reportOpenIngress(
+export function reportUnauthenticatedIngress(
   { configuration, conditions }: Pick<NodeOptions, "configuration" | "conditions">,
   adminRequiresAuth: boolean,
 ): void {
@@ -72,7 +75,8 @@ export function reportOpenIngress(
   // Only the first node of a machine reports this, since all its nodes share the ingress port.
   if (configuration.ingress.isMeantOpen || (machine ?? nodeName) !== nodeName) return;
   const isOpen =
-    adminRequiresAuth && findOpenPorts(configuration, adminRequiresAuth).includes("ingress");
+    adminRequiresAuth &&
+    findUnauthenticatedPorts(configuration, adminRequiresAuth).includes("ingress");
   conditions.replace(
     "INGRESS_OPEN",
     isOpen ? [{ detail: nameOf(configuration, ["ingress"]) }] : [],
@@ -83,12 +87,12 @@ export function reportOpenIngress(
 function findUnprotected(configuration: StetConfiguration): readonly PortName[] {
   // A protected node requires tokens on its admin port, so that port counts as closed if it also
   // requires TLS.
-  const open = findOpenPorts(configuration, configuration.admin.requiresTls);
+  const open = findUnauthenticatedPorts(configuration, configuration.admin.requiresTls);
   return open.filter((name) => name !== "ingress");
 }
 
 /** Returns the error message, with advice, if `require-protection` forbids the node to start. */
-export function findOpenPortsError(configuration: StetConfiguration): string | undefined {
+export function findProtectionError(configuration: StetConfiguration): string | undefined {
   const open = findUnprotected(configuration);
   if (configuration.tls.isProtectionRequired !== true || open.length === 0) return undefined;
   return [
@@ -121,7 +125,7 @@ export function protectionOptionsOf(
  * records in a file, for the next start, whether other nodes still lack a certificate. Returns a
  * function that stops watching.
  */
-export function watchOpenPorts(
+export function watchUnauthenticatedPorts(
   { configuration, conditions, logger, wantsProtection = false }: NodeOptions,
   membership: Pick<Membership, "self" | "nodes" | "watch">,
 ): () => void {

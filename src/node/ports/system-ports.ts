@@ -10,7 +10,7 @@ import { Listener } from "#platform/listener/listener";
 import { type Listenable, Port, type UnixSocketOptions } from "#platform/listener/port";
 import { StartupServer } from "#platform/listener/startup-server";
 import type { NodePorts, NodePortsOptions } from "../world.ts";
-import { createNodeEndpoint } from "./node-endpoint.ts";
+import { createNodePortHttpServer } from "./node-endpoint.ts";
 import { nodeToNodeTls, offersHttp2Only, portTls } from "./port-tls.ts";
 
 /** The TCP ports and sockets of a node, as configured. */
@@ -24,7 +24,7 @@ export class SystemPorts implements NodePorts {
     const { configuration, conditions, status } = options;
     this.#options = options;
     const security = nodeToNodeTls(options);
-    this.#endpoint = createNodeEndpoint(status, {
+    this.#endpoint = createNodePortHttpServer(status, {
       admit: options.admit,
       metricsAuthorizer: options.metricsAuthorizer,
       refuse: (operation, connection) => {
@@ -38,7 +38,7 @@ export class SystemPorts implements NodePorts {
     const { node, admin } = configuration;
     const nodeListener = new Listener({
       port: "node",
-      servers: nodeServers(this.#endpoint),
+      servers: nodePortServers(this.#endpoint),
       conditions,
       tls: portTls(options, "node"),
       onUnexpectedTls: (hello) => {
@@ -67,7 +67,7 @@ export class SystemPorts implements NodePorts {
   }
 
   use(transport: NodeTransport): void {
-    this.#node.listener.serve(nodeServers(this.#endpoint, transport));
+    this.#node.listener.serve(nodePortServers(this.#endpoint, transport));
   }
 
   async serveAdmin(admin: Admin): Promise<string> {
@@ -123,7 +123,7 @@ export class SystemPorts implements NodePorts {
  * tools, which use gRPC. Until the data directory is open, the node has no identity and no
  * `transport`, and closes HTTP/2 connections.
  */
-export function nodeServers(endpoint: HttpServer, transport?: NodeTransport): PortServers {
+export function nodePortServers(endpoint: HttpServer, transport?: NodeTransport): PortServers {
   return {
     http1: endpoint.http1,
     idle: () => endpoint.idle(),

@@ -26,7 +26,7 @@ export function readMachineSize(): MachineSize {
  * nodes per five cores, since the threads of V8 and of the store need the rest. Each node also
  * needs `BYTES_PER_NODE` of memory.
  */
-export function countAutoThreads({ coreCount, memoryBytes }: MachineSize): number {
+export function autoNodeCount({ coreCount, memoryBytes }: MachineSize): number {
   if (coreCount <= 2) return 1;
   const byCores = Math.floor((coreCount * 4) / 5);
   const byMemory = Math.floor(memoryBytes / BYTES_PER_NODE);

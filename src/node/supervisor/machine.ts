@@ -11,7 +11,7 @@ import { NodeCountChange } from "./node-count-change.ts";
 import { type WorkerAssignment, workerFolderOf, workerNameOf } from "./worker.ts";
 import { WorkerProcess } from "./worker-process.ts";
 
-export interface MachineOptions {
+export interface SupervisorOptions {
   readonly configuration: StetConfiguration;
   readonly logger: Logger;
   /** Resolves when the process receives a stop signal. */
@@ -43,7 +43,7 @@ export function runsSeveralNodes(configuration: StetConfiguration, logger: Logge
  * Runs the nodes until the stop signal, or until a node fails to start. Resolves with the exit
  * code.
  */
-export function runMachine(options: MachineOptions): Promise<0 | 1> {
+export function runSupervisor(options: SupervisorOptions): Promise<0 | 1> {
   return new Machine(options).run();
 }
 
@@ -53,14 +53,14 @@ export function runMachine(options: MachineOptions): Promise<0 | 1> {
  * and drains and removes them once all nodes are ready.
  */
 class Machine {
-  readonly #options: MachineOptions;
+  readonly #options: SupervisorOptions;
   readonly #counts: NodeCountFile;
   readonly #processes = new Map<number, WorkerProcess>();
   /** Indexes of the nodes that are being removed, and must not be restarted. */
   readonly #leaving = new Set<number>();
   #isStopping = false;
 
-  constructor(options: MachineOptions) {
+  constructor(options: SupervisorOptions) {
     this.#options = options;
     this.#counts = new NodeCountFile(options.configuration.node);
   }

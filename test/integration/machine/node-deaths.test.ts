@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { eventually } from "#fixtures/eventually";
-import { runMachine } from "#node/supervisor/machine";
+import { runSupervisor } from "#node/supervisor/machine";
 import { NodeCountFile } from "#node/supervisor/node-count";
 import { WorkerProcess } from "#node/supervisor/worker-process";
 import { loadConfiguration } from "#platform/config/index";
@@ -89,7 +89,7 @@ async function start(threads: number): Promise<void> {
   const error = (message: string) => void errors.push(message);
   const logger = { error, warn: log, info: log, debug: log, child: () => logger };
   const before = started.length;
-  end = runMachine({
+  end = runSupervisor({
     configuration: configure(threads),
     logger,
     stopped: stopped.promise,

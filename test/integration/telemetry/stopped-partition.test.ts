@@ -19,8 +19,8 @@ import { reportClusterConditions } from "#node/health/conditions";
 import { readHealth } from "#node/health/health";
 import { raftMetrics } from "#node/metrics/metrics";
 import { observeNode } from "#node/metrics/readings";
-import { createNodeEndpoint } from "#node/ports/node-endpoint";
-import { nodeServers } from "#node/ports/system-ports";
+import { createNodePortHttpServer } from "#node/ports/node-endpoint";
+import { nodePortServers } from "#node/ports/system-ports";
 import { Listener } from "#platform/listener/listener";
 import { ConditionRegistry, createMetrics } from "#platform/telemetry/index";
 import type { NodeInvoker } from "#runtime/invoker/index";
@@ -125,7 +125,7 @@ beforeAll(async () => {
     }),
   } as unknown as NodeInvoker;
   const refresh = observeNode(metrics, { cluster, host, invoker, dataDirectory: folder });
-  const endpoint = createNodeEndpoint({
+  const endpoint = createNodePortHttpServer({
     contentType: "text/plain",
     render: async () => {
       await refresh();
@@ -137,7 +137,7 @@ beforeAll(async () => {
       return readHealth({ cluster, problems, ...FACTS });
     },
   });
-  listener = new Listener({ port: "node", servers: nodeServers(endpoint) });
+  listener = new Listener({ port: "node", servers: nodePortServers(endpoint) });
   const bound = await listener.listen({ host: "127.0.0.1", port: 0 });
   url = `http://127.0.0.1:${"port" in bound ? bound.port : 0}`;
 });

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { register } from "#fixtures/release-registry";
-import { announceRelease, type ReleaseAnnouncerParts } from "#node/announce-release";
+import { announceReleaseChange, type ReleaseAnnouncerParts } from "#node/announce-release";
 import { applyReleaseDecision, requireRelease } from "#runtime/schema/release-changes";
 import { EMPTY_SCHEMA_DOCUMENT } from "#runtime/schema/schema-document";
 
@@ -23,7 +23,11 @@ test("a repeated event has its first id, and another decision after a restore ha
       { to, by: "operator" },
       nowMs,
     );
-    return announceRelease(parts as unknown as ReleaseAnnouncerParts, requireRelease(ended, id), 1);
+    return announceReleaseChange(
+      parts as unknown as ReleaseAnnouncerParts,
+      requireRelease(ended, id),
+      1,
+    );
   };
 
   await announce("rolled-back", 2_000);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Feature, Features, runEveryStep } from "#node/feature";
+import { type Feature, FeatureOpener, runEveryStep } from "#node/feature";
 import { openEvents } from "#node/features/events";
 
 const FAILURE = new Error("cannot open");
@@ -8,7 +8,7 @@ test("if one feature fails to open, the node hears of those beside it, also of a
   const [quick, slow] = [{ close: () => undefined }, { close: () => undefined }];
   const heard: Feature[] = [];
 
-  const { opened } = new Features({}, (feature) => heard.push(feature)).open({
+  const { opened } = new FeatureOpener({}, (feature) => heard.push(feature)).open({
     quick: () => quick,
     broken: () => Promise.reject(FAILURE),
     slow: () => new Promise<Feature>((resolve) => setImmediate(resolve, slow)),

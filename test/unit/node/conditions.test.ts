@@ -8,8 +8,8 @@ import {
   reportInvokerConditions,
   reportScheduleConditions,
 } from "#node/health/conditions";
-import { watchAttempts } from "#node/health/deployment-conditions";
-import { type ProcessReadings, reportProcess } from "#node/health/process-conditions";
+import { withDeploymentConditions } from "#node/health/deployment-conditions";
+import { type ProcessReadings, reportProcessConditions } from "#node/health/process-conditions";
 import type { FinishedAttempt } from "#runtime/invoker/index";
 
 /** Keeps what is reported, as `CODE subject: detail`. */
@@ -123,7 +123,7 @@ describe("the process", () => {
   ])("%s", (_, changes, expected) => {
     const { conditions, reported } = listen();
 
-    reportProcess(conditions, { ...WELL, ...changes });
+    reportProcessConditions(conditions, { ...WELL, ...changes });
 
     expect(reported()).toEqual(expected);
   });
@@ -156,7 +156,7 @@ describe("a deployment", () => {
   ])("with failures %s is reported as %s until it answers", (code, condition) => {
     const { conditions, reported } = listen();
     const heard: FinishedAttempt[] = [];
-    const observer = watchAttempts(conditions, {
+    const observer = withDeploymentConditions(conditions, {
       onAttemptFinished: (_, finished) => void heard.push(finished),
     });
 
@@ -170,7 +170,7 @@ describe("a deployment", () => {
 
   test("that was removed is said to be, with what helps its invocations", () => {
     const { conditions, reported } = listen();
-    const observer = watchAttempts(conditions, {}, (id) => id !== "dp_1");
+    const observer = withDeploymentConditions(conditions, {}, (id) => id !== "dp_1");
 
     observer.onAttemptFinished?.(0, failed("RT0010"));
 
@@ -180,7 +180,7 @@ describe("a deployment", () => {
 
   test("is well as soon as a call gets further there, though its attempt goes on", () => {
     const { conditions, reported } = listen();
-    const observer = watchAttempts(conditions, {});
+    const observer = withDeploymentConditions(conditions, {});
     observer.onAttemptFinished?.(0, failed("RT0010", 20));
     expect(Object.keys(reported())).toHaveLength(2);
 
@@ -192,7 +192,7 @@ describe("a deployment", () => {
 
   test("whose handler fails is not, but its invocations are when they never stop failing", () => {
     const { conditions, reported } = listen();
-    const observer = watchAttempts(conditions, {});
+    const observer = withDeploymentConditions(conditions, {});
 
     observer.onAttemptFinished?.(0, failed("RT0007", 19));
     expect(reported()).toEqual({});

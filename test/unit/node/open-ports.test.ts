@@ -2,11 +2,11 @@ import { expect, test } from "vitest";
 import { NOOP_CONDITIONS } from "#base/conditions";
 import type { NodeOptions } from "#node/options";
 import {
-  findOpenPorts,
-  findOpenPortsError,
+  findProtectionError,
+  findUnauthenticatedPorts,
   protectionOptionsOf,
-  reportOpenIngress,
-  reportOpenPorts,
+  reportUnauthenticatedIngress,
+  warnOfUnauthenticatedPorts,
 } from "#node/ports/open-ports";
 import { loadConfiguration } from "#platform/config/index";
 
@@ -23,19 +23,19 @@ function configure(flags: Record<string, unknown>, hasCertificate = false, produ
 }
 
 test("a port is open if other machines reach it and need no proof", () => {
-  expect(findOpenPorts(configure({}), false)).toEqual(["node", "admin", "ingress"]);
-  expect(findOpenPorts(configure({}), true)).toEqual(["node", "ingress"]);
-  expect(findOpenPorts(configure({ "bind-ip": "127.0.0.1" }), false)).toEqual([]);
-  expect(findOpenPorts(configure({ "listen-mode": "unix" }), false)).toEqual([]);
-  expect(findOpenPorts(configure({ "bind-ip": "::1", "admin.bind-ip": "::" }), false)).toEqual([
-    "admin",
-  ]);
-  expect(findOpenPorts(configure({}, true), true)).toEqual(["ingress"]);
+  expect(findUnauthenticatedPorts(configure({}), false)).toEqual(["node", "admin", "ingress"]);
+  expect(findUnauthenticatedPorts(configure({}), true)).toEqual(["node", "ingress"]);
+  expect(findUnauthenticatedPorts(configure({ "bind-ip": "127.0.0.1" }), false)).toEqual([]);
+  expect(findUnauthenticatedPorts(configure({ "listen-mode": "unix" }), false)).toEqual([]);
+  expect(
+    findUnauthenticatedPorts(configure({ "bind-ip": "::1", "admin.bind-ip": "::" }), false),
+  ).toEqual(["admin"]);
+  expect(findUnauthenticatedPorts(configure({}, true), true)).toEqual(["ingress"]);
 });
 
 test("a host name that starts like a loopback address leaves the port open", () => {
   const flags = { "bind-ip": "127.0.0.1", "admin.bind-address": "127.example.com:9070" };
-  expect(findOpenPorts(configure(flags), false)).toEqual(["admin"]);
+  expect(findUnauthenticatedPorts(configure(flags), false)).toEqual(["admin"]);
 });
 
 test("an open node tells once who can do what, and a protected one nothing", () => {
@@ -43,7 +43,7 @@ test("an open node tells once who can do what, and a protected one nothing", () 
     const lines: string[] = [];
     const logger = { warn: (line: string) => void lines.push(line) };
     const options = { configuration: configure(flags, isProtected), logger } as NodeOptions;
-    reportOpenPorts(options, { tokens: { isProtected }, authenticators: [] } as never);
+    warnOfUnauthenticatedPorts(options, { tokens: { isProtected }, authenticators: [] } as never);
     return lines;
   };
   expect(report({}, false)).toEqual([
@@ -64,13 +64,13 @@ test.each([
   const found: unknown[] = [];
   const replace = (_: string, findings: readonly unknown[]) => void found.push(...findings);
   const conditions = { ...NOOP_CONDITIONS, replace };
-  reportOpenIngress({ configuration: configure(flags), conditions }, isClosed);
+  reportUnauthenticatedIngress({ configuration: configure(flags), conditions }, isClosed);
   expect(found).toEqual(expected);
 });
 
 test("require-protection needs TLS with certificates, or ports for this machine only", () => {
   const refuse = (flags: Record<string, unknown>, hasCertificate = false) =>
-    findOpenPortsError(configure({ "require-protection": true, ...flags }, hasCertificate, false));
+    findProtectionError(configure({ "require-protection": true, ...flags }, hasCertificate, false));
   expect(refuse({})).toContain("port 5122 and 9070");
   expect(refuse({ "bind-ip": "127.0.0.1" })).toBeUndefined();
   expect(refuse({ "admin.bind-ip": "127.0.0.1" })).toContain("port 5122 of");
@@ -93,7 +93,7 @@ test("require-protection takes the defaults of --production", () => {
 test("--production refuses no node, and closes a node with a certificate as it always has", () => {
   const [open, closed] = [configure({}), configure({}, true)];
 
-  expect([findOpenPortsError(open), protectionOptionsOf(open, true).isProduction]).toEqual([
+  expect([findProtectionError(open), protectionOptionsOf(open, true).isProduction]).toEqual([
     undefined,
     false,
   ]);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { countAutoThreads, readMachineSize } from "#node/supervisor/auto-threads";
+import { autoNodeCount, readMachineSize } from "#node/supervisor/auto-threads";
 import { loadConfiguration } from "#platform/config/index";
 
 const GIB = 1024 ** 3;
@@ -14,7 +14,7 @@ test.each([
   [16, 0.5, 1],
   [256, 1_024, 64],
 ])("%s cores and %s GiB run %s nodes", (coreCount, memoryGib, nodes) => {
-  expect(countAutoThreads({ coreCount, memoryBytes: memoryGib * GIB })).toBe(nodes);
+  expect(autoNodeCount({ coreCount, memoryBytes: memoryGib * GIB })).toBe(nodes);
 });
 
 test("a machine has cores and memory", () => {

@@ -1,7 +1,7 @@
 // Rates, budgets and caps in the rule book, and what partitions get of them.
 import { describe, expect, test } from "vitest";
 import { type FlowChanges, parseRate, printRate, UNLIMITED_CONCURRENCY } from "#core/model/index";
-import { partitionRules } from "#node/partition-rules";
+import { rulesFromDocument } from "#node/partition-rules";
 import { type RuleDocument, type RuleWrite, zoneOffsets } from "#runtime/schema/index";
 import {
   decodeRuleDocument,
@@ -106,8 +106,8 @@ describe("partitions", () => {
   test("get flow limits with every rule once the format allows them", () => {
     const book = put(EMPTY_RULE_DOCUMENT, write("a", {}, 2), write("nothing"));
     const rule = { kind: "limit", pattern: "a", concurrency: 2 };
-    expect(partitionRules(book, { format: 4, nowMs: NOW_MS })).toStrictEqual([rule]);
-    expect(partitionRules(book, { format: 5, nowMs: NOW_MS })).toEqual([
+    expect(rulesFromDocument(book, { format: 4, nowMs: NOW_MS })).toStrictEqual([rule]);
+    expect(rulesFromDocument(book, { format: 5, nowMs: NOW_MS })).toEqual([
       { ...rule, flow: { rates: [], budgets: [], backOffOn: [] } },
     ]);
   });
@@ -126,7 +126,7 @@ describe("partitions", () => {
       back_off_on: ["429"],
     };
     const book = put(EMPTY_RULE_DOCUMENT, write("a/*", flow), write("b", { hold: "until-end" }, 1));
-    const [first, second] = partitionRules(book, { format: 5, nowMs: NOW_MS });
+    const [first, second] = rulesFromDocument(book, { format: 5, nowMs: NOW_MS });
     expect(second).toMatchObject({ concurrency: 1, flow: { holdsUntilEnd: true } });
     expect(first).toEqual({
       kind: "limit",

@@ -4,7 +4,7 @@ import { getServiceRoute } from "#api/admin/routes/services";
 import { toStoredRulePattern } from "#core/model/flow/rule-pattern";
 import type { ManifestOptions } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
-import { findUnknownMetadata, unmatchedLimitFindings } from "#node/partition-rules";
+import { ineffectiveMetadataFindings, unmatchedLimitFindings } from "#node/partition-rules";
 import {
   type FlowRule,
   SchemaSnapshot,
@@ -129,7 +129,7 @@ describe("a name without effect", () => {
     const many = Object.fromEntries(Array.from({ length: 60 }, (_, at) => [`stet.x${at}`, ""]));
     const schema = schemaOf([service("A", many), service("B", {}), jobs({ "stet.costs": "" })]);
 
-    expect(findUnknownMetadata(schema)).toEqual([
+    expect(ineffectiveMetadataFindings(schema)).toEqual([
       { service: "A", detail: expect.stringMatching(/^"stet.x0".*\(and 59 more\)$/) },
       { service: "Jobs", detail: expect.stringContaining("did you mean stet.cost?") },
     ]);

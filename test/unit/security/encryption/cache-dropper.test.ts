@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { type ConditionFinding, NOOP_CONDITIONS } from "#base/conditions";
 import { DecryptedContentCaches } from "#core/model/index";
 import { bytes, local, target } from "#fixtures/partition-commands";
-import { watchAttempts } from "#node/health/deployment-conditions";
+import { withDeploymentConditions } from "#node/health/deployment-conditions";
 import type { FinishedAttempt } from "#runtime/invoker/index";
 import { ReplyCache } from "#runtime/partition/routing/reply-cache";
 import { DecryptedCacheDropper } from "#security/encryption/cache-dropper";
@@ -70,7 +70,7 @@ test("conditions stop quoting handlers", () => {
   const details = new Map<string, string | undefined>();
   const report = (code: string, finding?: ConditionFinding) => details.set(code, finding?.detail);
   const caches = new DecryptedContentCaches();
-  const observer = watchAttempts({ ...NOOP_CONDITIONS, report }, {}, () => true, caches);
+  const observer = withDeploymentConditions({ ...NOOP_CONDITIONS, report }, {}, () => true, caches);
   const cause = { documentedCode: "RT0016", failure: { message: "secret" } };
   const failed = { deploymentId: "dp_1", attempt: 20, isTransient: true, cause };
   observer.onAttemptFinished?.(0, failed as FinishedAttempt);

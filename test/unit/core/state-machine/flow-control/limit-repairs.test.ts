@@ -14,7 +14,7 @@ import {
   output,
   target,
 } from "#fixtures/partition-commands";
-import { partitionRules } from "#node/partition-rules";
+import { rulesFromDocument } from "#node/partition-rules";
 import { TABLES } from "#runtime/partition-store/keys";
 
 const RULES = [limitRule("m", { concurrency: 1, maxWaiting: 1, dropsOldest: true })];
@@ -90,7 +90,7 @@ test("calls wait in the old queue without tickets until an upgrade is finished",
   const rule = { pattern: "s", concurrency: 1, disabled: false, version: 1, lastModifiedMs: 0 };
   const book = { version: 1, rules: [rule], pausedQueues: [] };
   const follow = () =>
-    partition.apply({ kind: "update-rules", rules: partitionRules(book, { format, nowMs: 0 }) });
+    partition.apply({ kind: "update-rules", rules: rulesFromDocument(book, { format, nowMs: 0 }) });
   const rowsOf = async (...tables: number[]) =>
     (await partition.dump()).filter((row) => tables.includes(Number.parseInt(row.slice(4, 6), 16)));
   const { claims, ticket, queuedTicket, meter, turnNode, block, limitWaiter, slots } = TABLES;
