@@ -3,13 +3,13 @@ import { createHash } from "node:crypto";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { LocalHandlers } from "#libraries/endpoint/local-handlers";
+import { LocalHandlerMonitor } from "#libraries/endpoint/local-handlers";
 import {
   findRegisteredServices,
   formatServiceList,
   printMetadataEffects,
   type RegisteredServiceInfo,
-  register,
+  registerDeployment,
 } from "#libraries/endpoint/registration";
 import { checkWaitingCalls } from "./check-waiting.ts";
 
@@ -35,7 +35,7 @@ export interface RegisteredServiceOptions {
 /** A client that probes the handlers over one HTTP version. */
 interface Candidate {
   readonly usesHttp1: boolean;
-  readonly handlers: LocalHandlers;
+  readonly handlers: LocalHandlerMonitor;
 }
 
 /**
@@ -102,7 +102,7 @@ export class RegisteredService {
   #probeBothVersions(): readonly Candidate[] {
     return [false, true].map((usesHttp1) => {
       const endpoint = this.#options.uri;
-      const handlers = new LocalHandlers({ endpoint, usesHttp1, onChange: () => undefined });
+      const handlers = new LocalHandlerMonitor({ endpoint, usesHttp1, onChange: () => undefined });
       handlers.onChange(() => void this.#follow());
       return { usesHttp1, handlers };
     });
@@ -212,7 +212,7 @@ export class RegisteredService {
     const result =
       known.length > 0
         ? ({ kind: "registered", services: known } as const)
-        : await register({ ...this.#options, usesHttp1 }, true);
+        : await registerDeployment({ ...this.#options, usesHttp1 }, true);
     if (signal.aborted) return;
     if (result.kind !== "registered") {
       warn(`The service at ${uri} could not be registered: ${result.reason}`);

@@ -3,12 +3,12 @@ import { protoCodecOf } from "#core/messages/message";
 import type { IngestRecord, Refusal } from "./ingest.ts";
 
 /** The first request of a stream names the producer. Each further request has a record. */
-export const requestMessage = protoCodecOf<{ producer: string; record: object }>(
+export const ingestRequestCodec = protoCodecOf<{ producer: string; record: object }>(
   "stet.ingress.v1.IngestRequest",
 );
 
 /** Reports the committed offset and the refused records. */
-export const progressMessage = protoCodecOf<{
+export const ingestResponseCodec = protoCodecOf<{
   committedOffset: number;
   refused: readonly Refusal[];
 }>("stet.ingress.v1.IngestResponse");
@@ -18,7 +18,7 @@ export function encodeRecord({ offset, input, ...call }: IngestRecord): Buffer {
   const { service, handler, key, scope, limitKey, idempotencyKey } = call;
   const target = { service, handler, key, scope };
   const payload = input === undefined ? undefined : { data: Buffer.from(JSON.stringify(input)) };
-  return requestMessage.encode({
+  return ingestRequestCodec.encode({
     record: { offset, call: { target, input: payload, idempotencyKey, limitKey } },
   });
 }

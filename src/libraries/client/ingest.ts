@@ -14,7 +14,7 @@ import { backoffMs } from "#async/backoff";
 import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import { loadProtobufCodecs } from "#core/messages/message";
-import { encodeRecord, progressMessage, requestMessage } from "./ingest-messages.ts";
+import { encodeRecord, ingestRequestCodec, ingestResponseCodec } from "./ingest-messages.ts";
 
 /** A one-way call of a handler: the sender gets no result. */
 export interface IngestRecord {
@@ -245,7 +245,7 @@ class Sender {
       stream.on("error", resolve);
       stream.on("end", () => resolve(undefined));
     });
-    stream.write(requestMessage.encode({ producer: this.#options.producer }));
+    stream.write(ingestRequestCodec.encode({ producer: this.#options.producer }));
     for (const { message } of this.#unconfirmed) {
       if (message !== undefined) stream.write(message);
     }
@@ -258,7 +258,7 @@ class Sender {
   }
 
   #confirm(message: Buffer): void {
-    const { committedOffset, refused = [] } = progressMessage.decode(message);
+    const { committedOffset, refused = [] } = ingestResponseCodec.decode(message);
     try {
       for (const refusal of refused) this.#refuse(refusal);
       this.#settle(committedOffset);

@@ -3,7 +3,7 @@
 import { backoffMs } from "#async/backoff";
 import type { KnownNode } from "#runtime/invoker/index";
 import type { LinkOptions } from "./link-options.ts";
-import type { LocalHandlers } from "./local-handlers.ts";
+import type { LocalHandlerMonitor } from "./local-handlers.ts";
 import { NodeLink } from "./node-link.ts";
 import { type NodeRoute, routeToAdvertised } from "./node-route.ts";
 
@@ -66,7 +66,7 @@ const OVERFLOW_IDLE_MS = 30_000;
  */
 export class ClusterLinks {
   readonly #options: LinkOptions;
-  readonly #handlers: LocalHandlers;
+  readonly #handlers: LocalHandlerMonitor;
   readonly #held = new Map<NodeLink, Held>();
   /**
    * The time since which each node has been unreached, keyed by the node and its advertised
@@ -79,7 +79,7 @@ export class ClusterLinks {
   #nextSearchAtMs = 0;
   #searchCount = 0;
 
-  constructor(options: LinkOptions, handlers: LocalHandlers) {
+  constructor(options: LinkOptions, handlers: LocalHandlerMonitor) {
     this.#options = options;
     this.#handlers = handlers;
     handlers.onChange(() => {

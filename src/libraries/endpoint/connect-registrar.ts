@@ -1,20 +1,20 @@
 /** Keeps the deployment of `stet connect` registered, and never disturbs a gradual release. */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { AdminFailure, AdminOptions } from "./admin-request.ts";
-import type { LocalHandlers } from "./local-handlers.ts";
+import type { LocalHandlerMonitor } from "./local-handlers.ts";
 import {
   compareHandlers,
   formatServiceList,
   printMetadataEffects,
   type RegisteredServiceInfo,
   type RegistrationResult,
-  register,
+  registerDeployment,
   type SuccessfulRegistration,
 } from "./registration.ts";
 import {
   CANARY_METADATA,
-  describeRemedy,
-  describeRole,
+  describeReleaseRole,
+  explainFrozenRegistration,
   type FrozenReleaseRole,
   findReleaseRole,
   isCanaryOrOldSide,
@@ -37,7 +37,7 @@ export interface RegistrarOptions extends AdminOptions {
   readonly warn: (line: string) => void;
 }
 
-type Handlers = Pick<LocalHandlers, "areAvailable" | "served" | "onChange">;
+type Handlers = Pick<LocalHandlerMonitor, "areAvailable" | "served" | "onChange">;
 
 /** The delay before a registration is retried. */
 const RETRY_MS = 2_000;
@@ -161,8 +161,8 @@ export class ConnectRegistrar {
     // If several processes start a release concurrently, only the first changes anything.
     const result =
       release === undefined
-        ? await register(this.#target, isForced, { breaking: isBreakingAllowed })
-        : await register(this.#target, false, {
+        ? await registerDeployment(this.#target, isForced, { breaking: isBreakingAllowed })
+        : await registerDeployment(this.#target, false, {
             release,
             breaking: isBreakingAllowed,
             metadata: CANARY_METADATA,
@@ -223,7 +223,7 @@ export class ConnectRegistrar {
 
   #rejoin(role: FrozenReleaseRole): void {
     const { name, isForced, print, warn } = this.#options;
-    print(describeRole(role, name));
+    print(describeReleaseRole(role, name));
     if (isForced) warn("--force has no effect here, so that a restart cannot undo a release");
     if (isCanaryOrOldSide(role) && this.#differs(role.services)) this.#settled = undefined;
   }
@@ -261,7 +261,7 @@ export class ConnectRegistrar {
       warn(`The handlers have changed, and could not be registered anew: ${result.reason}`);
     } else {
       const effects = isCanaryOrOldSide(result) ? this.#describeEffects(result.services) : "";
-      warn(`The handlers have changed. ${describeRemedy(result, name)}${effects}`);
+      warn(`The handlers have changed. ${explainFrozenRegistration(result, name)}${effects}`);
     }
   }
 
@@ -286,7 +286,7 @@ export class ConnectRegistrar {
       return { kind: "refused", reason: "the deployment was removed" };
     const fields = role.kind === "promoted" ? { metadata: CANARY_METADATA } : {};
     for (let count = 0; count < OTHERS_MAX; count++) {
-      const result = await register(this.#target, true, fields);
+      const result = await registerDeployment(this.#target, true, fields);
       if (result.kind !== "registered" || !this.#differs(result.services)) return result;
     }
     return OTHERS_DIFFER;

@@ -2,7 +2,7 @@
 import type { ProxyRules } from "#platform/outbound/index";
 import { ConnectRegistrar, type RegistrarOptions } from "./connect-registrar.ts";
 import { type DialIn, dialIn } from "./dial-in.ts";
-import { LocalHandlers } from "./local-handlers.ts";
+import { LocalHandlerMonitor } from "./local-handlers.ts";
 
 export interface ConnectOptions extends RegistrarOptions {
   readonly endpoint: string;
@@ -17,7 +17,7 @@ export interface ConnectOptions extends RegistrarOptions {
 export async function connectHandlers(options: ConnectOptions): Promise<number> {
   const { endpoint, name, signal, print } = options;
   const say = sayOnce(options);
-  const handlers = new LocalHandlers({ ...options, onChange: say.onChange });
+  const handlers = new LocalHandlerMonitor({ ...options, onChange: say.onChange });
   const registrar = new ConnectRegistrar({ ...options, warn: say.onWarning }, handlers);
   const stopped = new Promise<undefined>((resolve) => {
     signal.addEventListener("abort", () => resolve(undefined), { once: true });
@@ -72,7 +72,7 @@ function sayOnce({ print, warn }: ConnectOptions) {
   };
 }
 
-function whenAvailable(handlers: LocalHandlers): Promise<void> {
+function whenAvailable(handlers: LocalHandlerMonitor): Promise<void> {
   return new Promise((resolve) => {
     const check = (): void => {
       if (handlers.areAvailable) resolve();

@@ -5,11 +5,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { ClusterLinks } from "./cluster-links.ts";
 import type { LinkOptions } from "./link-options.ts";
-import type { LocalHandlers } from "./local-handlers.ts";
+import type { LocalHandlerMonitor } from "./local-handlers.ts";
 import { resolveRoutes } from "./node-route.ts";
 
 export interface DialInOptions extends LinkOptions {
-  readonly handlers: LocalHandlers;
+  readonly handlers: LocalHandlerMonitor;
   /** The ingress URLs of one or more nodes. A host name may resolve to several nodes. */
   readonly nodes: readonly string[];
 }

@@ -2,7 +2,7 @@ import { status } from "@grpc/grpc-js";
 import type { NodeRoute } from "./node-route.ts";
 
 /** Explains to the user why a node cannot be reached, or does not accept the handlers. */
-export function describeFailure(code: status, details: string, { tlsHost }: NodeRoute): string {
+export function describeLinkFailure(code: status, details: string, { tlsHost }: NodeRoute): string {
   // Strip the text that the gRPC library puts around the reason.
   const reason = details
     .replace(/\. Resolution note:.*$/s, "")

@@ -11,7 +11,7 @@ const SILENCE_MS_MIN = 1_000;
  * `onEnd` once when the connection closes or fails, which may also happen while the process still
  * runs. Returns a function that stops watching.
  */
-export function watchListenerEnd(url: string, onEnd: () => void): () => void {
+export function watchServerExit(url: string, onEnd: () => void): () => void {
   const { hostname, port, protocol } = new URL(url);
   const startedMs = performance.now();
   const host = hostname.replace(/^\[|\]$/g, "");

@@ -4,7 +4,7 @@ import { DISCOVERY_ACCEPT, DISCOVERY_PATH, parseManifest } from "#core/service-p
 import type { Transport } from "#runtime/invoker/index";
 import { createTransport, deploymentPath, fetchWholeResponse } from "#runtime/invoker/index";
 import type { LinkOptions } from "./link-options.ts";
-import { watchListenerEnd } from "./listener-end.ts";
+import { watchServerExit } from "./listener-end.ts";
 
 /** Maps each `Service.handler` to its part of the manifest, as JSON. */
 export type ServedHandlers = ReadonlyMap<string, string>;
@@ -22,7 +22,7 @@ interface Problem {
   readonly retrySafe?: boolean;
 }
 
-export interface HandlersOptions extends Pick<LinkOptions, "endpoint" | "onChange"> {
+export interface HandlerMonitorOptions extends Pick<LinkOptions, "endpoint" | "onChange"> {
   /** Uses HTTP/1.1, for handlers that do not support HTTP/2. */
   readonly usesHttp1: boolean;
 }
@@ -31,9 +31,9 @@ export interface HandlersOptions extends Pick<LinkOptions, "endpoint" | "onChang
  * Polls the discovery endpoint of the local handlers, since they may start later than this process,
  * restart or change.
  */
-export class LocalHandlers {
+export class LocalHandlerMonitor {
   readonly transport: Transport;
-  readonly #options: HandlersOptions;
+  readonly #options: HandlerMonitorOptions;
   readonly #listeners = new Set<() => void>();
   #areAvailable = false;
   #served: ServedHandlers | undefined;
@@ -43,7 +43,7 @@ export class LocalHandlers {
   #isClosed = false;
   #forgetEnd: (() => void) | undefined;
 
-  constructor(options: HandlersOptions) {
+  constructor(options: HandlerMonitorOptions) {
     const { endpoint, usesHttp1 } = options;
     this.#options = options;
     this.transport = createTransport({ uri: endpoint, protocol: usesHttp1 ? "http1" : "h2" });
@@ -123,7 +123,7 @@ export class LocalHandlers {
    * Probes as soon as the handlers' process exits. A quick restart may bring different handlers.
    */
   #awaitEnd(): void {
-    this.#forgetEnd ??= watchListenerEnd(this.#options.endpoint, () => {
+    this.#forgetEnd ??= watchServerExit(this.#options.endpoint, () => {
       this.#forgetEnd = undefined;
       void this.#probe();
     });

@@ -9,15 +9,15 @@ import {
   toDialInHeaders,
 } from "#runtime/invoker/index";
 import type { LinkOptions } from "./link-options.ts";
-import type { LocalHandlers } from "./local-handlers.ts";
+import type { LocalHandlerMonitor } from "./local-handlers.ts";
 import type { DialInStream } from "./offered-streams.ts";
 import type { ResponseSender } from "./response-sender.ts";
 
 /** Forwards one request of a node to the local handlers. */
-export class LocalRequest {
+export class LocalRequestForwarder {
   readonly #stream: DialInStream;
   readonly #response: ResponseSender;
-  readonly #handlers: LocalHandlers;
+  readonly #handlers: LocalHandlerMonitor;
   readonly #endpoint: string;
   readonly #onChange: LinkOptions["onChange"];
   #request: ReturnType<Transport["open"]> | undefined;
@@ -25,7 +25,7 @@ export class LocalRequest {
   constructor(
     stream: DialInStream,
     response: ResponseSender,
-    handlers: LocalHandlers,
+    handlers: LocalHandlerMonitor,
     { endpoint, onChange }: LinkOptions,
   ) {
     this.#stream = stream;

@@ -15,7 +15,7 @@ function createTlsCredentials(): ChannelCredentials {
 }
 
 /** Creates a client with a separate connection, which opens on first use. */
-export function createClient(
+export function createNodeGrpcClient(
   { target, tlsHost, proxy }: NodeRoute,
   options: ChannelOptions = {},
 ): Client {

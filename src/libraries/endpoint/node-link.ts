@@ -6,13 +6,13 @@ import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import { loadProtobufCodecs } from "#core/messages/message";
 import { type KnownNodes, knownNodesMessage } from "#runtime/invoker/index";
-import { describeFailure } from "./link-failure.ts";
+import { describeLinkFailure } from "./link-failure.ts";
 import type { LinkOptions } from "./link-options.ts";
-import type { LocalHandlers } from "./local-handlers.ts";
-import { LocalRequest } from "./local-request.ts";
-import { createClient, RECONNECT_BACKOFF } from "./node-client.ts";
+import type { LocalHandlerMonitor } from "./local-handlers.ts";
+import { LocalRequestForwarder } from "./local-request.ts";
+import { createNodeGrpcClient, RECONNECT_BACKOFF } from "./node-client.ts";
 import type { NodeRoute } from "./node-route.ts";
-import { OfferedStreams } from "./offered-streams.ts";
+import { DialInStreamPool } from "./offered-streams.ts";
 import { ResponsePieceOpener } from "./piece-opener.ts";
 import { ResponseSender } from "./response-sender.ts";
 
@@ -44,28 +44,33 @@ export class NodeLink {
   readonly #owner: LinkOwner;
   readonly #client: Client;
   readonly #metadata = new Metadata();
-  readonly #streams: OfferedStreams;
+  readonly #streams: DialInStreamPool;
   #known: KnownNodes | undefined;
   #problem: string | undefined;
   #isOffering: boolean;
   #isClosed = false;
   #following: { cancel(): void } | undefined;
 
-  constructor(route: NodeRoute, handlers: LocalHandlers, options: LinkOptions, owner: LinkOwner) {
+  constructor(
+    route: NodeRoute,
+    handlers: LocalHandlerMonitor,
+    options: LinkOptions,
+    owner: LinkOwner,
+  ) {
     this.route = route;
     this.#isOffering = handlers.areAvailable;
     this.#owner = owner;
-    this.#client = createClient(route);
+    this.#client = createNodeGrpcClient(route);
     this.#metadata.set("stet-name", options.name);
     this.#metadata.set("stet-process", PROCESS);
     if (options.secret !== undefined) this.#metadata.set("stet-secret", options.secret);
     const opener = new ResponsePieceOpener(route, this.#metadata);
-    this.#streams = new OfferedStreams(
+    this.#streams = new DialInStreamPool(
       this.#client,
       this.#metadata,
       (stream, name) => {
         const answer = new ResponseSender(stream, (signal) => opener.open(name, signal));
-        return new LocalRequest(stream, answer, handlers, options);
+        return new LocalRequestForwarder(stream, answer, handlers, options);
       },
       () => owner.onChange(this),
     );
@@ -167,7 +172,10 @@ export class NodeLink {
       stream.on("error", () => undefined);
       stream.on("status", ({ code, details }) => {
         clearTimeout(silence);
-        resolve({ hasAnswered, problem: problem ?? describeFailure(code, details, this.route) });
+        resolve({
+          hasAnswered,
+          problem: problem ?? describeLinkFailure(code, details, this.route),
+        });
       });
     });
   }

@@ -7,7 +7,7 @@ import { type DialInPart, dialInPartCodec } from "#runtime/invoker/index";
 export type DialInStream = ClientDuplexStream<DialInPart, DialInPart>;
 
 /** Consumes the parts of a node's request that arrive on a gRPC stream. */
-export interface StreamConsumer {
+export interface DialInRequestConsumer {
   take(part: DialInPart): void;
   /** Called when the stream has ended. */
   end(): void;
@@ -44,10 +44,10 @@ interface NodeStreamCounts {
  * request, and is replaced when a node uses it. A load balancer may choose a different node for
  * each stream, so some streams reach a node that has enough already, and are cancelled.
  */
-export class OfferedStreams {
+export class DialInStreamPool {
   readonly #client: Client;
   readonly #metadata: Metadata;
-  readonly #createConsumer: (stream: DialInStream, name: string) => StreamConsumer;
+  readonly #createConsumer: (stream: DialInStream, name: string) => DialInRequestConsumer;
   readonly #onChange: () => void;
   readonly #countsByNode = new Map<number, NodeStreamCounts>();
   readonly #idle = new Set<DialInStream>();
@@ -67,7 +67,7 @@ export class OfferedStreams {
   constructor(
     client: Client,
     metadata: Metadata,
-    createConsumer: (stream: DialInStream, name: string) => StreamConsumer,
+    createConsumer: (stream: DialInStream, name: string) => DialInRequestConsumer,
     onChange: () => void,
   ) {
     this.#client = client;

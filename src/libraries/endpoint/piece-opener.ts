@@ -3,7 +3,7 @@ import { backoffMs } from "#async/backoff";
 import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import { dialInPartCodec } from "#runtime/invoker/index";
-import { createClient } from "./node-client.ts";
+import { createNodeGrpcClient } from "./node-client.ts";
 import type { NodeRoute } from "./node-route.ts";
 import type { DialInStream } from "./offered-streams.ts";
 
@@ -60,7 +60,9 @@ export class ResponsePieceOpener {
     const untilMs = performance.now() + TRYING_MS_MAX;
     for (let tries = 1; tries <= TRIES_MAX && performance.now() < untilMs; tries++) {
       if (signal.aborted) return undefined;
-      this.#client ??= createClient(this.#route, { "grpc.client_idle_timeout_ms": IDLE_MS });
+      this.#client ??= createNodeGrpcClient(this.#route, {
+        "grpc.client_idle_timeout_ms": IDLE_MS,
+      });
       const client = this.#client;
       const piece = await this.#try(client, stream, signal);
       if (piece !== undefined) return piece;

@@ -41,7 +41,7 @@ const CREATED = 201;
  * @param isForced whether to replace a deployment that is already registered at this address
  * @param fields further fields of `POST /deployments`
  */
-export async function register(
+export async function registerDeployment(
   options: RegistrationOptions,
   isForced: boolean,
   fields: object = {},

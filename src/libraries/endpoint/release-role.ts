@@ -6,7 +6,11 @@ import type { DeploymentList, ServiceList } from "#core/api-types/registry";
 import type { ReleaseList, ReleaseReply } from "#core/api-types/releases";
 import { type AdminFailure, requestAdmin } from "./admin-request.ts";
 import type { ServedHandlers } from "./local-handlers.ts";
-import { type RegisteredServiceInfo, type RegistrationOptions, register } from "./registration.ts";
+import {
+  type RegisteredServiceInfo,
+  type RegistrationOptions,
+  registerDeployment,
+} from "./registration.ts";
 
 /** The canary or the old version in a running gradual release, with its registered services. */
 interface Side {
@@ -79,7 +83,7 @@ export async function findReleaseRole(
   }
   // Detect a rollback with a dry-run registration. The node refuses it after a rollback, even if it
   // no longer lists the release.
-  const known = await register(options, false, { dry_run: true, release: {} });
+  const known = await registerDeployment(options, false, { dry_run: true, release: {} });
   if (known.kind === "refused" && known.code === "RELEASE_ENDED") return { kind: "rolled-back" };
   if (known.kind !== "registered") return known;
   const { services, release } = known;
@@ -137,7 +141,7 @@ async function findSuccessor(
 }
 
 /** Explains to the user which calls the process gets in its role. */
-export function describeRole(role: FrozenReleaseRole, name: string): string {
+export function describeReleaseRole(role: FrozenReleaseRole, name: string): string {
   switch (role.kind) {
     case "canary": {
       const { deployment_id: id, percent } = role.release;
@@ -166,8 +170,8 @@ export function describeRole(role: FrozenReleaseRole, name: string): string {
 }
 
 /** Explains to the user why changed handlers are not registered, and what to do about it. */
-export function describeRemedy(role: FrozenReleaseRole, name: string): string {
-  if (!isCanaryOrOldSide(role)) return describeRole(role, name);
+export function explainFrozenRegistration(role: FrozenReleaseRole, name: string): string {
+  if (!isCanaryOrOldSide(role)) return describeReleaseRole(role, name);
   const id = role.release.deployment_id;
   const end = role.kind === "canary" ? "promotion" : "rollback";
   return (

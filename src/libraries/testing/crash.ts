@@ -35,7 +35,7 @@ const TICK_MS = 20;
  * side effect, such as a second charge. So the response to the test's request that leads to the
  * interruption is held until the retried handler has passed that point again.
  */
-export class Crash {
+export class CrashInjector {
   readonly gate = new ResponseGate((count) => this.#onRequest(count));
   readonly #point: CrashPoint;
   readonly #inVain: Set<number>;

@@ -1,8 +1,8 @@
 import { errorMessage } from "#base/error-message";
 import { systemRandom } from "#cluster";
 import type { Fate, Fates, HandlerMessage, TestServerOptions } from "./api.ts";
-import { Crash, type CrashPoint } from "./crash.ts";
-import { describeMismatch, type Mismatch } from "./describe-mismatch.ts";
+import { CrashInjector, type CrashPoint } from "./crash.ts";
+import { describeJournalMismatch, type JournalMismatch } from "./describe-mismatch.ts";
 import { ResponseGate, responseGateOptions } from "./response-gate.ts";
 import { stayAwake } from "./stay-awake.ts";
 import { TestServer } from "./test-server.ts";
@@ -45,7 +45,7 @@ const QUICK_RETRIES = {
 export async function everyCrash(options: TestServerOptions, scenario: Scenario): Promise<void> {
   const inVain = new Set<number>();
   for (const point of await findCrashPoints(options, scenario)) {
-    const crash = new Crash(point, inVain);
+    const crash = new CrashInjector(point, inVain);
     await run(
       {
         options,
@@ -118,7 +118,7 @@ async function run(
   when: string,
 ): Promise<void> {
   const { options, scenario, decide, gate } = parts;
-  let mismatch: Mismatch | undefined;
+  let mismatch: JournalMismatch | undefined;
   const server = await TestServer.start({
     // Silence the SDK, which would log each interruption.
     logger: () => undefined,
@@ -141,7 +141,9 @@ async function run(
   } catch (cause) {
     const said = errorMessage(cause);
     const reason =
-      mismatch === undefined ? said : await describeMismatch(server.adminAPIBaseUrl(), mismatch);
+      mismatch === undefined
+        ? said
+        : await describeJournalMismatch(server.adminAPIBaseUrl(), mismatch);
     throw new Error(`${when}: ${reason}`, { cause });
   } finally {
     clearTimeout(timer);

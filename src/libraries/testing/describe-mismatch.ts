@@ -7,7 +7,7 @@ import {
 } from "#runtime/replay-check/index";
 import type { HandlerMessage } from "./api.ts";
 
-export type Mismatch = NonNullable<HandlerMessage["failure"]>;
+export type JournalMismatch = NonNullable<HandlerMessage["failure"]>;
 
 /** Selects the first call that has failed with a journal mismatch. */
 const FIRST_CALL =
@@ -19,7 +19,10 @@ const FIRST_CALL =
  * Names the recorded step that a handler did not repeat. The SDK gives only the step's number, so
  * this reads the journal. If the journal is gone, returns the SDK's message.
  */
-export async function describeMismatch(adminUrl: string, mismatch: Mismatch): Promise<string> {
+export async function describeJournalMismatch(
+  adminUrl: string,
+  mismatch: JournalMismatch,
+): Promise<string> {
   const verdict = toReplayDifference(mismatch);
   if (verdict.step === undefined) return mismatch.message;
   const ask: QueryRows = async <T>(query: string) => {

@@ -12,7 +12,7 @@ let users = 0;
  * that the function starts. The SDK uses `Date` to compute when a sleep ends. The rest of the
  * process is not affected.
  */
-export function withClock<T>(clock: Clock, run: () => T): T {
+export function runWithTestDate<T>(clock: Clock, run: () => T): T {
   return clocks.run(clock, run);
 }
 
@@ -47,7 +47,9 @@ export function realNowMs(): number {
  * Returns how far a clock is ahead of the time that handlers see, if the test has mocked `Date`.
  */
 export function offsetFromMockedDateMs(clock: Clock): number {
-  return globalThis.Date === TestDate ? 0 : clock.nowMs() - withClock(clock, () => Date.now());
+  return globalThis.Date === TestDate
+    ? 0
+    : clock.nowMs() - runWithTestDate(clock, () => Date.now());
 }
 
 function now(): number {

@@ -4,7 +4,7 @@ import type { TrackedInvocation } from "#runtime/invoker/index";
 import { createPartitionScanner, type PartitionScanner } from "#runtime/partition/index";
 import { decodeJournalRun } from "#runtime/partition-store/index";
 import type { Span } from "./api.ts";
-import { toMs } from "./span.ts";
+import { spanToMs } from "./span.ts";
 import { hasPendingWork } from "./stay-awake.ts";
 
 /** The real time after which a silent handler counts as slow, and may be hanging. */
@@ -50,7 +50,7 @@ export class HangDetector {
   #readings = 0;
 
   constructor(after: Span | undefined, note: (text: string) => void) {
-    this.afterMs = after === undefined ? undefined : toMs(after);
+    this.afterMs = after === undefined ? undefined : spanToMs(after);
     this.#note = note;
   }
 

@@ -8,7 +8,7 @@ import {
   type TransportRequest,
 } from "#runtime/invoker/index";
 import type { Fate, Fates } from "./api.ts";
-import { MessageNames } from "./message-names.ts";
+import { HandlerMessageDescriber } from "./message-names.ts";
 
 /** One message of a handler, with its header. */
 type Frame = Buffer;
@@ -42,7 +42,7 @@ export function withTransportHooks(
   create: typeof createTransport,
   { decide, rewrite = (frame) => frame, onInterrupted, onTraffic }: TransportHooks,
 ): typeof createTransport {
-  const names = new MessageNames();
+  const names = new HandlerMessageDescriber();
   return (...options) => {
     const inner = create(...options);
     return {

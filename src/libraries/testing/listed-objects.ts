@@ -6,7 +6,7 @@ import type { IndexedObject, ObjectQuery } from "./api.ts";
  * Lists a service's objects, reading all pages. It uses the admin API, which covers private
  * services.
  */
-export async function readObjects(
+export async function listAllObjects(
   adminUrl: string,
   service: string,
   { scope = "", ...query }: ObjectQuery,

@@ -22,7 +22,7 @@ const TEXTS: Readonly<Record<string, string>> = {
  * Describes handlers' messages in words. It remembers each step's name, since a result has only an
  * id.
  */
-export class MessageNames {
+export class HandlerMessageDescriber {
   readonly #steps = new Map<string, string>();
 
   describe(target: string, frame: Buffer): HandlerMessage {

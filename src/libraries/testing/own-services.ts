@@ -9,10 +9,10 @@ import {
   type TransportRequest,
 } from "#runtime/invoker/index";
 import type { EndpointOptions } from "./api.ts";
-import { offsetFromMockedDateMs, withClock } from "./handler-clock.ts";
+import { offsetFromMockedDateMs, runWithTestDate } from "./handler-clock.ts";
 import { withTransportHooks } from "./interrupted-transport.ts";
 import type { SdkCopy } from "./sdk-copies.ts";
-import { shiftTimes } from "./shifted-times.ts";
+import { shiftCommandTime } from "./shifted-times.ts";
 
 type Handler = (request: Request) => Promise<Response>;
 
@@ -25,14 +25,14 @@ const OWN_SERVICES = "http://services-of-this-test/";
  *
  * @param clock the clock that in-process handlers see
  */
-export function connectToOwnServices(
+export function connectInProcessServices(
   copies: readonly SdkCopy[],
   options: Omit<EndpointOptions, "services">,
   { clock, create }: { readonly clock: Clock; readonly create: typeof createTransport },
 ): { readonly uris: readonly string[]; readonly connect: typeof createTransport } {
   // If the test mocks `Date`, handlers do not see the server's clock, so shift the times of their
   // sleeps.
-  const rewrite = (frame: Buffer) => shiftTimes(frame, offsetFromMockedDateMs(clock));
+  const rewrite = (frame: Buffer) => shiftCommandTime(frame, offsetFromMockedDateMs(clock));
   const own = new Map(
     copies.map(({ sdk, services }, index) => {
       const handler = sdk.createEndpointHandler({ ...options, services, bidirectional: true });
@@ -57,7 +57,10 @@ class OwnTransport implements Transport {
   }
 
   open(request: TransportRequest, handlers: StreamHandlers): RequestStream {
-    const stream = withClock(this.#clock, () => new OwnStream(this.#handler, request, handlers));
+    const stream = runWithTestDate(
+      this.#clock,
+      () => new OwnStream(this.#handler, request, handlers),
+    );
     this.#streams.add(stream);
     void stream.ended.then(() => this.#streams.delete(stream));
     return stream;

@@ -22,7 +22,7 @@ const PARENT_POLL_MS = 500;
  * Runs a test server for tests in other languages. It prints its addresses as one line of JSON, and
  * exits with its parent process.
  */
-export async function serveTests(
+export async function runStandaloneTestServer(
   options: TestServerOptions,
   print: (line: string) => void,
 ): Promise<void> {

@@ -15,7 +15,7 @@ const HEADER_BYTES = 8;
  * Shifts the timestamp in a handler's command by `aheadMs`. Handlers in other processes use the
  * real time, which is behind the test server's, so their sleeps would otherwise end early.
  */
-export function shiftTimes(frame: Buffer, aheadMs: number): Uint8Array {
+export function shiftCommandTime(frame: Buffer, aheadMs: number): Uint8Array {
   const timeTag = TIME_TAGS.get(frame.readUInt16BE(0));
   if (timeTag === undefined || aheadMs === 0) return frame;
   const body = frame.subarray(HEADER_BYTES);

@@ -14,7 +14,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
  *
  * @throws Error if the value is not a valid duration
  */
-export function toMs(span: Span): number {
+export function spanToMs(span: Span): number {
   const spanMs = typeof span === "string" ? parseDurationMs(span) : sumOf(span);
   if (Number.isFinite(spanMs)) return Math.round(spanMs);
   const units = Object.keys(UNIT_MS).join(", ");

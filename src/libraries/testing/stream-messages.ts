@@ -1,7 +1,7 @@
 import { parseStreamAddress, streamPathOf } from "#core/model/index";
 
 /** Reads all current messages of a JSON stream through the ingress. */
-export async function readMessages(
+export async function readStreamMessages(
   ingressUrl: string,
   name: string,
   view: string,

@@ -11,7 +11,7 @@ import type { TestPortNumbers, TestSettings } from "./api.ts";
 import { MemoryDisk, memoryFiles } from "./memory-disk.ts";
 import type { ResponseGate } from "./response-gate.ts";
 import { TestPorts } from "./test-ports.ts";
-import type { TestTime } from "./test-time.ts";
+import type { TestClock } from "./test-time.ts";
 
 const SETTINGS: TestSettings = {
   STET_CLUSTER_NAME: "test",
@@ -25,7 +25,7 @@ const SETTINGS: TestSettings = {
 };
 
 export interface TestNodeParts {
-  readonly time: TestTime;
+  readonly time: TestClock;
   readonly connect: typeof createTransport;
   readonly ports?: TestPortNumbers | undefined;
   readonly gate?: ResponseGate | undefined;

@@ -28,17 +28,17 @@ import { refuseFakeTimers } from "./fake-timers.ts";
 import { realNowMs, replaceDate, restoreDate } from "./handler-clock.ts";
 import { HangDetector } from "./hangs.ts";
 import { withTransportHooks } from "./interrupted-transport.ts";
-import { readObjects } from "./listed-objects.ts";
-import { connectToOwnServices } from "./own-services.ts";
+import { listAllObjects } from "./listed-objects.ts";
+import { connectInProcessServices } from "./own-services.ts";
 import { responseGateOf } from "./response-gate.ts";
 import { RestateContainer } from "./restate-container.ts";
 import { findSdks, loadSdkClientsPackage, SDK_CLIENTS_PACKAGE } from "./sdk-copies.ts";
-import { shiftTimes } from "./shifted-times.ts";
+import { shiftCommandTime } from "./shifted-times.ts";
 import { ServerStateProxy } from "./state-proxy.ts";
 import { registerTestServerPorts, stayAwake } from "./stay-awake.ts";
-import { readMessages } from "./stream-messages.ts";
+import { readStreamMessages } from "./stream-messages.ts";
 import { TestMachine } from "./test-machine.ts";
-import { TestTime } from "./test-time.ts";
+import { TestClock } from "./test-time.ts";
 import { ServerTimeControl } from "./time-control.ts";
 
 /**
@@ -84,7 +84,7 @@ export class TestServer {
     const copies = await findSdks(services);
     refuseFakeTimers(copies);
     const hangs = new HangDetector(options.hangsAfter, (text) => machine.note(text));
-    const time = new TestTime();
+    const time = new TestClock();
     let machine: TestMachine;
     const closers: (() => Promise<void> | void)[] = [() => time.close()];
     const close = async (): Promise<void> => {
@@ -94,7 +94,7 @@ export class TestServer {
       const uris = [...deployments];
       const aheadMs = (): number => time.nowMs() - realNowMs();
       let connect = withTransportHooks(createTransport, {
-        rewrite: (frame) => shiftTimes(frame, aheadMs()),
+        rewrite: (frame) => shiftCommandTime(frame, aheadMs()),
       });
       if (copies.length > 0) {
         replaceDate();
@@ -104,7 +104,7 @@ export class TestServer {
           return time.nowMs();
         };
         const clock = { nowMs, monotonicMs: () => time.monotonicMs() };
-        const own = connectToOwnServices(copies, options, { clock, create: connect });
+        const own = connectInProcessServices(copies, options, { clock, create: connect });
         connect = own.connect;
         uris.push(...own.uris);
       }
@@ -198,7 +198,7 @@ export class TestServer {
     stream: string,
     view: "committed" | "all" = "committed",
   ): Promise<Message[]> {
-    return readMessages(this.baseUrl(), stream, view) as Promise<Message[]>;
+    return readStreamMessages(this.baseUrl(), stream, view) as Promise<Message[]>;
   }
 
   /**
@@ -209,7 +209,7 @@ export class TestServer {
     { name }: { readonly name: string },
     query: ObjectQuery = {},
   ): Promise<IndexedObject[]> {
-    return readObjects(this.adminAPIBaseUrl(), name, query);
+    return listAllObjects(this.adminAPIBaseUrl(), name, query);
   }
 
   /**

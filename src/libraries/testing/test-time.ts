@@ -21,7 +21,7 @@ const ORIGIN_MS = Math.floor(performance.timeOrigin);
  * the clock for a deadline keeps waiting. After a jump, all timers that have become due fire in
  * order.
  */
-export class TestTime implements Clock, Scheduler {
+export class TestClock implements Clock, Scheduler {
   readonly #pending = new Set<Pending>();
   /** The amount by which this clock is ahead of real time. */
   #aheadMs = 0;

@@ -1,9 +1,9 @@
 import type { Span, TimeControl } from "./api.ts";
 import { type HangDetector, SLOW_HANDLER_MS } from "./hangs.ts";
-import { toMs } from "./span.ts";
+import { spanToMs } from "./span.ts";
 import { stayAwake } from "./stay-awake.ts";
 import type { TestMachine } from "./test-machine.ts";
-import type { TestTime } from "./test-time.ts";
+import type { TestClock } from "./test-time.ts";
 
 /** The server has settled after this many consecutive iterations of the event loop without work. */
 const QUIET_TURNS = 5;
@@ -23,7 +23,7 @@ const IDLE_TURNS_MAX = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
 
 export interface TimeControlDependencies {
-  readonly time: TestTime;
+  readonly time: TestClock;
   readonly machine: TestMachine;
   readonly hangs: HangDetector;
   /** Called when the test begins to wait for handlers. */
@@ -36,7 +36,7 @@ export interface TimeControlDependencies {
  * they set fire in the right order.
  */
 export class ServerTimeControl implements TimeControl {
-  readonly #time: TestTime;
+  readonly #time: TestClock;
   readonly #machine: TestMachine;
   readonly #hangs: HangDetector;
   readonly #onWait: () => void;
@@ -71,7 +71,7 @@ export class ServerTimeControl implements TimeControl {
   }
 
   async #advance(span: Span | "next-timer"): Promise<Date> {
-    const spanMs = span === "next-timer" ? undefined : toMs(span);
+    const spanMs = span === "next-timer" ? undefined : spanToMs(span);
     // Stop the clock, so that the work of handlers takes no time. Otherwise, advancing by two days
     // would not complete two consecutive sleeps of one day.
     const reason = {};

@@ -6,7 +6,7 @@ import { refusalTrailers } from "#api/ingress/grpc/grpc-status";
 import { ServerError } from "#core/errors/index";
 import { failureOf } from "#core/model/index";
 import { type IngestOptions, type IngestRecord, ingest } from "#libraries/client/index";
-import { progressMessage } from "#libraries/client/ingest-messages";
+import { ingestResponseCodec } from "#libraries/client/ingest-messages";
 import { defaultReply } from "../../unit/api/ingress/support.ts";
 import { TestIngress } from "./support.ts";
 
@@ -129,7 +129,7 @@ test("a server of 0.1, which cuts the stream instead, holds up no other record e
         stream.emit("error", { code: Number(code), details, metadata });
       } else if (count === 3) {
         // Behind the name of the producer there are two records.
-        stream.write(progressMessage.encode({ committedOffset: 2 }));
+        stream.write(ingestResponseCodec.encode({ committedOffset: 2 }));
       }
     });
     stream.on("end", () => stream.end());

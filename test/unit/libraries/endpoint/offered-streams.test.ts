@@ -1,7 +1,7 @@
 import { EventEmitter } from "node:events";
 import { type Client, Metadata } from "@grpc/grpc-js";
 import { expect, test, vi } from "vitest";
-import { OfferedStreams } from "#libraries/endpoint/offered-streams";
+import { DialInStreamPool } from "#libraries/endpoint/offered-streams";
 
 /** A stream as the library has it, whose node is the test. */
 class FakeStream extends EventEmitter {
@@ -27,7 +27,7 @@ function startOffering() {
     },
   };
   const taker = { take: () => {}, end: () => {} };
-  const streams = new OfferedStreams(
+  const streams = new DialInStreamPool(
     client as unknown as Client,
     new Metadata(),
     () => taker,

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
 import { ConnectRegistrar } from "#libraries/endpoint/connect-registrar";
-import { register } from "#libraries/endpoint/registration";
+import { registerDeployment } from "#libraries/endpoint/registration";
 import { type Answers, NO_BODY, Refusal, startAdmin } from "../../cli/admin/fake-admin.ts";
 
 const OTHER = { kind: "unreachable", reason: expect.stringContaining("not as an admin API") };
@@ -16,7 +16,7 @@ test.each([
   const options = { admin: admin.url, uri: "dial-in://shop", usesHttp1: false };
 
   const signal = new AbortController().signal;
-  expect(await register({ ...options, signal }, false)).toEqual(result);
+  expect(await registerDeployment({ ...options, signal }, false)).toEqual(result);
 });
 
 /** Starts the registrar of `stet connect --name shop --force` with a token. */

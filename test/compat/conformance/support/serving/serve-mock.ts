@@ -12,7 +12,7 @@ import { pipeline } from "node:stream/promises";
 
 import { dialIn } from "../../../../../src/libraries/endpoint/dial-in.ts";
 import { serveGrpc } from "../../../../../src/libraries/endpoint/index.ts";
-import { LocalHandlers } from "../../../../../src/libraries/endpoint/local-handlers.ts";
+import { LocalHandlerMonitor } from "../../../../../src/libraries/endpoint/local-handlers.ts";
 import { ProxyRules } from "../../../../../src/platform/outbound/index.ts";
 import type { LambdaFunction } from "../../../../fixtures/aws-mock.ts";
 import { within } from "../wait.ts";
@@ -124,7 +124,7 @@ function connectMock(endpoint: string): Served {
   const connections: ReturnType<typeof dialIn>[] = [];
   const name = "mock";
   const ignore = (): void => {};
-  const handlers = new LocalHandlers({ endpoint, usesHttp1: false, onChange: ignore });
+  const handlers = new LocalHandlerMonitor({ endpoint, usesHttp1: false, onChange: ignore });
   return {
     uri: `dial-in://${name}`,
     registration: {},
