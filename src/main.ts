@@ -4,8 +4,8 @@ import { join } from "node:path";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import type { RunNodeOptions } from "#cli/backup/restored-node";
-import type { ConnectRequest } from "#cli/connect-command";
-import type { DevRequest, TemporaryNodeOptions } from "#cli/dev-command";
+import type { ConnectArguments } from "#cli/connect-command";
+import type { DevArguments, TemporaryNodeOptions } from "#cli/dev-command";
 import type { NewCommandArguments } from "#cli/new-command";
 import { printFailure } from "#cli/operator/command-io";
 import { processTerminal } from "#cli/operator/terminal";
@@ -88,7 +88,7 @@ async function runNode({ configFile, flags, ...companion }: RunNodeOptions): Pro
   return await serve({ ...PLAIN_START, configFile, flags }, companion);
 }
 
-async function connect(request: ConnectRequest): Promise<void> {
+async function connect(request: ConnectArguments): Promise<void> {
   const { connectHandlers } = await import("#libraries/endpoint/connect");
   const { grpcProxyRules, trustSystemCertificates } = await import("#platform/outbound/index");
   trustSystemCertificates(process.env);
@@ -119,7 +119,7 @@ function flagsOf({ usesRandomPorts, usesUnixSockets, isRetained }: TemporaryNode
   };
 }
 
-async function develop(request: DevRequest): Promise<void> {
+async function develop(request: DevArguments): Promise<void> {
   const { runDevSession: run } = await import("#cli/dev/develop");
   const { serve } = await import("./serve.ts");
   const { configFile, temporaryNode } = request;

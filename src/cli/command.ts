@@ -3,7 +3,11 @@
  * exit codes.
  */
 import { Command, Option } from "commander";
-import { findAdmin, findOperatorTargets, type TargetFlags } from "./admin/admin-address.ts";
+import {
+  findOperatorTargets,
+  resolveAdminAddress,
+  type TargetFlags,
+} from "./admin/admin-address.ts";
 import { AdminClient } from "./admin/admin-client.ts";
 import { TIME_FORMATS, TimeFormatter } from "./admin/times.ts";
 import type { RunNodeOptions } from "./backup/restored-node.ts";
@@ -32,11 +36,11 @@ export interface OperatorEnvironment {
    * Catches the first Ctrl-C, so that a command can print a message. A second Ctrl-C ends the
    * process.
    */
-  awaitInterrupt(): Interruption;
+  awaitInterrupt(): InterruptHandler;
 }
 
 /** A handler for Ctrl-C that a command has installed. */
-export interface Interruption {
+export interface InterruptHandler {
   readonly happened: Promise<"interrupted">;
   /** Removes the handler, so that Ctrl-C ends the process again. */
   forget(): void;
@@ -53,7 +57,7 @@ export class Program extends Command {
 }
 
 /** Parsed options that commands share. Only some commands accept the optional fields. */
-export interface CommonOptions extends TargetFlags {
+export interface CommonCommandOptions extends TargetFlags {
   readonly connectTimeout: string;
   readonly requestTimeout: string;
   readonly insecureSkipTlsVerify?: true;
@@ -74,7 +78,7 @@ export interface CommonOptions extends TargetFlags {
  * helpers for output and prompts. `withAction` creates it and passes it to the command's action.
  */
 export interface CommandRun<O = object> extends CommandIo {
-  readonly options: O & CommonOptions;
+  readonly options: O & CommonCommandOptions;
   /** Positional arguments, in order. */
   readonly parameters: readonly string[];
   readonly client: AdminClient;
@@ -161,15 +165,15 @@ export function operatorCommand(name: string, description: string): Command {
 }
 
 /** Creates an admin command with `--watch`, for output that changes over time. */
-export function watchedCommand(name: string, description: string): Command {
+export function watchableCommand(name: string, description: string): Command {
   return adminCommand(name, description)
     .option("-w, --watch", "show it again and again")
     .option("-n, --interval <seconds>", "time between two looks", "1");
 }
 
 /** Creates an admin command that changes something, with `--yes` and `--dry-run`. */
-export function changingCommand(name: string, description: string): Command {
-  return withConfirmation(adminCommand(name, description)).option(
+export function mutatingCommand(name: string, description: string): Command {
+  return withYesFlagInHelp(adminCommand(name, description)).option(
     "--dry-run",
     "only show what would change",
   );
@@ -179,7 +183,7 @@ export function changingCommand(name: string, description: string): Command {
  * Lists `--yes` in the help of a command that prompts. Every command accepts `--yes`, so that
  * scripts need not know which commands prompt.
  */
-export function withConfirmation(command: Command): Command {
+export function withYesFlagInHelp(command: Command): Command {
   command.options.find(({ long }) => long === "--yes")?.hideHelp(false);
   return command;
 }
@@ -199,9 +203,9 @@ export function withAction<O = object>(
   run: (run: CommandRun<O>) => Promise<ExitCode | undefined>,
 ): Command {
   return command.action(async () => {
-    const { environment } = rootOf(command) as Program;
+    const { environment } = rootCommandOf(command) as Program;
     const { terminal } = environment;
-    const { json, watch, interval } = command.opts<CommonOptions>();
+    const { json, watch, interval } = command.opts<CommonCommandOptions>();
     let present: CommandRun<O> | undefined;
     try {
       for (;;) {
@@ -227,7 +231,7 @@ function isOperatorCommand({ options }: Command): boolean {
 }
 
 function createRun<O>(command: Command, environment: OperatorEnvironment): CommandRun<O> {
-  const options = command.opts<O & CommonOptions>();
+  const options = command.opts<O & CommonCommandOptions>();
   const { terminal, variables } = environment;
   const isOperators = isOperatorCommand(command);
   const times = () => ({
@@ -237,7 +241,9 @@ function createRun<O>(command: Command, environment: OperatorEnvironment): Comma
   let client: AdminClient | undefined;
   const openClient = (): AdminClient => {
     if (client !== undefined) return client;
-    const { admin: url, token } = findAdmin(options, variables, (text) => terminal.note(text));
+    const { admin: url, token } = resolveAdminAddress(options, variables, (text) =>
+      terminal.note(text),
+    );
     client = new AdminClient({
       ...times(),
       url,
@@ -300,6 +306,6 @@ function secondsOf(text = "1"): number {
 }
 
 /** Returns the root command above a subcommand. */
-export function rootOf(command: Command): Command {
-  return command.parent === null ? command : rootOf(command.parent);
+export function rootCommandOf(command: Command): Command {
+  return command.parent === null ? command : rootCommandOf(command.parent);
 }

@@ -3,7 +3,7 @@ import { appendFile, mkdir, readFile, writeFile } from "node:fs/promises";
 import { homedir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { Argument, Command } from "commander";
-import { type CommandRun, commandGroup, rootOf, withAction } from "./command.ts";
+import { type CommandRun, commandGroup, rootCommandOf, withAction } from "./command.ts";
 import { usageError } from "./operator/operator-error.ts";
 
 /**
@@ -84,7 +84,7 @@ export function completionsCommands(): Command {
     }),
   ]);
   const completing = withAction(words, async ({ terminal, parameters }) => {
-    const found = complete(rootOf(words), parameters);
+    const found = completionsFor(rootCommandOf(words), parameters);
     if (found.length > 0) terminal.print(found.join("\n"));
   });
   return group.addCommand(completing, { hidden: true });
@@ -111,7 +111,7 @@ async function installFor({ script, file, isShared }: Shell): Promise<string> {
  * Returns the completions of the last word: subcommands or options of the command that the earlier
  * words name.
  */
-export function complete(program: Command, words: readonly string[]): string[] {
+export function completionsFor(program: Command, words: readonly string[]): string[] {
   const last = words.at(-1) ?? "";
   let command = program;
   for (const word of words.slice(0, -1)) {

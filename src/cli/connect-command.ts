@@ -1,13 +1,13 @@
 import { Command, InvalidArgumentError, Option } from "commander";
 import { DIAL_IN_NAME_RULE, isDialInName } from "#core/model/index";
 import {
-  newReleaseOf,
+  newReleaseBodyOf,
   type ReleaseFlags,
   withReleaseFlags,
 } from "./admin/releases/release-flags.ts";
 
 /** The validated arguments of `stet connect`. */
-export interface ConnectRequest {
+export interface ConnectArguments {
   readonly endpoint: string;
   /** Set for handlers that do not support HTTP/2. */
   readonly usesHttp1: boolean;
@@ -31,7 +31,7 @@ const ADDRESS =
   /^(?:https?:\/\/([^\s/:?#@]+|\[[0-9a-f:]+\])(:\d+)?\/?|([^\s/:?#@]+|\[[0-9a-f:]+\]):\d+)$/i;
 
 /** Creates `stet connect`, which lets handlers serve a cluster that cannot connect to them. */
-export function createConnectCommand(run: (request: ConnectRequest) => Promise<void>): Command {
+export function createConnectCommand(run: (request: ConnectArguments) => Promise<void>): Command {
   const command = new Command("connect")
     .description("run handlers that the nodes of a cluster cannot reach")
     .argument("<endpoint>", "where the handlers are: http://localhost:9080 or 9080", parseEndpoint)
@@ -88,7 +88,7 @@ interface GivenOptions extends ReleaseFlags {
   readonly "useHttp1.1"?: boolean;
 }
 
-function toRequest(endpoint: string, given: GivenOptions): ConnectRequest {
+function toRequest(endpoint: string, given: GivenOptions): ConnectArguments {
   const { to: nodes, name, secret, admin, authToken, force, "useHttp1.1": usesHttp1 } = given;
   const { hostname, port } = new URL(endpoint);
   const first = new URL(nodes[0] ?? "");
@@ -100,7 +100,7 @@ function toRequest(endpoint: string, given: GivenOptions): ConnectRequest {
     admin: admin?.replace(/\/+$/, "") ?? `${first.protocol}//${first.hostname}:9070`,
     token: (authToken ?? (secret?.startsWith(TOKEN_PREFIX) === true ? secret : undefined))?.trim(),
     isForced: force === true,
-    release: newReleaseOf(given),
+    release: newReleaseBodyOf(given),
     isBreakingAllowed: given.breaking === true,
     usesHttp1: usesHttp1 === true,
   };

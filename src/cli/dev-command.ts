@@ -1,7 +1,7 @@
 import { Command, InvalidArgumentError } from "commander";
 
 /** The validated arguments of `stet dev`. */
-export interface DevRequest {
+export interface DevArguments {
   readonly configFile: string | undefined;
   /** Ports that the services listen on. Empty if none was given. */
   readonly ports: readonly number[];
@@ -37,7 +37,7 @@ interface GivenOptions {
 const PORT_MAX = 65_535;
 
 /** Creates `stet dev`, which runs a node for the service in the current folder. */
-export function createDevCommand(run: (request: DevRequest) => Promise<void>): Command {
+export function createDevCommand(run: (request: DevArguments) => Promise<void>): Command {
   return new Command("dev")
     .alias("up")
     .description("Run a node for the service in this folder, and show its calls.")

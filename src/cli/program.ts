@@ -4,8 +4,8 @@ import { createAdminCommands } from "./admin/admin-commands.ts";
 import { escapeNegatedWords } from "./admin/invocations/negated-words.ts";
 import { type OperatorEnvironment, Program } from "./command.ts";
 import { completionsCommands } from "./completions.ts";
-import { type ConnectRequest, createConnectCommand } from "./connect-command.ts";
-import { createDevCommand, type DevRequest } from "./dev-command.ts";
+import { type ConnectArguments, createConnectCommand } from "./connect-command.ts";
+import { createDevCommand, type DevArguments } from "./dev-command.ts";
 import { layOutHelp } from "./help/help.ts";
 import { addUsageSuggestion } from "./mistakes.ts";
 import { createNewCommand, type NewCommandArguments } from "./new-command.ts";
@@ -37,8 +37,8 @@ export interface ServerArguments {
 export interface ProgramOptions {
   readonly version: string;
   runServer(request: ServerArguments): Promise<void>;
-  connect(request: ConnectRequest): Promise<void>;
-  develop(request: DevRequest): Promise<void>;
+  connect(request: ConnectArguments): Promise<void>;
+  develop(request: DevArguments): Promise<void>;
   create(request: NewCommandArguments): Promise<void>;
   serveTests(request: TestServerArguments): Promise<void>;
   readonly operators: OperatorEnvironment;

@@ -22,7 +22,10 @@ const ANY_FILE: InputLimit = {
  *
  * @throws OperatorError
  */
-export async function readInput(path: string, { mibMax, advice } = ANY_FILE): Promise<Buffer> {
+export async function readFileOrStdin(
+  path: string,
+  { mibMax, advice } = ANY_FILE,
+): Promise<Buffer> {
   const chunks: Buffer[] = [];
   let length = 0;
   try {

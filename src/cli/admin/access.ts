@@ -7,18 +7,18 @@ import { parseRate, RATE_SYNTAX_HELP } from "#security/permissions/rate";
 import { describeRestrictions } from "#security/permissions/token-restrictions";
 import {
   type CommandRun,
-  changingCommand,
   commandGroup,
-  watchedCommand,
+  mutatingCommand,
+  watchableCommand,
   withAction,
 } from "../command.ts";
-import { authorityCommands } from "./authority.ts";
+import { certAuthorityCommands } from "./authority.ts";
 import {
   BACK_UP_KEY_ADVICE,
   certificateCommand,
-  createAuthority,
+  createCertAuthority,
   inviteCommand,
-  replaceAuthority,
+  replaceCertAuthority,
   revokeCertificates,
 } from "./certificates.ts";
 import { rotateSigningKeyCommand } from "./links.ts";
@@ -35,7 +35,7 @@ export function accessCommands(): Command {
     listCommand(),
     revokeCommand(),
     rotateSigningKeyCommand(),
-    authorityCommands(),
+    certAuthorityCommands(),
   ]);
 }
 
@@ -46,7 +46,7 @@ interface InitOptions {
 }
 
 function initCommand(): Command {
-  const command = changingCommand(
+  const command = mutatingCommand(
     "init",
     "protect a cluster: create its certificates and the first token, which is an admin's",
   )
@@ -59,7 +59,7 @@ function initCommand(): Command {
       ).conflicts("tokenOnly"),
     );
   return withAction<InitOptions>(command, async (run) => {
-    if (run.options.newAuthority === true) return await replaceAuthority(run);
+    if (run.options.newAuthority === true) return await replaceCertAuthority(run);
     const { name, tokenOnly = false, dryRun } = run.options;
     const plan = { name, roles: ["admin"] };
     const prompt = "From now on the admin API and the console need a token. Go on?";
@@ -69,7 +69,7 @@ function initCommand(): Command {
     }
     // Prompt without printing a plan, so that the new token is the only output that scripts read.
     await run.confirm(prompt);
-    const authority = tokenOnly ? undefined : await createAuthority(run);
+    const authority = tokenOnly ? undefined : await createCertAuthority(run);
     const { ca, is_new: isNew = false, has_tokens: hasTokens = false } = authority ?? {};
     if (isNew) {
       run.note(
@@ -96,7 +96,7 @@ interface CreateOptions {
 }
 
 function createCommand(): Command {
-  const command = changingCommand("create", "create a token")
+  const command = mutatingCommand("create", "create a token")
     .argument("<name>", "who has it, such as ci or ada@example.com")
     .addOption(roleOption(ROLE_NAMES).makeOptionMandatory())
     .option("--service <pattern>", 'only services like this, such as "Shop*"; repeatable', repeated)
@@ -151,7 +151,7 @@ async function create(run: CommandRun, body: object, more: object = {}): Promise
 }
 
 function listCommand(): Command {
-  const command = watchedCommand("list", "list the tokens, and who has signed in").alias("ls");
+  const command = watchableCommand("list", "list the tokens, and who has signed in").alias("ls");
   return withAction(command, async (run) => {
     const answer = await run.client.call<TokenList>(TOKENS);
     const { tokens, sessions = [] } = answer;
@@ -176,7 +176,7 @@ function listCommand(): Command {
 }
 
 function revokeCommand(): Command {
-  const command = changingCommand("revoke", "revoke a token or certificates, or sign someone out")
+  const command = mutatingCommand("revoke", "revoke a token or certificates, or sign someone out")
     .argument("<name>", "as `stet access list` shows it")
     .option("--open", "even the last one: the admin API is open to everyone again")
     .option("--certificate", "no token, but the certificates of the node or tool with this name");

@@ -43,7 +43,7 @@ const INGRESS_PORT = 8_080;
  * @param warn receives a warning for each unreadable file, which may have named another server
  * @throws OperatorError if the selected environment has no address
  */
-export function findAdmin(
+export function resolveAdminAddress(
   flags: AddressFlags,
   variables: EnvironmentVariables,
   warn: Warn = () => undefined,
@@ -88,9 +88,9 @@ export function findAdmin(
 }
 
 /** Stands for the admin API in a list of targets. The other targets are addresses of node ports. */
-export const ADMIN_TARGET = Symbol("the admin API");
+export const ADMIN_API_TARGET = Symbol("the admin API");
 /** A destination for operator requests: the address of a node port, or the admin API. */
-export type OperatorTarget = string | typeof ADMIN_TARGET;
+export type OperatorTarget = string | typeof ADMIN_API_TARGET;
 
 /** The flags that select the targets of an operator command. */
 export interface TargetFlags extends AddressFlags {
@@ -117,7 +117,7 @@ export function findOperatorTargets(
   flags: TargetFlags,
   variables: EnvironmentVariables,
 ): readonly OperatorTarget[] {
-  if ((flags.admin ?? flags.environment) !== undefined) return [ADMIN_TARGET];
+  if ((flags.admin ?? flags.environment) !== undefined) return [ADMIN_API_TARGET];
   const address = flags.address ?? (variables["STET_ADDRESS"] || undefined);
   if (address !== undefined) {
     const given = splitList([address]);
@@ -125,10 +125,10 @@ export function findOperatorTargets(
     return given;
   }
   if (flags.nodePort === "only") return [LOCAL_NODE_PORT];
-  if (!LOCAL_ADMIN_URL.test(findAdmin(flags, variables).admin)) return [ADMIN_TARGET];
+  if (!LOCAL_ADMIN_URL.test(resolveAdminAddress(flags, variables).admin)) return [ADMIN_API_TARGET];
   return flags.nodePort === "first"
-    ? [LOCAL_NODE_PORT, ADMIN_TARGET]
-    : [ADMIN_TARGET, LOCAL_NODE_PORT];
+    ? [LOCAL_NODE_PORT, ADMIN_API_TARGET]
+    : [ADMIN_API_TARGET, LOCAL_NODE_PORT];
 }
 
 /** Adds the variables of a `.env` file in the working directory. Empty variables count as unset. */

@@ -10,7 +10,7 @@ export interface ArrowRows {
   readonly rows: readonly (readonly (string | undefined)[])[];
 }
 
-export function readArrow(bytes: Uint8Array): ArrowRows {
+export function arrowToTextRows(bytes: Uint8Array): ArrowRows {
   const table = tableFromIPC(bytes);
   const columns = table.schema.fields.map(({ type }, at) => {
     const vector = table.getChildAt(at) as Vector;

@@ -4,9 +4,9 @@ import { urlPath } from "#base/url-path";
 import { type AuthorityRenewalStatus, describePendingNodes } from "#security/ca/renewal-status";
 import {
   type CommandRun,
-  changingCommand,
   commandGroup,
-  watchedCommand,
+  mutatingCommand,
+  watchableCommand,
   withAction,
   withRequestTimeout,
 } from "../command.ts";
@@ -38,7 +38,7 @@ const STEPS = {
   },
 } as const;
 
-export function authorityCommands(): Command {
+export function certAuthorityCommands(): Command {
   return commandGroup("authority", "renew the authority of the cluster, without downtime", [
     statusCommand(),
     stepCommand("renew"),
@@ -48,7 +48,7 @@ export function authorityCommands(): Command {
 }
 
 function statusCommand(): Command {
-  const command = watchedCommand("status", "show the authority, and how far its renewal is");
+  const command = watchableCommand("status", "show the authority, and how far its renewal is");
   return withAction(withRequestTimeout(command, TIMEOUT), async (run) => {
     const status = await run.client.call<AuthorityRenewalStatus>(AUTHORITY);
     run.report(status, () => render(run, status));
@@ -58,7 +58,7 @@ function statusCommand(): Command {
 
 function stepCommand(step: keyof typeof STEPS): Command {
   const { description, plan, prompt } = STEPS[step];
-  const command = withRequestTimeout(changingCommand(step, description), TIMEOUT);
+  const command = withRequestTimeout(mutatingCommand(step, description), TIMEOUT);
   return withAction<{ readonly force?: true }>(command, async (run) => {
     if (!(await run.agreeTo({ step }, () => plan, prompt))) return 0;
     const request = { method: "POST", body: { force: run.options.force } } as const;

@@ -24,7 +24,7 @@ const WAIT_MS_MAX = 600_000;
  * Starts the server on 127.0.0.1 that receives the browser's redirect after a sign-in.
  * @throws OperatorError if the port is in use
  */
-export async function startCallbackServer(port: number): Promise<LoginCallbackServer> {
+export async function startLoginCallbackServer(port: number): Promise<LoginCallbackServer> {
   const { promise, resolve, reject } = Promise.withResolvers<{
     readonly query: Query;
     readonly response: ServerResponse;

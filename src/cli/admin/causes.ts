@@ -7,13 +7,13 @@ import type { FailingSchedule, StartPageOutlook } from "#core/api-types/overview
 import type { KnownFailureCauseList } from "#core/api-types/saved-views";
 import {
   type CommandRun,
-  changingCommand,
   commandGroup,
-  watchedCommand,
+  mutatingCommand,
+  watchableCommand,
   withAction,
 } from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
-import { queryIndex } from "./invocations/list-page.ts";
+import { queryWhenIndexed } from "./invocations/list-page.ts";
 import { appendScopeToName } from "./scope-option.ts";
 
 /**
@@ -42,7 +42,7 @@ export function causesCommands(): Command {
 
 function listCommand(): Command {
   const description = "list the causes with their trend, and the latest changes";
-  return withAction(watchedCommand("list", description).alias("ls"), async (run) => {
+  return withAction(watchableCommand("list", description).alias("ls"), async (run) => {
     const { summary, outlook, lines } = await readCauses(run);
     const { sentence, causes, indexing } = summary;
     const { failing_schedules, stalls = [], changes } = outlook;
@@ -64,7 +64,7 @@ function listCommand(): Command {
 }
 
 function markCommand(): Command {
-  const command = changingCommand("mark", "mark a cause as known, with a note for everyone")
+  const command = mutatingCommand("mark", "mark a cause as known, with a note for everyone")
     .argument("<cause>", "as `stet causes list` shows it, or its beginning")
     .argument("<note>", "what the others should know")
     .option("--for <duration>", "how long the mark stays", "30d");
@@ -81,7 +81,7 @@ function markCommand(): Command {
 }
 
 function unmarkCommand(): Command {
-  const command = changingCommand("unmark", "remove the mark of a known cause").argument(
+  const command = mutatingCommand("unmark", "remove the mark of a known cause").argument(
     "<cause>",
     "as `stet causes list` shows it, or its beginning",
   );
@@ -101,7 +101,7 @@ function unmarkCommand(): Command {
 
 async function readCauses(run: CommandRun) {
   const [summary, outlook] = await Promise.all([
-    queryIndex<InvocationSummary>(run, "/stet/summary"),
+    queryWhenIndexed<InvocationSummary>(run, "/stet/summary"),
     run.client.call<StartPageOutlook>("/stet/outlook"),
   ]);
   const causes = [...(outlook.stalls ?? []), ...summary.causes];

@@ -11,7 +11,7 @@ import type {
   ReplacedCertAuthority,
 } from "#core/api-types/access";
 import { ROLE_NAMES, type Role } from "#core/model/security/role-names";
-import { type CommandRun, changingCommand, withAction } from "../command.ts";
+import { type CommandRun, mutatingCommand, withAction } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
 import { roleOption } from "./role-option.ts";
 
@@ -26,12 +26,12 @@ const AUTHORITY = "/stet/access/authority";
 const REVOKED = "/stet/access/revoked-certificates";
 
 /** Creates the certificate authority on the node that receives the request, unless one exists. */
-export function createAuthority({ client }: CommandRun): Promise<CreatedCertAuthority> {
+export function createCertAuthority({ client }: CommandRun): Promise<CreatedCertAuthority> {
   return client.call<CreatedCertAuthority>(AUTHORITY, { method: "POST", body: {} });
 }
 
 /** Replaces the certificate authority of a cluster whose `ca.key` is lost. */
-export async function replaceAuthority(run: CommandRun): Promise<0> {
+export async function replaceCertAuthority(run: CommandRun): Promise<0> {
   const plan =
     "This node gets a new authority. The other nodes cannot connect to it until you have " +
     "restarted them with new join tokens, and clients have to trust the new ca.crt";
@@ -44,7 +44,7 @@ export async function replaceAuthority(run: CommandRun): Promise<0> {
 }
 
 export function inviteCommand(): Command {
-  const command = changingCommand("invite", "let a new node into a protected cluster")
+  const command = mutatingCommand("invite", "let a new node into a protected cluster")
     .argument("<node>", "its node-name")
     .option("--expires <duration>", "how long the join token works", "1h");
   return withAction<{ readonly expires: string }>(command, async (run) => {
@@ -66,7 +66,7 @@ export function inviteCommand(): Command {
 }
 
 export function certificateCommand(): Command {
-  const command = changingCommand(
+  const command = mutatingCommand(
     "certificate",
     "create a certificate for a tool, such as Prometheus, or commands that use the node port",
   )

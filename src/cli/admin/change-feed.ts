@@ -14,11 +14,11 @@ import {
   type CommandRun,
   commandGroup,
   withAction,
-  withConfirmation,
   withRequestTimeout,
+  withYesFlagInHelp,
 } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
-import { damagedCursorError, readCursor, saveCursor } from "./cursor-file.ts";
+import { damagedCursorError, readCursorFile, saveCursorFile } from "./cursor-file.ts";
 
 const PATH = "/stet/change-feed";
 const RETRY_MS = 1_000;
@@ -169,7 +169,8 @@ function followCommand(): Command {
   return withAction<FollowOptions>(command, async (run) => {
     const { from, service, cursorFile, once } = run.options;
     const warn = (text: string) => run.terminal.note(text);
-    const saved = cursorFile === undefined ? undefined : await readCursor(cursorFile, from, warn);
+    const saved =
+      cursorFile === undefined ? undefined : await readCursorFile(cursorFile, from, warn);
     let cursor = saved ?? from;
     const query = { services: service?.join(","), wait: once ? undefined : "5s" };
     for (let state: "new" | "reading" | "retrying" = "new"; ; ) {
@@ -194,7 +195,7 @@ function followCommand(): Command {
       const end = JSON.parse(lines.pop() ?? "") as FeedPageTrailer;
       if (lines.length > 0) run.terminal.print(lines.join("\n"));
       if (cursorFile !== undefined && end.cursor !== cursor)
-        await saveCursor(cursorFile, end.cursor);
+        await saveCursorFile(cursorFile, end.cursor);
       cursor = end.cursor;
       if (once && end.is_current) return 0;
     }
@@ -223,7 +224,7 @@ function exportCommand(): Command {
 
 function skipLostCommand(): Command {
   const command = adminCommand("skip-lost", "let Kafka and the export go on after lost changes");
-  return withAction(withConfirmation(command), async (run) => {
+  return withAction(withYesFlagInHelp(command), async (run) => {
     await run.confirm("The destinations will never get the changes that they lost. Go on?");
     const answer = await run.client.call<SkippedChanges>(`${PATH}/skip-lost`, {
       method: "POST",
@@ -235,7 +236,7 @@ function skipLostCommand(): Command {
 
 function disableCommand(): Command {
   const command = adminCommand("disable", "turn the feed off, and remove its changes and settings");
-  return withAction(withConfirmation(command), async (run) => {
+  return withAction(withYesFlagInHelp(command), async (run) => {
     await run.confirm("This removes all kept changes, and no cursor stays valid. Go on?");
     await run.client.call(PATH, { method: "DELETE" });
     await report(run, { enabled: false });

@@ -12,7 +12,7 @@ import { dirname, resolve } from "node:path";
 import process from "node:process";
 import { decodeText } from "#base/decode-text";
 import { connectionFailureReason, OperatorError, usageError } from "../operator/operator-error.ts";
-import { type InputLimit, readInput } from "../read-input.ts";
+import { type InputLimit, readFileOrStdin } from "../read-input.ts";
 
 const LIMIT: InputLimit = { mibMax: 1, advice: "Check that it is the cursor file" };
 const CURSOR = /^[\w-]+$/;
@@ -29,7 +29,7 @@ const ADVICE =
  * `now` could then skip changes, so an empty file is accepted only with another `from`.
  * @throws OperatorError if the file exists and holds no cursor
  */
-export async function readCursor(
+export async function readCursorFile(
   path: string,
   from: string,
   warn: (text: string) => void,
@@ -37,7 +37,7 @@ export async function readCursor(
   // Resolve the path, so that a file named `-` is not mistaken for the standard input.
   const file = resolve(path);
   if (isMissing(file)) return undefined;
-  const text = textOf(path, await readInput(file, LIMIT));
+  const text = textOf(path, await readFileOrStdin(file, LIMIT));
   if (CURSOR.test(text)) return text;
   if (!BLANK.test(text)) throw damagedCursorError(path);
   if (from === "now") throw refusal(path, "is empty");
@@ -51,7 +51,7 @@ export function damagedCursorError(path: string): OperatorError {
 }
 
 /** Replaces the cursor durably, after flushing the changes before it to the standard output. */
-export async function saveCursor(path: string, cursor: string): Promise<void> {
+export async function saveCursorFile(path: string, cursor: string): Promise<void> {
   const failure = await new Promise((resolve) => process.stdout.write("", resolve));
   if (failure) throw failure;
   // A power loss must not keep the cursor and lose the changes that were redirected to a file.

@@ -8,10 +8,10 @@ import type { Command } from "commander";
 import { decodeText } from "#base/decode-text";
 import { parseJsonKeepingText } from "#base/json-text";
 import type { DeclaredSetChange } from "#core/api-types/schedules";
-import { adminCommand, type CommandRun, withConfirmation } from "../command.ts";
+import { adminCommand, type CommandRun, withYesFlagInHelp } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
 import { renderTable } from "../operator/table.ts";
-import { readInput } from "../read-input.ts";
+import { readFileOrStdin } from "../read-input.ts";
 import { tomlToJson } from "./toml-to-json.ts";
 
 /** Describes the entries, schedules or rules, that the file of an `apply` command declares. */
@@ -43,7 +43,7 @@ export function createApplyCommand({ noun }: DeclaredSetKind): Command {
   const purpose =
     `create and change ${noun}s as a file declares them; ` +
     "delete those that it no longer declares";
-  return withConfirmation(adminCommand("apply", purpose))
+  return withYesFlagInHelp(adminCommand("apply", purpose))
     .argument("<file>", `TOML with [[${noun}s]], or JSON with a list ${noun}s`)
     .option("--set <name>", "name of the set; by default the one in the file, or the file name")
     .option("--dry-run", "only show what would change")
@@ -54,7 +54,7 @@ export function createApplyCommand({ noun }: DeclaredSetKind): Command {
 }
 
 /** Reads the file, prompts for confirmation, calls `send` to apply it, and reports the changes. */
-export async function applyFile(
+export async function applyDeclaredSetFile(
   run: CommandRun<ApplyOptions>,
   kind: DeclaredSetKind,
   send: (set: string, body: SetDeclaration) => Promise<readonly DeclaredSetChange[]>,
@@ -127,7 +127,7 @@ async function readDeclaration(
   file: string,
   { noun, keeps }: DeclaredSetKind,
 ): Promise<SetDeclaration> {
-  const { text, damage } = decode(await readInput(file));
+  const { text, damage } = decode(await readFileOrStdin(file));
   const isJson = /^[{[]\s*(["{}\]]|$)/.test(text);
   try {
     const json = isJson ? text : tomlToJson(text);

@@ -5,12 +5,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { decodeText, TextEncodingError } from "#base/decode-text";
 import type { ErrorCode } from "#core/errors/index";
-import { describeFailure, OperatorError, usageError } from "../operator/operator-error.ts";
+import { OperatorError, toCommandFailure, usageError } from "../operator/operator-error.ts";
 import type { EnvironmentVariables } from "./admin-address.ts";
 
 const FALLBACK = "vi";
 
-export interface EditRequest<T> {
+export interface EditTextOptions<T> {
   readonly text: string;
   /** File extension, from which the editor detects the language. */
   readonly extension: string;
@@ -23,7 +23,7 @@ export interface EditRequest<T> {
  * @throws OperatorError if the editor exits with an error, which is how the user cancels
  */
 export async function editText<T>(
-  { text, extension, use }: EditRequest<T>,
+  { text, extension, use }: EditTextOptions<T>,
   variables: EnvironmentVariables,
 ): Promise<T> {
   const { VISUAL: visual, EDITOR: editor, RESTATE_EDITOR: other } = variables;
@@ -53,7 +53,7 @@ export async function editText<T>(
 
 function keptIn(file: string, error: unknown): OperatorError {
   const cause = error instanceof TextEncodingError ? usageError(error.message) : error;
-  const { code, message, hint = "", exitCode } = describeFailure(cause);
+  const { code, message, hint = "", exitCode } = toCommandFailure(cause);
   const text = `${message}\nWhat you wrote is kept in ${file}`;
   return new OperatorError(code as ErrorCode, text, { exitCode, advice: hint });
 }

@@ -4,18 +4,18 @@ import type { KafkaClusterList, KafkaClusterReply } from "#core/api-types/subscr
 import {
   adminCommand,
   type CommandRun,
-  changingCommand,
   commandGroup,
-  watchedCommand,
+  mutatingCommand,
+  watchableCommand,
   withAction,
 } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
 import { editText } from "./editor.ts";
 import {
+  formatProperties,
   type Properties,
-  parsePairs,
+  parseKeyValueArguments,
   parseProperties,
-  printProperties,
   readProperties,
 } from "./properties-file.ts";
 
@@ -41,7 +41,7 @@ export function kafkaClusterCommands(): Command {
 }
 
 function listCommand(): Command {
-  const command = watchedCommand("list", "list the clusters")
+  const command = watchableCommand("list", "list the clusters")
     .alias("ls")
     .option("--source <uri>", "only those with a subscription that reads from there")
     .option("--sink <uri>", "only those with a subscription that calls this handler");
@@ -74,7 +74,7 @@ async function findClusters({ client, options }: CommandRun<Filter>) {
 }
 
 function createCommand(): Command {
-  const command = changingCommand("create", "register a cluster")
+  const command = mutatingCommand("create", "register a cluster")
     .argument("<name>", "a name of your choice, in the form of a host name")
     .argument("[key=value...]", "properties of librdkafka, such as bootstrap.servers=broker:9092")
     .option(...FROM_FILE)
@@ -84,7 +84,7 @@ function createCommand(): Command {
     const { fromFile, edit } = run.options;
     const given = {
       ...(fromFile ? await readProperties(fromFile, (text) => run.note(text)) : {}),
-      ...parsePairs(words),
+      ...parseKeyValueArguments(words),
     };
     const create = async (properties: Properties): Promise<0> => {
       if (run.options.dryRun === true) return reportDryRun(run, name, Object.keys(properties));
@@ -112,7 +112,7 @@ function describeCommand(): Command {
 }
 
 function editCommand(): Command {
-  const command = changingCommand("edit", "change a cluster's properties in your editor");
+  const command = mutatingCommand("edit", "change a cluster's properties in your editor");
   return withAction(command.argument("<name>", NAME), async (run) => {
     const cluster = await fetchCluster(run);
     return inEditor(run, cluster.properties, (edited) => update(run, cluster, edited));
@@ -126,7 +126,7 @@ interface PatchOptions {
 }
 
 function patchCommand(): Command {
-  const command = changingCommand("patch", "set or remove single properties")
+  const command = mutatingCommand("patch", "set or remove single properties")
     .argument("<name>", NAME)
     .option("--set <key=value>", "set a property; may be repeated", collect)
     .option("--unset <key>", "remove a property; may be repeated", collect)
@@ -141,13 +141,13 @@ function patchCommand(): Command {
       fromFile === undefined
         ? cluster.properties
         : await readProperties(fromFile, (text) => run.note(text));
-    const all = Object.entries({ ...base, ...parsePairs(set) });
+    const all = Object.entries({ ...base, ...parseKeyValueArguments(set) });
     return update(run, cluster, Object.fromEntries(all.filter(([key]) => !unset.includes(key))));
   });
 }
 
 function deleteCommand(): Command {
-  const command = changingCommand("delete", "remove a cluster")
+  const command = mutatingCommand("delete", "remove a cluster")
     .aliases(["rm", "remove"])
     .argument("<name>", NAME)
     .option("--force", "also if subscriptions, events or the change feed use it; they then wait");
@@ -181,7 +181,7 @@ function inEditor(
   properties: Properties,
   use: (edited: Properties) => Promise<0>,
 ) {
-  const text = EDITOR_HELP + printProperties(properties);
+  const text = EDITOR_HELP + formatProperties(properties);
   return editText(
     { text, extension: "properties", use: (edited) => use(parseProperties(edited, "the file")) },
     run.environment.variables,

@@ -4,13 +4,13 @@ import type { CreatedSignedLink, RotatedSigningKey } from "#core/api-types/acces
 import {
   adminCommand,
   type CommandRun,
-  changingCommand,
   commandGroup,
+  mutatingCommand,
   withAction,
 } from "../command.ts";
 import { notFound, type OperatorError, usageError } from "../operator/operator-error.ts";
 import { parseJsonArgument } from "./calls/payloads.ts";
-import { adviceOnScopes, findScopes } from "./scope-option.ts";
+import { findScopesWithRows, missingScopeHint } from "./scope-option.ts";
 import { sqlLiteral } from "./sql-text.ts";
 
 type LinkOptions = Readonly<Partial<Record<"scope" | "expires" | "title" | "button", string>>> & {
@@ -92,13 +92,15 @@ async function withScopes({ client }: CommandRun, { workflow, key }: Target, err
     `target_service_name = ${sqlLiteral(workflow)} ` +
     `AND target_service_key = ${sqlLiteral(key ?? "")}`;
   // Ignore a failure: a token that may sign links may lack the permission to run SQL queries.
-  const scopes = await findScopes(client, "sys_invocation_status", condition).catch(() => []);
-  return notFound(error.message, adviceOnScopes(scopes), error.code);
+  const scopes = await findScopesWithRows(client, "sys_invocation_status", condition).catch(
+    () => [],
+  );
+  return notFound(error.message, missingScopeHint(scopes), error.code);
 }
 
 export function rotateSigningKeyCommand(): Command {
   const description = "revoke all signed links, and all tokens for streams";
-  return withAction(changingCommand("rotate-signing-key", description), async (run) => {
+  return withAction(mutatingCommand("rotate-signing-key", description), async (run) => {
     const plan = () => "All signed links and all tokens for streams stop working";
     if (!(await run.agreeTo({}, plan, "Replace the signing key?"))) return;
     const path = "/stet/access/signing-key/rotate";

@@ -10,8 +10,8 @@ import type {
 import { describeRights } from "#security/permissions/grants";
 import { adminCommand, type CommandRun, withAction } from "../command.ts";
 import { notFound, OperatorError, usageError } from "../operator/operator-error.ts";
-import { findAdmin } from "./admin-address.ts";
-import { startCallbackServer } from "./callback-server.ts";
+import { resolveAdminAddress } from "./admin-address.ts";
+import { startLoginCallbackServer } from "./callback-server.ts";
 import { findLogin, saveLogin } from "./saved-logins.ts";
 
 /** Added to the polling interval when the provider responds with `slow_down`. */
@@ -45,13 +45,13 @@ export function loginCommand(): Command {
       return;
     }
     const { name, expires_at } = session;
-    const { folder } = findAdmin(options, environment.variables);
+    const { folder } = resolveAdminAddress(options, environment.variables);
     const file = saveLogin(folder, client.url, { name, token, expires_at });
     run.report({ ...session, file }, () => {
       const roles = describeRights(session);
       return `You are ${name}, with ${roles.join(" and ")}, until ${run.times.at(expires_at)}`;
     });
-    if (findAdmin(options, environment.variables).token !== token) {
+    if (resolveAdminAddress(options, environment.variables).token !== token) {
       run.note("Commands go on with the token of RESTATE_AUTH_TOKEN or config.toml: remove it");
     }
   });
@@ -60,7 +60,7 @@ export function loginCommand(): Command {
 export function logoutCommand(): Command {
   const command = adminCommand("logout", "end the session that `stet login` has begun");
   return withAction(command, async ({ client, options, environment, report }) => {
-    const { folder } = findAdmin(options, environment.variables);
+    const { folder } = resolveAdminAddress(options, environment.variables);
     // End the saved session, even if RESTATE_AUTH_TOKEN holds a different token.
     const login = findLogin(folder, client.url);
     const headers = login && { authorization: `Bearer ${login.token}` };
@@ -145,7 +145,7 @@ async function signInWithBrowser(
   { client, note, options }: CommandRun<LoginOptions>,
   { name, title }: SignInProvider,
 ): Promise<SignInSession> {
-  const callback = await startCallbackServer(portOf(options.port));
+  const callback = await startLoginCallbackServer(portOf(options.port));
   try {
     const body = { provider: name, address: callback.address };
     const begun = await client.call<SignInStart>("/stet/access/sign-in", { method: "POST", body });

@@ -2,7 +2,7 @@
 import { parse } from "smol-toml";
 import { decodeText, TextEncodingError } from "#base/decode-text";
 import { usageError } from "../operator/operator-error.ts";
-import { readInput } from "../read-input.ts";
+import { readFileOrStdin } from "../read-input.ts";
 
 export type Properties = Record<string, string>;
 
@@ -19,7 +19,7 @@ type Note = (text: string) => void;
 export async function readProperties(path: string, note: Note): Promise<Properties> {
   const source = path === "-" ? "the standard input" : path;
   try {
-    const text = decodeText(await readInput(path));
+    const text = decodeText(await readFileOrStdin(path));
     const isToml = path.endsWith(".toml") || /^\s*\[properties[\].]/m.test(text);
     return isToml ? parseToml(text, source) : parseProperties(text, source, note);
   } catch (error) {
@@ -79,7 +79,7 @@ function resolveEscapes(written: string, isOfJava: boolean) {
 }
 
 /** Formats properties as text that `parseProperties` can read. */
-export function printProperties(properties: Properties): string {
+export function formatProperties(properties: Properties): string {
   const lines = Object.entries(properties).map(([name, value]) => {
     const escaped = value.replace(/[\\\n\r\t]/g, (sign) => JSON.stringify(sign).slice(1, -1));
     const kept = escaped.replace(
@@ -95,7 +95,7 @@ export function printProperties(properties: Properties): string {
  * Parses `key=value` arguments of the command line.
  * @throws OperatorError
  */
-export function parsePairs(words: readonly string[]): Properties {
+export function parseKeyValueArguments(words: readonly string[]): Properties {
   const pairs = words.map((word, index) => {
     const at = word.indexOf("=");
     if (at < 1) throw usageError(`Property ${index + 1} is not key=value`);

@@ -6,7 +6,10 @@ import {
 } from "#core/api-types/replay-check";
 import type { CommandRun } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
-import { OLD_NODE_USAGE_WARNING, readDeploymentUsage } from "./deployments/deployment-states.ts";
+import {
+  OLD_NODE_DEPENDENTS_WARNING,
+  readDeploymentDependents,
+} from "./deployments/deployment-states.ts";
 import { readDeployments } from "./registry.ts";
 
 /** The calls to replay, and the deployment to replay them against. */
@@ -33,7 +36,7 @@ export async function replayOnNode(
   const timeoutMs = Math.max(client.timeoutMs, REPLAY_MS_MAX);
   const request = { method: "POST", body, timeoutMs } as const;
   const report = await client.call<ReplayReport>("/stet/replay", request);
-  if (report.unstarted === undefined) note(OLD_NODE_USAGE_WARNING);
+  if (report.unstarted === undefined) note(OLD_NODE_DEPENDENTS_WARNING);
   return report;
 }
 
@@ -54,7 +57,7 @@ export async function replayLocally(
   try {
     return await replayCalls({
       ...{ target, services, ids, count },
-      needs: (await readDeploymentUsage({ client, note }, ids))?.needs,
+      needs: (await readDeploymentDependents({ client, note }, ids))?.needs,
       replaces: await findDeploymentAt(client, deployment),
       ask: (...query) => client.rows(...query),
       onProgress: (done) => note(`${done} calls replayed`),
@@ -82,7 +85,10 @@ export async function findDeploymentAt(
  * Prints the summary of a report and returns whether the check passed. A check that skipped all
  * calls proves nothing and fails.
  */
-export function hasReplayPassed({ note }: Pick<CommandRun, "note">, report: ReplayReport): boolean {
+export function reportReplayOutcome(
+  { note }: Pick<CommandRun, "note">,
+  report: ReplayReport,
+): boolean {
   const { calls, failures, skipped, unstarted = 0, already_failing: old = 0 } = report;
   note(`${calls - failures - old} of ${calls} calls take the same steps`);
   if (unstarted > 0)

@@ -1,7 +1,12 @@
 import type { Command } from "commander";
 import { adminCommand, withAction } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
-import { describeReplay, hasReplayPassed, replayLocally, replayOnNode } from "./replay-calls.ts";
+import {
+  describeReplay,
+  replayLocally,
+  replayOnNode,
+  reportReplayOutcome,
+} from "./replay-calls.ts";
 
 interface ReplayOptions {
   readonly deployment: string;
@@ -47,6 +52,6 @@ export function replayCommand(): Command {
       ? await replayOnNode(run, { ...lambda, services, invocations: ids, sample: count })
       : await replayLocally(run, { deployment, services, ids, usesHttp1, count });
     run.report(report, () => describeReplay(run, report));
-    return hasReplayPassed(run, report) ? 0 : 1;
+    return reportReplayOutcome(run, report) ? 0 : 1;
   });
 }

@@ -1,7 +1,7 @@
 const [QUOTE, BACKSLASH, OPENS, CLOSES] = Buffer.from('"\\{}');
 
 /** Extracts the rows from a streamed `{"rows":[{…},{…}]}`, and buffers only the current row. */
-export class RowSplitter {
+export class JsonRowSplitter {
   readonly #onRow: (json: Buffer) => void;
   /** Parts of the current row that arrived in earlier chunks. */
   #parts: Buffer[] = [];

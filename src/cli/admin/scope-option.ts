@@ -81,7 +81,7 @@ export function appendScopeToName(name: string, scope: ScopeChoice | null): stri
 }
 
 /** Returns the first few scopes that have rows matching a condition. */
-export async function findScopes(
+export async function findScopesWithRows(
   client: AdminClient,
   table: "state" | "sys_invocation_status",
   condition: string,
@@ -104,7 +104,7 @@ export function formatScopeList(scopes: readonly string[]): string {
  * Returns a hint that names the scopes in which a missing item exists, or undefined if there are
  * none.
  */
-export function adviceOnScopes(scopes: readonly string[]): string | undefined {
+export function missingScopeHint(scopes: readonly string[]): string | undefined {
   if (scopes.length === 0) return undefined;
   return `It exists in ${formatScopeList(scopes)}: add --scope ${scopes[0]}`;
 }

@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import type { ListedInvocation } from "#core/api-types/lists";
 import { printFilterWord } from "#core/filter-words/index";
-import { type CommandRun, watchedCommand, withAction } from "../command.ts";
+import { type CommandRun, watchableCommand, withAction } from "../command.ts";
 import { parseCount } from "../operator/operator-values.ts";
 import { fetchInvocationPage } from "./invocations/list-page.ts";
-import { printInputSummary, shorten } from "./invocations/print-about.ts";
+import { formatInputSummary, shorten } from "./invocations/print-about.ts";
 import { withPayloads } from "./invocations/read-payloads.ts";
-import { findExplanations, stateOfStatus } from "./invocations/reasons.ts";
+import { displayStateOfSqlStatus, fetchStateExplanations } from "./invocations/reasons.ts";
 import { deploymentAddressOf, readDeployments, readServices } from "./registry.ts";
 import { tableWithScopes } from "./scope-option.ts";
 import { sqlLiteral, sqlOneOf } from "./sql-text.ts";
@@ -23,7 +23,7 @@ const COLUMNS = ["id", "target", "idempotency_key", "last_failure", "completion_
 const PAGE_MAX = 500;
 
 export function searchCommand(): Command {
-  const command = watchedCommand("search", "find invocations, services and deployments by a text")
+  const command = watchableCommand("search", "find invocations, services and deployments by a text")
     .argument("<text>", "part of an input, result, id, name, key or error")
     .option("--limit <count>", "invocations at most", "50")
     .option("--no-payloads", "leave inputs and results out of --json");
@@ -64,10 +64,11 @@ export function searchCommand(): Command {
         )
         .filter(({ id, what }) => id.includes(text) || what.includes(text));
       const unlisted = invocations.map(({ id }) => id).filter((id) => !listed.has(id));
-      const explained = await findExplanations(unlisted, run);
+      const explained = await fetchStateExplanations(unlisted, run);
       const called = invocations.map(({ id, target, status, scope }): SearchResult => {
         const { about, found: match } = listed.get(id) ?? {};
-        const { state = stateOfStatus(status) } = listed.get(id) ?? explained.get(id) ?? {};
+        const { state = displayStateOfSqlStatus(status) } =
+          listed.get(id) ?? explained.get(id) ?? {};
         const details = { state, scope, about, match };
         return { kind: "invocation", id, what: `${target}, ${status}`, ...details };
       });
@@ -79,7 +80,7 @@ export function searchCommand(): Command {
         const shown = state === undefined ? what : what.replace(/[\w-]+$/, state);
         if (row === undefined) return [kind, id, shown, ...(listed.size === 0 ? [] : ["", ""])];
         const match = row.found ? `${row.found.in}: ${shorten(row.found.text)}` : (row.error ?? "");
-        return [kind, id, shown, printInputSummary(row), match];
+        return [kind, id, shown, formatInputSummary(row), match];
       };
       const headers = ["KIND", "ID", "WHAT", ...(listed.size === 0 ? [] : ["ABOUT", "FOUND IN"])];
       run.report({ found }, () => tableWithScopes(run, headers, found, cellsOf));

@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import { readJsonText, reformatJson, splitJsonArray, splitJsonObject } from "#base/json-text";
 import { plural } from "#base/plural";
-import { type CommandRun, watchedCommand, withAction } from "../command.ts";
+import { type CommandRun, watchableCommand, withAction } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
 
 export function sqlCommand(): Command {
-  const command = watchedCommand("sql", "query invocations, journals, state and more with SQL")
+  const command = watchableCommand("sql", "query invocations, journals, state and more with SQL")
     .argument("<query>", "such as 'SELECT id, status FROM sys_invocation LIMIT 5'")
     .option("--jsonl", "print a JSON object per line");
   withAction<{ readonly jsonl?: true }>(command, (run) => printQuery(run, run.parameters[0] ?? ""));
@@ -25,7 +25,7 @@ export async function printQuery(run: CommandRun<{ jsonl?: true }>, query: strin
 }
 
 function describeCommand(): Command {
-  const command = watchedCommand("describe", "list the tables, or the columns of one").argument(
+  const command = watchableCommand("describe", "list the tables, or the columns of one").argument(
     "[table]",
     "such as sys_invocation",
   );

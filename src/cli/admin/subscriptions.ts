@@ -14,19 +14,19 @@ import type {
 import {
   adminCommand,
   type CommandRun,
-  changingCommand,
   commandGroup,
-  watchedCommand,
+  mutatingCommand,
+  watchableCommand,
   withAction,
   withRequestTimeout,
 } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
 import { editText } from "./editor.ts";
 import {
+  formatProperties,
   type Properties,
-  parsePairs,
+  parseKeyValueArguments,
   parseProperties,
-  printProperties,
   readProperties,
 } from "./properties-file.ts";
 
@@ -83,15 +83,15 @@ async function optionsOf(
   const { fromFile, edit } = run.options;
   const filed =
     fromFile === undefined ? {} : await readProperties(fromFile, (text) => run.note(text));
-  const options = { ...filed, ...parsePairs(pairs) };
+  const options = { ...filed, ...parseKeyValueArguments(pairs) };
   if (edit !== true) return options;
   const use = async (edited: string) => parseProperties(edited, "the edited text");
-  const text = `# Options of the subscription, as NAME=VALUE\n${printProperties(options)}`;
+  const text = `# Options of the subscription, as NAME=VALUE\n${formatProperties(options)}`;
   return editText({ text, extension: "properties", use }, run.environment.variables);
 }
 
 function listCommand(): Command {
-  const command = watchedCommand("list", "list the subscriptions with their state and lag")
+  const command = watchableCommand("list", "list the subscriptions with their state and lag")
     .alias("ls")
     .option("--source <uri>", "only those that read from there")
     .option("--sink <uri>", "only those that call this handler");
@@ -120,7 +120,7 @@ function listCommand(): Command {
 }
 
 function createCommand(): Command {
-  const command = changingCommand("create", "turn the records of a source into calls")
+  const command = mutatingCommand("create", "turn the records of a source into calls")
     .argument("<source>", "kafka://CLUSTER/TOPIC, or postgres://USER@HOST/DATABASE?table=TABLE")
     .argument("[sink]", "service://SERVICE/HANDLER")
     .option("--id <id>", "id to give it, such as that of a deleted one")
@@ -151,7 +151,7 @@ function createCommand(): Command {
 }
 
 function describeCommand(): Command {
-  const command = watchedCommand("describe", "show options, lag and trouble of a subscription")
+  const command = watchableCommand("describe", "show options, lag and trouble of a subscription")
     .alias("get")
     .argument(...ID);
   return withAction(command, async (run) => {
@@ -192,7 +192,7 @@ function describe(run: CommandRun, status: SubscriptionStatus): string {
 }
 
 function changeCommand(): Command {
-  const command = changingCommand("change", "change options, such as a password")
+  const command = mutatingCommand("change", "change options, such as a password")
     .argument(...ID)
     .option("--unset <names...>", "options to remove");
   return withAction<OptionFlags & { readonly unset?: readonly string[] }>(
@@ -214,7 +214,7 @@ function changeCommand(): Command {
 }
 
 function switchCommand(verb: "pause" | "resume", description: string, outcome: string): Command {
-  return withAction(changingCommand(verb, description).argument(...ID), async (run) => {
+  return withAction(mutatingCommand(verb, description).argument(...ID), async (run) => {
     const { id } = await run.client.call<SubscriptionBody>(pathOf(run));
     if (run.options.dryRun === true) {
       run.report({ id, dry_run: true }, `Would ${verb} ${id}`);
@@ -226,7 +226,7 @@ function switchCommand(verb: "pause" | "resume", description: string, outcome: s
 }
 
 function seekCommand(): Command {
-  const command = changingCommand("seek", "repeat or skip records of a Kafka topic")
+  const command = mutatingCommand("seek", "repeat or skip records of a Kafka topic")
     .argument(...ID)
     .argument(
       "<position>",
@@ -261,7 +261,7 @@ function seekCommand(): Command {
 }
 
 function deleteCommand(): Command {
-  const command = changingCommand("delete", "delete a subscription; the calls that it made go on")
+  const command = mutatingCommand("delete", "delete a subscription; the calls that it made go on")
     .alias("rm")
     .argument(...ID);
   return withAction(command, async (run) => {

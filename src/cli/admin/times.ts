@@ -1,5 +1,5 @@
 /** Formats times for display. */
-import { formatAge } from "../operator/operator-values.ts";
+import { formatRoundedDuration } from "../operator/operator-values.ts";
 
 /** The values of `--time-format`. */
 export const TIME_FORMATS = ["human", "iso8601", "rfc2822"] as const;
@@ -25,7 +25,7 @@ export class TimeFormatter {
     // RFC 2822 requires a numeric offset.
     if (this.#format === "rfc2822") return new Date(atMs).toUTCString().replace("GMT", "+0000");
     const difference = atMs - this.#nowMs;
-    const age = formatAge(Math.abs(difference)) as string;
+    const age = formatRoundedDuration(Math.abs(difference)) as string;
     return difference > 0 ? `in ${age}` : `${age} ago`;
   }
 
@@ -35,6 +35,6 @@ export class TimeFormatter {
    */
   since(text: string | undefined): string | undefined {
     if (text === undefined || this.#format !== "human") return this.at(text);
-    return formatAge(Math.max(0, this.#nowMs - Date.parse(text)));
+    return formatRoundedDuration(Math.max(0, this.#nowMs - Date.parse(text)));
   }
 }

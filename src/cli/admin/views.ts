@@ -7,8 +7,8 @@ import { parseFilter } from "#core/filter-words/index";
 import {
   adminCommand,
   type CommandRun,
-  changingCommand,
   commandGroup,
+  mutatingCommand,
   withAction,
 } from "../command.ts";
 import { notFound, usageError } from "../operator/operator-error.ts";
@@ -54,7 +54,7 @@ interface SaveOptions {
 }
 
 function saveCommand(): Command {
-  const command = changingCommand("save", "save a filter, query or page, and print its link")
+  const command = mutatingCommand("save", "save a filter, query or page, and print its link")
     .argument("<name>", "name of the view")
     .argument("[words...]", "filter words, as for `stet invocations list`")
     .option("--sql <query>", "save this query instead")
@@ -107,7 +107,7 @@ function showCommand(): Command {
 }
 
 function deleteCommand(): Command {
-  const command = changingCommand("delete", "delete a view, for everyone")
+  const command = mutatingCommand("delete", "delete a view, for everyone")
     .alias("rm")
     .argument("<name>", "name of the view");
   return withAction(command, async (run) => {

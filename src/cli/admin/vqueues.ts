@@ -2,9 +2,9 @@ import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import {
   type CommandRun,
-  changingCommand,
   commandGroup,
-  watchedCommand,
+  mutatingCommand,
+  watchableCommand,
   withAction,
 } from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
@@ -72,7 +72,7 @@ function changeCommands(): Command[] {
     ["resume", "resume a queue", "Resumed"],
   ] as const;
   return verbs.map(([verb, description, done]) => {
-    const command = changingCommand(verb, description).argument("<id>", "id of the queue");
+    const command = mutatingCommand(verb, description).argument("<id>", "id of the queue");
     return withAction(command, async (run) => {
       const { client, options, parameters } = run;
       const [id = ""] = parameters;
@@ -90,7 +90,7 @@ function changeCommands(): Command[] {
 const BUSIEST_FIRST = "num_inbox + num_running DESC, num_suspended + num_paused DESC, id";
 
 function listCommand(): Command {
-  const command = watchedCommand("list", "list the queues, the busiest first")
+  const command = watchableCommand("list", "list the queues, the busiest first")
     .alias("ls")
     .option("--limit <count>", "so many at most", "100");
   return withAction<ListOptions>(command, async (run) => {
@@ -103,7 +103,7 @@ function listCommand(): Command {
 }
 
 function describeCommand(): Command {
-  const command = watchedCommand("describe", "show a queue with its calls")
+  const command = watchableCommand("describe", "show a queue with its calls")
     .alias("get")
     .argument("<id>", "id of the queue")
     .option("--limit <count>", "entries at most", "100")

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { VersionReply } from "#core/api-types/server";
 import { adminCommand, withAction } from "../command.ts";
-import { findAdmin } from "./admin-address.ts";
+import { resolveAdminAddress } from "./admin-address.ts";
 import { findLogin } from "./saved-logins.ts";
 
 export function whoamiCommand(): Command {
@@ -11,7 +11,7 @@ export function whoamiCommand(): Command {
   );
   return withAction(command, async (run) => {
     const { client, options, environment } = run;
-    const address = findAdmin(options, environment.variables);
+    const address = resolveAdminAddress(options, environment.variables);
     const login = findLogin(address.folder, address.admin);
     const version = await client.call<VersionReply>("/version");
     await client.fetch("/health");

@@ -1,20 +1,20 @@
 import type { Command } from "commander";
 import type { BackupList, BackupStatus } from "#core/api-types/backups";
-import { commandGroup, operatorCommand, withAction, withConfirmation } from "../command.ts";
+import { commandGroup, operatorCommand, withAction, withYesFlagInHelp } from "../command.ts";
 import { notFound } from "../operator/operator-error.ts";
-import { type BackupSourceOptions, backupSourceCommand } from "./backup-options.ts";
+import { type BackupSourceOptions, commandWithBackupSource } from "./backup-options.ts";
 import { callBackupService } from "./call-backup-service.ts";
-import { createCommand } from "./create-backup.ts";
+import { createBackupCommand } from "./create-backup.ts";
 import { describeBackupList, describeBackupStatus } from "./describe-backups.ts";
-import { readLocalTime } from "./point-in-time.ts";
+import { currentTimeAndZone } from "./point-in-time.ts";
 import { restoreCommand } from "./restore-backup.ts";
-import { verifyCommand } from "./verify-backup.ts";
+import { verifyBackupCommand } from "./verify-backup.ts";
 
 export function backupCommands(): Command {
   return commandGroup("backup", "consistent backups, and restores to any moment", [
-    createCommand(),
+    createBackupCommand(),
     listCommand(),
-    verifyCommand(),
+    verifyBackupCommand(),
     restoreCommand(),
     deleteCommand(),
     takeOverCommand(),
@@ -22,7 +22,7 @@ export function backupCommands(): Command {
 }
 
 function listCommand(): Command {
-  const command = backupSourceCommand(
+  const command = commandWithBackupSource(
     "list",
     "show the backups, and the moments that can be restored",
   ).alias("ls");
@@ -35,13 +35,13 @@ function listCommand(): Command {
       location === undefined
         ? foldersOf(await queryClusterBackups<BackupList>(run, "list"))
         : await withStore(run, location, listBackups);
-    const texts = clusters.map((list) => describeBackupList(list, readLocalTime()));
+    const texts = clusters.map((list) => describeBackupList(list, currentTimeAndZone()));
     run.report({ clusters }, texts.join("\n\n") || `There are no backups at ${location}.`);
   });
 }
 
 function deleteCommand(): Command {
-  const command = withConfirmation(operatorCommand("delete", "delete a backup of this cluster"))
+  const command = withYesFlagInHelp(operatorCommand("delete", "delete a backup of this cluster"))
     .alias("rm")
     .argument("<name>", 'as "stet backup list" shows it')
     .option("--dry-run", "only show what would be deleted");
@@ -75,7 +75,7 @@ From then on, the backups in the folder have the keys and tokens of this cluster
 removes them.`;
 
 function takeOverCommand(): Command {
-  const command = withConfirmation(
+  const command = withYesFlagInHelp(
     operatorCommand("take-over", "let this cluster write to a folder that another one has used"),
   )
     .argument("[fingerprint]", 'name of the folder, as "stet backup list --from" shows it')
@@ -87,7 +87,7 @@ function takeOverCommand(): Command {
         "tokens of this cluster, whose retention removes them.",
     );
     const status = await callBackupService<BackupStatus>(run, "takeOver", { fingerprint });
-    run.report(status, () => describeBackupStatus(status, readLocalTime()));
+    run.report(status, () => describeBackupStatus(status, currentTimeAndZone()));
   });
 }
 

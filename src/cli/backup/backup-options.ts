@@ -12,7 +12,7 @@ export interface RestorePointOptions extends BackupSourceOptions {
 }
 
 /** Creates a command that reads backups. It needs no cluster if its options give their location. */
-export function backupSourceCommand(name: string, description: string): Command {
+export function commandWithBackupSource(name: string, description: string): Command {
   return operatorCommand(name, description)
     .option("--from <place>", "where the backups are: an s3://, gs:// or az:// URL, or a folder")
     .option(
@@ -25,8 +25,8 @@ export function backupSourceCommand(name: string, description: string): Command 
  * Creates a command that reads backups, and selects a backup by name or a point in time with
  * `--at`.
  */
-export function restorePointCommand(name: string, description: string): Command {
-  return backupSourceCommand(name, description)
+export function commandWithRestorePoint(name: string, description: string): Command {
+  return commandWithBackupSource(name, description)
     .argument("[name]", "of a backup; without it and --at, the newest moment that can be restored")
     .option("--at <time>", 'such as "today 14:05", "10 minutes ago", 2026-01-31T14:05:00Z');
 }

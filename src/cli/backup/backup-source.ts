@@ -25,8 +25,8 @@ import type { CommandRun } from "../command.ts";
 import { OperatorError, usageError } from "../operator/operator-error.ts";
 import type { BackupSourceOptions, RestorePointOptions } from "./backup-options.ts";
 import { callBackupService } from "./call-backup-service.ts";
-import { formatPointInTime, parsePointInTime, readLocalTime } from "./point-in-time.ts";
-import type { NodeSettings } from "./restored-settings.ts";
+import { currentTimeAndZone, formatPointInTime, parsePointInTime } from "./point-in-time.ts";
+import type { NodeConfigOverrides } from "./restored-settings.ts";
 
 export { listBackups, verifyRestorePoint } from "#backup/backups/index";
 
@@ -43,7 +43,7 @@ const ISO_TIMES = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z/g;
  */
 export async function readConfiguration(
   { options, environment }: CommandRun<BackupSourceOptions>,
-  settings: Partial<NodeSettings> = { omits: (key) => TLS_KEYS.test(key) },
+  settings: Partial<NodeConfigOverrides> = { omits: (key) => TLS_KEYS.test(key) },
 ): Promise<LoadedConfiguration> {
   const { ConfigurationError, loadConfiguration } = await import("#platform/config/index");
   try {
@@ -92,7 +92,7 @@ function urlOf(location: string): string {
  * Opens a backup location read-only, with the credentials from the configuration or the
  * environment.
  */
-export async function withStore<T>(
+export async function withBackupStore<T>(
   run: CommandRun<BackupSourceOptions>,
   location: string,
   use: (root: ObjectStore) => Promise<T>,
@@ -122,7 +122,7 @@ export async function withStore<T>(
  */
 function rewordForCommand(error: unknown): unknown {
   if (!(error instanceof ServerError)) return error;
-  const { zone } = readLocalTime();
+  const { zone } = currentTimeAndZone();
   const message = error.message.replace(ISO_TIMES, (time) => formatPointInTime(time, zone));
   const isOfStore = error.code.startsWith("OBJECT_STORE_");
   const advice = "Check the place, the network to it, and the credentials";
@@ -136,12 +136,12 @@ export async function withRestorePoint<T>(
 ): Promise<T> {
   const [name] = run.parameters;
   const { at } = run.options;
-  const atMs = at === undefined ? undefined : parsePointInTime(at, readLocalTime());
+  const atMs = at === undefined ? undefined : parsePointInTime(at, currentTimeAndZone());
   const given = await findBackupLocation(run);
   const status =
     given === undefined ? await queryClusterBackups<BackupStatus>(run, "status") : undefined;
   const { destination: location = given ?? status?.location ?? "", heir } = status?.inherited ?? {};
-  return await withStore(run, location, async (root) => {
+  return await withBackupStore(run, location, async (root) => {
     const point = await chooseRestorePoint(root, { name, atMs, heir });
     const { store, manifest, timeMs } = point;
     const time = new Date(timeMs).toISOString();
@@ -154,7 +154,7 @@ export async function withRestorePoint<T>(
  * @returns the ID of the required master key, if no master key is configured
  * @throws ServerError `BACKUP_KEY_MISMATCH`
  */
-export async function tryMasterKey(
+export async function checkBackupMasterKey(
   run: CommandRun<BackupSourceOptions>,
   { store }: RestorePoint,
 ): Promise<string | undefined> {

@@ -3,10 +3,10 @@ import { formatSize } from "#base/format-size";
 import type { BackupList, BackupName, BackupStatus, BackupSummary } from "#core/api-types/backups";
 import { type CommandRun, operatorCommand, withAction } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
-import { formatAge } from "../operator/operator-values.ts";
+import { formatRoundedDuration } from "../operator/operator-values.ts";
 import { callBackupService } from "./call-backup-service.ts";
-import { formatPointInTime, readLocalTime } from "./point-in-time.ts";
-import { showProgress } from "./progress.ts";
+import { currentTimeAndZone, formatPointInTime } from "./point-in-time.ts";
+import { createProgressPrinter } from "./progress.ts";
 
 interface CreateOptions {
   readonly name?: string;
@@ -26,7 +26,7 @@ const PERMANENT_ERRORS: ReadonlySet<string> = new Set([
 const REMARKS = `
 The cluster goes on working meanwhile. Ctrl-C ends the waiting, not the backup.`;
 
-export function createCommand(): Command {
+export function createBackupCommand(): Command {
   const command = operatorCommand("create", "back up all partitions, as of one moment")
     .option("--name <name>", "name of the backup; by default its time")
     .option("--full", "also write the parts that have not changed since the last backup")
@@ -46,9 +46,9 @@ export function createCommand(): Command {
     const { time, bytes, writtenBytes, durationMs } = backup;
     run.report(
       backup,
-      `Backup "${name}" has everything up to ${formatPointInTime(time, readLocalTime().zone)}: ` +
+      `Backup "${name}" has everything up to ${formatPointInTime(time, currentTimeAndZone().zone)}: ` +
         `${formatSize(bytes)}, of which ${formatSize(writtenBytes)} were written, in ` +
-        `${formatAge(Math.round(durationMs))}.`,
+        `${formatRoundedDuration(Math.round(durationMs))}.`,
     );
     return 0;
   });
@@ -56,7 +56,7 @@ export function createCommand(): Command {
 
 async function awaitBackup(run: CommandRun, name: string): Promise<BackupSummary> {
   const { environment } = run;
-  const show = showProgress(run);
+  const show = createProgressPrinter(run);
   let respondedAtMs = environment.monotonicMs();
   try {
     for (;;) {

@@ -7,12 +7,12 @@ import type {
   RestoredBackup,
   RestoredDataCounts,
 } from "#core/api-types/backups";
-import { formatAge } from "../operator/operator-values.ts";
+import { formatRoundedDuration } from "../operator/operator-values.ts";
 import { renderTable } from "../operator/table.ts";
-import { formatPointInTime, type LocalTime } from "./point-in-time.ts";
+import { type CurrentTimeAndZone, formatPointInTime } from "./point-in-time.ts";
 
 /** Describes the backups of one cluster, and the points in time that can be restored. */
-export function describeBackupList(list: BackupList, { zone }: LocalTime): string {
+export function describeBackupList(list: BackupList, { zone }: CurrentTimeAndZone): string {
   const { clusterName, location, backups, windows } = list;
   const title = `Cluster "${clusterName}", at ${location}`;
   if (backups.length === 0) return `${title}\n\nNo backups yet: "stet backup create" makes one.`;
@@ -23,7 +23,7 @@ export function describeBackupList(list: BackupList, { zone }: LocalTime): strin
       formatPointInTime(backup.time, zone),
       formatSize(backup.bytes),
       formatSize(backup.writtenBytes),
-      formatAge(Math.round(backup.durationMs)),
+      formatRoundedDuration(Math.round(backup.durationMs)),
       backup.partitionCount,
       backup.build,
       backup.format,
@@ -43,12 +43,13 @@ export function describeBackupList(list: BackupList, { zone }: LocalTime): strin
 }
 
 /** Returns the lines about backups in a cluster's status. */
-export function describeBackupStatus(status: BackupStatus, { nowMs }: LocalTime): string {
+export function describeBackupStatus(status: BackupStatus, { nowMs }: CurrentTimeAndZone): string {
   const { location, count, last, running, failure, intervalMs, archive } = status;
   const { gap, isTaken, keysFailure, inherited } = status;
   if (isTaken) return `Backups: none are made, since another copy writes to ${location}`;
-  const age = (time: string) => formatAge(Math.max(0, nowMs - Date.parse(time)));
-  const rhythm = intervalMs === undefined ? "only on request" : `every ${formatAge(intervalMs)}`;
+  const age = (time: string) => formatRoundedDuration(Math.max(0, nowMs - Date.parse(time)));
+  const rhythm =
+    intervalMs === undefined ? "only on request" : `every ${formatRoundedDuration(intervalMs)}`;
   return [
     `Backups: ${count} at ${location}, ${rhythm}`,
     inherited && `  Inherited: ${inherited.count}, of the cluster that this one has replaced`,
@@ -75,9 +76,9 @@ function describeArchive(
 }
 
 /** Describes the backup that a cluster was, or will be, restored from. */
-export function describeOrigin(
+export function describeRestoredBackup(
   { name, location, time }: RestoredBackup,
-  { zone }: LocalTime,
+  { zone }: CurrentTimeAndZone,
 ): string {
   return `backup "${name}" at ${location}, as of ${formatPointInTime(time, zone)}`;
 }

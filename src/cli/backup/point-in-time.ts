@@ -3,7 +3,7 @@ import { parseDurationMs } from "#base/duration";
 import { usageError } from "../operator/operator-error.ts";
 
 /** The current time and the local time zone. */
-export interface LocalTime {
+export interface CurrentTimeAndZone {
   readonly nowMs: number;
   /** An IANA time zone, such as `Europe/Berlin`. */
   readonly zone: string;
@@ -16,7 +16,7 @@ const ZONE = /(?<zone>Z|UTC|GMT|[+-]\d\d(?::?\d\d)?|[a-z]+\/[\w/+-]+)/.source;
 const MOMENT = new RegExp(`^(?:${DAY})?${CLOCK}(?: ?(?<half>[ap]m)\\b)?(?: ?${ZONE})?$`, "i");
 
 /** Returns the current time and the time zone of this process. */
-export function readLocalTime(): LocalTime {
+export function currentTimeAndZone(): CurrentTimeAndZone {
   const zone: string | undefined = new Intl.DateTimeFormat().resolvedOptions().timeZone;
   return { nowMs: Date.now(), zone: zone === undefined || zone === "Etc/Unknown" ? "UTC" : zone };
 }
@@ -26,7 +26,7 @@ export function readLocalTime(): LocalTime {
  * 14:05`, or ISO 8601.
  * @throws OperatorError `USAGE` if the time is invalid, ambiguous or in the future
  */
-export function parsePointInTime(typed: string, present: LocalTime): number {
+export function parsePointInTime(typed: string, present: CurrentTimeAndZone): number {
   const text = typed.trim().replace(/\s+/g, " ");
   const atMs = readAgo(text, present) ?? readClock(text, present);
   if (atMs === undefined || Number.isNaN(new Date(atMs).getTime())) {
@@ -51,7 +51,7 @@ export function formatPointInTime(at: number | string, zone: string): string {
   return `${clock.replace("T", " ")} ${offset === "+00:00" ? "UTC" : offset}`;
 }
 
-function readAgo(text: string, { nowMs }: LocalTime): number | undefined {
+function readAgo(text: string, { nowMs }: CurrentTimeAndZone): number | undefined {
   const duration = /^(.+) ago$/.exec(text.toLowerCase())?.[1]?.replace(/^an? /, "1 ");
   try {
     return duration === undefined ? undefined : nowMs - Math.round(parseDurationMs(duration));
@@ -60,7 +60,7 @@ function readAgo(text: string, { nowMs }: LocalTime): number | undefined {
   }
 }
 
-function readClock(text: string, present: LocalTime): number | undefined {
+function readClock(text: string, present: CurrentTimeAndZone): number | undefined {
   const found = MOMENT.exec(text)?.groups;
   if (found === undefined) return undefined;
   const { day = "today", minute, second = "00", part = "", half } = found;
@@ -86,7 +86,7 @@ function hourOf(hour: number, half: string | undefined): number {
   return hour > 12 ? Number.NaN : (hour % 12) + (half === "pm" ? 12 : 0);
 }
 
-function dateOf(day: string, { nowMs, zone }: LocalTime): string {
+function dateOf(day: string, { nowMs, zone }: CurrentTimeAndZone): string {
   if (day !== "today" && day !== "yesterday") return day;
   const clockMs = nowMs + offsetMsOf(offsetAt(nowMs, zone)) - (day === "today" ? 0 : DAY_MS);
   return new Date(clockMs).toISOString().slice(0, 10);

@@ -8,7 +8,10 @@ const STATUS_MS = 100;
 /**
  * Returns a function that shows progress at a limited rate. An empty text clears the status line.
  */
-export function showProgress({ terminal, environment }: CommandRun): (text: string) => void {
+export function createProgressPrinter({
+  terminal,
+  environment,
+}: CommandRun): (text: string) => void {
   let shownAtMs = environment.monotonicMs();
   return (text) => {
     if (text === "") return terminal.status("");

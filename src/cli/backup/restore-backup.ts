@@ -4,14 +4,14 @@ import process from "node:process";
 import type { Command } from "commander";
 import type { RestoredBackup } from "#core/api-types/backups";
 import type { StetConfiguration } from "#platform/config/index";
-import { type CommandRun, withAction, withConfirmation } from "../command.ts";
+import { type CommandRun, withAction, withYesFlagInHelp } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { formatReplication, parseCount, parseReplication } from "../operator/operator-values.ts";
-import { type RestorePointOptions, restorePointCommand } from "./backup-options.ts";
-import { describeOrigin } from "./describe-backups.ts";
-import { formatPointInTime, parsePointInTime, readLocalTime } from "./point-in-time.ts";
-import { type ReadyNode, runRestoredNode } from "./restored-node.ts";
-import { type NodeSettings, restoredNodeSettings } from "./restored-settings.ts";
+import { commandWithRestorePoint, type RestorePointOptions } from "./backup-options.ts";
+import { describeRestoredBackup } from "./describe-backups.ts";
+import { currentTimeAndZone, formatPointInTime, parsePointInTime } from "./point-in-time.ts";
+import { type ReadyRestoredNode, runRestoredNode } from "./restored-node.ts";
+import { type NodeConfigOverrides, restoredNodeOverrides } from "./restored-settings.ts";
 
 interface RestoreOptions extends RestorePointOptions {
   readonly paused?: true;
@@ -40,8 +40,8 @@ const REPLACING = [
 ];
 
 export function restoreCommand(): Command {
-  const command = withConfirmation(
-    restorePointCommand("restore", "start a new cluster from a backup, as of any moment"),
+  const command = withYesFlagInHelp(
+    commandWithRestorePoint("restore", "start a new cluster from a backup, as of any moment"),
   )
     .option("--paused", 'run nothing until "stet cluster resume"')
     .option("--replace", "replace a lost cluster: use the configured folder, ports and destination")
@@ -66,7 +66,7 @@ export function restoreCommand(): Command {
       return chosen;
     });
     const purpose = replace ? "replace" : "drill";
-    const settings = restoredNodeSettings({ purpose, origin, isPaused, overrides });
+    const settings = restoredNodeOverrides({ purpose, origin, isPaused, overrides });
     const { configuration, omitted } = await readConfiguration(run, settings);
     const folder = resolve(configuration.node.baseFolder);
     refuseData(folder, configuration.node);
@@ -122,11 +122,11 @@ function describePlan(
 ): string {
   const warning = defaultReplication.nodeCopies === 1 ? ONE_COPY : "";
   const replication = `Replication: ${formatReplication(defaultReplication)}${warning}`;
-  const present = readLocalTime();
+  const present = currentTimeAndZone();
   const requestedTime =
     options.at && formatPointInTime(parsePointInTime(options.at, present), present.zone);
   return [
-    `Restoring ${describeOrigin(plan, present)}`,
+    `Restoring ${describeRestoredBackup(plan, present)}`,
     ...(requestedTime ? [`You asked for ${requestedTime}.`] : []),
     `Data: ${plan.folder}`,
     ...(options.replace ? [replication] : []),
@@ -139,7 +139,10 @@ function describePlan(
 async function restore(
   run: CommandRun<RestoreOptions>,
   plan: Plan,
-  { settings, node }: { readonly settings: NodeSettings; readonly node: StetConfiguration["node"] },
+  {
+    settings,
+    node,
+  }: { readonly settings: NodeConfigOverrides; readonly node: StetConfiguration["node"] },
 ): Promise<0 | 1> {
   const { folder } = plan;
   const { replace } = run.options;
@@ -179,7 +182,7 @@ async function restore(
   return exitCode;
 }
 
-function describeNext({ replace }: RestoreOptions, node: ReadyNode): string {
+function describeNext({ replace }: RestoreOptions, node: ReadyRestoredNode): string {
   const { addresses } = node;
   // The cluster can be paused even without --paused, if the source cluster is still running.
   const paused = node.isPaused();

@@ -4,13 +4,13 @@ import { join } from "node:path";
 import { formatSize } from "#base/format-size";
 import type { RestoredDataCounts } from "#core/api-types/backups";
 import type { CommandRun } from "../command.ts";
-import { formatAge } from "../operator/operator-values.ts";
+import { formatRoundedDuration } from "../operator/operator-values.ts";
 import type { BackupSourceOptions } from "./backup-options.ts";
-import { showProgress } from "./progress.ts";
-import type { NodeSettings } from "./restored-settings.ts";
+import { createProgressPrinter } from "./progress.ts";
+import type { NodeConfigOverrides } from "./restored-settings.ts";
 
 /** A restored node that is ready for requests. */
-export interface ReadyNode {
+export interface ReadyRestoredNode {
   /** The URLs of the node's ports. */
   readonly addresses: { readonly ingress: string; readonly admin: string; readonly node: string };
   isPaused(): boolean;
@@ -18,14 +18,14 @@ export interface ReadyNode {
 }
 
 /** Options for running a node in the command's process, in the same way as `stet server`. */
-export interface RunNodeOptions extends NodeSettings {
+export interface RunNodeOptions extends NodeConfigOverrides {
   readonly configFile: string | undefined;
   /** Default values by key, which the configuration overrides. */
   readonly defaults: Readonly<Record<string, unknown>>;
   /** Resolves when the node should stop. Signals also stop it. */
   readonly stopped?: Promise<void>;
   writeLog(line: string): void;
-  onReady(node: ReadyNode): void;
+  onReady(node: ReadyRestoredNode): void;
 }
 
 const PROGRESS_MS = 1_000;
@@ -40,10 +40,10 @@ export async function runRestoredNode(
   request: Omit<RunNodeOptions, "configFile" | "writeLog">,
 ): Promise<0 | 1> {
   const { environment, terminal, options } = run;
-  const show = showProgress(run);
+  const show = createProgressPrinter(run);
   const startedAtMs = environment.monotonicMs();
   const timer = setInterval(() => {
-    const age = formatAge(Math.round(environment.monotonicMs() - startedAtMs));
+    const age = formatRoundedDuration(Math.round(environment.monotonicMs() - startedAtMs));
     show(`Restoring: ${formatSize(bytesIn(folder))} on disk after ${age}`);
   }, PROGRESS_MS);
   let isReady = false;

@@ -13,7 +13,7 @@ import type { RestoredBackup } from "#core/api-types/backups";
 export type RestorePurpose = "replace" | "drill" | "count";
 
 /** Overrides for a node's configuration, and a predicate for the configuration keys to ignore. */
-export interface NodeSettings {
+export interface NodeConfigOverrides {
   readonly flags: Readonly<Record<string, string | boolean>>;
   omits(key: string): boolean;
 }
@@ -51,7 +51,7 @@ const APART = { "bind-ip": "127.0.0.1", "advertised-host": "127.0.0.1", "listen-
 const FREE_PORTS = { "bind-port": "0", "admin.bind-port": "0", "ingress.bind-port": "0" };
 
 /** Returns a predicate for the configuration keys that a node with this purpose ignores. */
-export function ignoredConfigKeysFor(purpose: RestorePurpose): NodeSettings["omits"] {
+export function ignoredConfigKeysFor(purpose: RestorePurpose): NodeConfigOverrides["omits"] {
   return (key) => OMITTED[purpose].some((pattern) => pattern.test(key));
 }
 
@@ -64,12 +64,12 @@ export interface RestoredNodeOptions {
   readonly overrides: Readonly<Record<string, string | undefined>>;
 }
 
-export function restoredNodeSettings({
+export function restoredNodeOverrides({
   purpose,
   origin,
   isPaused,
   overrides,
-}: RestoredNodeOptions): NodeSettings {
+}: RestoredNodeOptions): NodeConfigOverrides {
   const given = Object.entries(overrides).filter(([, value]) => value !== undefined);
   return {
     omits: ignoredConfigKeysFor(purpose),

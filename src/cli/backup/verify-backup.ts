@@ -7,12 +7,12 @@ import { formatSize } from "#base/format-size";
 import type { RestoredBackup, RestoredDataCounts } from "#core/api-types/backups";
 import { type CommandRun, withAction } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
-import { type RestorePointOptions, restorePointCommand } from "./backup-options.ts";
-import { describeOrigin, describeRestoredContents } from "./describe-backups.ts";
-import { readLocalTime } from "./point-in-time.ts";
-import { showProgress } from "./progress.ts";
+import { commandWithRestorePoint, type RestorePointOptions } from "./backup-options.ts";
+import { describeRestoredBackup, describeRestoredContents } from "./describe-backups.ts";
+import { currentTimeAndZone } from "./point-in-time.ts";
+import { createProgressPrinter } from "./progress.ts";
 import { runRestoredNode } from "./restored-node.ts";
-import { restoredNodeSettings } from "./restored-settings.ts";
+import { restoredNodeOverrides } from "./restored-settings.ts";
 
 const REMARKS = `
 Reads everything that a restore would read, and compares the checksums; it writes nothing there.
@@ -20,19 +20,19 @@ If the backup is encrypted, it opens its keys with the master key of the configu
 The node of --start runs nothing, listens on free ports of 127.0.0.1, and keeps its data below
 TMPDIR until the command ends. Exit code 1 if the backup cannot be restored.`;
 
-export function verifyCommand(): Command {
-  const command = restorePointCommand("verify", "read a backup completely, and check it")
+export function verifyBackupCommand(): Command {
+  const command = commandWithRestorePoint("verify", "read a backup completely, and check it")
     .option("--start", "also restore it into a temporary node, and count what it holds")
     .addHelpText("after", REMARKS);
   return withAction<RestorePointOptions & { readonly start?: true }>(command, async (run) => {
     const { tryMasterKey, verifyRestorePoint, withRestorePoint } = await import(
       "./backup-source.ts"
     );
-    const show = showProgress(run);
+    const show = createProgressPrinter(run);
     const { origin, read, untriedMasterKey } = await withRestorePoint(
       run,
       async (chosen, point) => {
-        run.show(`Verifying ${describeOrigin(chosen, readLocalTime())}`);
+        run.show(`Verifying ${describeRestoredBackup(chosen, currentTimeAndZone())}`);
         const untriedMasterKey = await tryMasterKey(run, point);
         const reading = verifyRestorePoint(point, ({ bytes, totalBytes }) =>
           show(`Reading: ${formatSize(bytes)} of ${formatSize(totalBytes)}`),
@@ -71,7 +71,7 @@ async function startAndCount(
   const overrides = { "base-dir": folder };
   let counting: Promise<RestoredDataCounts> | undefined;
   const exitCode = await runRestoredNode(run, folder, {
-    ...restoredNodeSettings({ purpose: "count", origin, isPaused: true, overrides }),
+    ...restoredNodeOverrides({ purpose: "count", origin, isPaused: true, overrides }),
     defaults: { "log-filter": "error", "log-format": "compact" },
     stopped,
     onReady: (node) => {

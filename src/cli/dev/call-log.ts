@@ -86,7 +86,7 @@ export class CallLog {
     }
     const nowMs = this.#options.nowMs();
     const inMs = Math.max(0, nextStartAtMs - nowMs);
-    const text = describeProgress(progress, {
+    const text = describeInvocationProgress(progress, {
       tookMs: nowMs - progress.createdAtMs,
       inMs,
       failures,
@@ -125,7 +125,7 @@ interface Times {
  * Describes an invocation's state in one line. Returns undefined for states not worth printing,
  * since most calls end right after they start.
  */
-export function describeProgress(
+export function describeInvocationProgress(
   { state, failure, attemptCount }: InvocationProgress,
   { tookMs, inMs, failures }: Times,
 ): string | undefined {

@@ -27,7 +27,7 @@ const CHECK_TIMEOUT_MS = 10_000;
  * Replays a sample of unfinished calls against the service's new code, and returns warning lines
  * for those that would break. Returns none if the check itself fails.
  */
-export async function checkWaitingCalls(check: Check): Promise<readonly string[]> {
+export async function replayUnfinishedCalls(check: Check): Promise<readonly string[]> {
   const { admin, uri, usesHttp1, signal } = check;
   try {
     // Skip the check for a new project, which has no calls and should not wait for the SQL engine

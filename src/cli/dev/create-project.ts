@@ -3,9 +3,9 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { basename, delimiter, dirname, join, relative, resolve } from "node:path";
 import type { Language, ProjectTemplate } from "./templates.ts";
-import { TEMPLATES } from "./templates.ts";
+import { PROJECT_TEMPLATES } from "./templates.ts";
 
-export interface NewProject {
+export interface NewProjectOptions {
   readonly folder: string;
   readonly language: Language;
   /** Whether to install the project's dependencies. */
@@ -18,10 +18,10 @@ export interface NewProject {
 const NO_CONTENT = new Set([".git", ".DS_Store"]);
 
 /** Creates the project, and returns the exit code. */
-export function createProject(options: NewProject): 0 | 1 {
+export function createProject(options: NewProjectOptions): 0 | 1 {
   const { folder, language, installs, environment, write } = options;
   const path = resolve(folder);
-  const template: ProjectTemplate = withPackageManager(TEMPLATES[language], environment);
+  const template: ProjectTemplate = withPackageManager(PROJECT_TEMPLATES[language], environment);
   mkdirSync(path, { recursive: true });
   if (readdirSync(path).some((name) => !NO_CONTENT.has(name))) {
     write(`There is something in ${path} already: name a new folder\n`);
@@ -54,7 +54,7 @@ export function createProject(options: NewProject): 0 | 1 {
  */
 function withPackageManager(
   template: ProjectTemplate,
-  environment: NewProject["environment"],
+  environment: NewProjectOptions["environment"],
 ): ProjectTemplate {
   const { npm_config_user_agent: agent = "", PATH = "" } = environment;
   const isThere = (name: string): boolean =>
@@ -72,7 +72,7 @@ function withPackageManager(
  * Returns the command that runs Stet in the new folder. Package managers add `stet` to the PATH of
  * their child processes only.
  */
-function callStet(folder: string, environment: NewProject["environment"]): string {
+function callStet(folder: string, environment: NewProjectOptions["environment"]): string {
   const { npm_config_user_agent: agent = "" } = environment;
   if (agent.startsWith("npm/")) return "npx stet";
   const above = join(relative(folder, process.cwd()), "node_modules", ".bin", "stet");
@@ -80,7 +80,11 @@ function callStet(folder: string, environment: NewProject["environment"]): strin
 }
 
 /** Runs the install commands, and returns those that failed or did not run. */
-function install({ install }: ProjectTemplate, folder: string, { environment, write }: NewProject) {
+function install(
+  { install }: ProjectTemplate,
+  folder: string,
+  { environment, write }: NewProjectOptions,
+) {
   for (const [index, words] of install.entries()) {
     const [program = "", ...parameters] = words;
     write(`Running ${words.join(" ")}\n`);

@@ -7,18 +7,18 @@ import { styleText } from "node:util";
 import type { PartitionHost } from "#runtime/partition/index";
 import { CallLog } from "./call-log.ts";
 import { describeLogLine } from "./describe-log-line.ts";
-import { exampleCall } from "./example-call.ts";
+import { exampleCurlCommand } from "./example-call.ts";
 import {
-  findServiceCommand,
-  guessServiceCommand,
-  type ServiceCommand,
-  toServiceCommand,
+  findServiceStartCommand,
+  guessServiceStartCommand,
+  type ServiceStartCommand,
+  toServiceStartCommand,
 } from "./find-command.ts";
 import { killLeftoverService } from "./leftover.ts";
-import { diagnoseRegistration, RegisteredService } from "./registered-service.ts";
+import { diagnoseRegistration, ServiceRegistrar } from "./registered-service.ts";
 import { chooseNodeJs } from "./service-node.ts";
 import { ServiceProcess } from "./service-process.ts";
-import { DEBOUNCE_MS, watchSources } from "./source-watch.ts";
+import { SOURCE_DEBOUNCE_MS, watchSources } from "./source-watch.ts";
 
 /** The arguments and the environment of `stet dev`. */
 export interface DevOptions {
@@ -101,7 +101,7 @@ class DevSession {
   readonly #stopping = new AbortController();
   #process: ServiceProcess | undefined;
   /** Tracks the registration of the service that this command starts. */
-  #own: RegisteredService | undefined;
+  #own: ServiceRegistrar | undefined;
   /** True from a source change until the service responds again. */
   #isRestarting = false;
   #calls: CallLog | undefined;
@@ -140,8 +140,9 @@ class DevSession {
       );
       return 1;
     }
-    const found = !isTaken && temporaryNode === undefined ? findServiceCommand(folder) : undefined;
-    const chosen = command.length > 0 ? toServiceCommand(command) : found;
+    const found =
+      !isTaken && temporaryNode === undefined ? findServiceStartCommand(folder) : undefined;
+    const chosen = command.length > 0 ? toServiceStartCommand(command) : found;
     if (chosen !== undefined && !(await this.#start(chosen))) {
       this.#stopping.abort();
       return 1;
@@ -169,7 +170,7 @@ class DevSession {
 
   // --- the service -------------------------------------------------------------------------------
 
-  async #start(command: ServiceCommand): Promise<boolean> {
+  async #start(command: ServiceStartCommand): Promise<boolean> {
     const { folder, environment, isTerminal } = this.#options;
     const line = command.words.join(" ");
     const node = chooseNodeJs(command.words[0] ?? "", environment, process.execPath);
@@ -213,7 +214,10 @@ class DevSession {
     }
   }
 
-  #restartWithChanges(service: ServiceProcess, { words, watchesSources }: ServiceCommand): void {
+  #restartWithChanges(
+    service: ServiceProcess,
+    { words, watchesSources }: ServiceStartCommand,
+  ): void {
     const { folder } = this.#options;
     const line = words.join(" ");
     let restarting = Promise.resolve();
@@ -247,7 +251,7 @@ class DevSession {
     const end = watchSources(
       folder,
       (file) => {
-        const changedAtMs = performance.now() - DEBOUNCE_MS;
+        const changedAtMs = performance.now() - SOURCE_DEBOUNCE_MS;
         restarting = restarting.then(() => restart(file, changedAtMs));
       },
       (reason) => this.#warn(`Changes of sources go unnoticed: ${reason}`),
@@ -286,7 +290,7 @@ class DevSession {
     // the sockets.
     if (temporaryNode?.usesUnixSockets === true) return;
     for (const port of this.#ports) {
-      const service = new RegisteredService({
+      const service = new ServiceRegistrar({
         uri: `http://localhost:${port}`,
         admin: addresses.admin.replace(/\/$/, ""),
         noteFile: join(this.#options.folder, STATE_FOLDER, `registered-${port}`),
@@ -297,7 +301,7 @@ class DevSession {
           if (port === this.#port) this.#isRestarting = false;
         },
         onFirst: (registered) => {
-          const example = exampleCall(ingress, registered);
+          const example = exampleCurlCommand(ingress, registered);
           if (example !== undefined) this.#options.write(`\n  ${example}\n\n`);
         },
       });
@@ -306,7 +310,7 @@ class DevSession {
     }
   }
 
-  async #warnIfMissing(service: RegisteredService, port: number): Promise<void> {
+  async #warnIfMissing(service: ServiceRegistrar, port: number): Promise<void> {
     const { signal } = this.#stopping;
     const url = `http://localhost:${port}`;
     const fault = await diagnoseRegistration(service, () =>
@@ -318,7 +322,7 @@ class DevSession {
         `What listens at ${url} is no service of an SDK: say --port if yours is elsewhere`,
       );
     } else if (this.#process === undefined) {
-      const usual = guessServiceCommand(this.#options.folder, port);
+      const usual = guessServiceStartCommand(this.#options.folder, port);
       this.#warn(
         `No service found at ${url}. Start yours, and it is registered. If it listens on ` +
           "another port: stet dev --port 9081; to start it together with the node: " +

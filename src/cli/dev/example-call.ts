@@ -16,7 +16,7 @@ interface JsonSchema {
  * Returns a `curl` command that calls the first handler of a service, or undefined if there is no
  * handler.
  */
-export function exampleCall(
+export function exampleCurlCommand(
   ingress: string,
   services: readonly RegisteredServiceInfo[],
 ): string | undefined {

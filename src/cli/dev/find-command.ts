@@ -6,7 +6,7 @@ import { parse } from "smol-toml";
 /**
  * A command that starts a service, and whether it restarts the service itself when sources change.
  */
-export interface ServiceCommand {
+export interface ServiceStartCommand {
   readonly words: readonly string[];
   readonly watchesSources: boolean;
 }
@@ -39,14 +39,14 @@ const SERVES = /\brestate\.(serve|endpoint|app)\(/;
 const APPLICATION = /^(\w+) = restate\.app\(/m;
 
 /** Wraps a command that the user gave, and guesses whether it watches sources. */
-export function toServiceCommand(words: readonly string[]): ServiceCommand {
+export function toServiceStartCommand(words: readonly string[]): ServiceStartCommand {
   return { words, watchesSources: WATCHES.test(words.join(" ")) };
 }
 
 /** Returns the start command that `pyproject.toml` or `package.json` defines, or undefined. */
-export function findServiceCommand(folder: string): ServiceCommand | undefined {
+export function findServiceStartCommand(folder: string): ServiceStartCommand | undefined {
   const named = readProject(folder);
-  if (named !== undefined) return toServiceCommand(named.trim().split(/\s+/));
+  if (named !== undefined) return toServiceStartCommand(named.trim().split(/\s+/));
   const scripts = readScripts(folder);
   // Skip scripts that run `stet dev`, which would recurse.
   const name = SCRIPTS.find((each) => scripts[each] && !/\bstet\s+dev\b/.test(scripts[each]));
@@ -56,7 +56,7 @@ export function findServiceCommand(folder: string): ServiceCommand | undefined {
 }
 
 /** Guesses the usual command that starts a service like the one in this folder, for a hint. */
-export function guessServiceCommand(folder: string, port: number): string {
+export function guessServiceStartCommand(folder: string, port: number): string {
   const known = USUAL_COMMANDS.find(([file]) => existsSync(join(folder, file)));
   if (known !== undefined) return known[1];
   return findProgram(folder, port) ?? "node src/app.ts";

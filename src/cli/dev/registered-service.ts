@@ -11,9 +11,9 @@ import {
   type RegisteredServiceInfo,
   registerDeployment,
 } from "#libraries/endpoint/registration";
-import { checkWaitingCalls } from "./check-waiting.ts";
+import { replayUnfinishedCalls } from "./check-waiting.ts";
 
-export interface RegisteredServiceOptions {
+export interface ServiceRegistrarOptions {
   /** URL of the service, such as http://localhost:9080. */
   readonly uri: string;
   /** URL of the admin API. */
@@ -51,8 +51,8 @@ const AGAIN_MS = 1_000;
  * When the service returns, it also checks unfinished calls against the new code, and retries
  * failing calls.
  */
-export class RegisteredService {
-  readonly #options: RegisteredServiceOptions;
+export class ServiceRegistrar {
+  readonly #options: ServiceRegistrarOptions;
   /** A candidate for each HTTP version, until the service's version is known. */
   #candidates: readonly Candidate[];
   #registered: string | undefined;
@@ -71,7 +71,7 @@ export class RegisteredService {
    */
   #hasLeft = false;
 
-  constructor(options: RegisteredServiceOptions) {
+  constructor(options: ServiceRegistrarOptions) {
     this.#options = options;
     this.#candidates = this.#probeBothVersions();
     options.signal.addEventListener("abort", () => this.close(), { once: true });
@@ -136,7 +136,10 @@ export class RegisteredService {
       if (handlers?.areAvailable !== true || handlers.served === undefined) return;
       const served = JSON.stringify([usesHttp1, ...handlers.served]);
       if (served !== this.#registered || this.#isMissed) {
-        const lines = await checkWaitingCalls({ ...this.#options, usesHttp1: usesHttp1 === true });
+        const lines = await replayUnfinishedCalls({
+          ...this.#options,
+          usesHttp1: usesHttp1 === true,
+        });
         for (const line of lines) warn(line);
       }
       if (served !== this.#registered) {
@@ -237,7 +240,7 @@ export class RegisteredService {
  * @param pause waits for the time that a fault must last
  */
 export async function diagnoseRegistration(
-  service: Pick<RegisteredService, "isRegistered" | "isThere">,
+  service: Pick<ServiceRegistrar, "isRegistered" | "isThere">,
   pause: () => Promise<unknown>,
 ): Promise<"absent" | "stranger" | undefined> {
   await pause();

@@ -10,7 +10,7 @@ const PASSED_OVER =
 const SOURCE = /\.([cm]?[jt]sx?|py|go|rs|java|kts?|scala|rb|cs|fs|swift|proto)$/;
 const PROJECT = /(^|\/)(package\.json|go\.mod|Cargo\.toml)$/;
 /** Debounce time after the last write, since editors and formatters write a file several times. */
-export const DEBOUNCE_MS = 150;
+export const SOURCE_DEBOUNCE_MS = 150;
 const WATCHES_TREES = operatingSystem.watchesTrees;
 
 /**
@@ -41,7 +41,7 @@ export function watchSources(
     if (PASSED_OVER.test(file) || !(SOURCE.test(file) || PROJECT.test(file))) return;
     written.add(file);
     clearTimeout(timer);
-    timer = setTimeout(look, DEBOUNCE_MS);
+    timer = setTimeout(look, SOURCE_DEBOUNCE_MS);
   };
   const tree = new WatchedTree(folder, notice, onProblem);
   return () => {

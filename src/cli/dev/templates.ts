@@ -135,7 +135,7 @@ function printJson(value: unknown): string {
   return `${JSON.stringify(value, undefined, 2)}\n`;
 }
 
-export const TEMPLATES = {
+export const PROJECT_TEMPLATES = {
   typescript: {
     main: "src/app.ts",
     install: [["npm", "install", "--no-fund", "--no-audit"]],
@@ -187,4 +187,4 @@ export const TEMPLATES = {
   },
 } as const satisfies Readonly<Record<string, ProjectTemplate>>;
 
-export type Language = keyof typeof TEMPLATES;
+export type Language = keyof typeof PROJECT_TEMPLATES;

@@ -4,13 +4,13 @@
  */
 import { UNREADABLE_VALUE_ADVICE, UnreadableValue } from "./columns.ts";
 import { parseJournalEntryRow, SELECT_JOURNAL_ENTRIES } from "./journals.ts";
-import { formatList, LISTED_ROWS_MAX } from "./progress.ts";
+import { formatTruncatedList, LISTED_ROWS_MAX } from "./progress.ts";
 import { parsePromiseRow, parseStateRow, SELECT_PROMISES, SELECT_STATE } from "./read-retained.ts";
 import {
+  type InvocationStatusRow,
   parseInvocationOutcome,
   parseInvocationRow,
   SELECT_INVOCATION_STATUS,
-  type StatusRow,
 } from "./status-row.ts";
 import type { ImportContext } from "./stop-source.ts";
 
@@ -35,12 +35,12 @@ export async function findUnreadableValues({
         }
       }
     });
-  await check<StatusRow>(SELECT_INVOCATION_STATUS, (row) => {
+  await check<InvocationStatusRow>(SELECT_INVOCATION_STATUS, (row) => {
     parseInvocationRow(row, file);
     if (row.status === "completed") parseInvocationOutcome(row);
   });
   await check(SELECT_JOURNAL_ENTRIES, parseJournalEntryRow);
   await check(SELECT_STATE, parseStateRow);
   await check(SELECT_PROMISES, parsePromiseRow);
-  return count === 0 ? [] : [`${formatList(problems, count)}. ${UNREADABLE_VALUE_ADVICE}`];
+  return count === 0 ? [] : [`${formatTruncatedList(problems, count)}. ${UNREADABLE_VALUE_ADVICE}`];
 }

@@ -19,7 +19,7 @@ import {
   SELECT_SKIPPED_JOURNALS,
   STATE_TABLE,
 } from "./compared-tables.ts";
-import { formatCount, StepProgress } from "./progress.ts";
+import { formatCount, ImportStepProgress } from "./progress.ts";
 import { SqlClient } from "./sql-client.ts";
 import type { ImportContext } from "./stop-source.ts";
 
@@ -99,12 +99,13 @@ export class TableComparer {
         const copy = stored.get(keyOf(row));
         if (table.comesLater?.(row, copy)) continue;
         if (copy === undefined)
-          throw mismatchError(`${table.nameOf(row)} is missing in the cluster`);
+          throw importMismatchError(`${table.nameOf(row)} is missing in the cluster`);
         const column = columns.find((name) => {
           const isSame = JSON.stringify(row[name]) === JSON.stringify(copy[name]);
           return !isSame && !table.differences[name]?.(row, copy, this.#context);
         });
-        if (column !== undefined) throw mismatchError(describeDifference(table, column, row, copy));
+        if (column !== undefined)
+          throw importMismatchError(describeDifference(table, column, row, copy));
         const [restate, stet] = this.#tallies.get(table.partOf(copy, row)) as [Tally, Tally];
         restate.add(exact.map((name) => row[name]));
         stet.add(exact.map((name) => copy[name]));
@@ -127,7 +128,7 @@ export class TableComparer {
     const both = (await describe(this.#restate)).intersection(await describe(this.#stet));
     const lacking = table.key.find((name) => !both.has(name));
     if (lacking !== undefined)
-      throw mismatchError(`A server has no column ${lacking} in ${table.name}`);
+      throw importMismatchError(`A server has no column ${lacking} in ${table.name}`);
     const columns = [...both].filter((name) => !table.unselected?.includes(name));
     this.#columns.set(table, columns);
     return columns;
@@ -157,7 +158,7 @@ function describeDifference(
   return `${text} in the cluster (${here}) than on Restate (${there})`;
 }
 
-export function mismatchError(text: string): OperatorError {
+export function importMismatchError(text: string): OperatorError {
   const advice =
     "Stop all that uses Restate, such as callbacks to awakeables, and repeat the command. If the " +
     "difference stays, repeat it with an empty cluster, or go back with --undo";
@@ -169,7 +170,7 @@ export function mismatchError(text: string): OperatorError {
  * compare in full.
  */
 export async function compareTables({ run, source, file }: ImportContext, delayedCount: number) {
-  const progress = new StepProgress(run, "Comparing");
+  const progress = new ImportStepProgress(run, "Comparing");
   const cluster = new SqlClient(run, (path, request) => run.client.call(path, request));
   const paused = new Set(file.pausedInvocations);
   const context = { paused, stoppedAtMs: Date.parse(file.stoppedAt as string), delayedCount };

@@ -9,8 +9,8 @@ import { IMPORT_PATH, IMPORT_ROWS_MAX, type ImportDigestsReply } from "#core/api
 import { importedBytesOf } from "#core/records/command-kinds";
 import { importBatchCodec } from "#core/records/import-codec";
 import type { ComparableImportedRow, ImportedRow } from "#core/state-machine/imported-rows";
-import { mismatchError } from "./compare-tables.ts";
-import { StepProgress } from "./progress.ts";
+import { importMismatchError } from "./compare-tables.ts";
+import { ImportStepProgress } from "./progress.ts";
 import { readCompletedInvocations, readPromises, readState } from "./read-retained.ts";
 import {
   type EmitRow,
@@ -51,7 +51,7 @@ export const BATCH_BYTES_MAX = 2 * 1024 * 1024;
 const ENTRY_WEIGHT = 128;
 
 export async function copyRows(move: Copy, totals: ImportCounts): Promise<void> {
-  const progress = new StepProgress(move.run, "Copying");
+  const progress = new ImportStepProgress(move.run, "Copying");
   for (const part of PART_NAMES) {
     let count = 0;
     const send = async (rows: readonly ComparableImportedRow[]): Promise<void> => {
@@ -81,11 +81,14 @@ async function readBack(
   if (row === undefined) return;
   const name = "id" in row ? row.id : `The ${row.kind} ${row.name} of ${row.instance}`;
   const problem = digests[at] ? "is different on Restate" : "is missing in the cluster";
-  throw mismatchError(`${name} ${problem}`);
+  throw importMismatchError(`${name} ${problem}`);
 }
 
-export async function wakeInvocations(move: ImportContext, totals: ImportCounts): Promise<void> {
-  const progress = new StepProgress(move.run, "Setting timers, and connecting callers");
+export async function importTimersAndWaits(
+  move: ImportContext,
+  totals: ImportCounts,
+): Promise<void> {
+  const progress = new ImportStepProgress(move.run, "Setting timers, and connecting callers");
   let count = 0;
   const send = async (rows: readonly ImportedRow[]): Promise<void> => {
     await store(move, rows);

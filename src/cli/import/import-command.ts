@@ -1,5 +1,5 @@
 import type { Command } from "commander";
-import { type CommandRun, changingCommand, withAction, withRequestTimeout } from "../command.ts";
+import { type CommandRun, mutatingCommand, withAction, withRequestTimeout } from "../command.ts";
 
 interface ImportOptions {
   readonly from: string;
@@ -15,10 +15,10 @@ interface ImportOptions {
   readonly force?: true;
 }
 
-export type ImportRun = CommandRun<ImportOptions>;
+export type ImportCommandRun = CommandRun<ImportOptions>;
 
 export function importCommand(): Command {
-  const command = changingCommand(
+  const command = mutatingCommand(
     "import",
     "move a running Restate 1.8 into this new cluster, with its state and unfinished invocations",
   )

@@ -16,20 +16,20 @@ import type {
 import { usageError } from "../operator/operator-error.ts";
 import type { RestateClient } from "./source.ts";
 
-export interface SourceDeployment extends DeploymentReply<ServiceReply> {
+export interface RestateDeployment extends DeploymentReply<ServiceReply> {
   readonly auth?: unknown;
   /** Whether the deployment takes new calls, or has unfinished invocations pinned to it. */
   readonly isNeeded: boolean;
 }
 
-export interface SourceSubscription {
+export interface RestateSubscription {
   readonly id: string;
   readonly source: string;
   readonly sink: string;
   readonly options: Readonly<Record<string, string>>;
 }
 
-export interface SourceQueue {
+export interface RestateQueue {
   readonly id: string;
   readonly service_name: string;
   readonly lock_name?: string;
@@ -41,10 +41,10 @@ export interface ImportFile {
   readonly stetImport: 1;
   readonly id: string;
   /** The deployments without their headers, which may be secret and remain readable on Restate. */
-  readonly deployments: readonly SourceDeployment[];
+  readonly deployments: readonly RestateDeployment[];
   readonly services: readonly ServiceReply[];
-  readonly subscriptions: readonly SourceSubscription[];
-  readonly pausedQueues: readonly SourceQueue[];
+  readonly subscriptions: readonly RestateSubscription[];
+  readonly pausedQueues: readonly RestateQueue[];
   readonly pausedInvocations: readonly string[];
   /**
    * Set just before the import first changes Restate. While it is unset, a repeated run rebuilds
@@ -68,7 +68,7 @@ export async function buildImportFile(
       "WHERE status <> 'completed'",
   );
   const needed = new Set([...pins.map(({ id }) => id), ...services.map((s) => s.deployment_id)]);
-  const deployments: SourceDeployment[] = [];
+  const deployments: RestateDeployment[] = [];
   for (const { id } of await listDeployments(source)) {
     const whole = await source.call<DeploymentReply<ServiceReply>>(urlPath`/deployments/${id}`);
     deployments.push({ ...whole, additional_headers: undefined, isNeeded: needed.has(id) });
@@ -82,7 +82,7 @@ export async function buildImportFile(
     deployments: deployments.sort((a, b) => a.created_at.localeCompare(b.created_at)),
     services,
     subscriptions: await listSubscriptions(source),
-    pausedQueues: await source.rows<SourceQueue>(
+    pausedQueues: await source.rows<RestateQueue>(
       "SELECT id, service_name, lock_name, scope, limit_key FROM sys_vqueue_meta " +
         "WHERE queue_is_paused",
     ),
@@ -96,12 +96,17 @@ export async function listDeployments(server: Server): Promise<readonly Deployme
   return (await server.call<DeploymentList>("/deployments")).deployments;
 }
 
-export async function listSubscriptions(server: Server): Promise<readonly SourceSubscription[]> {
+export async function listSubscriptions(server: Server): Promise<readonly RestateSubscription[]> {
   return (await server.call<Pick<ImportFile, "subscriptions">>("/subscriptions")).subscriptions;
 }
 
 /** Returns the fields of a request that give a deployment's address. */
-export function deploymentAddressOf({ uri, arn, assume_role_arn, http_version }: SourceDeployment) {
+export function deploymentAddressFields({
+  uri,
+  arn,
+  assume_role_arn,
+  http_version,
+}: RestateDeployment) {
   if (arn !== undefined) return { arn, assume_role_arn };
   return { uri, use_http_11: http_version === "HTTP/1.1" };
 }

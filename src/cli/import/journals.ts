@@ -20,7 +20,7 @@ import { sqlOneOf } from "../admin/sql-text.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 import { ColumnReader } from "./columns.ts";
 import type { RestateClient } from "./source.ts";
-import type { StatusRow } from "./status-row.ts";
+import type { InvocationStatusRow } from "./status-row.ts";
 
 /** Maximum total size of the journals in memory. A single journal may be larger. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024;
@@ -58,7 +58,7 @@ export function parseJournalEntryRow(row: EntryRow): JournalEntry {
   };
 }
 
-type Owner = Pick<StatusRow, "id" | "journal_size">;
+type Owner = Pick<InvocationStatusRow, "id" | "journal_size">;
 
 export type RowWithJournal<Row> = readonly [row: Row, journal: readonly JournalEntry[]];
 

@@ -11,12 +11,12 @@ import { SELECT_SKIPPED_JOURNALS } from "./compared-tables.ts";
 import { BATCH_BYTES_MAX, type ImportCounts } from "./copy-rows.ts";
 import { listDeployments, listSubscriptions } from "./import-file.ts";
 import { formatCount, LISTED_ROWS_MAX } from "./progress.ts";
-import { fetchResult } from "./read-retained.ts";
+import { fetchResultFromIngress } from "./read-retained.ts";
 import { planRegistryImport } from "./registry.ts";
-import { describeAttempts, readAttempts } from "./running-attempts.ts";
+import { describeAttempts, readRunningAttempts } from "./running-attempts.ts";
 import type { RestateClient } from "./source.ts";
-import { STAND_IN_PATH, type StandInServer } from "./stand-in.ts";
-import type { StatusRow } from "./status-row.ts";
+import { STAND_IN_PATH, type StandInDeploymentServer } from "./stand-in.ts";
+import type { InvocationStatusRow } from "./status-row.ts";
 import type { ImportContext } from "./stop-source.ts";
 
 export interface ImportFindings {
@@ -96,7 +96,7 @@ const OF_KAFKA =
 
 export async function planImport(
   move: ImportContext & { ingress: RestateClient },
-  standIn: StandInServer,
+  standIn: StandInDeploymentServer,
 ) {
   const { run, source, file } = move;
   const findings = await runPreImportChecks(source);
@@ -123,12 +123,12 @@ export async function planImport(
     "Cut off the attempts that only wait, and let the others end",
     "Suspend the started invocations, and pause the queues",
   ];
-  const moves = { ...counts, ...(await countRows(source)) };
+  const moves = { ...counts, ...(await countRowsToImport(source)) };
   return { steps, plan: { moves, changes, ...findings } };
 }
 
 async function warnOfAttempts({ run, source }: ImportContext): Promise<readonly string[]> {
-  const working = (await readAttempts(source)).filter(({ work }) => work !== undefined);
+  const working = (await readRunningAttempts(source)).filter(({ work }) => work !== undefined);
   if (working.length === 0) return [];
   const { drainTimeout, interrupt } = run.options;
   const then = interrupt ? "cuts them off" : "fails, unless you add --interrupt";
@@ -149,7 +149,7 @@ function warnOfKills({ file }: ImportContext): readonly string[] {
   return names.length === 0 ? [] : [`${text} ${[...new Set(names)].join(", ")}`];
 }
 
-export async function countRows(source: RestateClient): Promise<ImportCounts> {
+export async function countRowsToImport(source: RestateClient): Promise<ImportCounts> {
   const rows = await source.rows<{ status: string; n: number }>(
     "SELECT status, count(*) AS n FROM sys_invocation_status GROUP BY status",
   );
@@ -186,7 +186,7 @@ export async function runPreImportChecks(
 
 async function checkServers(
   move: ImportContext & { ingress: RestateClient },
-  standIn: StandInServer,
+  standIn: StandInDeploymentServer,
 ) {
   const { run, source, ingress, file } = move;
   const obstacles: string[] = [];
@@ -218,7 +218,7 @@ async function checkServers(
     );
     if (obstacles.length > length) break;
   }
-  const withoutJournal = await source.rows<StatusRow>(
+  const withoutJournal = await source.rows<InvocationStatusRow>(
     `SELECT first_value(id ORDER BY completed_at DESC) AS id,
       min(completion_failure) AS completion_failure
     FROM sys_invocation_status WHERE status = 'completed'
@@ -232,7 +232,7 @@ async function checkServers(
       const failure = hasFailed
         ? new ColumnReader(row.id, row).failure("completion_failure")
         : undefined;
-      await fetchResult(ingress, row.id, failure);
+      await fetchResultFromIngress(ingress, row.id, failure);
     };
     await attempt(fetch(), `${text}: set --from-ingress, or purge them`);
   }

@@ -1,5 +1,5 @@
 import { plural } from "#base/plural";
-import type { ImportRun } from "./import-command.ts";
+import type { ImportCommandRun } from "./import-command.ts";
 
 const LINE_EVERY_MS = 5_000;
 /** Maximum number of rows that a message lists. */
@@ -9,11 +9,11 @@ export const LISTED_ROWS_MAX = 10;
  * Shows the progress of a step: in the status line of a terminal, or otherwise as an occasional
  * line.
  */
-export class StepProgress {
-  readonly #run: ImportRun;
+export class ImportStepProgress {
+  readonly #run: ImportCommandRun;
   #printedAtMs: number;
 
-  constructor(run: ImportRun, title: string) {
+  constructor(run: ImportCommandRun, title: string) {
     this.#run = run;
     this.#printedAtMs = run.environment.monotonicMs();
     run.terminal.status("");
@@ -36,7 +36,7 @@ export function formatCount(count: number, word: string): string {
 }
 
 /** Joins the first few items, and says how many of the `count` items are left out. */
-export function formatList(items: readonly string[], count = items.length): string {
+export function formatTruncatedList(items: readonly string[], count = items.length): string {
   const more = count > LISTED_ROWS_MAX ? `; and ${count - LISTED_ROWS_MAX} more` : "";
   return items.slice(0, LISTED_ROWS_MAX).join("; ") + more;
 }

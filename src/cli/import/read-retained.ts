@@ -18,10 +18,10 @@ import type { EmitRow } from "./read-unfinished.ts";
 import type { RestateClient } from "./source.ts";
 import { withRetries } from "./sql-client.ts";
 import {
+  type InvocationStatusRow,
   parseInvocationOutcome,
   parseInvocationRow,
   SELECT_INVOCATION_STATUS,
-  type StatusRow,
 } from "./status-row.ts";
 import type { ImportContext } from "./stop-source.ts";
 
@@ -37,15 +37,20 @@ export async function readCompletedInvocations(
   emit: EmitRow,
 ): Promise<void> {
   const { run, source, ingress, file } = move;
-  const take = async (row: StatusRow, journal: readonly JournalEntry[]): Promise<void> => {
+  const take = async (
+    row: InvocationStatusRow,
+    journal: readonly JournalEntry[],
+  ): Promise<void> => {
     const { atMs, failure } = parseInvocationOutcome(row);
     const result =
       resultIn(journal, failure) ??
-      (await withRetries(run, () => fetchResult(ingress, row.id, failure)).catch(async (error) => {
-        // Ignore the error if the invocation's retention has just ended.
-        if (await source.count(`sys_invocation_status WHERE id = ${sqlLiteral(row.id)}`))
-          throw error;
-      }));
+      (await withRetries(run, () => fetchResultFromIngress(ingress, row.id, failure)).catch(
+        async (error) => {
+          // Ignore the error if the invocation's retention has just ended.
+          if (await source.count(`sys_invocation_status WHERE id = ${sqlLiteral(row.id)}`))
+            throw error;
+        },
+      ));
     if (result === undefined) return;
     const bytes = journal.reduce((sum, { body }) => sum + body.length, 0);
     const fits =
@@ -54,7 +59,7 @@ export async function readCompletedInvocations(
     const stage = { kind: "completed", atMs, result } as const;
     await emit({ ...parseInvocationRow(row, file), entries: fits ? journal : [], stage });
   };
-  await source.eachPage<StatusRow>(
+  await source.eachPage<InvocationStatusRow>(
     `${SELECT_INVOCATION_STATUS} WHERE status = 'completed'`,
     (page) =>
       loadJournalsInBatches(source, page, (some) =>
@@ -81,7 +86,7 @@ function resultIn(
  * @param failure the failure as SQL shows it, without its metadata; undefined if the invocation
  *   succeeded
  */
-export async function fetchResult(
+export async function fetchResultFromIngress(
   ingress: RestateClient,
   id: string,
   failure?: Failure,

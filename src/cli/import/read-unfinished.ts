@@ -18,7 +18,11 @@ import {
   pendingTimersAndWaits,
   unreadableJournalError,
 } from "./journals.ts";
-import { parseInvocationRow, SELECT_INVOCATION_STATUS, type StatusRow } from "./status-row.ts";
+import {
+  type InvocationStatusRow,
+  parseInvocationRow,
+  SELECT_INVOCATION_STATUS,
+} from "./status-row.ts";
 import type { ImportContext } from "./stop-source.ts";
 
 export type EmitRow<Row = ComparableImportedRow> = (row: Row) => Promise<void> | undefined;
@@ -40,7 +44,7 @@ const ONLY_CANCEL: Future = {
 
 const STARTED = "stage NOT IN ('inbox', 'finished') ORDER BY first_runnable_at";
 
-interface QueuedRow extends StatusRow {
+interface QueuedRow extends InvocationStatusRow {
   readonly queue: string;
   readonly needsLock: boolean;
 }
@@ -135,12 +139,12 @@ async function eachUnfinished(
   await source.eachPage<{ entry_id: string; id: string }>(query, async (page) => {
     const [ids, queues] = [page.map((row) => row.entry_id), new Set(page.map((row) => row.id))];
     const [statuses, metas] = await Promise.all([
-      source.rows<StatusRow>(`${SELECT_INVOCATION_STATUS} WHERE ${sqlOneOf("id", ids)}`),
+      source.rows<InvocationStatusRow>(`${SELECT_INVOCATION_STATUS} WHERE ${sqlOneOf("id", ids)}`),
       source.rows<{ id: string; lock_name?: string }>(
         `SELECT id, lock_name FROM sys_vqueue_meta WHERE ${sqlOneOf("id", [...queues])}`,
       ),
     ]);
-    const byId = new Map<string, StatusRow>(statuses.map((row) => [row.id, row]));
+    const byId = new Map<string, InvocationStatusRow>(statuses.map((row) => [row.id, row]));
     const hasLock = new Map(metas.map(({ id, lock_name }) => [id, lock_name !== undefined]));
     const rows = page.map(({ entry_id: id, id: queue }) => {
       const [status, needsLock] = [byId.get(id), hasLock.get(queue)];
@@ -171,7 +175,10 @@ function* chunksOf(journal: readonly JournalEntry[]) {
   yield { from, entries: journal.slice(from) };
 }
 
-function requireHold({ id, suspended_waiting_future_json: future }: StatusRow): HoldSignalData {
+function requireHold({
+  id,
+  suspended_waiting_future_json: future,
+}: InvocationStatusRow): HoldSignalData {
   const hold = parseHoldSignalData(future);
   if (hold === undefined) throw hasMoved(id);
   return hold;

@@ -15,11 +15,11 @@ import type { AdminRequest } from "../admin/admin-client.ts";
 import { EXIT_FORBIDDEN, EXIT_NETWORK, type OperatorError } from "../operator/operator-error.ts";
 import { ColumnReader } from "./columns.ts";
 import {
-  deploymentAddressOf,
+  deploymentAddressFields,
   listDeployments,
   listSubscriptions,
-  type SourceDeployment,
-  type SourceQueue,
+  type RestateDeployment,
+  type RestateQueue,
 } from "./import-file.ts";
 import type { ImportFindings } from "./plan.ts";
 import type { ImportContext } from "./stop-source.ts";
@@ -83,11 +83,11 @@ export async function planRegistryImport(move: ImportContext, findings: ImportFi
  */
 async function planDeployment(
   move: ImportContext,
-  deployment: SourceDeployment,
+  deployment: RestateDeployment,
   findings: ImportFindings,
 ) {
   const { id, additional_headers, metadata, isNeeded } = deployment;
-  const address = { ...deploymentAddressOf(deployment), additional_headers };
+  const address = { ...deploymentAddressFields(deployment), additional_headers };
   const found = await discover(move, deployment, address);
   if (typeof found === "string") {
     if (isNeeded) findings.obstacles.push(`The deployment ${id} is needed, but ${found}`);
@@ -130,7 +130,7 @@ async function planDeployment(
  * Returns a deployment's services as the new cluster discovers them, or the reason why it cannot be
  * imported.
  */
-async function discover({ run }: ImportContext, deployment: SourceDeployment, address: object) {
+async function discover({ run }: ImportContext, deployment: RestateDeployment, address: object) {
   if (deployment.auth) return "Stet cannot call it with a Google ID token";
   let services: ReadonlyMap<string, ServiceReply>;
   try {
@@ -156,7 +156,7 @@ async function discover({ run }: ImportContext, deployment: SourceDeployment, ad
  * Converts Restate's ID of a queue to Stet's. The IDs are derived differently, but contain the same
  * partition key.
  */
-function ownIdOf({ id, service_name: service, lock_name: lock, ...queue }: SourceQueue): string {
+function ownIdOf({ id, service_name: service, lock_name: lock, ...queue }: RestateQueue): string {
   const handlerType = lock === undefined ? "shared" : "exclusive";
   const names = { service, handler: "", key: lock?.slice(service.length + 1), scope: queue.scope };
   return queueIdOf({

@@ -6,8 +6,8 @@ import type { VersionReply } from "#core/api-types/server";
 import { type ExitCode, OperatorError, usageError } from "../operator/operator-error.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
 import { compareTables } from "./compare-tables.ts";
-import { copyRows, wakeInvocations } from "./copy-rows.ts";
-import type { ImportRun } from "./import-command.ts";
+import { copyRows, importTimersAndWaits } from "./copy-rows.ts";
+import type { ImportCommandRun } from "./import-command.ts";
 import {
   buildImportFile,
   listDeployments,
@@ -15,7 +15,7 @@ import {
   writeImportFile,
 } from "./import-file.ts";
 import {
-  countRows,
+  countRowsToImport,
   type ImportFindings,
   KILLED_INVOCATIONS_CHECK,
   planImport,
@@ -24,16 +24,16 @@ import {
 import type { RegistryRequest } from "./registry.ts";
 import { RestateClient } from "./source.ts";
 import { withRetries } from "./sql-client.ts";
-import { STAND_IN_PATH, StandInServer } from "./stand-in.ts";
+import { STAND_IN_PATH, StandInDeploymentServer } from "./stand-in.ts";
 import {
   type ImportContext,
   listPublicHandlers,
   requireRestateStopped,
-  restartSource,
-  stopSource,
+  resumeRestateWork,
+  stopRestateWork,
 } from "./stop-source.ts";
 
-export async function runImport(run: ImportRun): Promise<ExitCode> {
+export async function runImport(run: ImportCommandRun): Promise<ExitCode> {
   const { options } = run;
   if (options.force && !options.undo) throw usageError("--force belongs to --undo");
   parseTimeoutMs(options.drainTimeout);
@@ -47,7 +47,7 @@ export async function runImport(run: ImportRun): Promise<ExitCode> {
   }
   run.note(saved ? `Continuing the import of ${options.file}` : `Reading ${source.url}`);
   const file = saved?.hasChangedSource ? saved : await buildImportFile(source, saved?.id);
-  const standIn = await StandInServer.open(options);
+  const standIn = await StandInDeploymentServer.open(options);
   try {
     const { steps, plan } = await planImport({ run, source, ingress, file }, standIn);
     const text = () => printPlan(run, plan);
@@ -84,7 +84,7 @@ async function requireRestate(source: RestateClient): Promise<Partial<VersionRep
  * Reads the import file. Refuses a file that belongs to another server, and refuses to continue
  * without the file if an earlier import has stopped this server.
  */
-async function findFile({ options }: ImportRun, source: RestateClient) {
+async function findFile({ options }: ImportCommandRun, source: RestateClient) {
   const file = readImportFile(options.file);
   const present = await listDeployments(source);
   if (file?.hasChangedSource) {
@@ -96,7 +96,10 @@ async function findFile({ options }: ImportRun, source: RestateClient) {
   throw usageError("An earlier import has stopped this Restate. Name its file with --file");
 }
 
-function requireMovable({ options }: ImportRun, { obstacles, losses }: ImportFindings): void {
+function requireMovable(
+  { options }: ImportCommandRun,
+  { obstacles, losses }: ImportFindings,
+): void {
   const open = [...obstacles, ...(options.acceptLosses ? [] : losses)];
   if (open.length === 0) return;
   const advice =
@@ -116,17 +119,20 @@ async function prepare(move: ImportContext, steps: readonly RegistryRequest[]): 
   for (const { path, ...request } of steps) await move.run.client.call(path, request);
 }
 
-async function transfer(given: ImportContext & { ingress: RestateClient }, standIn: StandInServer) {
+async function transfer(
+  given: ImportContext & { ingress: RestateClient },
+  standIn: StandInDeploymentServer,
+) {
   const { run, source } = given;
   const { file, interrupted } = await stop(given, standIn);
   const move = { ...given, file };
   // Check again, since Restate has kept running after the plan was made.
   requireMovable(run, await runPreImportChecks(source));
   await advance(move, { stage: "copying", standstill: (await requireRestateStopped(move)).text });
-  const totals = await countRows(source);
+  const totals = await countRowsToImport(source);
   await copyRows(move, totals);
   const { compared, sampled } = await compareTables(move, totals["delayed calls"]);
-  await wakeInvocations(move, totals);
+  await importTimersAndWaits(move, totals);
   const { unfinished, text: standstill } = await requireRestateStopped(move);
   const parts = ["started invocations", "queued calls", "delayed calls"] as const;
   const copied = parts.reduce((sum, part) => sum + compared[part].stet.count, 0);
@@ -138,7 +144,10 @@ async function transfer(given: ImportContext & { ingress: RestateClient }, stand
   return { compared, sampled, interrupted };
 }
 
-async function stop({ run, source, file: planned }: ImportContext, standIn: StandInServer) {
+async function stop(
+  { run, source, file: planned }: ImportContext,
+  standIn: StandInDeploymentServer,
+) {
   const path = run.options.file;
   // Read the paused invocations again, since the user may have taken long to confirm.
   const { pausedInvocations } = planned.hasChangedSource ? planned : await buildImportFile(source);
@@ -147,7 +156,9 @@ async function stop({ run, source, file: planned }: ImportContext, standIn: Stan
   void interruption.happened.then(() =>
     run.terminal.note("\nAttempts on Restate fail if this step ends early. Ctrl-C again ends it"),
   );
-  const interrupted = await stopSource({ run, source, file }, standIn).finally(interruption.forget);
+  const interrupted = await stopRestateWork({ run, source, file }, standIn).finally(
+    interruption.forget,
+  );
   const nowMs = (await source.one<{ now: string }>("SELECT now() AS now")).timeMs("now");
   const stoppedAt = `${new Date(nowMs).toISOString().slice(0, 19)}Z`;
   return { file: writeImportFile(path, { stoppedAt, ...file }), interrupted };
@@ -166,7 +177,7 @@ async function undo(move: ImportContext): Promise<ExitCode> {
       "was resumed, and knows nothing of the calls that it has accepted";
     throw new OperatorError("IMPORT_REFUSED", text, { advice });
   });
-  if (file.hasChangedSource) await restartSource(move);
+  if (file.hasChangedSource) await resumeRestateWork(move);
   const { losses } = await runPreImportChecks(source, [KILLED_INVOCATIONS_CHECK]);
   rmSync(run.options.file);
   run.terminal.status("");
@@ -181,7 +192,10 @@ function advance({ run, file }: ImportContext, body: Omit<ImportProgress, "id">)
   );
 }
 
-function printPlan(run: ImportRun, plan: Awaited<ReturnType<typeof planImport>>["plan"]): string {
+function printPlan(
+  run: ImportCommandRun,
+  plan: Awaited<ReturnType<typeof planImport>>["plan"],
+): string {
   return [
     run.table(["MOVES", "COUNT"], Object.entries(plan.moves)),
     ...section("Changes on Restate, which --undo takes back:", plan.changes),
@@ -192,7 +206,7 @@ function printPlan(run: ImportRun, plan: Awaited<ReturnType<typeof planImport>>[
 }
 
 function printResult(
-  run: ImportRun,
+  run: ImportCommandRun,
   { compared, sampled, interrupted }: Awaited<ReturnType<typeof transfer>>,
   stillPublic: readonly string[],
 ): string {

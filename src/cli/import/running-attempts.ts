@@ -15,11 +15,11 @@ import { sqlOneOf } from "../admin/sql-text.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
 import { ColumnReader } from "./columns.ts";
 import { parseAwaitedFuture } from "./hold.ts";
-import type { ImportRun } from "./import-command.ts";
+import type { ImportCommandRun } from "./import-command.ts";
 import { loadJournalsInBatches, pendingTimersAndWaits } from "./journals.ts";
-import { formatCount, formatList } from "./progress.ts";
+import { formatCount, formatTruncatedList } from "./progress.ts";
 import type { RestateClient } from "./source.ts";
-import type { StatusRow } from "./status-row.ts";
+import type { InvocationStatusRow } from "./status-row.ts";
 
 /**
  * Working attempts may resolve promises and awakeables of waiting attempts, so they get this long
@@ -36,7 +36,7 @@ const NAME_EVERY_MS = 30_000;
 const REPORTS_FUTURE = 7;
 const [RUN_COMPLETION_ID, RUN_NAME] = [0x58, 0x62];
 
-interface RunningRow extends Pick<StatusRow, "id" | "journal_size"> {
+interface RunningRow extends Pick<InvocationStatusRow, "id" | "journal_size"> {
   readonly target: string;
   readonly protocol?: number;
   readonly future?: string;
@@ -54,7 +54,9 @@ export interface RestateAttempt {
   readonly callees: readonly string[];
 }
 
-export async function readAttempts(source: RestateClient): Promise<readonly RestateAttempt[]> {
+export async function readRunningAttempts(
+  source: RestateClient,
+): Promise<readonly RestateAttempt[]> {
   const attempts: RestateAttempt[] = [];
   const query = `SELECT id, target, journal_size, pinned_service_protocol_version AS protocol,
     last_awaiting_on_future_json AS future FROM sys_invocation WHERE status = 'running'`;
@@ -135,13 +137,13 @@ export class AttemptDrainer {
   readonly interrupted: string[] = [];
   /** The attempts that the last round left running. */
   left: readonly RestateAttempt[] = [];
-  readonly #run: ImportRun;
+  readonly #run: ImportCommandRun;
   readonly #source: RestateClient;
   readonly #startedAtMs: number;
   #previous: ReadonlySet<string> = new Set();
   #namedAtMs = -Infinity;
 
-  constructor(run: ImportRun, source: RestateClient) {
+  constructor(run: ImportCommandRun, source: RestateClient) {
     this.#run = run;
     this.#source = source;
     this.#startedAtMs = run.environment.monotonicMs();
@@ -152,7 +154,7 @@ export class AttemptDrainer {
    * @param interrupts whether to also interrupt attempts that are working
    */
   async round(interrupts: boolean): Promise<void> {
-    const all = await readAttempts(this.#source);
+    const all = await readRunningAttempts(this.#source);
     const [previous, present] = [this.#previous, new Set(all.map(({ id }) => id))];
     this.#previous = present;
     // Consider only attempts that the previous round saw too. Newer attempts may be headed for the
@@ -238,7 +240,7 @@ export class AttemptDrainer {
 
 /** Lists attempts for a message, working attempts first. */
 export function describeAttempts(attempts: readonly RestateAttempt[]): string {
-  return formatList(
+  return formatTruncatedList(
     attempts.toSorted((a, b) => Number(!a.work) - Number(!b.work)).map(describeAttempt),
   );
 }

@@ -1,17 +1,17 @@
 import { AdminClient, type AdminRequest } from "../admin/admin-client.ts";
 import { EXIT_FORBIDDEN, OperatorError } from "../operator/operator-error.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
-import type { ImportRun } from "./import-command.ts";
+import type { ImportCommandRun } from "./import-command.ts";
 import { PAGE_ROWS_MAX, SqlClient, withRetries } from "./sql-client.ts";
 
 /** Client for the Restate server that is being imported. */
 export class RestateClient extends SqlClient {
   readonly url: string;
-  readonly #run: ImportRun;
+  readonly #run: ImportCommandRun;
   readonly #client: AdminClient;
 
   /** @param url of Restate's admin API, or of its ingress */
-  constructor(run: ImportRun, url: string) {
+  constructor(run: ImportCommandRun, url: string) {
     super(run, (path, request) => this.call(path, request));
     const { options, environment } = run;
     const { variables } = environment;

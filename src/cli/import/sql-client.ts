@@ -5,16 +5,16 @@ import { join } from "node:path";
 import { backoffMs } from "#async/backoff";
 import { errorMessage } from "#base/error-message";
 import type { AdminRequest } from "../admin/admin-client.ts";
-import { RowSplitter } from "../admin/row-splitter.ts";
+import { JsonRowSplitter } from "../admin/row-splitter.ts";
 import {
-  describeFailure,
   EXIT_NETWORK,
   isTemporaryFailure,
   OperatorError,
+  toCommandFailure,
   usageError,
 } from "../operator/operator-error.ts";
 import { ColumnReader } from "./columns.ts";
-import type { ImportRun } from "./import-command.ts";
+import type { ImportCommandRun } from "./import-command.ts";
 
 /** Rows per page. Restate accepts at most 1,000 IDs in a batch. */
 export const PAGE_ROWS_MAX = 500;
@@ -31,10 +31,10 @@ type Call = (path: string, request: AdminRequest) => Promise<unknown>;
 
 /** Runs SQL queries on one server, either Restate or the cluster, with streaming and retries. */
 export class SqlClient {
-  readonly #run: ImportRun;
+  readonly #run: ImportCommandRun;
   readonly #call: Call;
 
-  constructor(run: ImportRun, call: Call) {
+  constructor(run: ImportCommandRun, call: Call) {
     this.#run = run;
     this.#call = call;
   }
@@ -121,7 +121,7 @@ class Pages<Row> {
   readonly #take: Take<Row>;
   readonly #rows: Row[] = [];
   #bytes = 0;
-  readonly #splitter = new RowSplitter((json) => {
+  readonly #splitter = new JsonRowSplitter((json) => {
     this.#rows.push(JSON.parse(json.toString()));
     this.#bytes += json.length;
   });
@@ -152,7 +152,7 @@ function blameFolder(error: unknown): never {
 
 /** Retries a request for about a minute while its server is unavailable or overloaded. */
 export async function withRetries<T>(
-  run: ImportRun,
+  run: ImportCommandRun,
   send: () => Promise<T>,
   mayRepeat = () => true,
 ): Promise<T> {
@@ -160,7 +160,7 @@ export async function withRetries<T>(
     try {
       return await send();
     } catch (error) {
-      const { code, message } = describeFailure(error);
+      const { code, message } = toCommandFailure(error);
       const isBusy = code === "PARTITION_OVERLOADED" || message.endsWith("Rate limited");
       if (!(isBusy || isTemporaryFailure(error)) || !mayRepeat() || retries === RETRIES_MAX)
         throw error;

@@ -10,8 +10,8 @@ import type { Future, Uint64Halves } from "#core/model/index";
 import { CONTROL_TYPES, encodeFrame, FrameDecoder } from "#core/service-protocol/index";
 import { usageError } from "../operator/operator-error.ts";
 import { encodeHoldSignalName } from "./hold.ts";
-import type { ImportRun } from "./import-command.ts";
-import type { SourceDeployment } from "./import-file.ts";
+import type { ImportCommandRun } from "./import-command.ts";
+import type { RestateDeployment } from "./import-file.ts";
 
 export const STAND_IN_PATH = "/stet-import/";
 
@@ -31,7 +31,7 @@ const signalCodec = message<{ name: string }>({ name: field(3, string) });
  * reads the random seed of each attempt, which Restate reveals nowhere else, and suspends the
  * invocation.
  */
-export class StandInServer {
+export class StandInDeploymentServer {
   /**
    * Invocations that were resumed on Restate and have not reached this server yet, each with what
    * it had been waiting for.
@@ -57,14 +57,18 @@ export class StandInServer {
     );
   }
 
-  static async open({ from, listen, advertise }: ImportRun["options"]): Promise<StandInServer> {
+  static async open({
+    from,
+    listen,
+    advertise,
+  }: ImportCommandRun["options"]): Promise<StandInDeploymentServer> {
     const [, host, port = 0] = /^\[?(.+?)\]?:(\d{1,5})$/.exec(listen ?? "") ?? [];
     if (listen !== undefined && host === undefined)
       throw usageError(`"${listen}" is no address: --listen takes one such as 0.0.0.0:9099`);
     if (advertise !== undefined && !/^https?:$/.test(URL.parse(advertise)?.protocol ?? ""))
       throw usageError(`"${advertise}" is no URL: --advertise takes one such as http://host:9099`);
     const isOpen = host === undefined || host === "0.0.0.0" || host === "::";
-    const standIn = new StandInServer();
+    const standIn = new StandInDeploymentServer();
     try {
       const own = isOpen ? await addressToward(from) : host;
       const server = standIn.#server.listen({ host: host ?? own, port: +port, backlog: 65_535 });
@@ -82,7 +86,7 @@ export class StandInServer {
   }
 
   /** Returns the body of a `PATCH` that redirects a deployment's attempts to this server. */
-  addressFor({ id, min_protocol_version: min, max_protocol_version: max }: SourceDeployment) {
+  addressFor({ id, min_protocol_version: min, max_protocol_version: max }: RestateDeployment) {
     return { uri: `${this.#origin}${this.#path}/${id}/${min}/${max}`, use_http_11: true };
   }
 

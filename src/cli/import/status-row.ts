@@ -17,7 +17,7 @@ const CALLERS = ["ingress", "service", "subscription", "restart_as_new"] as cons
 const SERVICE_TYPES = ["service", "virtual_object", "workflow"] as const;
 
 /** A row of `sys_invocation_status`. Restate omits null columns. */
-export interface StatusRow {
+export interface InvocationStatusRow {
   readonly id: InvocationId;
   readonly status: (typeof STATUSES)[number];
   readonly target_service_name?: string;
@@ -62,7 +62,7 @@ type Named = Pick<InvocationTarget, "service" | "handler" | "key">;
  * @throws UnreadableValue
  */
 export function parseInvocationRow(
-  row: StatusRow,
+  row: InvocationStatusRow,
   file: ImportFile,
   needsLock?: boolean,
 ): Omit<ImportedInvocation, "entries" | "stage"> {
@@ -99,7 +99,7 @@ export function parseInvocationRow(
  * Returns the completion time of a completed invocation, and its failure if any.
  * @throws UnreadableValue
  */
-export function parseInvocationOutcome(row: StatusRow): {
+export function parseInvocationOutcome(row: InvocationStatusRow): {
   atMs: number;
   failure: Failure | undefined;
 } {
@@ -109,7 +109,11 @@ export function parseInvocationOutcome(row: StatusRow): {
   return { atMs: columns.timeMs("completed_at"), failure };
 }
 
-function targetOf(row: StatusRow, file: ImportFile, needsLock?: boolean): InvocationTarget {
+function targetOf(
+  row: InvocationStatusRow,
+  file: ImportFile,
+  needsLock?: boolean,
+): InvocationTarget {
   const columns = new ColumnReader(row.id, row);
   const type = columns.oneOf("target_service_ty", SERVICE_TYPES);
   const [service, scope] = [columns.get("target_service_name"), row.scope];
@@ -136,7 +140,7 @@ function isShared(named: Named, file: ImportFile): boolean {
   return handlers?.find(({ name }) => name === named.handler)?.ty === "Shared";
 }
 
-function callerOf(row: StatusRow, file: ImportFile): InvokedBy {
+function callerOf(row: InvocationStatusRow, file: ImportFile): InvokedBy {
   const columns = new ColumnReader(row.id, row);
   const kind = columns.oneOf("invoked_by", CALLERS);
   if (kind === "ingress") return { kind };

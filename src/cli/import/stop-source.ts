@@ -7,25 +7,25 @@ import type { ServiceList } from "#core/api-types/registry";
 import { OperatorError } from "../operator/operator-error.ts";
 import { parseTimeoutMs } from "../operator/operator-values.ts";
 import { HELD_INVOCATION_SQL, parseAwaitedFuture } from "./hold.ts";
-import type { ImportRun } from "./import-command.ts";
+import type { ImportCommandRun } from "./import-command.ts";
 import {
-  deploymentAddressOf,
+  deploymentAddressFields,
   type ImportFile,
   listDeployments,
   listSubscriptions,
 } from "./import-file.ts";
-import { formatCount, StepProgress } from "./progress.ts";
+import { formatCount, ImportStepProgress } from "./progress.ts";
 import { AttemptDrainer, describeAttempts } from "./running-attempts.ts";
 import type { RestateClient } from "./source.ts";
 import { withRetries } from "./sql-client.ts";
-import { STAND_IN_PATH, type StandInServer } from "./stand-in.ts";
+import { STAND_IN_PATH, type StandInDeploymentServer } from "./stand-in.ts";
 
 /**
  * The context that all steps of an import share: the command, the Restate server and the import
  * file.
  */
 export interface ImportContext {
-  readonly run: ImportRun;
+  readonly run: ImportCommandRun;
   readonly source: RestateClient;
   readonly file: ImportFile;
 }
@@ -66,13 +66,13 @@ interface UnheldRow {
  * paused once all invocations are held. It finishes when a further round, after a settling time,
  * finds nothing to do.
  */
-export async function stopSource(
+export async function stopRestateWork(
   move: ImportContext,
-  standIn: StandInServer,
+  standIn: StandInDeploymentServer,
 ): Promise<readonly string[]> {
   const { run, source, file } = move;
   const { pause, monotonicMs } = run.environment;
-  const progress = new StepProgress(run, "Bringing Restate to a standstill");
+  const progress = new ImportStepProgress(run, "Bringing Restate to a standstill");
   // Redirect the deployments to the stand-in server first. In a repeated run, they may still point
   // to the earlier run's server, where attempts fail.
   await redirect(move, (deployment) => standIn.addressFor(deployment));
@@ -106,7 +106,11 @@ export async function stopSource(
  * server receives and suspends them. In the result, `left` is an invocation that did not reach that
  * server.
  */
-async function holdRemaining(move: ImportContext, standIn: StandInServer, progress: StepProgress) {
+async function holdRemaining(
+  move: ImportContext,
+  standIn: StandInDeploymentServer,
+  progress: ImportStepProgress,
+) {
   const { run, source } = move;
   const { expected } = standIn;
   let [count, runningCount] = [0, 0];
@@ -172,11 +176,11 @@ export async function requireRestateStopped({ source, file }: ImportContext) {
 }
 
 /** Undoes the import's changes, so that Restate runs as it did before. */
-export async function restartSource(move: ImportContext): Promise<void> {
+export async function resumeRestateWork(move: ImportContext): Promise<void> {
   const { run, source, file } = move;
-  const progress = new StepProgress(run, "Letting Restate work again");
+  const progress = new ImportStepProgress(run, "Letting Restate work again");
   await source.operate("pause", file.pausedInvocations);
-  await redirect(move, deploymentAddressOf);
+  await redirect(move, deploymentAddressFields);
   await run.environment.pause(SETTLE_MS);
   await changeQueues(move, "resume", "queue_is_paused");
   const paused = new Set(file.pausedInvocations);

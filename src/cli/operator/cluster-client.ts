@@ -1,8 +1,8 @@
 import { urlPath } from "#base/url-path";
 import type { NodeReply, OperatorReplies, StatusReply } from "#cluster";
-import { ADMIN_TARGET, type OperatorTarget } from "../admin/admin-address.ts";
+import { ADMIN_API_TARGET, type OperatorTarget } from "../admin/admin-address.ts";
 import type { AdminClient, AdminRequest } from "../admin/admin-client.ts";
-import { findNodePort, readLegacyClusterStatus } from "./older-admin.ts";
+import { findNodeAddressOfCluster, readLegacyClusterStatus } from "./older-admin.ts";
 import {
   connectionFailureReason,
   EXIT_FORBIDDEN,
@@ -98,13 +98,16 @@ export class ClusterClient {
     }
     const { timeoutMs } = this.#opened();
     try {
-      if (endpoint === ADMIN_TARGET) return await this.#callAdminOrNodePort(service, request, node);
+      if (endpoint === ADMIN_API_TARGET)
+        return await this.#callAdminOrNodePort(service, request, node);
       return await this.#callNode(node?.address ?? endpoint, service, { request, timeoutMs });
     } catch (error) {
       const { code } = error as Partial<OperatorError>;
       if (code !== "SERVICE_UNKNOWN" && code !== "NOT_FOUND") throw error;
       const address =
-        endpoint === ADMIN_TARGET ? this.#opened().openAdmin().url : (node?.address ?? endpoint);
+        endpoint === ADMIN_API_TARGET
+          ? this.#opened().openAdmin().url
+          : (node?.address ?? endpoint);
       throw new OperatorError(
         "NOT_SUPPORTED",
         `The node at ${address} does not answer "${service}": it is still starting, or of a ` +
@@ -132,16 +135,16 @@ export class ClusterClient {
     const { endpoints, openAdmin } = this.#opened();
     // If the admin API is the only endpoint, skip probing. The admin client reports connection
     // failures itself.
-    if (endpoints.length === 1 && endpoints[0] === ADMIN_TARGET)
-      return { endpoint: ADMIN_TARGET, isMember: true };
+    if (endpoints.length === 1 && endpoints[0] === ADMIN_API_TARGET)
+      return { endpoint: ADMIN_API_TARGET, isMember: true };
     const failures: string[] = [];
     let waiting: FoundEndpoint | undefined;
     let busy: FoundEndpoint | undefined;
     for (const endpoint of endpoints) {
       // A node without a cluster has no admin API yet.
-      if (endpoint === ADMIN_TARGET && waiting !== undefined) break;
+      if (endpoint === ADMIN_API_TARGET && waiting !== undefined) break;
       try {
-        const isMember = await (endpoint === ADMIN_TARGET
+        const isMember = await (endpoint === ADMIN_API_TARGET
           ? this.#probeAdmin()
           : this.#probeNode(endpoint));
         if (isMember) return { endpoint, isMember };
@@ -149,11 +152,11 @@ export class ClusterClient {
       } catch (error) {
         // Stop at a permission error, since trying another port would bypass it.
         if ((error as OperatorError).exitCode === EXIT_FORBIDDEN) throw error;
-        if (endpoint === ADMIN_TARGET && (error as OperatorError).code === "CALL_TIMED_OUT") {
+        if (endpoint === ADMIN_API_TARGET && (error as OperatorError).code === "CALL_TIMED_OUT") {
           busy = { endpoint, isMember: true };
         }
         failures.push(
-          `${endpoint === ADMIN_TARGET ? openAdmin().url : endpoint}: ` +
+          `${endpoint === ADMIN_API_TARGET ? openAdmin().url : endpoint}: ` +
             `${connectionFailureReason(error)}`,
         );
       }
@@ -202,7 +205,10 @@ export class ClusterClient {
     const status = service === STATUS ? await readLegacyClusterStatus(openAdmin()) : undefined;
     if (status !== undefined) return status;
     const ask = (address: string) => this.#callNode(address, STATUS, { request: {}, timeoutMs });
-    this.#nodePort ??= findNodePort(openAdmin(), (address) => ask(address) as Promise<StatusReply>);
+    this.#nodePort ??= findNodeAddressOfCluster(
+      openAdmin(),
+      (address) => ask(address) as Promise<StatusReply>,
+    );
     const address = await this.#nodePort;
     return await this.#callNode(node?.address ?? address, service, { request, timeoutMs });
   }

@@ -83,7 +83,7 @@ function resolveNode<N extends NodeReply>(nodes: readonly N[], reference: string
   return found;
 }
 
-export function choosePartitions(
+export function selectPartitionsById(
   partitions: readonly PartitionReply[],
   ids: readonly number[],
 ): readonly PartitionReply[] {

@@ -1,5 +1,5 @@
 import { printJson, reformatJson } from "#base/json-text";
-import { describeFailure, type ExitCode, OperatorError, usageError } from "./operator-error.ts";
+import { type ExitCode, OperatorError, toCommandFailure, usageError } from "./operator-error.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** Prints a command's result and prompts the user for confirmation. */
@@ -66,7 +66,7 @@ export function createCommandIo(terminal: Terminal, options: CommandIoOptions): 
 
 /** Prints why a command failed, and returns its exit code. */
 export function printFailure(terminal: Terminal, error: unknown, isJson: boolean): ExitCode {
-  const { code, message, hint, exitCode } = describeFailure(error);
+  const { code, message, hint, exitCode } = toCommandFailure(error);
   if (isJson) terminal.note(JSON.stringify({ error: { code, message, hint } }));
   else terminal.note(`stet: ${message}${hint === undefined ? "" : `\n${code}: ${hint}`}`);
   return exitCode;

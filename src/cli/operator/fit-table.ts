@@ -43,13 +43,13 @@ function columnsOf(character: string): number {
   return WIDE.test(character) ? 2 : 1;
 }
 
-export function pad(text: string, width: number, isRight = false): string {
+export function padToWidth(text: string, width: number, isRight = false): string {
   const spaces = " ".repeat(Math.max(0, width - displayWidthOf(text)));
   return isRight ? spaces + text : text + spaces;
 }
 
 /** Wraps a text at spaces. A word is split only if it is longer than a line. */
-export function wrap(text: string, width: number): string[] {
+export function wrapText(text: string, width: number): string[] {
   if (displayWidthOf(text) <= width) return [text];
   const lines: string[] = [];
   let line = "";
@@ -152,9 +152,9 @@ function fitColumns(table: Table, width: number): string {
     const drawn = lines.flatMap((line) =>
       bands.flatMap(({ from, widths, indent }) => {
         if (from > 0 && line.slice(from).every((cell) => cell === EMPTY_CELL)) return [];
-        const cells = widths.map((each, at) => wrap(line[from + at] ?? "", each));
+        const cells = widths.map((each, at) => wrapText(line[from + at] ?? "", each));
         const padded = (row: number) =>
-          widths.map((each, at) => pad(cells[at]?.[row] ?? "", each, isRight[from + at]));
+          widths.map((each, at) => padToWidth(cells[at]?.[row] ?? "", each, isRight[from + at]));
         const height = Math.max(...cells.map(({ length }) => length));
         return Array.from({ length: height }, (_, row) => indent + padded(row).join(gap).trimEnd());
       }),
@@ -171,12 +171,12 @@ export function renderRowsVertically(
 ): string {
   const left = Math.min(Math.floor(width / 2), widthRangeOf(headers).most) + 2;
   const field = (header: string, text: string) => {
-    const lines = text.split("\n").flatMap((line) => wrap(line, Math.max(1, width - left)));
+    const lines = text.split("\n").flatMap((line) => wrapText(line, Math.max(1, width - left)));
     const own = displayWidthOf(header) + 2 > left ? [header] : [];
     const first = own.length > 0 ? "" : header;
-    return [...own, ...lines.map((line, at) => pad(at === 0 ? first : "", left) + line)];
+    return [...own, ...lines.map((line, at) => padToWidth(at === 0 ? first : "", left) + line)];
   };
-  if (rows.length === 0) return wrap(headers.join(" "), width).join("\n");
+  if (rows.length === 0) return wrapText(headers.join(" "), width).join("\n");
   const record = (row: readonly string[]) => headers.flatMap((it, at) => field(it, row[at] ?? ""));
   return rows.map((row) => record(row).join("\n")).join("\n\n");
 }

@@ -1,5 +1,5 @@
 import { groupByMachine, hasSharedMachine } from "#core/cluster-status/index";
-import { formatAge } from "./operator-values.ts";
+import { formatRoundedDuration } from "./operator-values.ts";
 import { renderTable, type TableCell } from "./table.ts";
 
 /** The values of a node's table row, which are summed up in the row of its machine. */
@@ -27,7 +27,7 @@ export function renderMachines(
     members.length,
     summarize(members.map(({ status }) => status)),
     ...countHeaders.map((_, i) => sum(members.map(({ counts }) => counts[i]))),
-    formatAge(longest(members)),
+    formatRoundedDuration(longest(members)),
   ]);
   return [renderTable(["MACHINE", "NODES", "STATUS", ...countHeaders, "UPTIME"], rows)];
 }

@@ -1,5 +1,5 @@
 /** The cluster identifies nodes by id and people know them by name, so commands show both. */
-import { formatNode } from "./operator-values.ts";
+import { formatNodeId } from "./operator-values.ts";
 
 export interface NamedNode {
   readonly nodeId: number;
@@ -7,12 +7,15 @@ export interface NamedNode {
 }
 
 /** Formats nodes for use in a sentence, such as `N3 ("stet-2")`, by ascending id. */
-export function describeNodes(nodes: readonly NamedNode[], nodeIds: readonly number[]): string {
+export function formatNodesWithNames(
+  nodes: readonly NamedNode[],
+  nodeIds: readonly number[],
+): string {
   return nodeIds
     .toSorted((left, right) => left - right)
     .map((nodeId) => {
       const name = nodes.find((node) => node.nodeId === nodeId)?.nodeName;
-      return name === undefined ? `N${nodeId}` : `${formatNode(nodeId)} ("${name}")`;
+      return name === undefined ? `N${nodeId}` : `${formatNodeId(nodeId)} ("${name}")`;
     })
     .join(", ");
 }
@@ -23,6 +26,6 @@ export function describeNodes(nodes: readonly NamedNode[], nodeIds: readonly num
  */
 export function appendNodeLegend(text: string, nodes: readonly NamedNode[] | undefined): string {
   if (nodes === undefined || nodes.length === 0) return text;
-  const names = nodes.map(({ nodeId, nodeName }) => `${formatNode(nodeId)} ${nodeName}`);
+  const names = nodes.map(({ nodeId, nodeName }) => `${formatNodeId(nodeId)} ${nodeName}`);
   return `${text}\n\nNodes: ${names.join(", ")}`;
 }

@@ -21,7 +21,7 @@ export function readLegacyClusterStatus(admin: AdminClient): Promise<StatusReply
  *
  * @throws OperatorError `NOT_SUPPORTED` if no such port responds
  */
-export async function findNodePort(
+export async function findNodeAddressOfCluster(
   admin: AdminClient,
   askStatus: (address: string) => Promise<StatusReply>,
 ): Promise<string> {

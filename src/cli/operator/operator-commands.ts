@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { backupCommands } from "../backup/backup-commands.ts";
 import { commandGroup } from "../command.ts";
-import { healthCommand, statusCommand } from "./commands/cluster.ts";
+import { clusterStatusCommand, healthCommand } from "./commands/cluster.ts";
 import { configCommands } from "./commands/config.ts";
 import { contractsCommands } from "./commands/contracts.ts";
 import { finishUpgradeCommand } from "./commands/finish-upgrade.ts";
@@ -22,7 +22,7 @@ export function createOperatorCommands(): Command[] {
   return [
     commandGroup("cluster", "create a cluster, check its state", [
       provisionCommand(),
-      statusCommand(),
+      clusterStatusCommand(),
       healthCommand(),
       resumeClusterCommand(),
       finishUpgradeCommand(),

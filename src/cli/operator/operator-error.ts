@@ -66,7 +66,7 @@ export function notFound(
 }
 
 /** Converts any error into the code, message, hint and exit code that the operator sees. */
-export function describeFailure(error: unknown): {
+export function toCommandFailure(error: unknown): {
   readonly code: string;
   readonly message: string;
   readonly hint: string | undefined;

@@ -67,7 +67,7 @@ export function parseTimeoutMs(text: string): number {
 }
 
 /** Formats a duration for people, with its two largest units. */
-export function formatAge(durationMs: number | undefined): string | undefined {
+export function formatRoundedDuration(durationMs: number | undefined): string | undefined {
   if (durationMs === undefined) return undefined;
   const unitsMs = [86_400_000, 3_600_000, 60_000, 1_000];
   const largest = unitsMs.findIndex((unitMs) => durationMs >= unitMs);
@@ -77,12 +77,12 @@ export function formatAge(durationMs: number | undefined): string | undefined {
 }
 
 /** Formats a node id as `N3`. */
-export function formatNode(nodeId: number | undefined): string | undefined {
+export function formatNodeId(nodeId: number | undefined): string | undefined {
   return nodeId === undefined ? undefined : `N${nodeId}`;
 }
 
 /** Formats node ids as `N1,N2`, in ascending order. */
-export function formatNodes(nodeIds: readonly number[]): string {
+export function formatNodeIds(nodeIds: readonly number[]): string {
   return nodeIds
     .toSorted((left, right) => left - right)
     .map((nodeId) => `N${nodeId}`)

@@ -1,6 +1,6 @@
 import type { PartitionReplicaReply, PartitionReply } from "#cluster";
 import { matchIndexOf, replicaRoleLabel, replicaStatusLabel } from "./cluster-replies.ts";
-import { formatNode } from "./operator-values.ts";
+import { formatNodeId } from "./operator-values.ts";
 import { renderTable, type TableCell } from "./table.ts";
 
 /** The sort orders for the table of replicas. */
@@ -32,7 +32,7 @@ interface Row {
 }
 
 /** Renders a table with one row per replica. */
-export function renderPartitions(
+export function renderReplicaTable(
   partitions: readonly PartitionReply[],
   order: PartitionSortOrder,
 ): string {
@@ -65,7 +65,7 @@ function cellsOf({ partition, member, mode, status, lag }: Row): TableCell[] {
   const { term, applied, commit, firstIndex, lastIndex } = member;
   return [
     partition.partitionId,
-    formatNode(member.nodeId),
+    formatNodeId(member.nodeId),
     mode,
     status,
     term,

@@ -1,7 +1,7 @@
 import type { NodeReply, PartitionReply } from "#cluster";
-import { describeNodes } from "./node-names.ts";
+import { formatNodesWithNames } from "./node-names.ts";
 import { OperatorError } from "./operator-error.ts";
-import { formatNodes } from "./operator-values.ts";
+import { formatNodeIds } from "./operator-values.ts";
 import { renderTable } from "./table.ts";
 
 /** The surviving and the lost replicas of a partition that has lost its majority. */
@@ -40,14 +40,14 @@ export function planRecoveries(
   });
   const held = living.filter((id) => plan.some((each) => each.lost.includes(id)));
   if (held.length > 0) {
-    const text = `${describeNodes(nodes, held)} answers, and has replicas: it is not lost`;
+    const text = `${formatNodesWithNames(nodes, held)} answers, and has replicas: it is not lost`;
     throw new OperatorError("NODE_ALIVE", text);
   }
   const silent = [...new Set(plan.flatMap((each) => each.silent))];
   if (silent.length > 0) {
     throw new OperatorError(
       "NODE_DOWN",
-      `${describeNodes(nodes, silent)} has replicas, too, and does not answer: it may have what ` +
+      `${formatNodesWithNames(nodes, silent)} has replicas, too, and does not answer: it may have what ` +
         "the others lack",
     );
   }
@@ -55,7 +55,7 @@ export function planRecoveries(
 }
 
 /** Renders the recovery plan, one row per partition. */
-export function renderRecoveries(
+export function renderRecoveryPlan(
   plan: readonly PartitionRecovery[],
   nodes: readonly NodeReply[],
 ): string {
@@ -63,14 +63,14 @@ export function renderRecoveries(
     ["ID", "LOST ON", "LEFT ON", "THEN"],
     plan.map(({ partitionId, survivors, lost }) => [
       partitionId,
-      formatNodes(lost),
-      formatNodes(survivors),
+      formatNodeIds(lost),
+      formatNodeIds(survivors),
       survivors.length === 0
         ? "nothing is left: only a snapshot can bring it back"
         : "goes on with the newest log that is left",
     ]),
   );
-  return `${table}\n\nNodes: ${describeNodes(
+  return `${table}\n\nNodes: ${formatNodesWithNames(
     nodes,
     nodes.map(({ nodeId }) => nodeId),
   )}`;

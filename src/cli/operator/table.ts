@@ -4,10 +4,10 @@ import {
   displayWidthOf,
   EMPTY_CELL,
   fitTable,
-  pad,
+  padToWidth,
   renderRowsVertically,
   widthRangeOf,
-  wrap,
+  wrapText,
 } from "./fit-table.ts";
 import { escapeForDisplay } from "./terminal.ts";
 
@@ -55,7 +55,7 @@ export function renderTable(
     }, 0),
   );
   const padded = (cell: string, at: number) =>
-    cell.length > MEASURED_LENGTH_MAX ? cell : pad(cell, widths[at] ?? 0, isRight[at]);
+    cell.length > MEASURED_LENGTH_MAX ? cell : padToWidth(cell, widths[at] ?? 0, isRight[at]);
   return lines.map((line) => line.map(padded).join(GAP).trimEnd()).join("\n");
 }
 
@@ -84,7 +84,7 @@ export function renderBorderedTable(
     : needs.map(({ most }) => most);
   if (widths === undefined) return renderRowsVertically(texts, widthMax);
   const lines = texts.map((row) =>
-    row.map((text, at) => text.split("\n").flatMap((line) => wrap(line, widths[at] ?? 0))),
+    row.map((text, at) => text.split("\n").flatMap((line) => wrapText(line, widths[at] ?? 0))),
   );
   const rule = (left: string, middle: string, right: string) =>
     `${left}${widths.map((width) => "─".repeat(width + 2)).join(middle)}${right}`;
@@ -92,7 +92,7 @@ export function renderBorderedTable(
     const height = Math.max(...row.map((cell) => cell.length));
     const cellAt = (column: number, at: number) => row[column]?.[at] ?? "";
     return Array.from({ length: height }, (_, at) => {
-      const cells = widths.map((width, column) => pad(cellAt(column, at), width));
+      const cells = widths.map((width, column) => padToWidth(cellAt(column, at), width));
       return `│ ${cells.join(" │ ")} │`;
     }).join("\n");
   });

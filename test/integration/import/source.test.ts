@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
-import type { ImportRun } from "#cli/import/import-command";
+import type { ImportCommandRun } from "#cli/import/import-command";
 import { RestateClient } from "#cli/import/source";
 
 // While a scan of Restate waits for its reader, Restate may answer no other query.
@@ -18,7 +18,7 @@ test("pages are handed over only when the source has sent its whole answer", asy
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => server.close().closeAllConnections());
   const options = { connectTimeout: "1m", requestTimeout: "1m" };
-  const run = { options, environment: { variables: {} } } as ImportRun;
+  const run = { options, environment: { variables: {} } } as ImportCommandRun;
   const source = new RestateClient(
     run,
     `http://127.0.0.1:${(server.address() as AddressInfo).port}`,

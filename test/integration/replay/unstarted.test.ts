@@ -4,7 +4,7 @@ import { createServer } from "node:http2";
 import { type AddressInfo, createServer as createTcpServer, type Server } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { checkWaitingCalls } from "#cli/dev/check-waiting";
+import { replayUnfinishedCalls } from "#cli/dev/check-waiting";
 import { TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
@@ -121,7 +121,7 @@ test("code without the service is refused only at the address of the old code", 
   const check = { admin: server.adminAPIBaseUrl(), uri: old.uri, usesHttp1: false, signal };
   served.set(old.uri, [FEES]);
 
-  const lines = await checkWaitingCalls(check);
+  const lines = await replayUnfinishedCalls(check);
   const inPlace = await stet(`replay --deployment ${old.uri}`);
   served.set(old.uri, [bills("remind")]);
   const beside = await stet(`replay --deployment ${await serve(FEES)}`);

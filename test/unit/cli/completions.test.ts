@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { complete } from "#cli/completions";
+import { completionsFor } from "#cli/completions";
 import { createTestProgram, runCommand } from "./operator/fake-cluster.ts";
 
 const { program } = createTestProgram({});
@@ -18,7 +18,7 @@ test.each([
   [["sql", "--jsonl"], ["--jsonl"]],
   [["kc", "list", "--ye"], []],
 ])("%j may become %j", (words, found) => {
-  expect(complete(program, words)).toEqual(found);
+  expect(completionsFor(program, words)).toEqual(found);
 });
 
 test("a shell gets a script that asks for words; an unknown one is refused", async () => {

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { type ConnectRequest, createConnectCommand } from "#cli/connect-command";
+import { type ConnectArguments, createConnectCommand } from "#cli/connect-command";
 
 async function parse(
   endpoint: string,
   to: string,
   ...more: string[]
-): Promise<ConnectRequest | undefined> {
-  const requests: ConnectRequest[] = [];
+): Promise<ConnectArguments | undefined> {
+  const requests: ConnectArguments[] = [];
   const command = createConnectCommand(async (request) => void requests.push(request))
     .exitOverride()
     .configureOutput({ writeErr: () => {} });

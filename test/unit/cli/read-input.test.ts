@@ -2,7 +2,7 @@ import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { readInput } from "#cli/read-input";
+import { readFileOrStdin } from "#cli/read-input";
 
 const LIMIT = { mibMax: 1, advice: "Split it" };
 
@@ -12,12 +12,12 @@ test("a file at the limit is read whole", async () => {
   const bytes = Buffer.alloc(1024 * 1024, "abc");
   await writeFile(join(folder, "input"), bytes);
 
-  expect(bytes.equals(await readInput(join(folder, "input"), LIMIT))).toBe(true);
-  await expect(readInput(folder)).rejects.toThrow(`Cannot read "${folder}"`);
+  expect(bytes.equals(await readFileOrStdin(join(folder, "input"), LIMIT))).toBe(true);
+  await expect(readFileOrStdin(folder)).rejects.toThrow(`Cannot read "${folder}"`);
 });
 
 test("an input without an end is refused at the limit", async () => {
-  await expect(readInput("/dev/zero", LIMIT)).rejects.toMatchObject({
+  await expect(readFileOrStdin("/dev/zero", LIMIT)).rejects.toMatchObject({
     code: "PAYLOAD_TOO_LARGE",
     message: '"/dev/zero" is too large: this command reads at most 1 MiB',
   });

@@ -22,7 +22,7 @@ const LATEST = 50;
 const FOLLOW_MS = 1_000;
 const HEADS = ["TIME", "WHO", "FROM", "OPERATION", "TARGET", "RESULT", "COUNT", "DETAILS"];
 
-export function listCommand(): Command {
+export function auditListCommand(): Command {
   const command = adminCommand("list", "show entries of the audit log, the newest last")
     .alias("ls")
     .option("--since <time>", "from a time on, such as 24h or 2026-01-31T12:00Z")

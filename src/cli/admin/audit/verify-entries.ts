@@ -27,7 +27,7 @@ type CheckResult = Pick<AuditChainVerifier, "count" | "start" | "last" | "fault"
 const TRIES_MAX = 3;
 const EXIT_RESTORED = 9;
 
-export function verifyCommand(): Command {
+export function auditVerifyCommand(): Command {
   const command = adminCommand("verify", "prove that no entry is missing or was changed")
     .argument("[file]", 'output of "stet audit list --json", or - for the standard input')
     .option(

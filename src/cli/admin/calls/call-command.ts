@@ -6,14 +6,19 @@ import { backoffMs } from "#async/backoff";
 import type { CallAcceptedReply, CallBody, InvocationOutcome } from "#core/api-types/views";
 import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import {
-  describeFailure,
   isTemporaryFailure,
   OperatorError,
+  toCommandFailure,
   usageError,
 } from "../../operator/operator-error.ts";
 import { readService } from "../registry.ts";
 import { readInputArgument } from "./given-payloads.ts";
-import { outcomeBytesOf, payloadFields, printPayload, readOutcome } from "./payloads.ts";
+import {
+  fetchInvocationOutcome,
+  formatPayload,
+  outcomeBytesOf,
+  payloadJsonFields,
+} from "./payloads.ts";
 
 interface CallOptions {
   readonly file?: string;
@@ -71,7 +76,10 @@ export function callCommand(): Command {
       });
       return void run.report({ ...called, output }, `Wrote ${value.length} bytes to ${output}`);
     }
-    return void run.report({ ...called, ...payloadFields("result", value) }, printPayload(value));
+    return void run.report(
+      { ...called, ...payloadJsonFields("result", value) },
+      formatPayload(value),
+    );
   });
 }
 
@@ -112,13 +120,13 @@ async function whenEnded(run: CommandRun, id: string): Promise<InvocationOutcome
   let [isNoted, respondedAtMs] = [false, environment.monotonicMs()];
   const poll = async (): Promise<InvocationOutcome> => {
     try {
-      const outcome = await readOutcome(client, id);
+      const outcome = await fetchInvocationOutcome(client, id);
       respondedAtMs = environment.monotonicMs();
       return outcome;
     } catch (error) {
       if (isTemporaryFailure(error) && environment.monotonicMs() - respondedAtMs < SILENCE_MS_MAX)
         return {};
-      const { message, exitCode } = describeFailure(error);
+      const { message, exitCode } = toCommandFailure(error);
       const advice = `The call was accepted: "stet invocations describe ${id} --payloads" shows it`;
       throw new OperatorError((error as OperatorError).code, message, { exitCode, advice });
     }

@@ -7,15 +7,15 @@ import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import type { CompleteStepBody, CompleteStepReply, InvocationView } from "#core/api-types/views";
 import { parseAwakeableId } from "#core/model/index";
-import { type CommandRun, changingCommand, withAction } from "../../command.ts";
+import { type CommandRun, mutatingCommand, withAction } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
-import { conditionOfQuery } from "../invocations/invocation-filter.ts";
-import { printTarget } from "../invocations/print-about.ts";
+import { sqlConditionOfTarget } from "../invocations/invocation-filter.ts";
+import { formatTarget } from "../invocations/print-about.ts";
 import {
-  adviceOnScopes,
   andScopeCondition,
   appendScopeToName,
-  findScopes,
+  findScopesWithRows,
+  missingScopeHint,
   type ScopeOptions,
   scopeChoiceOf,
   withScopeOptions,
@@ -53,7 +53,7 @@ export function rejectCommand(): Command {
 }
 
 function completingCommand(name: string, description: string): Command {
-  return withScopeOptions(changingCommand(name, description), { mayRepeat: true })
+  return withScopeOptions(mutatingCommand(name, description), { mayRepeat: true })
     .argument("<what>", WHAT)
     .option(
       "--step <step>",
@@ -81,7 +81,7 @@ async function complete(
     run.note(`The workflow does not wait for "${promise}" at the moment: check the name`);
   }
   const plan = () =>
-    `${appendScopeToName(printTarget(view), view.scope)} (${id}): ` +
+    `${appendScopeToName(formatTarget(view), view.scope)} (${id}): ` +
     view.sentence.map(({ text }) => text).join("");
   const prompt = `${verb} ${nameOf(named)}? This cannot be undone.`;
   if (!(await run.agreeTo({ id, ...body }, plan, prompt))) return;
@@ -102,18 +102,18 @@ function nameOf({ step, promise, awakeable }: CompleteStepBody): string {
 async function findOnly(run: CompleteRun, target: string): Promise<string> {
   const { client } = run;
   const choice = scopeChoiceOf(run);
-  const condition = `${conditionOfQuery(target)} AND status <> 'completed'`;
+  const condition = `${sqlConditionOfTarget(target)} AND status <> 'completed'`;
   const [only, other] = await client.rows<{ readonly id: string }>(
     `SELECT id FROM sys_invocation WHERE ${condition}${andScopeCondition(choice)} LIMIT 2`,
   );
   if (only !== undefined && other === undefined) return only.id;
-  const scopes = await findScopes(client, "sys_invocation_status", condition);
+  const scopes = await findScopesWithRows(client, "sys_invocation_status", condition);
   if (only === undefined) {
     const text = `Nothing of ${appendScopeToName(target, choice)} is under way`;
-    throw notFound(text, adviceOnScopes(scopes), "INVOCATION_NOT_FOUND");
+    throw notFound(text, missingScopeHint(scopes), "INVOCATION_NOT_FOUND");
   }
   const advice =
-    (choice === undefined ? adviceOnScopes(scopes) : undefined) ??
+    (choice === undefined ? missingScopeHint(scopes) : undefined) ??
     `"stet invocations list ${target}" shows their ids`;
   const text = `Several invocations of ${target} are under way: name one by its id`;
   throw new OperatorError("USAGE", text, { exitCode: 2, advice });
@@ -142,13 +142,13 @@ async function find(run: CompleteRun, what: string): Promise<CompleteStepBody & 
       "ORDER BY target_service_key DESC, created_at LIMIT 1",
   );
   if (row !== undefined) return { id: row.id, promise: parts.join("/").slice(row.key.length + 1) };
-  const scopes = await findScopes(run.client, "sys_invocation_status", condition);
+  const scopes = await findScopesWithRows(run.client, "sys_invocation_status", condition);
   const name = appendScopeToName(`${service}/${keys.at(-1)}`, scope);
   const where = scope === false && scopes.length > 0 ? " outside scopes" : "";
   const text = `The workflow ${name} has not started${where}, or has ended`;
   throw notFound(
     text,
-    adviceOnScopes(scopes) ?? `"stet invocations list ${service}" shows those under way`,
+    missingScopeHint(scopes) ?? `"stet invocations list ${service}" shows those under way`,
     "INVOCATION_NOT_FOUND",
   );
 }

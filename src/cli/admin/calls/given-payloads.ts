@@ -3,7 +3,7 @@ import { decodeText } from "#base/decode-text";
 import type { JsonText } from "#base/json-text";
 import type { HandlerReply } from "#core/api-types/registry";
 import { usageError } from "../../operator/operator-error.ts";
-import { type InputLimit, nameOfInput, readInput } from "../../read-input.ts";
+import { type InputLimit, nameOfInput, readFileOrStdin } from "../../read-input.ts";
 import { parseJsonArgument } from "./payloads.ts";
 
 /**
@@ -20,7 +20,7 @@ interface PayloadArgument {
 export async function readValueArgument({ text, file }: PayloadArgument): Promise<JsonText> {
   if (file === undefined && text !== undefined) return parseJsonArgument("The value", text);
   if (file === undefined || text !== undefined) throw usageError("Give either a value or --file");
-  return parseJsonArgument(nameOfInput(file), textIn(file, await readInput(file, LIMIT)));
+  return parseJsonArgument(nameOfInput(file), textIn(file, await readFileOrStdin(file, LIMIT)));
 }
 
 /**
@@ -35,7 +35,7 @@ export async function readInputArgument(
   if (text !== undefined && file !== undefined) throw usageError("Give either an input or --file");
   if (file === undefined)
     return text === undefined ? {} : { input: parseJsonArgument("The input", text) };
-  const bytes = await readInput(file, LIMIT);
+  const bytes = await readFileOrStdin(file, LIMIT);
   const isJson = bytes.length > 0 && /^JSON |[/+]json(?:;|$)/i.test(contentType);
   if (!isJson) return { input_base64: bytes.toString("base64") };
   const json = textIn(file, bytes);

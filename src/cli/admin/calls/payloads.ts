@@ -26,7 +26,7 @@ export function parseStepArgument(text: string): number | string {
  * Returns a payload as a field for `--json`: under `name` if it is JSON, otherwise as `…_text` or
  * `…_base64`.
  */
-export function payloadFields(name: string, bytes: Buffer): Record<string, unknown> {
+export function payloadJsonFields(name: string, bytes: Buffer): Record<string, unknown> {
   if (bytes.length === 0) return {};
   if (!isUtf8(bytes)) return { [`${name}_base64`]: bytes.toString("base64") };
   try {
@@ -36,11 +36,14 @@ export function payloadFields(name: string, bytes: Buffer): Record<string, unkno
   }
 }
 
-export function printPayload(bytes: Buffer): string {
+export function formatPayload(bytes: Buffer): string {
   return isUtf8(bytes) ? bytes.toString() : `base64:${bytes.toString("base64")}`;
 }
 
-export function readOutcome(client: AdminClient, id: string): Promise<InvocationOutcome> {
+export function fetchInvocationOutcome(
+  client: AdminClient,
+  id: string,
+): Promise<InvocationOutcome> {
   return client.call(urlPath`/stet/invocations/${id}/result`);
 }
 

@@ -11,7 +11,7 @@ type RequestContext = Pick<CommandRun, "client" | "note">;
  * The warning that a node of an earlier version counts only started calls when it checks whether a
  * deployment is needed.
  */
-export const OLD_NODE_USAGE_WARNING =
+export const OLD_NODE_DEPENDENTS_WARNING =
   "This node is not upgraded: it overlooks queued and delayed calls, schedules and subscriptions";
 
 /**
@@ -19,13 +19,13 @@ export const OLD_NODE_USAGE_WARNING =
  * deployment. Returns undefined if the node is too old to provide it.
  * @param ids restricts the report to these invocations
  */
-export async function readDeploymentUsage(
+export async function readDeploymentDependents(
   { client, note }: RequestContext,
   ids?: readonly string[],
 ): Promise<CodeDependentsReport | undefined> {
   const query = ids === undefined ? "" : `?${new URLSearchParams({ ids: ids.join(",") })}`;
   const report = await client.find<CodeDependentsReport>(`/stet/deployments/needs${query}`);
-  if (report === undefined) note(OLD_NODE_USAGE_WARNING);
+  if (report === undefined) note(OLD_NODE_DEPENDENTS_WARNING);
   return report;
 }
 
@@ -35,7 +35,7 @@ export async function readDeploymentStates(
   deployments: readonly DeploymentReply[],
 ): Promise<ReadonlyMap<string, DeploymentDrainStatus>> {
   const states =
-    (await readDeploymentUsage(run))?.deployments ?? (await countStarted(run, deployments));
+    (await readDeploymentDependents(run))?.deployments ?? (await countStarted(run, deployments));
   return new Map(states.map((state) => [state.id, state]));
 }
 

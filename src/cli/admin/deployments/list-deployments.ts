@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
 import type { DeploymentDrainStatus } from "#core/api-types/replay-check";
-import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
+import { type CommandRun, watchableCommand, withAction } from "../../command.ts";
 import {
   deploymentAddressOf,
   handlerTableRows,
@@ -18,7 +18,7 @@ interface ExtraOption {
 }
 
 export function listDeploymentsCommand(): Command {
-  const command = watchedCommand("list", "list the programs that serve handlers")
+  const command = watchableCommand("list", "list the programs that serve handlers")
     .alias("ls")
     .option("--extra", "also show whether each is still needed, and by what");
   return withAction<ExtraOption>(command, async (run) => {
@@ -49,7 +49,7 @@ export function listDeploymentsCommand(): Command {
 }
 
 export function describeDeploymentCommand(): Command {
-  const command = watchedCommand("describe", "show a deployment with its services")
+  const command = watchableCommand("describe", "show a deployment with its services")
     .alias("get")
     .argument("<id>", "id of the deployment")
     .option("--extra", "no effect: the output always shows whether the deployment is still needed");

@@ -8,14 +8,18 @@ import {
 } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
 import { formatDependentCount } from "#core/api-types/replay-check";
-import { type CommandRun, changingCommand, withAction } from "../../command.ts";
+import { type CommandRun, mutatingCommand, withAction } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { readDeployments, readServices, serviceKindOf } from "../registry.ts";
-import { newReleaseOf, type ReleaseFlags, withReleaseFlags } from "../releases/release-flags.ts";
-import { describeState } from "../releases/release-words.ts";
-import { describeReplay, hasReplayPassed, replayOnNode } from "../replay-calls.ts";
-import { forecastExpiry, noteOverridingSettings } from "../services/service-expiry.ts";
-import { readDeploymentUsage } from "./deployment-states.ts";
+import {
+  newReleaseBodyOf,
+  type ReleaseFlags,
+  withReleaseFlags,
+} from "../releases/release-flags.ts";
+import { describeReleaseState } from "../releases/release-words.ts";
+import { describeReplay, replayOnNode, reportReplayOutcome } from "../replay-calls.ts";
+import { noteOverridingSettings, reportExpiryForecasts } from "../services/service-expiry.ts";
+import { readDeploymentDependents } from "./deployment-states.ts";
 
 interface RegisterOptions extends ReleaseFlags {
   readonly breaking?: true;
@@ -44,7 +48,7 @@ interface ServiceChange {
 const repeated = (text: string, before: readonly string[] = []) => [...before, text];
 
 export function registerDeploymentCommand(): Command {
-  const command = changingCommand("register", "register a program that serves handlers")
+  const command = mutatingCommand("register", "register a program that serves handlers")
     .aliases(["discover", "add"])
     .argument(
       "<address>",
@@ -106,7 +110,7 @@ async function register(run: CommandRun<RegisterOptions>): Promise<0 | 1> {
   const superseded = isGradual ? [] : known.filter((each) => isSupersededBy(plan, each));
   for (const { id } of superseded)
     run.note(`Without a share, this ends the running release of ${id}, and takes all new calls`);
-  const { expiry, warning } = await forecastExpiry(run, plan.expiry);
+  const { expiry, warning } = await reportExpiryForecasts(run, plan.expiry);
   const share =
     plan.release?.state === "running" ? ` for ${plan.release.percent}% of new calls` : "";
   const when = warning && share && "At the promotion, ";
@@ -141,7 +145,7 @@ function noteUnconfined(
 }
 
 function describeStart(release: ReleaseReply): string {
-  if (release.state !== "promoted") return describeState(release);
+  if (release.state !== "promoted") return describeReleaseState(release);
   return "no other deployment has its services, so all new calls go there";
 }
 
@@ -159,7 +163,7 @@ function reportAlreadyRegistered(
   run.report({ ...known, changes: [] }, `${id} is registered already: nothing changes`);
   for (const warning of formatMetadataReports(known.services).warnings) run.note(warning);
   if (release?.state === "running") {
-    run.note(`Its release is running: ${describeState(release)}`);
+    run.note(`Its release is running: ${describeReleaseState(release)}`);
     run.note(`To change that: stet releases set ${id}`);
   } else if (isGradual) run.note("Its release has ended with a promotion");
   else run.note("To read its handlers again during development, add --force");
@@ -187,7 +191,7 @@ async function passesReplay(
 ): Promise<boolean> {
   const code = { uri, use_http_11, arn, assume_role_arn, additional_headers };
   const report = await replayOnNode(run, code);
-  if (hasReplayPassed(run, report)) return true;
+  if (reportReplayOutcome(run, report)) return true;
   run.show(describeReplay(run, report));
   run.note("Not registered");
   return false;
@@ -206,7 +210,7 @@ async function warnOfRemovedHandlers(
   );
   if (gone.size === 0) return;
   // This check is only advisory, so its failure does not stop the registration.
-  const report = await readDeploymentUsage(run).catch((error: Error) => {
+  const report = await readDeploymentDependents(run).catch((error: Error) => {
     run.note(`It is not known what needs the handlers that are gone then: ${error.message}`);
   });
   for (const { kind, service, handler, count, example } of report?.needs ?? []) {
@@ -236,7 +240,7 @@ function bodyOf({ options, parameters }: CommandRun<RegisterOptions>): Record<st
     ? { arn: address, assume_role_arn: options.assumeRoleArn }
     : { uri: urlOf(address), use_http_11: options["useHttp1.1"] === true };
   const metadata = readPairs("--metadata", options.metadata);
-  const release = newReleaseOf(options);
+  const release = newReleaseBodyOf(options);
   return {
     ...endpoint,
     additional_headers: readPairs("--extra-header", options.extraHeader) ?? null,

@@ -1,13 +1,13 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
-import { changingCommand, withAction } from "../../command.ts";
+import { mutatingCommand, withAction } from "../../command.ts";
 import { OperatorError } from "../../operator/operator-error.ts";
 import { deploymentAddressOf, readDeployment, readServices } from "../registry.ts";
 import { configuresExpiry, noteOverridingSettings } from "../services/service-expiry.ts";
 import { readDeploymentStates } from "./deployment-states.ts";
 
 export function removeDeploymentsCommand(): Command {
-  const command = changingCommand("remove", "remove deployments that are no longer needed")
+  const command = mutatingCommand("remove", "remove deployments that are no longer needed")
     .alias("rm")
     .argument("<id...>", "ids of the deployments")
     .option(

@@ -3,10 +3,10 @@ import type { DeadLetterList, ResendDeadLettersReply } from "#core/api-types/eve
 import {
   adminCommand,
   commandGroup,
-  watchedCommand,
+  watchableCommand,
   withAction,
-  withConfirmation,
   withRequestTimeout,
+  withYesFlagInHelp,
 } from "../../command.ts";
 import { notFound } from "../../operator/operator-error.ts";
 import { DESTINATION_HELP, destinationPath } from "./destinations.ts";
@@ -19,7 +19,7 @@ export function deadLettersCommands(): Command {
 }
 
 function listCommand(): Command {
-  const command = watchedCommand("list", "list the dead letters, the oldest first")
+  const command = watchableCommand("list", "list the dead letters, the oldest first")
     .alias("ls")
     .argument("<destination>", DESTINATION_HELP)
     .option("--limit <count>", "how many to show, up to 1000", "100");
@@ -45,7 +45,7 @@ function listCommand(): Command {
 }
 
 function resendCommand(): Command {
-  const command = withConfirmation(adminCommand("resend", "send dead letters again"))
+  const command = withYesFlagInHelp(adminCommand("resend", "send dead letters again"))
     .argument("<destination>", DESTINATION_HELP)
     .argument("[events...]", "ids of events; all if left out");
   return withAction(withRequestTimeout(command, "5m"), async (run) => {

@@ -8,14 +8,14 @@ import type {
 import {
   adminCommand,
   type CommandRun,
-  changingCommand,
   commandGroup,
-  watchedCommand,
+  mutatingCommand,
+  watchableCommand,
   withAction,
 } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
-import { readInput } from "../../read-input.ts";
+import { readFileOrStdin } from "../../read-input.ts";
 
 const PATH = "/stet/events/destinations";
 export const DESTINATION_HELP = "name of the destination";
@@ -37,7 +37,7 @@ export function destinationsCommands(): Command {
 }
 
 function listCommand(): Command {
-  return withAction(watchedCommand("list", "list the destinations").alias("ls"), async (run) => {
+  return withAction(watchableCommand("list", "list the destinations").alias("ls"), async (run) => {
     const answer = await run.client.call<EventDestinationList>(PATH);
     run.report(answer, () =>
       run.table(
@@ -148,7 +148,7 @@ function rotateCommand(): Command {
 }
 
 function deleteCommand(): Command {
-  const command = changingCommand("delete", "delete a destination")
+  const command = mutatingCommand("delete", "delete a destination")
     .alias("rm")
     .argument("<name>", DESTINATION_HELP);
   return withAction(command, async (run) => {
@@ -177,7 +177,7 @@ function split(text: string, separator: string, form: string): readonly [string,
  */
 async function readSecret(path: string | undefined): Promise<string | undefined> {
   if (path === undefined) return undefined;
-  const bytes = await readInput(path);
+  const bytes = await readFileOrStdin(path);
   // Windows PowerShell redirects output as UTF-16.
   return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8").trim();
 }

@@ -4,9 +4,9 @@ import type { EventRule, EventRuleList } from "#core/api-types/events";
 import {
   adminCommand,
   type CommandRun,
-  changingCommand,
   commandGroup,
-  watchedCommand,
+  mutatingCommand,
+  watchableCommand,
   withAction,
 } from "../../command.ts";
 import { notFound, usageError } from "../../operator/operator-error.ts";
@@ -25,7 +25,7 @@ export function eventRulesCommands(): Command {
 }
 
 function listCommand(): Command {
-  return withAction(watchedCommand("list", "list the rules").alias("ls"), async (run) => {
+  return withAction(watchableCommand("list", "list the rules").alias("ls"), async (run) => {
     const rules = await readRules(run);
     run.report({ rules }, () =>
       run.table(
@@ -94,7 +94,7 @@ function outcomesOf(texts: readonly string[]): readonly string[] {
 }
 
 function deleteCommand(): Command {
-  const command = changingCommand("delete", "delete a rule").alias("rm").argument("<name>", RULE);
+  const command = mutatingCommand("delete", "delete a rule").alias("rm").argument("<name>", RULE);
   return withAction(command, async (run) => {
     const [name] = run.parameters;
     const rule = (await readRules(run)).find((each) => each.name === name);

@@ -4,11 +4,11 @@ import type { Command } from "commander";
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
 import type { InvocationView } from "#core/api-types/views";
-import { type CommandRun, changingCommand, withAction } from "../../command.ts";
+import { type CommandRun, mutatingCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { type ScopeOptions, tableWithScopes, withScopeOptions } from "../scope-option.ts";
 import { runBulkOperation } from "./change-many.ts";
-import { countByCause } from "./count-causes.ts";
+import { renderCountsByCause } from "./count-causes.ts";
 import {
   CANCEL_ACTION,
   confirmationPromptFor,
@@ -46,7 +46,7 @@ const CONCURRENCY = 32;
 
 export function changeInvocationsCommands(): Command[] {
   return INVOCATION_ACTIONS.map((verb) => {
-    const command = changingCommand(verb.name, verb.description)
+    const command = mutatingCommand(verb.name, verb.description)
       .argument("<query...>", QUERY)
       .option("--limit <count>", "at most this many instead of all")
       .option("--per-second <count>", `how fast more than ${FEW_MAX} are changed`, "1000");
@@ -86,7 +86,7 @@ async function change(
   // Skip the counts by cause if --limit truncated the list, since they would include invocations
   // that are not changed.
   const isCounted = found.length > UNCOUNTED_MAX && chosen.length < limit;
-  const causes = isCounted ? await countByCause(run, wordsOf(choice, verb, found)) : "";
+  const causes = isCounted ? await renderCountsByCause(run, wordsOf(choice, verb, found)) : "";
   const list = () =>
     tableWithScopes(run, ["ID", "TARGET"], found, (each) => [each.id, each.target]) + causes;
   const prompt = confirmationPromptFor(verb, found.length);

@@ -8,15 +8,19 @@ import type { CommandRun } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { tableWithScopes } from "../scope-option.ts";
 import type { ChangeInvocationsOptions } from "./change-invocations.ts";
-import { countByCause } from "./count-causes.ts";
-import { describeOperation, followOperation, OPERATIONS_PATH } from "./follow-operation.ts";
+import { renderCountsByCause } from "./count-causes.ts";
+import {
+  describeOperationOutcome,
+  OPERATIONS_PATH,
+  waitForBulkOperation,
+} from "./follow-operation.ts";
 import {
   confirmationPromptFor,
   formatInvocationCount,
   type InvocationAction,
 } from "./invocation-actions.ts";
 import { fetchInvocationPage } from "./list-page.ts";
-import { printTarget } from "./print-about.ts";
+import { formatTarget } from "./print-about.ts";
 import { bulkFilterFor, type InvocationSelection } from "./select-invocations.ts";
 
 /** Previews the operation, prompts for confirmation, starts it, and waits until it has finished. */
@@ -36,7 +40,7 @@ export async function runBulkOperation(
   };
   const show = await bulkFilterFor(choice, verb, async (words) => (await preview(words)).matching);
   const previewed = await preview(show);
-  const causes = await countByCause(run, show);
+  const causes = await renderCountsByCause(run, show);
   const text = () => describePreview(run, previewed) + causes;
   const { matching } = previewed;
   if (!(await run.agreeTo({ ...previewed, show }, text, confirmationPromptFor(verb, matching))))
@@ -51,8 +55,8 @@ export async function runBulkOperation(
     per_second: perSecond,
   };
   const begun = await client.call<BulkOperationStatus>(OPERATIONS_PATH, { method: "POST", body });
-  const ended = await followOperation(run, begun);
-  run.report({ operation: ended }, () => describeOperation(ended));
+  const ended = await waitForBulkOperation(run, begun);
+  run.report({ operation: ended }, () => describeOperationOutcome(ended));
   return ended.state === "done" && ended.refusals.every(({ code }) => isOver(verb, code)) ? 0 : 1;
 }
 
@@ -71,7 +75,7 @@ function describePreview(
 ): string {
   const rest = matching - examples.length;
   return [
-    tableWithScopes(run, ["ID", "TARGET"], examples, (each) => [each.id, printTarget(each)]),
+    tableWithScopes(run, ["ID", "TARGET"], examples, (each) => [each.id, formatTarget(each)]),
     `and ${rest} more: ${formatInvocationCount(matching)} in all`,
     ...refusals.map(({ count, reason }) => `${count} of them would be refused: ${reason}`),
   ].join("\n");

@@ -14,7 +14,7 @@ const CAUSES_MAX = 30;
  * Returns a table that counts the matching invocations by cause. Returns an empty string with
  * `--json`, or while the node's index is not ready.
  */
-export async function countByCause(run: CommandRun, show: string): Promise<string> {
+export async function renderCountsByCause(run: CommandRun, show: string): Promise<string> {
   const { client, options, terminal } = run;
   if (options.json === true) return "";
   const summary = await client.find<InvocationSummary>("/stet/summary");

@@ -1,27 +1,27 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import type { HeldResourceView, InvocationView } from "#core/api-types/views";
-import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
+import { type CommandRun, watchableCommand, withAction } from "../../command.ts";
 import { notFound, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
-import { payloadFields, printPayload } from "../calls/payloads.ts";
-import { printSlotHolders } from "../rules/print-holders.ts";
+import { formatPayload, payloadJsonFields } from "../calls/payloads.ts";
+import { renderSlotHolders } from "../rules/print-holders.ts";
 import {
-  adviceOnScopes,
   andScopeCondition,
   appendScopeToName,
-  findScopes,
+  findScopesWithRows,
+  missingScopeHint,
   type ScopeOptions,
   scopeChoiceOf,
   withScopeOptions,
 } from "../scope-option.ts";
 import { sqlLiteral } from "../sql-text.ts";
 import { adviceOnFailures } from "./advice.ts";
-import { conditionOfQuery } from "./invocation-filter.ts";
+import { sqlConditionOfTarget } from "./invocation-filter.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "./invocation-row.ts";
-import { describeStep, JOURNAL_COLUMNS, type JournalRow } from "./journal.ts";
+import { describeJournalRow, JOURNAL_COLUMNS, type JournalRow } from "./journal.ts";
 import { readPayloads, withPayloads } from "./read-payloads.ts";
-import { explainInvocations, stateOfStatus } from "./reasons.ts";
+import { displayStateOfSqlStatus, explainInvocations } from "./reasons.ts";
 
 export const INVOCATION_ARGUMENT_HELP =
   "id of the invocation, or a target such as Order/7 for its newest one";
@@ -35,7 +35,7 @@ const VERBS: Readonly<Record<string, string>> = {
 };
 
 export function describeInvocationCommand(): Command {
-  const command = watchedCommand("describe", "show an invocation with its last steps")
+  const command = watchableCommand("describe", "show an invocation with its last steps")
     .alias("get")
     .argument("<id>", INVOCATION_ARGUMENT_HELP)
     .option("--payloads", "show its input and its result as well; --json has them anyway")
@@ -53,10 +53,10 @@ export function describeInvocationCommand(): Command {
         wait.kind === "limit" ? (wait.holders ?? []).map((each) => [wait.path, each] as const) : [],
       );
       const steps = await readJournal(run, row.id, STEPS_SHOWN);
-      const { state = stateOfStatus(row.status), reason } =
+      const { state = displayStateOfSqlStatus(row.status), reason } =
         (await explainInvocations([row], run)).get(row.id) ?? {};
       const payloads = run.options.payloads ? await readPayloads(run.client, row.id) : [];
-      const fields = payloads.map(([name, bytes]) => payloadFields(name, bytes));
+      const fields = payloads.map(([name, bytes]) => payloadJsonFields(name, bytes));
       const described = Object.assign(
         { ...row, state, reason, holds, waiting_for, journal: steps },
         ...fields,
@@ -67,10 +67,10 @@ export function describeInvocationCommand(): Command {
           `${appendScopeToName(row.target, row.scope)} ${VERBS[state] ?? "is"} ${state}. ${reason}`,
           "",
           run.table(["FIELD", "VALUE"], fieldsOf(row, holds, run)),
-          ...printSlotHolders(holders, run),
+          ...renderSlotHolders(holders, run),
           "",
           printSteps(steps, run),
-          ...payloads.flatMap(([name, bytes]) => ["", `The ${name}:`, printPayload(bytes)]),
+          ...payloads.flatMap(([name, bytes]) => ["", `The ${name}:`, formatPayload(bytes)]),
           ...(row.last_failure === undefined ? [] : ["", "Last failure:", row.last_failure]),
           ...adviceOnFailures([row]),
         ].join("\n"),
@@ -80,7 +80,7 @@ export function describeInvocationCommand(): Command {
 }
 
 export function journalCommand(): Command {
-  const command = watchedCommand("journal", "show the steps of an invocation")
+  const command = watchableCommand("journal", "show the steps of an invocation")
     .argument("<id>", INVOCATION_ARGUMENT_HELP)
     .option("--limit <count>", "only this many, the last ones");
   return withAction<ScopeOptions & { readonly limit?: string }>(
@@ -106,7 +106,7 @@ export async function findInvocation(
 ): Promise<InvocationRow> {
   const { client } = run;
   const [query = ""] = run.parameters;
-  const [condition, choice] = [conditionOfQuery(query), scopeChoiceOf(run)];
+  const [condition, choice] = [sqlConditionOfTarget(query), scopeChoiceOf(run)];
   const newest = async (where: string) => {
     const rows = await client.rows<InvocationRow>(
       `SELECT ${INVOCATION_COLUMNS} FROM sys_invocation WHERE ${where} ` +
@@ -117,9 +117,11 @@ export async function findInvocation(
   const row = await newest(condition + andScopeCondition(choice));
   if (row === undefined) {
     const scopes =
-      choice === undefined ? [] : await findScopes(client, "sys_invocation_status", condition);
+      choice === undefined
+        ? []
+        : await findScopesWithRows(client, "sys_invocation_status", condition);
     const text = `There is no invocation ${appendScopeToName(query, choice)}`;
-    throw notFound(text, adviceOnScopes(scopes), "INVOCATION_NOT_FOUND");
+    throw notFound(text, missingScopeHint(scopes), "INVOCATION_NOT_FOUND");
   }
   if (choice !== undefined || row.id === query) return row;
   const own = row.scope === undefined ? "NULL" : sqlLiteral(row.scope);
@@ -153,7 +155,7 @@ function printSteps(steps: readonly JournalRow[], { table, times }: CommandRun):
     steps.map((step) => [
       step.index,
       step.entry_type.replace(/^Command: /, "").replace(/^Notification: /, "→ "),
-      describeStep(step, times),
+      describeJournalRow(step, times),
       times.at(step.appended_at),
     ]),
   );

@@ -13,7 +13,7 @@ const EXIT_LEFT = 7;
  * Waits until an operation ends. Ctrl-C stops the waiting, but not the operation.
  * @throws OperatorError after Ctrl-C, with the commands that follow or stop the operation
  */
-export async function followOperation(
+export async function waitForBulkOperation(
   run: CommandRun,
   begun: BulkOperationStatus,
 ): Promise<BulkOperationStatus> {
@@ -69,7 +69,7 @@ function paceOf(
 }
 
 /** Describes the outcome of an operation, with the reasons for any refusals. */
-export function describeOperation(operation: BulkOperationStatus): string {
+export function describeOperationOutcome(operation: BulkOperationStatus): string {
   const { verb, state, changed, matching, refusals, problem, failed_show: show } = operation;
   const done = INVOCATION_ACTIONS.find(({ name }) => name === verb)?.done ?? verb;
   const lines = [`${done} ${formatInvocationCount(changed)}`];

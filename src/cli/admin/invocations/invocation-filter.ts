@@ -9,7 +9,7 @@ const ID = /^inv_\w+$/;
  * Returns the SQL condition for an ID, a service, or part of a target. In `a/b`, `b` is the handler
  * of a service, or the key of an object or workflow.
  */
-export function conditionOfQuery(query: string): string {
+export function sqlConditionOfTarget(query: string): string {
   if (ID.test(query)) return `id = ${sqlLiteral(query)}`;
   const first = query.indexOf("/");
   const last = query.lastIndexOf("/");
@@ -30,7 +30,7 @@ export function conditionOfQuery(query: string): string {
  * Converts an ID, a service, or part of a target to filter words, with one string for each possible
  * meaning.
  */
-export function filtersOfQuery(query: string): readonly string[] {
+export function filtersOfTarget(query: string): readonly string[] {
   if (ID.test(query)) return [printFilterWord("id", [query])];
   const first = query.indexOf("/");
   const last = query.lastIndexOf("/");

@@ -21,7 +21,7 @@ type EntryFields = Readonly<Record<string, unknown>>;
  * Formats the details of a journal entry of any kind, such as the target of a call or the end of a
  * sleep.
  */
-export function describeStep(row: JournalRow, times: TimeFormatter): string {
+export function describeJournalRow(row: JournalRow, times: TimeFormatter): string {
   const { name = row.name, ty: _, ...fields } = fieldsOf(row);
   const said = Object.entries(fields).map(([field, value]) => printField(field, value, times));
   return [name && `"${String(name)}"`, ...said].filter((part) => part).join(" ");

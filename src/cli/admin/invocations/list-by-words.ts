@@ -10,9 +10,9 @@ import {
   scopeFilterWords,
   tableWithScopes,
 } from "../scope-option.ts";
-import { filtersOfQuery, joinFilterWords } from "./invocation-filter.ts";
+import { filtersOfTarget, joinFilterWords } from "./invocation-filter.ts";
 import { fetchInvocationPage } from "./list-page.ts";
-import { printTarget } from "./print-about.ts";
+import { formatTarget } from "./print-about.ts";
 import { withPayloads } from "./read-payloads.ts";
 
 export interface ListOptions extends ScopeOptions {
@@ -61,7 +61,7 @@ export async function listInvocationsByFilter(
   run.report({ invocations: listed, count, has_more: next_page !== null }, () =>
     tableWithScopes(run, ["ID", "TARGET", "STATUS", "CREATED", "WHY"], invocations, (each) => [
       each.id,
-      printTarget(each),
+      formatTarget(each),
       each.state,
       run.times.at(each.created_at),
       each.sentence,
@@ -82,7 +82,7 @@ function meaningsOf(parameters: readonly string[]): readonly string[] {
   const [only = ""] = parameters;
   const parsed = parseFilter(words);
   const isText = parsed.ok && parameters.length === 1 && parsed.terms[0]?.field === "text";
-  return isText && !only.startsWith("-") ? [words, ...filtersOfQuery(only)] : [words];
+  return isText && !only.startsWith("-") ? [words, ...filtersOfTarget(only)] : [words];
 }
 
 /**

@@ -1,6 +1,6 @@
 import { type Command, Option } from "commander";
 import { INVOCATION_STATES, STATE_WORDS } from "#core/filter-words/index";
-import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
+import { type CommandRun, watchableCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import {
@@ -32,7 +32,7 @@ function addToList(text: string, before: readonly string[] = []): readonly strin
 }
 
 export function listInvocationsCommand(): Command {
-  const command = watchedCommand("list", "list invocations, with what each one does or waits for")
+  const command = watchableCommand("list", "list invocations, with what each one does or waits for")
     .alias("ls")
     .argument("[filter...]", "words such as failing or service:Payments")
     .option("--service <names>", "of these services", addToList)

@@ -14,7 +14,7 @@ type RequestContext = Pick<CommandRun, "client" | "environment" | "note">;
 type Query = NonNullable<AdminRequest["query"]>;
 
 export function fetchInvocationPage(run: RequestContext, query: Query): Promise<InvocationList> {
-  return queryIndex(run, "/stet/invocations", query);
+  return queryWhenIndexed(run, "/stet/invocations", query);
 }
 
 /**
@@ -22,7 +22,7 @@ export function fetchInvocationPage(run: RequestContext, query: Query): Promise<
  * builds the index at the first query after a start, and until then responses cover only some
  * invocations.
  */
-export async function queryIndex<T extends Pick<InvocationList, "indexing" | "behind_since">>(
+export async function queryWhenIndexed<T extends Pick<InvocationList, "indexing" | "behind_since">>(
   run: RequestContext,
   path: string,
   query: Query = {},

@@ -3,10 +3,10 @@ import { urlPath } from "#base/url-path";
 import type { BulkOperationList, BulkOperationStatus } from "#core/api-types/bulk";
 import { adminCommand, commandGroup, withAction } from "../../command.ts";
 import {
-  describeOperation,
-  followOperation,
+  describeOperationOutcome,
   formatOperationProgress,
   OPERATIONS_PATH,
+  waitForBulkOperation,
 } from "./follow-operation.ts";
 
 /** `stet invocations operations`: lists, follows and stops bulk operations on invocations. */
@@ -19,16 +19,16 @@ export function operationsCommands(): Command {
   return commandGroup("operations", "changes of many invocations: show and stop them", [
     listCommand(),
     withAction(follow, async (run) => {
-      const ended = await followOperation(
+      const ended = await waitForBulkOperation(
         run,
         await run.client.call<BulkOperationStatus>(pathOf(run)),
       );
-      run.report({ operation: ended }, () => describeOperation(ended));
+      run.report({ operation: ended }, () => describeOperationOutcome(ended));
       return ended.state === "done" ? 0 : 1;
     }),
     withAction(stop, async (run) => {
       const stopped = await run.client.call<BulkOperationStatus>(pathOf(run), { method: "DELETE" });
-      run.report({ operation: stopped }, () => describeOperation(stopped));
+      run.report({ operation: stopped }, () => describeOperationOutcome(stopped));
     }),
   ]);
 }

@@ -2,7 +2,7 @@ import type { ListedInvocation } from "#core/api-types/lists";
 
 const CHARACTERS_MAX = 80;
 
-export function printTarget({
+export function formatTarget({
   service,
   key,
   handler,
@@ -14,7 +14,7 @@ export function printTarget({
  * Summarizes an invocation's input as fields, such as `order=4711 amount=12.50`, or else by its
  * beginning.
  */
-export function printInputSummary({ about = [], input }: ListedInvocation): string {
+export function formatInputSummary({ about = [], input }: ListedInvocation): string {
   return shorten(about.map(({ name, value }) => `${name}=${value}`).join(" ") || (input ?? ""));
 }
 

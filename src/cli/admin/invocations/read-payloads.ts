@@ -3,7 +3,7 @@ import type { PayloadPage } from "#core/api-types/views";
 import type { CommandRun } from "../../command.ts";
 import { EXIT_FORBIDDEN, type OperatorError } from "../../operator/operator-error.ts";
 import type { AdminClient } from "../admin-client.ts";
-import { payloadFields } from "../calls/payloads.ts";
+import { payloadJsonFields } from "../calls/payloads.ts";
 
 type Payloads = readonly (readonly [name: string, bytes: Buffer])[];
 
@@ -53,7 +53,7 @@ export async function withPayloads<Row extends { readonly id: string }>(
     if (exitCode !== EXIT_FORBIDDEN) note(`Inputs and results are missing: ${message}`);
   }
   return rows.map((row) => {
-    const fields = (found.get(row.id) ?? []).map(([name, bytes]) => payloadFields(name, bytes));
+    const fields = (found.get(row.id) ?? []).map(([name, bytes]) => payloadJsonFields(name, bytes));
     return Object.assign({ ...row }, ...fields);
   });
 }

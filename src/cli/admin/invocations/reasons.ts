@@ -43,7 +43,7 @@ export async function explainInvocations(
     return status === "pending" && key !== undefined ? [{ service, key }] : [];
   });
   const [known, holders] = await Promise.all([
-    findExplanations(
+    fetchStateExplanations(
       rows.map(({ id }) => id),
       run,
     ),
@@ -51,7 +51,7 @@ export async function explainInvocations(
   ]);
   return new Map(
     rows.map(({ id, status, target_service_name: service, target_service_key: key, scope }) => {
-      const { state = stateOfStatus(status), reason = "" } = known.get(id) ?? {};
+      const { state = displayStateOfSqlStatus(status), reason = "" } = known.get(id) ?? {};
       const holder =
         status === "pending"
           ? holders.get(serviceInstanceKeyOf({ service, key, scope }))
@@ -68,23 +68,23 @@ export async function explainInvocations(
  * Fetches the states of lock holders, and returns a lookup function. It falls back on a holder's
  * SQL status.
  */
-export async function findLockHolderStates(
+export async function fetchLockHolderStateLookup(
   run: Pick<CommandRun, "client" | "environment" | "note">,
   holders: readonly LockHolder[],
 ): Promise<(holder: LockHolder) => string> {
   const ids = holders.map(({ invocation_id: id }) => id);
-  const known = await findExplanations(ids, run);
-  return ({ invocation_id: id, status }) => known.get(id)?.state ?? stateOfStatus(status);
+  const known = await fetchStateExplanations(ids, run);
+  return ({ invocation_id: id, status }) => known.get(id)?.state ?? displayStateOfSqlStatus(status);
 }
 
 /** Maps a SQL status to a state. A status that covers several states is returned unchanged. */
-export function stateOfStatus(status: string): string {
+export function displayStateOfSqlStatus(status: string): string {
   const [state = status, ...others] = STATE_WORDS.get(status) ?? [];
   return others.length === 0 ? state : status;
 }
 
 /** Returns the state and reason of each invocation that still exists, by ID. */
-export async function findExplanations(
+export async function fetchStateExplanations(
   ids: readonly string[],
   run: Pick<CommandRun, "client" | "environment" | "note">,
 ): Promise<ReadonlyMap<string, StateExplanation>> {

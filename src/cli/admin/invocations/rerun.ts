@@ -1,7 +1,7 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import type { RerunBody, RerunReply } from "#core/api-types/views";
-import { changingCommand, withAction } from "../../command.ts";
+import { mutatingCommand, withAction } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { readInputArgument } from "../calls/given-payloads.ts";
 import { parseJsonArgument, parseStepArgument } from "../calls/payloads.ts";
@@ -21,7 +21,7 @@ interface RerunOptions {
 }
 
 export function rerunCommand(): Command {
-  const command = changingCommand(
+  const command = mutatingCommand(
     "rerun",
     "run an ended invocation again: with another input, from a step, or with a result by hand",
   )

@@ -13,9 +13,9 @@ import {
   scopeFilterWords,
 } from "../scope-option.ts";
 import type { InvocationAction } from "./invocation-actions.ts";
-import { conditionOfQuery, filtersOfQuery, joinFilterWords } from "./invocation-filter.ts";
+import { filtersOfTarget, joinFilterWords, sqlConditionOfTarget } from "./invocation-filter.ts";
 import { fetchInvocationPage } from "./list-page.ts";
-import { printTarget } from "./print-about.ts";
+import { formatTarget } from "./print-about.ts";
 
 /** The invocations that a command's arguments select. */
 export type InvocationSelection =
@@ -74,7 +74,7 @@ export function filtersOfSelection({
   query,
   scope,
 }: InvocationSelection & { readonly kind: "query" }): string[] {
-  return filtersOfQuery(query).map((words) => within(words, scope));
+  return filtersOfTarget(query).map((words) => within(words, scope));
 }
 
 async function isNoService(name: string, client: AdminClient): Promise<boolean> {
@@ -99,7 +99,7 @@ export async function findSelectedInvocations(
   if (choice.kind === "words") return findByWords(run, `${choice.show} ${verb.words}`, limit);
   return run.client.rows<SelectedInvocation>(
     `SELECT id, target, scope FROM sys_invocation_status ` +
-      `WHERE ${conditionOfQuery(choice.query)}${andScopeCondition(choice.scope)} ` +
+      `WHERE ${sqlConditionOfTarget(choice.query)}${andScopeCondition(choice.scope)} ` +
       `AND ${verb.statuses} LIMIT ${limit}`,
   );
 }
@@ -116,7 +116,7 @@ async function findByWords(
     const query = { show, sort: "oldest", after, limit: rest };
     const page = await fetchInvocationPage(run, query);
     for (const row of page.invocations) {
-      found.push({ id: row.id, target: printTarget(row), scope: row.scope ?? undefined });
+      found.push({ id: row.id, target: formatTarget(row), scope: row.scope ?? undefined });
     }
     after = page.next_page ?? undefined;
   } while (after !== undefined && found.length < limit);

@@ -15,9 +15,9 @@ import {
   scopeFilterWords,
   withScopeOptions,
 } from "../scope-option.ts";
-import { filtersOfQuery, joinFilterWords } from "./invocation-filter.ts";
+import { filtersOfTarget, joinFilterWords } from "./invocation-filter.ts";
 import { fetchInvocationPage } from "./list-page.ts";
-import { printInputSummary, printTarget, shorten, withoutPreviews } from "./print-about.ts";
+import { formatInputSummary, formatTarget, shorten, withoutPreviews } from "./print-about.ts";
 import { withPayloads } from "./read-payloads.ts";
 
 interface TailOptions {
@@ -84,7 +84,7 @@ async function filterOf(run: CommandRun<ScopeOptions>): Promise<string> {
     ? await client.find<{ readonly ty: string }>(urlPath`/services/${name}`)
     : undefined;
   const isKey = service?.ty !== "Service" && first.split("/").length === 2;
-  const target = service && filtersOfQuery(first)[isKey ? 1 : 0];
+  const target = service && filtersOfTarget(first)[isKey ? 1 : 0];
   const filter =
     target === undefined ? joinFilterWords(parameters) : `${target} ${joinFilterWords(rest)}`;
   const parsed = parseFilter(filter);
@@ -205,8 +205,8 @@ function lineOf(row: ListedInvocation): string {
   const { id, state, modified_at, result, sentence } = row;
   const time = new Date(modified_at).toTimeString().slice(0, 8);
   const outcome = result ? `→ ${shorten(result)}` : sentence;
-  const target = appendScopeToName(printTarget(row), row.scope);
-  const cells = [time, state.padEnd(STATE_WIDTH), id, target, printInputSummary(row), outcome];
+  const target = appendScopeToName(formatTarget(row), row.scope);
+  const cells = [time, state.padEnd(STATE_WIDTH), id, target, formatInputSummary(row), outcome];
   return cells
     .filter((cell) => cell !== "")
     .join("  ")

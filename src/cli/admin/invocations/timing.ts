@@ -9,7 +9,7 @@ import type {
   TimeCategory,
   TimingView,
 } from "#core/api-types/views";
-import { watchedCommand, withAction } from "../../command.ts";
+import { watchableCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { withScopeOptions } from "../scope-option.ts";
 import { findInvocation, INVOCATION_ARGUMENT_HELP } from "./describe-invocation.ts";
@@ -26,7 +26,7 @@ function nameOf({ kind, name }: { readonly kind: TimeCategory; readonly name: st
 }
 
 export function invocationTimingCommand(): Command {
-  const command = watchedCommand(
+  const command = watchableCommand(
     "timing",
     "show why an invocation is slow: its critical path, and what is usual",
   ).argument("<id>", INVOCATION_ARGUMENT_HELP);
@@ -56,7 +56,7 @@ export function invocationTimingCommand(): Command {
 }
 
 export function handlerTimingCommand(): Command {
-  const command = watchedCommand(
+  const command = watchableCommand(
     "timing",
     "show the steps of a handler, the slowest first",
   ).argument("<handler>", "Service/handler");

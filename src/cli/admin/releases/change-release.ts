@@ -1,18 +1,22 @@
 import type { Command } from "commander";
 import type { ReleaseReply } from "#core/api-types/releases";
-import { type CommandRun, changingCommand, withAction } from "../../command.ts";
+import { type CommandRun, mutatingCommand, withAction } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
-import { forecastExpiry } from "../services/service-expiry.ts";
+import { reportExpiryForecasts } from "../services/service-expiry.ts";
 import { chooseRelease, DEPLOYMENT_ARGUMENT, releasePath } from "./read-releases.ts";
 import { type ReleaseFlags, releaseBodyOf, withReleaseFlags } from "./release-flags.ts";
-import { describeState, summarizeRelease, warnOfSilentNodes } from "./release-words.ts";
-import { printRelease } from "./show-releases.ts";
+import {
+  describeReleaseState,
+  summarizeRelease,
+  warnOfUnresponsiveNodes,
+} from "./release-words.ts";
+import { renderRelease } from "./show-releases.ts";
 
 const KEYS_GO_BACK =
   "Keys that go back to the old deployment keep the state that the new one has written";
 
 export function setReleaseCommand(): Command {
-  const command = changingCommand("set", "change the share, steps or limits of a running release");
+  const command = mutatingCommand("set", "change the share, steps or limits of a running release");
   return withAction<ReleaseFlags>(
     withReleaseFlags(command.argument(...DEPLOYMENT_ARGUMENT)),
     async (run) => {
@@ -36,21 +40,21 @@ export function setReleaseCommand(): Command {
       const plan = { ...release, changes: body };
       if (!(await run.agreeTo(plan, list, `Change the release of ${id}?`))) return;
       const done = await run.client.call<ReleaseReply>(releasePath(id), { method: "PATCH", body });
-      run.report(done, `${id} is changed: ${describeState(done)}`);
-      warnOfSilentNodes(run, done);
+      run.report(done, `${id} is changed: ${describeReleaseState(done)}`);
+      warnOfUnresponsiveNodes(run, done);
     },
   );
 }
 
 export function promoteReleaseCommand(): Command {
-  const command = changingCommand("promote", "send all new calls to the new deployment");
+  const command = mutatingCommand("promote", "send all new calls to the new deployment");
   return withAction(command.argument(...DEPLOYMENT_ARGUMENT), (run) =>
     end(run, "promote", "Promote"),
   );
 }
 
 export function rollBackReleaseCommand(): Command {
-  const command = changingCommand("roll-back", "send no more calls to the new deployment")
+  const command = mutatingCommand("roll-back", "send no more calls to the new deployment")
     .alias("rollback")
     .argument(...DEPLOYMENT_ARGUMENT);
   return withAction(command, (run) => end(run, "roll-back", "Roll back"));
@@ -70,13 +74,16 @@ async function end(
     run.report(release, `${id} is ${summarizeRelease(release)} already: nothing changes`);
     return;
   }
-  const { expiry, warning } = await forecastExpiry(run, plan.expiry);
+  const { expiry, warning } = await reportExpiryForecasts(run, plan.expiry);
   if (verb === "roll-back") run.note(KEYS_GO_BACK);
   const prompt = `${warning}${label} ${id}?`;
-  if (!(await run.agreeTo({ ...plan, expiry }, () => printRelease(run, release), prompt))) return;
+  if (!(await run.agreeTo({ ...plan, expiry }, () => renderRelease(run, release), prompt))) return;
   const done = await send();
-  run.report({ ...done, expiry }, `${id} is ${summarizeRelease(done)}: ${describeState(done)}`);
-  warnOfSilentNodes(run, done);
+  run.report(
+    { ...done, expiry },
+    `${id} is ${summarizeRelease(done)}: ${describeReleaseState(done)}`,
+  );
+  warnOfUnresponsiveNodes(run, done);
   if (verb === "roll-back") run.note(adviceAfterRollback(id));
 }
 

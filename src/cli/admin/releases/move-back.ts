@@ -5,11 +5,11 @@ import type {
   MoveBackRequest,
   MoveOutcome,
 } from "#core/api-types/releases";
-import { type CommandRun, changingCommand, withAction, withRequestTimeout } from "../../command.ts";
+import { type CommandRun, mutatingCommand, withAction, withRequestTimeout } from "../../command.ts";
 import {
-  describeFailure,
   isTemporaryFailure,
   OperatorError,
+  toCommandFailure,
 } from "../../operator/operator-error.ts";
 import { formatInvocationCount } from "../invocations/invocation-actions.ts";
 import { chooseRelease, DEPLOYMENT_ARGUMENT, releasePath } from "./read-releases.ts";
@@ -32,7 +32,7 @@ const OUTCOMES: Readonly<Record<MoveOutcome, string>> = {
 };
 
 export function moveBackCommand(): Command {
-  const command = changingCommand(
+  const command = mutatingCommand(
     "move-back",
     "after a rollback, move invocations that pass the replay check to the old deployment",
   )
@@ -96,7 +96,7 @@ async function moveAllPages(run: CommandRun, id: string, options: MoveBackReques
 }
 
 function unfinished(error: unknown, id: string, done: readonly InvocationMove[]): OperatorError {
-  const { code, message, exitCode } = describeFailure(error);
+  const { code, message, exitCode } = toCommandFailure(error);
   const paused =
     ". If the node has stopped, some invocations may be left paused: " +
     `\`stet releases move-back ${id} --dry-run\` lists them, and --resume-paused moves them`;

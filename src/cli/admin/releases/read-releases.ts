@@ -53,6 +53,6 @@ export async function chooseRelease(
  * Selects a release for read-only commands: a running release if there is any, otherwise a finished
  * release.
  */
-export function chooseAnyRelease(run: CommandRun): Promise<ReleaseReply> {
+export function chooseRunningOrEndedRelease(run: CommandRun): Promise<ReleaseReply> {
   return chooseRelease(run, ["running"], ["promoted", "rolled-back", "superseded"]);
 }

@@ -53,7 +53,7 @@ export function releaseBodyOf(flags: ReleaseFlags) {
 /**
  * Converts the options of a command that starts a release, which requires `--share` or `--steps`.
  */
-export function newReleaseOf(flags: ReleaseFlags) {
+export function newReleaseBodyOf(flags: ReleaseFlags) {
   const release = releaseBodyOf(flags);
   if (release !== undefined && (flags.share ?? flags.steps) === undefined)
     throw usageError("These options are for a gradual release: add --share or --steps");

@@ -1,7 +1,7 @@
 /** Texts that commands print about gradual releases. */
 import type { ReleaseChangeReply, ReleaseReply, ReleaseSummary } from "#core/api-types/releases";
 import type { CommandRun } from "../../command.ts";
-import { formatNodes } from "../../operator/operator-values.ts";
+import { formatNodeIds } from "../../operator/operator-values.ts";
 
 /** Formats the state for a table: `running at 5%`, `rolled back`. */
 export function summarizeRelease({ state, percent }: ReleaseSummary): string {
@@ -9,7 +9,7 @@ export function summarizeRelease({ state, percent }: ReleaseSummary): string {
 }
 
 /** Describes where new calls go, and what happens next. */
-export function describeState(release: ReleaseReply): string {
+export function describeReleaseState(release: ReleaseReply): string {
   const { state, percent, steps } = release;
   if (state === "promoted") return "all new calls go there";
   if (state !== "running") return "no new calls go there";
@@ -23,7 +23,7 @@ export function describeState(release: ReleaseReply): string {
 }
 
 /** Describes a change, such as `rolled back by Stet: 30 of 30 calls had a failed attempt …`. */
-export function describeChange(change: ReleaseChangeReply): string {
+export function describeReleaseChange(change: ReleaseChangeReply): string {
   const { state, percent, by, reason } = change;
   const what = state === "running" ? `set to ${percent}%` : summarizeRelease(change);
   return `${what} by ${by === "stet" ? "Stet" : "an operator"}${reason ? `: ${reason}` : ""}`;
@@ -33,13 +33,13 @@ export function describeChange(change: ReleaseChangeReply): string {
  * Warns about nodes that did not respond. It does so even with `--quiet`, since a change is
  * incomplete until all nodes apply it.
  */
-export function warnOfSilentNodes(
+export function warnOfUnresponsiveNodes(
   { terminal }: CommandRun,
   { silent_nodes: nodes }: ReleaseReply,
 ): void {
   if (nodes === undefined) return;
   terminal.note(
-    `Warning: ${formatNodes(nodes)} did not answer. A node that is cut off may follow an ` +
+    `Warning: ${formatNodeIds(nodes)} did not answer. A node that is cut off may follow an ` +
       "earlier state of the release, and its calls are not counted",
   );
 }

@@ -1,14 +1,21 @@
 import type { Command } from "commander";
 import type { ReleaseReply, ReleaseStats } from "#core/api-types/releases";
 import { listNames } from "#core/cluster-status/index";
-import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
-import { chooseAnyRelease, DEPLOYMENT_ARGUMENT, readReleases } from "./read-releases.ts";
-import { describeChange, summarizeRelease, warnOfSilentNodes } from "./release-words.ts";
+import { type CommandRun, watchableCommand, withAction } from "../../command.ts";
+import { chooseRunningOrEndedRelease, DEPLOYMENT_ARGUMENT, readReleases } from "./read-releases.ts";
+import {
+  describeReleaseChange,
+  summarizeRelease,
+  warnOfUnresponsiveNodes,
+} from "./release-words.ts";
 
 const LISTED_SERVICES_MAX = 3;
 
 export function listReleasesCommand(): Command {
-  const command = watchedCommand("list", "list the running releases, and the last that have ended");
+  const command = watchableCommand(
+    "list",
+    "list the running releases, and the last that have ended",
+  );
   return withAction(command.alias("ls"), async (run) => {
     const releases = await readReleases(run);
     run.report({ releases }, () =>
@@ -25,24 +32,24 @@ export function listReleasesCommand(): Command {
       ),
     );
     const unheard = releases.find((each) => each.silent_nodes !== undefined);
-    if (unheard !== undefined) warnOfSilentNodes(run, unheard);
+    if (unheard !== undefined) warnOfUnresponsiveNodes(run, unheard);
     if (releases.length === 0)
       run.note("There are none: `stet deployments register <address> --steps` starts one");
   });
 }
 
 export function describeReleaseCommand(): Command {
-  const command = watchedCommand("describe", "show a release, and how its two sides compare")
+  const command = watchableCommand("describe", "show a release, and how its two sides compare")
     .alias("get")
     .argument(...DEPLOYMENT_ARGUMENT);
   return withAction(command, async (run) => {
-    const release = await chooseAnyRelease(run);
-    run.report(release, () => printRelease(run, release));
-    warnOfSilentNodes(run, release);
+    const release = await chooseRunningOrEndedRelease(run);
+    run.report(release, () => renderRelease(run, release));
+    warnOfUnresponsiveNodes(run, release);
   });
 }
 
-export function printRelease(run: CommandRun, release: ReleaseReply): string {
+export function renderRelease(run: CommandRun, release: ReleaseReply): string {
   const { steps, history, notes } = release;
   const each = `each for ${release.step_time} and ${release.min_calls} successful calls`;
   const fields = Object.entries({
@@ -55,10 +62,10 @@ export function printRelease(run: CommandRun, release: ReleaseReply): string {
     "automatic rollback": release.auto_rollback,
     "max slowdown": `${release.max_slowdown} times`,
   }).filter(([, value]) => value !== undefined);
-  const changes = history.map((change) => [run.times.at(change.at), describeChange(change)]);
+  const changes = history.map((change) => [run.times.at(change.at), describeReleaseChange(change)]);
   return [
     run.table(["FIELD", "VALUE"], fields),
-    printReleaseStats(run, release),
+    renderReleaseStats(run, release),
     run.table(["WHEN", "CHANGE"], changes),
     notes.join("\n"),
   ]
@@ -70,7 +77,7 @@ export function printRelease(run: CommandRun, release: ReleaseReply): string {
  * Returns a table of a gradual release's statistics at its current traffic share. For a finished
  * release, it has the statistics that Stet based its decision on.
  */
-export function printReleaseStats(run: CommandRun, { figures, history }: ReleaseReply): string {
+export function renderReleaseStats(run: CommandRun, { figures, history }: ReleaseReply): string {
   const all: readonly ReleaseStats[] = figures ?? [history.at(-1)?.figures ?? []].flat();
   if (all.length === 0) return "";
   const rows = all.flatMap((each) =>

@@ -6,13 +6,17 @@ import { isTemporaryFailure, OperatorError, usageError } from "../../operator/op
 import { parseTimeoutMs } from "../../operator/operator-values.ts";
 import { adviceAfterRollback } from "./change-release.ts";
 import {
-  chooseAnyRelease,
+  chooseRunningOrEndedRelease,
   DEPLOYMENT_ARGUMENT,
   readReleases,
   releasePath,
 } from "./read-releases.ts";
-import { describeChange, summarizeRelease, warnOfSilentNodes } from "./release-words.ts";
-import { printReleaseStats } from "./show-releases.ts";
+import {
+  describeReleaseChange,
+  summarizeRelease,
+  warnOfUnresponsiveNodes,
+} from "./release-words.ts";
+import { renderReleaseStats } from "./show-releases.ts";
 
 const POLL_MS = 1_000;
 /**
@@ -42,8 +46,8 @@ export function waitForReleaseCommand(): Command {
     );
     const { deployment_id: id, history, state } = release;
     run.report(release, () => {
-      const last = describeChange(history.at(-1) as ReleaseChangeReply);
-      return `${id} was ${last}\n${printReleaseStats(run, release)}`.trimEnd();
+      const last = describeReleaseChange(history.at(-1) as ReleaseChangeReply);
+      return `${id} was ${last}\n${renderReleaseStats(run, release)}`.trimEnd();
     });
     if (state === "promoted") return 0;
     run.note(adviceAfterRollback(id));
@@ -61,12 +65,13 @@ async function follow(run: CommandRun, timeoutMs: number): Promise<ReleaseReply>
     try {
       const before = release;
       release = await (before === undefined
-        ? chooseAnyRelease(run)
+        ? chooseRunningOrEndedRelease(run)
         : client.call<ReleaseReply>(releasePath(before.deployment_id)));
       if (before !== undefined && before.history[0]?.at !== release.history[0]?.at)
         return await findEnded(run, before);
       if (release.state !== "running") return release;
-      if (`${release.silent_nodes}` !== `${before?.silent_nodes}`) warnOfSilentNodes(run, release);
+      if (`${release.silent_nodes}` !== `${before?.silent_nodes}`)
+        warnOfUnresponsiveNodes(run, release);
       const state = `${release.deployment_id} is ${summarizeRelease(release)}`;
       showProgress(state, `. Waits for: ${release.waits_for}`);
       if (isLastPoll) throw stillRunning(`${state} after ${formatDuration(timeoutMs)}`);

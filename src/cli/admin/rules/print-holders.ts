@@ -5,7 +5,7 @@ import type { CommandRun } from "../../command.ts";
  * Returns a blank line and a table of the invocations that hold the slots of each limit, or nothing
  * if there are none.
  */
-export function printSlotHolders(
+export function renderSlotHolders(
   holders: readonly (readonly [level: string, holder: SlotHolder])[],
   { table, times }: Pick<CommandRun, "table" | "times">,
 ): readonly string[] {

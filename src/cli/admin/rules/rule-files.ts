@@ -7,7 +7,7 @@ import { adminCommand, withAction } from "../../command.ts";
 import { notFound } from "../../operator/operator-error.ts";
 import {
   type ApplyOptions,
-  applyFile,
+  applyDeclaredSetFile,
   createApplyCommand,
   type DeclaredSetKind,
 } from "../declared-sets.ts";
@@ -20,10 +20,10 @@ interface AppliedRules {
   readonly warnings?: readonly string[];
 }
 
-export function applyCommand(): Command {
+export function applyRulesCommand(): Command {
   return withAction<ApplyOptions>(createApplyCommand(RULES), async (run) => {
     let warnings: readonly string[] = [];
-    await applyFile(run, RULES, async (set, body) => {
+    await applyDeclaredSetFile(run, RULES, async (set, body) => {
       const query = { dry_run: run.options.dryRun, replace: run.options.replace };
       const path = urlPath`/stet/rule-sets/${set}`;
       const applied = await run.client.call<AppliedRules>(path, { method: "PUT", query, body });
@@ -34,7 +34,7 @@ export function applyCommand(): Command {
   });
 }
 
-export function exportCommand(): Command {
+export function exportRulesCommand(): Command {
   const command = adminCommand("export", "print the rules as a file for `stet rules apply`").option(
     "--set <name>",
     "only the rules of this set",

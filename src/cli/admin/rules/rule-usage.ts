@@ -1,14 +1,14 @@
 import type { Command } from "commander";
 import type { LimitPathUsage, LimitUsage, QuotaUsage } from "#core/api-types/limit-usage";
 import { toReadableLimitPath } from "#core/model/flow/rule-pattern";
-import { watchedCommand, withAction } from "../../command.ts";
+import { watchableCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
-import { printSlotHolders } from "./print-holders.ts";
+import { renderSlotHolders } from "./print-holders.ts";
 
 const HOLDERS_SHOWN = 5;
 
-export function usageCommand(): Command {
-  const command = watchedCommand(
+export function ruleUsageCommand(): Command {
+  const command = watchableCommand(
     "usage",
     "show the slots, rates and budgets in use, and who holds them",
   )
@@ -43,7 +43,7 @@ export function usageCommand(): Command {
             level.amounts.map(describeAmount).join(", ") || undefined,
           ]),
         ),
-        ...printSlotHolders(holders, run),
+        ...renderSlotHolders(holders, run),
       ].join("\n"),
     );
     if (shown.some((level) => level.concurrency && level.running > (level.holders?.length ?? 0)))

@@ -8,9 +8,9 @@ import {
 import { findRulePatternProblem, toStoredRulePattern } from "#core/model/flow/rule-pattern";
 import {
   type CommandRun,
-  changingCommand,
   commandGroup,
-  watchedCommand,
+  mutatingCommand,
+  watchableCommand,
   withAction,
 } from "../../command.ts";
 import { notFound, OperatorError, usageError } from "../../operator/operator-error.ts";
@@ -23,26 +23,26 @@ import {
   withFlowFlags,
 } from "./flow-flags.ts";
 import { flowSettingsOf, type RuleDefinition, type RuleRow, readRules } from "./read-rules.ts";
-import { applyCommand, exportCommand } from "./rule-files.ts";
-import { usageCommand } from "./rule-usage.ts";
+import { applyRulesCommand, exportRulesCommand } from "./rule-files.ts";
+import { ruleUsageCommand } from "./rule-usage.ts";
 
 const PATTERN = "which calls: *, scope/*, scope/limit-key, or a limit like mail/ada@example.com";
 
 export function rulesCommands(): Command {
   return commandGroup("rules", "limits on the concurrency, rate and budget of calls", [
     listCommand(),
-    usageCommand(),
+    ruleUsageCommand(),
     setCommand(),
     switchCommand("enable", "enable a disabled rule"),
     switchCommand("disable", "disable a rule without deleting it"),
     deleteCommand(),
-    applyCommand(),
-    exportCommand(),
+    applyRulesCommand(),
+    exportRulesCommand(),
   ]).alias("rule");
 }
 
 function listCommand(): Command {
-  const command = watchedCommand("list", "list the rules")
+  const command = watchableCommand("list", "list the rules")
     .alias("ls")
     .option("-x, --extra", "also description, version, set and last change");
   return withAction<{ readonly extra?: true }>(command, async (run) => {
@@ -85,7 +85,7 @@ interface SetOptions {
 }
 
 function setCommand(): Command {
-  const command = changingCommand("set", "create a rule, or change the given options")
+  const command = mutatingCommand("set", "create a rule, or change the given options")
     .argument("<pattern>", PATTERN)
     .option("--concurrency <count>", "calls that may run at a time")
     .option("--unlimited", "let any number run")
@@ -148,7 +148,7 @@ async function findLoss({ client }: CommandRun, rule: RuleDefinition): Promise<s
 }
 
 function switchCommand(name: "enable" | "disable", description: string): Command {
-  const command = changingCommand(name, description).argument("<pattern>", PATTERN);
+  const command = mutatingCommand(name, description).argument("<pattern>", PATTERN);
   return withAction(command, async (run) => {
     const old = await requireRule(run);
     return put(run, old, { ...old, disabled: name === "disable" });
@@ -156,7 +156,7 @@ function switchCommand(name: "enable" | "disable", description: string): Command
 }
 
 function deleteCommand(): Command {
-  const command = changingCommand("delete", "delete a rule")
+  const command = mutatingCommand("delete", "delete a rule")
     .alias("rm")
     .argument("<pattern>", PATTERN);
   return withAction(command, async (run) => {

@@ -8,7 +8,7 @@ import { type CommandRun, withAction } from "../../command.ts";
 import { EXIT_SERVER, OperatorError } from "../../operator/operator-error.ts";
 import {
   type ApplyOptions,
-  applyFile,
+  applyDeclaredSetFile,
   createApplyCommand,
   type DeclaredSetKind,
   type SetDeclaration,
@@ -26,13 +26,13 @@ const PROGRESS = /\{"done":(\d+),"of":(\d+)\}/;
 /** Requests progress lines. A server that cannot stream them responds with plain JSON. */
 const LINES_TYPE = "application/x-ndjson, application/json";
 
-export function applyCommand(): Command {
+export function applySchedulesCommand(): Command {
   const command = createApplyCommand(SCHEDULES).option(
     "--force",
     "also if a handler is not registered yet",
   );
   return withAction<Options>(command, (run) =>
-    applyFile(run, SCHEDULES, (set, body) => apply(run, set, body)),
+    applyDeclaredSetFile(run, SCHEDULES, (set, body) => apply(run, set, body)),
   );
 }
 

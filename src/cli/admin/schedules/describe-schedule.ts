@@ -8,7 +8,10 @@ import { appendScopeToName } from "../scope-option.ts";
 type Printer = Pick<CommandRun, "times" | "options">;
 
 /** Renders a table with a row for each schedule. */
-export function listSchedules(schedules: readonly ScheduleReply[], { times }: Printer): string {
+export function renderScheduleTable(
+  schedules: readonly ScheduleReply[],
+  { times }: Printer,
+): string {
   return renderTable(
     ["NAME", "CALLS", "WHEN", "NEXT", "LAST", "STATE"],
     schedules.map(({ name, definition, when, next, results: [last], sentence, state }) => [
@@ -27,7 +30,7 @@ export function listSchedules(schedules: readonly ScheduleReply[], { times }: Pr
  * Returns the lines to print after a schedule is created or changed: what it does, and its next
  * times.
  */
-export function describeTimes({ name, sentence, upcoming = [], definition }: ScheduleReply) {
+export function scheduleSummaryLines({ name, sentence, upcoming = [], definition }: ScheduleReply) {
   const { zone = "UTC" } = definition;
   const lines = upcoming.map((time) => `  ${onClock(time, zone, true)}`);
   return [`${name}: ${sentence}`, ...(lines.length > 1 ? [`Next, ${zone}:`, ...lines] : [])];
@@ -56,7 +59,7 @@ export function describeSchedule(schedule: ScheduleReply, { options }: Printer):
   const fields = Object.entries(definition).map(([field, value]) => [field, printed(value)]);
   const due = isPlain ? "DUE" : `DUE, ${zone}`;
   return [
-    ...describeTimes(schedule),
+    ...scheduleSummaryLines(schedule),
     "",
     renderTable(["FIELD", "VALUE"], fields),
     "",

@@ -9,15 +9,19 @@ import type {
 import {
   adminCommand,
   type CommandRun,
-  changingCommand,
   commandGroup,
+  mutatingCommand,
   withAction,
-  withConfirmation,
+  withYesFlagInHelp,
 } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
-import { applyCommand } from "./apply-schedules.ts";
-import { describeSchedule, describeTimes, listSchedules } from "./describe-schedule.ts";
+import { applySchedulesCommand } from "./apply-schedules.ts";
+import {
+  describeSchedule,
+  renderScheduleTable,
+  scheduleSummaryLines,
+} from "./describe-schedule.ts";
 import { readSchedules, SCHEDULES_PATH, sendScheduleRequest } from "./read-schedules.ts";
 
 /** Maximum number of schedule names in a message. */
@@ -36,7 +40,7 @@ export function schedulesCommands(): Command {
     triggerCommand(),
     backfillCommand(),
     deleteCommand(),
-    applyCommand(),
+    applySchedulesCommand(),
   ]);
 }
 
@@ -79,7 +83,7 @@ function putCommand(name: "create" | "change"): Command {
     ? "create a schedule"
     : "change the given options; an empty value removes one, and the others stay";
   const json = new Option("--json [input]", "input of the handler; without a value: print JSON");
-  const command = withConfirmation(adminCommand(name, description, json)).argument(
+  const command = withYesFlagInHelp(adminCommand(name, description, json)).argument(
     "<name>",
     "what it is called",
   );
@@ -122,7 +126,7 @@ function putCommand(name: "create" | "change"): Command {
           body: { name: given, ...requested },
         })
       : await change(run, given, requested);
-    run.report(schedule, () => describeTimes(schedule).join("\n"));
+    run.report(schedule, () => scheduleSummaryLines(schedule).join("\n"));
     warnOfDeclaredSet(run, schedule, isNew ? "created" : "changed");
   });
 }
@@ -216,7 +220,7 @@ function listCommand(): Command {
   );
   return withAction(command, async (run) => {
     const schedules = await readSchedules(run.client);
-    run.report({ schedules }, () => listSchedules(schedules, run));
+    run.report({ schedules }, () => renderScheduleTable(schedules, run));
   });
 }
 
@@ -272,7 +276,7 @@ async function pauseMany(run: CommandRun<PauseOptions>, verb: "pause" | "resume"
 }
 
 function triggerCommand(): Command {
-  const command = withConfirmation(
+  const command = withYesFlagInHelp(
     adminCommand("trigger", "call now, in addition to the set times"),
   ).argument("<name>");
   return withAction(command, async (run) => {
@@ -293,7 +297,7 @@ interface Range {
 }
 
 function backfillCommand(): Command {
-  const command = withConfirmation(adminCommand("backfill", "call for each time of a past range"))
+  const command = withYesFlagInHelp(adminCommand("backfill", "call for each time of a past range"))
     .argument("<name>")
     .requiredOption("--start <time>", "first time that may be due")
     .option("--end <time>", "last time that may be due; by default now")
@@ -311,7 +315,7 @@ function backfillCommand(): Command {
 }
 
 function deleteCommand(): Command {
-  const command = changingCommand("delete", "delete a schedule; running calls continue").argument(
+  const command = mutatingCommand("delete", "delete a schedule; running calls continue").argument(
     "<name>",
   );
   return withAction(command, async (run) => {

@@ -5,7 +5,7 @@
 import type { Command } from "commander";
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
-import { type CommandRun, changingCommand, withAction } from "../../command.ts";
+import { type CommandRun, mutatingCommand, withAction } from "../../command.ts";
 import {
   EXIT_FORBIDDEN,
   isTemporaryFailure,
@@ -15,13 +15,13 @@ import type { AdminRequest } from "../admin-client.ts";
 import { SCHEDULES_PATH } from "../schedules/read-schedules.ts";
 import { checkScope } from "../scope-option.ts";
 import {
-  countScope,
-  fromScopeSql,
+  countScopeData,
   hasRestrictedToken,
   isScopeEmpty,
-  printCounts,
+  renderScopeCounts,
   type ScopeCounts,
   schedulesInScope,
+  scopeRowsSqlClause,
 } from "./scope-data.ts";
 
 /**
@@ -54,7 +54,7 @@ interface ObjectRow {
 }
 
 export function eraseScopeCommand(): Command {
-  const command = changingCommand("erase", "remove all data of a scope, and kill its invocations")
+  const command = mutatingCommand("erase", "remove all data of a scope, and kill its invocations")
     .argument("<scope>", "the scope")
     .option("--per-second <count>", "how fast invocations are killed and purged", "1000");
   return withAction(command, async (run) => {
@@ -65,9 +65,9 @@ export function eraseScopeCommand(): Command {
       const advice = "Use a token with the role admin and without limits";
       throw new OperatorError("ROLE_INSUFFICIENT", text, { exitCode: EXIT_FORBIDDEN, advice });
     }
-    const found = await countScope(client, scope);
+    const found = await countScopeData(client, scope);
     const summary = { scope, found, not_erased: NOT_ERASED };
-    const plan = () => printCounts(run, found);
+    const plan = () => renderScopeCounts(run, found);
     if (run.options.dryRun === true) {
       return void run.report({ ...summary, dry_run: true }, () => withRemainder(plan()));
     }
@@ -81,14 +81,14 @@ export function eraseScopeCommand(): Command {
     let left = found;
     for (let round = 0; round < ROUNDS_MAX && !isScopeEmpty(left); round++) {
       await erasure.remove(left).finally(() => run.terminal.status(""));
-      left = await countScope(client, scope);
+      left = await countScopeData(client, scope);
     }
     if (isScopeEmpty(left)) {
       return void run.report({ ...summary, left }, withRemainder(`Erased the scope ${scope}`));
     }
     const refusals = [...erasure.refusals];
     run.report({ ...summary, left, refusals }, () =>
-      [`The scope ${scope} still has data:`, printCounts(run, left), ...refusals].join("\n"),
+      [`The scope ${scope} still has data:`, renderScopeCounts(run, left), ...refusals].join("\n"),
     );
     run.note("Stop what still calls this scope, and repeat the command");
     return 1;
@@ -134,7 +134,7 @@ class Erasure {
     // without a run.
     await this.#clear("sys_promise", { clear_promises: true });
     if (counts.streams === 0) return;
-    const query = `SELECT stream ${fromScopeSql("sys_streams", this.#scope)}`;
+    const query = `SELECT stream ${scopeRowsSqlClause("sys_streams", this.#scope)}`;
     await this.#drain<{ readonly stream: string }>("streams", query, (rows) =>
       forEachLimited(rows, CONCURRENCY, ({ stream }) =>
         this.#send(urlPath`/stet/streams/by-name/${stream}`, { method: "DELETE" }),
@@ -144,7 +144,7 @@ class Erasure {
 
   #change(verb: "kill" | "purge", condition: string): Promise<void> {
     const query =
-      `SELECT id ${fromScopeSql("sys_invocation_status", this.#scope)} ` + `AND ${condition}`;
+      `SELECT id ${scopeRowsSqlClause("sys_invocation_status", this.#scope)} ` + `AND ${condition}`;
     return this.#drain<{ readonly id: string }>(`invocations to ${verb}`, query, async (rows) => {
       const path = urlPath`/internal/invocations_batch_operations/${verb}`;
       const body = { invocation_ids: rows.map(({ id }) => id) };
@@ -154,7 +154,7 @@ class Erasure {
   }
 
   #clear(table: "state" | "sys_promise", more: object): Promise<void> {
-    const query = `SELECT service_name, service_key ${fromScopeSql(table, this.#scope)}`;
+    const query = `SELECT service_name, service_key ${scopeRowsSqlClause(table, this.#scope)}`;
     const what = table === "state" ? "objects with state" : "workflows with promises";
     return this.#drain<ObjectRow>(what, query, (rows) =>
       forEachLimited(rows, CONCURRENCY, ({ service_name: service, service_key: key }) => {

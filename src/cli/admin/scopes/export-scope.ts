@@ -4,17 +4,17 @@ import { printJson, reformatJson } from "#base/json-text";
 import type { PayloadPage } from "#core/api-types/views";
 import { adminCommand, type CommandRun, withAction } from "../../command.ts";
 import { notFound, OperatorError } from "../../operator/operator-error.ts";
-import { payloadFields } from "../calls/payloads.ts";
-import { RowSplitter } from "../row-splitter.ts";
+import { payloadJsonFields } from "../calls/payloads.ts";
+import { JsonRowSplitter } from "../row-splitter.ts";
 import { checkScope } from "../scope-option.ts";
 import { sqlLiteral, sqlOneOf } from "../sql-text.ts";
 import { ExportFile } from "./export-file.ts";
 import {
   clusterSupportsStreams,
-  fromScopeSql,
   hasRestrictedToken,
-  printCounts,
+  renderScopeCounts,
   schedulesInScope,
+  scopeRowsSqlClause,
 } from "./scope-data.ts";
 
 /** The admin API returns the payloads of at most this many invocations per request. */
@@ -49,7 +49,7 @@ export function exportScopeCommand(): Command {
       run.terminal.status("");
     }
     const { counts } = file;
-    const text = () => `${printCounts(run, counts)}\nWrote the scope ${scope} to ${path}`;
+    const text = () => `${renderScopeCounts(run, counts)}\nWrote the scope ${scope} to ${path}`;
     run.report({ scope, file: path, counts, is_limited: isLimited }, text);
     if (isLimited) run.note("This token has limits: the file has only what is within them");
   });
@@ -69,7 +69,7 @@ class ScopeExport {
 
   async write(): Promise<void> {
     const { client } = this.#run;
-    const all = (table: string) => `SELECT * ${fromScopeSql(table, this.#scope)}`;
+    const all = (table: string) => `SELECT * ${scopeRowsSqlClause(table, this.#scope)}`;
     await this.#copy("state", all("state"));
     await this.#copy("promise", all("sys_promise"));
     if (await clusterSupportsStreams(client, this.#scope)) {
@@ -80,7 +80,7 @@ class ScopeExport {
       for (const schedule of page) this.#addValue("schedule", schedule);
     }
     for (let after: string | undefined = ""; after !== undefined; ) {
-      const from = fromScopeSql("sys_invocation_status", this.#scope);
+      const from = scopeRowsSqlClause("sys_invocation_status", this.#scope);
       const rows: readonly { readonly id: string }[] = await client.rows(
         `SELECT id ${from} AND id > ${sqlLiteral(after)} ORDER BY id LIMIT ${IDS_AT_ONCE}`,
       );
@@ -104,7 +104,7 @@ class ScopeExport {
       });
       for (const [id, payloads] of Object.entries(page.payloads)) {
         const fields = Object.entries(payloads).map(([name, encoded]) =>
-          payloadFields(name, Buffer.from(encoded, "base64")),
+          payloadJsonFields(name, Buffer.from(encoded, "base64")),
         );
         this.#addValue("payloads", Object.assign({ id }, ...fields));
       }
@@ -114,7 +114,7 @@ class ScopeExport {
 
   /** Writes the rows of a query as they arrive. */
   async #copy(kind: string, query: string): Promise<void> {
-    const rows = new RowSplitter((row) => this.#add(kind, row));
+    const rows = new JsonRowSplitter((row) => this.#add(kind, row));
     await this.#run.client.query(query, undefined, (piece) => rows.add(piece));
     if (rows.isWhole) return;
     throw new OperatorError("QUERY_FAILED", `The node has not sent all rows of the kind ${kind}`);

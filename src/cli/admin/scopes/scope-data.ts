@@ -15,13 +15,13 @@ export type ScopeCounts = Readonly<
 const SCHEDULES_AT_ONCE = 1_000;
 
 /** Returns the FROM and WHERE clauses that select a scope's rows in a table. */
-export function fromScopeSql(table: string, scope: string): string {
+export function scopeRowsSqlClause(table: string, scope: string): string {
   return `FROM ${table} WHERE scope = ${sqlLiteral(scope)}`;
 }
 
-export async function countScope(client: AdminClient, scope: string): Promise<ScopeCounts> {
+export async function countScopeData(client: AdminClient, scope: string): Promise<ScopeCounts> {
   const count = async (table: string): Promise<number> => {
-    const query = `SELECT count(*) AS count ${fromScopeSql(table, scope)}`;
+    const query = `SELECT count(*) AS count ${scopeRowsSqlClause(table, scope)}`;
     const [row] = await client.rows<{ readonly count: number }>(query);
     return row?.count ?? 0;
   };
@@ -40,7 +40,7 @@ export function isScopeEmpty(counts: ScopeCounts): boolean {
   return Object.values(counts).every((count) => count === 0);
 }
 
-export function printCounts(
+export function renderScopeCounts(
   { table }: CommandRun,
   counts: Readonly<Record<string, number>>,
 ): string {

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
 import { formatMetadataReports } from "#core/api-types/registry";
-import { watchedCommand, withAction } from "../../command.ts";
+import { watchableCommand, withAction } from "../../command.ts";
 import {
   deploymentAddressOf,
   handlerTableRows,
@@ -18,7 +18,7 @@ interface ListOptions {
 }
 
 export function listServicesCommand(): Command {
-  const command = watchedCommand("list", "list the services that can be called")
+  const command = watchableCommand("list", "list the services that can be called")
     .alias("ls")
     .option("--public-only", "only those that clients may call")
     .option("--extra", "also show their handlers and addresses");
@@ -53,7 +53,7 @@ export function listServicesCommand(): Command {
 }
 
 export function describeServiceCommand(): Command {
-  const command = watchedCommand("describe", "show a service: handlers, deployments, settings")
+  const command = watchableCommand("describe", "show a service: handlers, deployments, settings")
     .alias("get")
     .argument("<name>", "name of the service");
   return withAction(command, async (run) => {

@@ -9,15 +9,15 @@ import { PERSISTENT_SETTINGS } from "#core/model/services/object-settings";
 import {
   adminCommand,
   type CommandRun,
-  changingCommand,
   commandGroup,
+  mutatingCommand,
   withAction,
 } from "../../command.ts";
 import { OperatorError, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { editText } from "../editor.ts";
 import { readService } from "../registry.ts";
-import { forecastExpiry, noteOverridingSettings } from "./service-expiry.ts";
+import { noteOverridingSettings, reportExpiryForecasts } from "./service-expiry.ts";
 
 /** Read-only settings, which only the deployment sets. */
 const SHOWN_ONLY: readonly (readonly [name: string, description: string])[] = [
@@ -29,8 +29,8 @@ const SHOWN_ONLY: readonly (readonly [name: string, description: string])[] = [
 export function serviceConfigCommands(): Command {
   const name = () => new Argument("<service>", "name of the service");
   const view = adminCommand("view", "show the settings of a service").addArgument(name());
-  const edit = changingCommand("edit", "change the settings in an editor").addArgument(name());
-  const patch = changingCommand("patch", "change the given settings; the others stay").addArgument(
+  const edit = mutatingCommand("edit", "change the settings in an editor").addArgument(name());
+  const patch = mutatingCommand("patch", "change the given settings; the others stay").addArgument(
     name(),
   );
   for (const { name, type, description, words } of SERVICE_SETTINGS) {
@@ -108,7 +108,7 @@ async function applyChanges(
   const plan = ["withdraw", ...PERSISTENT_SETTINGS].some((name) => name in body)
     ? await run.client.call<{ readonly expiry?: ExpiryForecast[] }>(path, dryRun)
     : {};
-  const { expiry, warning } = await forecastExpiry(run, plan.expiry);
+  const { expiry, warning } = await reportExpiryForecasts(run, plan.expiry);
   if (rows.length === 0 || run.options.dryRun === true) {
     const isDry = run.options.dryRun === true;
     run.report({ changes: body, dry_run: isDry, expiry }, () =>

@@ -54,7 +54,7 @@ async function countOn(
  * @returns the forecasts, and a warning to put before the prompt, which is empty unless state would
  *   expire immediately
  */
-export async function forecastExpiry(
+export async function reportExpiryForecasts(
   run: CommandRun,
   firstPages: readonly ExpiryForecast[] | undefined,
 ) {
@@ -87,7 +87,7 @@ export function configuresExpiry({ expires_after: set, metadata = {} }: ServiceR
 }
 
 /** Prints when an object expires, if its service has expiry configured. */
-export async function noteExpiry(
+export async function noteObjectExpiry(
   run: CommandRun,
   { service, key, scope }: Record<"service" | "key", string> & { scope?: string | undefined },
 ): Promise<void> {

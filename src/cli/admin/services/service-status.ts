@@ -3,14 +3,14 @@ import type { InvocationSummary } from "#core/api-types/lists";
 import type { ServiceReply } from "#core/api-types/registry";
 import { UNFINISHED_STATES } from "#core/filter-words/index";
 import { serviceInstanceKeyOf } from "#core/model/index";
-import { type CommandRun, watchedCommand, withAction } from "../../command.ts";
+import { type CommandRun, watchableCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { INVOCATION_COLUMNS, type InvocationRow } from "../invocations/invocation-row.ts";
 import {
+  displayStateOfSqlStatus,
   explainInvocations,
-  findLockHolderStates,
+  fetchLockHolderStateLookup,
   findLockHolders,
-  stateOfStatus,
 } from "../invocations/reasons.ts";
 import { readService, readServices, serviceKindOf } from "../registry.ts";
 import { tableWithScopes } from "../scope-option.ts";
@@ -39,7 +39,7 @@ interface KeyRow {
 }
 
 export function serviceStatusCommand(): Command {
-  const command = watchedCommand(
+  const command = watchableCommand(
     "status",
     "show the load of services, and which calls wait for which",
   )
@@ -75,7 +75,7 @@ async function showStatus(run: CommandRun<StatusOptions>): Promise<0> {
   // running until it is suspended, even while it only waits.
   const summary =
     options.json === true ? undefined : await client.find<InvocationSummary>("/stet/summary");
-  const stateOf = await findLockHolderStates(
+  const stateOf = await fetchLockHolderStateLookup(
     run,
     summary === undefined ? [] : [...holders.values()],
   );
@@ -165,6 +165,6 @@ function printCounts(
 }
 
 function countOf(rows: readonly CountRow[], state: string): number | undefined {
-  const counts = rows.filter(({ status }) => stateOfStatus(status) === state);
+  const counts = rows.filter(({ status }) => displayStateOfSqlStatus(status) === state);
   return counts.length === 0 ? undefined : counts.reduce((sum, { count }) => sum + count, 0);
 }

@@ -7,7 +7,7 @@ import {
   type ObjectListWithFields,
 } from "#core/api-types/object-lists";
 import { parseObjectFilters } from "#core/model/services/object-filters";
-import { watchedCommand, withAction } from "../../command.ts";
+import { watchableCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
 import { type ScopeOptions, scopeChoiceOf, withScopeOptions } from "../scope-option.ts";
@@ -22,7 +22,7 @@ interface ListOptions extends ScopeOptions {
 const PAGE_MAX = 1_000;
 
 export function listObjectsCommand(): Command {
-  const command = watchedCommand("list", "list objects by the values of their index")
+  const command = watchableCommand("list", "list objects by the values of their index")
     .alias("ls")
     .argument("<service>", "name of an object or workflow that has stet.index")
     .option(

@@ -4,19 +4,19 @@
  */
 import type { Command } from "commander";
 import { reformatJson } from "#base/json-text";
-import { changingCommand, withAction } from "../../command.ts";
+import { mutatingCommand, withAction } from "../../command.ts";
 import type { OperatorError } from "../../operator/operator-error.ts";
 import { readValueArgument } from "../calls/given-payloads.ts";
-import { printPayload } from "../calls/payloads.ts";
+import { formatPayload } from "../calls/payloads.ts";
 import { shorten } from "../invocations/print-about.ts";
 import { type ScopeOptions, withScopeOptions } from "../scope-option.ts";
 import {
+  DEFERRED_WRITE_NOTE,
   objectNameOf,
   parseObjectArguments,
   readObjectState,
   readStateForUpdate,
   type StoredState,
-  WRITE_TIMING_NOTE,
   writeState,
 } from "./stored-state.ts";
 
@@ -31,8 +31,8 @@ interface SetOptions extends ScopeOptions {
   readonly force?: true;
 }
 
-export function setValueCommand(): Command {
-  const command = withScopeOptions(changingCommand("set", "change one value of the state"))
+export function setStateValueCommand(): Command {
+  const command = withScopeOptions(mutatingCommand("set", "change one value of the state"))
     .argument("<object>", "Object/key")
     .argument("<name>", "name of the value")
     .argument("[value]", "JSON")
@@ -48,13 +48,13 @@ export function setValueCommand(): Command {
     const compact = reformatJson(value.text);
     const printOld = (state: StoredState) => {
       const old = state.get(name);
-      return old === undefined ? "not set" : printPayload(Buffer.from(old));
+      return old === undefined ? "not set" : formatPayload(Buffer.from(old));
     };
     let before = await readStateForUpdate(named);
     const was = printOld(before);
     const change = { ...target, name, value };
     const plan = () => `${name} of ${object} is ${shorten(was)}`;
-    if (!(await run.agreeTo(change, plan, `Make it ${shorten(compact)}? ${WRITE_TIMING_NOTE}`)))
+    if (!(await run.agreeTo(change, plan, `Make it ${shorten(compact)}? ${DEFERRED_WRITE_NOTE}`)))
       return;
     for (let tries = 1; ; tries++) {
       try {

@@ -16,7 +16,7 @@ const SOURCES: Readonly<Record<PastStateValue["source"], string>> = {
   unknown: "not in the journals that were read",
 };
 
-export function stateBeforeCommand(): Command {
+export function stateHistoryCommand(): Command {
   const command = adminCommand(
     "before",
     "show the state of a key before an invocation, and what that made of it",

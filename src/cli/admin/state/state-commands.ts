@@ -2,40 +2,40 @@ import type { Command } from "commander";
 import { isJson, printJson, reformatJson } from "#base/json-text";
 import {
   type CommandRun,
-  changingCommand,
   commandGroup,
-  watchedCommand,
+  mutatingCommand,
+  watchableCommand,
   withAction,
 } from "../../command.ts";
-import { describeFailure, notFound, usageError } from "../../operator/operator-error.ts";
-import { parseJsonArgument, printPayload } from "../calls/payloads.ts";
+import { notFound, toCommandFailure, usageError } from "../../operator/operator-error.ts";
+import { formatPayload, parseJsonArgument } from "../calls/payloads.ts";
 import { editText } from "../editor.ts";
 import {
-  adviceOnScopes,
   appendScopeToName,
   formatScopeList,
+  missingScopeHint,
   type ScopeOptions,
   scopeChoiceOf,
   withScopeOptions,
 } from "../scope-option.ts";
-import { noteExpiry } from "../services/service-expiry.ts";
+import { noteObjectExpiry } from "../services/service-expiry.ts";
 import { listObjectsCommand } from "./list-objects.ts";
 import { patchJson } from "./patch-json.ts";
-import { setValueCommand } from "./set-value.ts";
-import { stateBeforeCommand } from "./state-before.ts";
+import { setStateValueCommand } from "./set-value.ts";
+import { stateHistoryCommand } from "./state-before.ts";
 import {
+  DEFERRED_WRITE_NOTE,
   findScopesWithState,
   objectNameOf,
   parseObjectArguments,
   readObjectState,
   readStateForUpdate,
-  readStates,
+  readStatesByKey,
   type StateChange,
   type StoredState,
   stateFromJson,
   stateToJson,
   type ValueFormat,
-  WRITE_TIMING_NOTE,
   writeState,
 } from "./stored-state.ts";
 
@@ -55,8 +55,8 @@ const NAMED_MAX = 20;
 export function stateCommands(): Command {
   return commandGroup("state", "state of objects and workflows: show and change it", [
     getCommand(),
-    stateBeforeCommand(),
-    setValueCommand(),
+    stateHistoryCommand(),
+    setStateValueCommand(),
     editCommand(),
     patchCommand(),
     clearCommand(),
@@ -72,7 +72,7 @@ function withKey(command: Command): Command {
 }
 
 function getCommand(): Command {
-  const command = withKey(watchedCommand("get", "show the state of a key")).option(
+  const command = withKey(watchableCommand("get", "show the state of a key")).option(
     "-p, --plain",
     "print JSON and nothing else",
   );
@@ -90,24 +90,24 @@ function getCommand(): Command {
       const isShown = options.binary === true || isJson(bytes.toString());
       return isShown
         ? rowsOf(stateToJson(new Map([[name, value]]), options))
-        : [[name, printPayload(bytes)]];
+        : [[name, formatPayload(bytes)]];
     });
     rows.sort(([left = ""], [right = ""]) => (left < right ? -1 : 1));
     run.show(run.table(["KEY", "VALUE"], rows));
-    if (stored.size > 0) await noteExpiry(run, parseObjectArguments(run));
+    if (stored.size > 0) await noteObjectExpiry(run, parseObjectArguments(run));
   });
 }
 
 async function explainEmpty(run: CommandRun<StateOptions>): Promise<string> {
   const target = parseObjectArguments(run);
-  const advice = adviceOnScopes(await findScopesWithState(run.client, target));
+  const advice = missingScopeHint(await findScopesWithState(run.client, target));
   if (advice === undefined) return appendScopeToName("This key has no state", target.scope);
   const where = target.scope === undefined ? "outside scopes" : `in the scope ${target.scope}`;
   return `This key has no state ${where}. ${advice}`;
 }
 
 function editCommand(): Command {
-  const command = withForce(withKey(changingCommand("edit", "change the state in an editor")));
+  const command = withForce(withKey(mutatingCommand("edit", "change the state in an editor")));
   return withAction<StateOptions>(command, async (run) => {
     const before = await readStateForUpdate(run);
     const shown = reformatJson(printJson(stateToJson(before, run.options)), 2);
@@ -124,7 +124,7 @@ function editCommand(): Command {
 
 function patchCommand(): Command {
   const command = withForce(
-    withKey(changingCommand("patch", "change parts of the state")),
+    withKey(mutatingCommand("patch", "change parts of the state")),
   ).requiredOption("-p, --patch <json>", "JSON Patch: a list of operations with op, path, value");
   return withAction<StateOptions>(command, async (run) => {
     const patch = parseJsonArgument("--patch", run.options.patch ?? "").text;
@@ -156,7 +156,7 @@ async function change(
   const target = parseObjectArguments(run);
   const state = stateToJson(after, options);
   const list = () => run.table(["KEY", "VALUE"], rowsOf(state));
-  const prompt = `Make this the state of ${objectNameOf(target)}? ${WRITE_TIMING_NOTE}`;
+  const prompt = `Make this the state of ${objectNameOf(target)}? ${DEFERRED_WRITE_NOTE}`;
   if (!(await run.agreeTo({ ...target, state }, list, prompt))) return 0;
   await writeState(run.client, { ...target, before, after, force: options.force === true });
   run.report({ ...target, state }, `${objectNameOf(target)} has its new state`);
@@ -166,7 +166,7 @@ async function change(
 function clearCommand(): Command {
   const command = withForce(
     withScopeOptions(
-      changingCommand("clear", "delete the state of a key, or of all keys of a service"),
+      mutatingCommand("clear", "delete the state of a key, or of all keys of a service"),
     ),
   ).argument("<query>", "Object or Object/key");
   return withAction<StateOptions>(command, async (run) => {
@@ -174,13 +174,13 @@ function clearCommand(): Command {
     const [, service = "", key] = /^([^/]*)(?:\/(.*))?$/s.exec(parameters[0] ?? "") ?? [];
     const scope = scopeChoiceOf(run) || undefined;
     const owners = { service, key, scope };
-    const states = await readStates(client, owners);
+    const states = await readStatesByKey(client, owners);
     const isOpen = states.size === 0 || (key === undefined && options.scope === undefined);
     const scopes = isOpen ? await findScopesWithState(client, owners) : [];
     if (states.size === 0) {
       const where = scope === undefined && scopes.length > 0 ? " outside scopes" : "";
       const name = scope === undefined ? parameters[0] : objectNameOf(owners);
-      throw notFound(`${name} has no state${where}`, adviceOnScopes(scopes));
+      throw notFound(`${name} has no state${where}`, missingScopeHint(scopes));
     }
     if (scopes.length > 0)
       run.note(`Its state in ${formatScopeList(scopes)} stays: that needs --scope`);
@@ -190,7 +190,9 @@ function clearCommand(): Command {
       each.names.join(", "),
     ]);
     const list = () => run.table(["KEY", "STATE"], rows);
-    if (!(await run.agreeTo({ service, scope, cleared }, list, `Forget it? ${WRITE_TIMING_NOTE}`)))
+    if (
+      !(await run.agreeTo({ service, scope, cleared }, list, `Forget it? ${DEFERRED_WRITE_NOTE}`))
+    )
       return 0;
     const common = { service, scope, after: new Map(), force: options.force === true };
     const changes = [...states].map(([each, before]) => ({ ...common, key: each, before }));
@@ -219,7 +221,7 @@ async function writeMany(
         // With a single key, its error becomes the command's error.
         if (changes.length === 1) throw error;
         kept.add(change.key);
-        run.note(`${objectNameOf(change)}: ${describeFailure(error).message}`);
+        run.note(`${objectNameOf(change)}: ${toCommandFailure(error).message}`);
       }),
     );
     await Promise.all(written);

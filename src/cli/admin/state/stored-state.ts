@@ -13,7 +13,7 @@ import { readService } from "../registry.ts";
 import {
   andScopeCondition,
   appendScopeToName,
-  findScopes,
+  findScopesWithRows,
   formatScopeList,
   type ScopeOptions,
   scopeChoiceOf,
@@ -47,7 +47,7 @@ function conditionOf({ service, key }: ObjectSelector): string {
 
 /** Returns the first few scopes in which the service or key has state. */
 export function findScopesWithState(client: AdminClient, owners: ObjectSelector) {
-  return findScopes(client, "state", conditionOf(owners));
+  return findScopesWithRows(client, "state", conditionOf(owners));
 }
 
 /** Formats an object's name: `Basket/7`, or `Basket/7 in the scope acme`. */
@@ -59,7 +59,7 @@ export function objectNameOf({ service, key, scope }: ObjectSelector): string {
  * Reads the state of a service's objects, or of one object, by key. Keys without state are left
  * out.
  */
-export async function readStates(
+export async function readStatesByKey(
   client: AdminClient,
   owners: ObjectSelector,
 ): Promise<ReadonlyMap<string, StoredState>> {
@@ -101,7 +101,7 @@ export function parseObjectArguments(run: StateRun) {
 export async function readObjectState(run: StateRun): Promise<StoredState> {
   const target = parseObjectArguments(run);
   await requireState(run.client, target.service);
-  return (await readStates(run.client, target)).get(target.key) ?? new Map();
+  return (await readStatesByKey(run.client, target)).get(target.key) ?? new Map();
 }
 
 /**
@@ -202,7 +202,7 @@ export interface StateChange {
   readonly force: boolean;
 }
 
-export const WRITE_TIMING_NOTE = "Stet changes it as soon as no call runs for the key.";
+export const DEFERRED_WRITE_NOTE = "Stet changes it as soon as no call runs for the key.";
 /**
  * A UTF-8 value above this size is sent as a string instead of a JSON array of bytes, in which each
  * byte takes up to four characters.
@@ -250,7 +250,7 @@ async function isWritten(client: AdminClient, change: StateChange): Promise<bool
   const { key, after } = change;
   for (let poll = 0; poll < POLLS_MAX; poll++) {
     if (poll > 0) await sleep(POLL_MS);
-    const states = await readStates(client, change);
+    const states = await readStatesByKey(client, change);
     if (stateVersion(states.get(key) ?? new Map()) === stateVersion(after)) return true;
   }
   return false;

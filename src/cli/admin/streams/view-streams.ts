@@ -3,8 +3,8 @@ import type { Command } from "commander";
 import { formatSize } from "#base/format-size";
 import { urlPath } from "#base/url-path";
 import type { ListedStream, StreamDetails, StreamList } from "#core/api-types/streams";
-import { type CommandRun, changingCommand, watchedCommand, withAction } from "../../command.ts";
-import { formatAge, parseCount } from "../../operator/operator-values.ts";
+import { type CommandRun, mutatingCommand, watchableCommand, withAction } from "../../command.ts";
+import { formatRoundedDuration, parseCount } from "../../operator/operator-values.ts";
 
 const PAGE_MAX = 500;
 export const STREAM_ARGUMENT = ["<stream>", "its name, or @scope/name"] as const;
@@ -13,8 +13,8 @@ export function pathOfStream({ parameters: [stream = ""] }: CommandRun): string 
   return urlPath`/stet/streams/by-name/${stream}`;
 }
 
-export function listCommand(): Command {
-  const command = watchedCommand("list", "list streams, with their size and expiry")
+export function listStreamsCommand(): Command {
+  const command = watchableCommand("list", "list streams, with their size and expiry")
     .alias("ls")
     .argument("[prefix]", "beginning of their names; @scope/ before it names a scope")
     .option("--limit <count>", "streams at most", "100");
@@ -45,16 +45,16 @@ export function listCommand(): Command {
   });
 }
 
-export function describeCommand(): Command {
-  const command = watchedCommand("describe", "show a stream, its writer and who waits for it");
+export function describeStreamCommand(): Command {
+  const command = watchableCommand("describe", "show a stream, its writer and who waits for it");
   return withAction(command.alias("show").argument(...STREAM_ARGUMENT), async (run) => {
     const stream = await run.client.call<StreamDetails>(pathOfStream(run));
     run.report(stream, () => printStream(run, stream));
   });
 }
 
-export function deleteCommand(): Command {
-  const command = changingCommand("delete", "delete a stream with its messages").alias("rm");
+export function deleteStreamCommand(): Command {
+  const command = mutatingCommand("delete", "delete a stream with its messages").alias("rm");
   return withAction(command.argument(...STREAM_ARGUMENT), async (run) => {
     const stream = await run.client.call<StreamDetails>(pathOfStream(run));
     const prompt = "Delete this stream? Its readers, its writer and waiting handlers get errors.";
@@ -79,7 +79,7 @@ function printStream({ times }: CommandRun, stream: StreamDetails): string {
     Created: times.at(stream.created_at),
     "Last used": times.at(stream.used_at),
     Expires: times.at(stream.expires_at),
-    TTL: formatAge(stream.ttl_ms ?? undefined),
+    TTL: formatRoundedDuration(stream.ttl_ms ?? undefined),
     Writer: writer && (writer.invocation ?? "an invocation outside the limits of this token"),
     "In its draft": draft,
     "Closes with": stream.closes_with,

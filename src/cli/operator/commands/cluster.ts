@@ -13,15 +13,15 @@ import {
   renderProblems,
   toClusterView,
 } from "#core/cluster-status/index";
-import { describeBackupStatus, describeOrigin } from "../../backup/describe-backups.ts";
-import { readLocalTime } from "../../backup/point-in-time.ts";
+import { describeBackupStatus, describeRestoredBackup } from "../../backup/describe-backups.ts";
+import { currentTimeAndZone } from "../../backup/point-in-time.ts";
 import { operatorCommand, withAction } from "../../command.ts";
 import { renderMachines, sortNodesByMachine } from "../machine-rows.ts";
-import { formatAge, formatNode, formatNodes } from "../operator-values.ts";
-import { renderPartitions } from "../partition-rows.ts";
+import { formatNodeId, formatNodeIds, formatRoundedDuration } from "../operator-values.ts";
+import { renderReplicaTable } from "../partition-rows.ts";
 import { renderTable, type TableCell } from "../table.ts";
 
-export function statusCommand(): Command {
+export function clusterStatusCommand(): Command {
   const command = operatorCommand(
     "status",
     "show nodes, partitions and metadata; exit code 1 when a partition has no leader",
@@ -69,8 +69,8 @@ function renderStatus(status: ClusterView, isExtra: boolean): string {
   const led =
     metadata === undefined
       ? "no leader"
-      : `led by ${formatNode(metadata.leaderNode)} in term ${metadata.term}, ` +
-        `voters ${formatNodes(metadata.voters)}` +
+      : `led by ${formatNodeId(metadata.leaderNode)} in term ${metadata.term}, ` +
+        `voters ${formatNodeIds(metadata.voters)}` +
         describeLearners(metadata.learners);
   return [
     `Cluster "${clusterName}" (${clusterFingerprint}), ${alive} of ${nodes.length} nodes alive`,
@@ -80,7 +80,7 @@ function renderStatus(status: ClusterView, isExtra: boolean): string {
     ...renderBackups(status),
     ...renderUpgrade(status),
     ...renderPause(status.pause),
-    ...(isExtra ? [renderPartitions(partitions, "partition")] : []),
+    ...(isExtra ? [renderReplicaTable(partitions, "partition")] : []),
     ...(problems.length === 0 ? [] : [["Problems:", ...renderProblems(problems)].join("\n")]),
     ...(notices === undefined ? [] : [["Notices:", ...renderProblems(notices)].join("\n")]),
   ].join("\n\n");
@@ -94,8 +94,10 @@ function renderPause(pause: ClusterPauseView | undefined): string[] {
 
 function renderBackups({ backups, restoredFrom }: ClusterView): string[] {
   return [
-    ...(restoredFrom ? [`Restored from ${describeOrigin(restoredFrom, readLocalTime())}`] : []),
-    ...(backups ? [describeBackupStatus(backups, readLocalTime())] : []),
+    ...(restoredFrom
+      ? [`Restored from ${describeRestoredBackup(restoredFrom, currentTimeAndZone())}`]
+      : []),
+    ...(backups ? [describeBackupStatus(backups, currentTimeAndZone())] : []),
   ];
 }
 
@@ -125,7 +127,7 @@ function forScripts({ outages, weaknesses }: ClusterProblems) {
 const HEALTHY_STATUS = "Alive";
 
 /** Summarizes a node's liveness and the states that operators set for it in one label. */
-export function nodeStatus(node: {
+export function nodeStatusLabel(node: {
   readonly isAlive: boolean;
   readonly workerState: string;
   readonly storageState: string;
@@ -147,7 +149,7 @@ function describeLearners(nodeIds: readonly number[]): string {
   if (nodeIds.length === 0) return "";
   return nodeIds.length > NAMED_MAX
     ? `, ${nodeIds.length} learners`
-    : `, learners ${formatNodes(nodeIds)}`;
+    : `, learners ${formatNodeIds(nodeIds)}`;
 }
 
 const NAMED_MAX = 8;
@@ -169,7 +171,7 @@ function renderNodes(nodes: readonly StatusNodeReply[], isExtra: boolean): strin
     nodeName,
     status,
     ...counts,
-    formatAge(uptimeMs),
+    formatRoundedDuration(uptimeMs),
     address,
   ]);
   return [...machines, renderTable(headers, rows)];
@@ -183,8 +185,8 @@ function nodeRowOf(node: StatusNodeReply) {
   const followers = replicas && replicas.length - (leaders ?? 0) - (learners ?? 0);
   return {
     ...node,
-    id: generation === 0 ? formatNode(nodeId) : `${formatNode(nodeId)}:${generation}`,
-    status: nodeStatus({ ...node, isStopping: report?.isStopping === true }),
+    id: generation === 0 ? formatNodeId(nodeId) : `${formatNodeId(nodeId)}:${generation}`,
+    status: nodeStatusLabel({ ...node, isStopping: report?.isStopping === true }),
     counts: [leaders, followers, learners],
     uptimeMs: report?.uptimeMs,
   };

@@ -5,7 +5,7 @@ import {
   commandGroup,
   operatorCommand,
   withAction,
-  withConfirmation,
+  withYesFlagInHelp,
 } from "../../command.ts";
 import { type ExitCode, usageError } from "../operator-error.ts";
 import { formatReplication, parseCount, parseReplication } from "../operator-values.ts";
@@ -31,7 +31,7 @@ function getCommand(): Command {
 }
 
 function setCommand(): Command {
-  const command = withConfirmation(operatorCommand("set", "change settings"))
+  const command = withYesFlagInHelp(operatorCommand("set", "change settings"))
     .option("-r, --replication <replicas>", 'durable replicas: 2, or "{zone: 2, node: 3}"')
     .option("-n, --num-partitions <count>", "fixed since the cluster was created")
     .option("--force", "even if there are not enough nodes for so many replicas")

@@ -5,9 +5,9 @@ import {
   commandGroup,
   operatorCommand,
   withAction,
-  withConfirmation,
+  withYesFlagInHelp,
 } from "../../command.ts";
-import { readInput } from "../../read-input.ts";
+import { readFileOrStdin } from "../../read-input.ts";
 import { renderTable } from "../table.ts";
 
 export function contractsCommands(): Command {
@@ -50,7 +50,7 @@ function setCommand(name: "set" | "check", description: string): Command {
       service,
       protobufService,
       keys: key?.flatMap((fields) => fields.split(",")),
-      descriptorSet: (await readInput(file)).toString("base64"),
+      descriptorSet: (await readFileOrStdin(file)).toString("base64"),
       isForced: force === true,
       isDryRun: name === "check",
     };
@@ -93,7 +93,7 @@ function listCommand(): Command {
 }
 
 function removeCommand(): Command {
-  const command = withConfirmation(
+  const command = withYesFlagInHelp(
     operatorCommand("remove", "remove the contract of a service; the service itself stays"),
   ).argument("<service>", "the service that has it");
   return withAction(command, async (run) => {

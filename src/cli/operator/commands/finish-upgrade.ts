@@ -1,12 +1,12 @@
 import type { Command } from "commander";
 import type { StatusReply } from "#cluster";
 import type { UpgradedService, UpgradePlan } from "#core/api-types/server";
-import { type CommandRun, operatorCommand, withAction, withConfirmation } from "../../command.ts";
+import { type CommandRun, operatorCommand, withAction, withYesFlagInHelp } from "../../command.ts";
 import { OperatorError } from "../operator-error.ts";
-import { formatNode } from "../operator-values.ts";
+import { formatNodeId } from "../operator-values.ts";
 
 export function finishUpgradeCommand(): Command {
-  const command = withConfirmation(
+  const command = withYesFlagInHelp(
     operatorCommand(
       "finish-upgrade",
       "let the nodes write formats that the previous build cannot read: you cannot go back then",
@@ -27,7 +27,7 @@ async function showPlan(run: CommandRun): Promise<undefined> {
   const lines = [
     `The nodes would write format ${newestFormat}, instead of ${format}.`,
     ...waitsFor.map(
-      (id) => `Node ${formatNode(id)} is down or runs an earlier build: upgrade it first.`,
+      (id) => `Node ${formatNodeId(id)} is down or runs an earlier build: upgrade it first.`,
     ),
     services.length > 0 ? describe(services) : "No stored metadata would begin to apply.",
   ];
@@ -90,6 +90,6 @@ function nothingToDo(format: number): string {
  */
 function refuseEarlierBuild({ nodes, answeredBy }: StatusReply, format: number): void {
   if (nodes.every(({ report }) => (report?.format ?? format) <= format)) return;
-  const text = `The upgrade is not finished: node ${formatNode(answeredBy)} runs an earlier build`;
+  const text = `The upgrade is not finished: node ${formatNodeId(answeredBy)} runs an earlier build`;
   throw new OperatorError("CONFLICT", text, { advice: "Upgrade it, and run this command again" });
 }

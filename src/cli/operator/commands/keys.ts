@@ -5,7 +5,7 @@ import type {
   EncryptReply,
   KeyDestructionReport,
 } from "#core/api-types/operators";
-import { commandGroup, operatorCommand, withAction, withConfirmation } from "../../command.ts";
+import { commandGroup, operatorCommand, withAction, withYesFlagInHelp } from "../../command.ts";
 import { renderTable } from "../table.ts";
 
 const RECEIPT_HELP = `
@@ -113,7 +113,7 @@ function rotateCommand(): Command {
 }
 
 function destroyCommand(): Command {
-  const command = withConfirmation(
+  const command = withYesFlagInHelp(
     operatorCommand("destroy", "make all data of a scope unreadable, for ever"),
   )
     .argument("<scope>", "the scope, whose calls are refused from then on")

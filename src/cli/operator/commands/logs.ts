@@ -8,7 +8,7 @@ import {
   replicaStatusLabel,
 } from "../cluster-replies.ts";
 import { appendNodeLegend } from "../node-names.ts";
-import { formatNode, formatNodes } from "../operator-values.ts";
+import { formatNodeId, formatNodeIds } from "../operator-values.ts";
 import { replicaApplyLag } from "../partition-rows.ts";
 import { renderTable, type TableCell } from "../table.ts";
 import { commandWithPartitionIds, fetchSelectedPartitions } from "./partitions.ts";
@@ -30,14 +30,14 @@ function renderLogs(partitions: readonly PartitionReply[]): string {
       const lags = partition.members.map((member) => replicaApplyLag(partition, member) ?? 0);
       return [
         partition.partitionId,
-        formatNode(partition.leaderNode),
+        formatNodeId(partition.leaderNode),
         partition.term,
         leader?.firstIndex,
         leader?.lastIndex,
         partition.commit,
         leader?.applied,
         leader === undefined ? undefined : Math.max(0, ...lags),
-        formatNodes(partition.replicas.map(({ nodeId }) => nodeId)),
+        formatNodeIds(partition.replicas.map(({ nodeId }) => nodeId)),
       ];
     }),
   );
@@ -47,7 +47,7 @@ function renderLog(partition: PartitionReply): string {
   const { partitionId, startKey, endKey, leaderNode, term } = partition;
   const leader = findLeaderMember(partition);
   const led =
-    leaderNode === undefined ? "no leader" : `led by ${formatNode(leaderNode)} in term ${term}`;
+    leaderNode === undefined ? "no leader" : `led by ${formatNodeId(leaderNode)} in term ${term}`;
   const isJoint = (leader?.votersOutgoing?.length ?? 0) > 0;
   return [
     `Log ${partitionId}: keys ${startKey} to ${endKey}, ${led}` +
@@ -55,7 +55,7 @@ function renderLog(partition: PartitionReply): string {
     renderTable(
       ["NODE", "REPLICA", "MODE", "STATUS", "STATE", "FIRST", "LAST", "COMMIT", "APPLIED", "MATCH"],
       partition.members.map((member): TableCell[] => [
-        formatNode(member.nodeId),
+        formatNodeId(member.nodeId),
         member.replicaId,
         replicaRoleLabel(partition, member),
         replicaStatusLabel(partition, member),

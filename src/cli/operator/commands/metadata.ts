@@ -7,12 +7,12 @@ import {
   commandGroup,
   operatorCommand,
   withAction,
-  withConfirmation,
+  withYesFlagInHelp,
 } from "../../command.ts";
-import { readInput } from "../../read-input.ts";
+import { readFileOrStdin } from "../../read-input.ts";
 import { appendNodeLegend } from "../node-names.ts";
 import { OperatorError, usageError } from "../operator-error.ts";
-import { formatNode, formatNodes, parseCount } from "../operator-values.ts";
+import { formatNodeId, formatNodeIds, parseCount } from "../operator-values.ts";
 import { renderTable, type TableCell } from "../table.ts";
 
 export function metadataCommands(): Command {
@@ -37,7 +37,7 @@ function readableContents({ value, base64 }: MetadataDocumentReply): unknown {
 
 /** Renders the members of the metadata group, one row each. */
 function renderMetadataMembers({ nodes, metadata }: StatusReply): string {
-  const members = formatNodes([...(metadata?.voters ?? []), ...(metadata?.learners ?? [])]);
+  const members = formatNodeIds([...(metadata?.voters ?? []), ...(metadata?.learners ?? [])]);
   return renderTable(
     [
       "NODE",
@@ -56,13 +56,13 @@ function renderMetadataMembers({ nodes, metadata }: StatusReply): string {
       const replica = report?.replicas.find(
         ({ partitionId }) => partitionId === METADATA_PARTITION,
       );
-      if (replica === undefined) return [formatNode(nodeId), "Unreachable"];
+      if (replica === undefined) return [formatNodeId(nodeId), "Unreachable"];
       const isLearner = metadata?.learners.includes(nodeId) === true;
       const isLeader = replica.role === "leader";
       return [
-        formatNode(nodeId),
+        formatNodeId(nodeId),
         isLeader ? "Leader" : isLearner ? "Learner" : "Voter",
-        formatNode(replica.leaderNode),
+        formatNodeId(replica.leaderNode),
         members,
         replica.applied,
         replica.commit,
@@ -98,7 +98,7 @@ interface PutOptions extends KeyOptions {
 }
 
 function putCommand(): Command {
-  const command = withConfirmation(
+  const command = withYesFlagInHelp(
     withKey(operatorCommand("put", "replace a document; a mistake here can end the cluster")),
   )
     .requiredOption("--version <version>", "version that is replaced; 0 for a new document")
@@ -112,7 +112,7 @@ function putCommand(): Command {
     const { options } = run;
     const name = keyOf(run);
     const version = parseCount(options.version, { min: 0, name: "version" });
-    const contents = await readInput(options.file);
+    const contents = await readFileOrStdin(options.file);
     const body =
       options.binary === true
         ? { base64: contents.toString("base64") }

@@ -5,15 +5,15 @@ import {
   commandGroup,
   operatorCommand,
   withAction,
-  withConfirmation,
+  withYesFlagInHelp,
 } from "../../command.ts";
 import { resolveNodes } from "../cluster-replies.ts";
 import { renderMachines, sortNodesByMachine } from "../machine-rows.ts";
-import { describeNodes } from "../node-names.ts";
+import { formatNodesWithNames } from "../node-names.ts";
 import { type ExitCode, usageError } from "../operator-error.ts";
-import { formatAge, formatNode, parseTimeoutMs } from "../operator-values.ts";
+import { formatNodeId, formatRoundedDuration, parseTimeoutMs } from "../operator-values.ts";
 import { renderTable, type TableCell } from "../table.ts";
-import { nodeStatus } from "./cluster.ts";
+import { nodeStatusLabel } from "./cluster.ts";
 
 const ROLE_COUNT = 5;
 
@@ -44,7 +44,7 @@ function renderNodes(listed: readonly ListedNodeReply[], isExtra: boolean): stri
   const nodes = sortNodesByMachine(
     listed.map((node) => ({
       ...node,
-      status: nodeStatus(node),
+      status: nodeStatusLabel(node),
       counts: [node.leaders, node.replicas],
     })),
   );
@@ -53,14 +53,14 @@ function renderNodes(listed: readonly ListedNodeReply[], isExtra: boolean): stri
   const table = renderTable(
     [...headers, ...(isExtra ? extraHeaders : []), "ROLES"],
     nodes.map((node): TableCell[] => [
-      formatNode(node.nodeId),
+      formatNodeId(node.nodeId),
       node.generation === 0 ? undefined : node.generation,
       node.nodeName,
       node.address,
       node.status,
       node.leaders,
       node.replicas,
-      formatAge(node.uptimeMs),
+      formatRoundedDuration(node.uptimeMs),
       ...(isExtra ? [node.location, node.workerState, node.storageState, node.storage] : []),
       node.roles.length === ROLE_COUNT ? "all" : node.roles.join(","),
     ]),
@@ -97,7 +97,7 @@ async function namedNodes(
 }
 
 function removeNodesCommand(): Command {
-  const command = withConfirmation(
+  const command = withYesFlagInHelp(
     nodesCommand("remove", "remove nodes that no longer hold anything from the cluster, for good"),
   );
   return withAction<StateOptions>(command, async (run) => {
@@ -129,7 +129,7 @@ function workerStateCommand(): Command {
 }
 
 function storageStateCommand(): Command {
-  const command = withConfirmation(
+  const command = withYesFlagInHelp(
     nodesCommand(
       "set-storage-state",
       "let nodes hold replicas (read-write), give them no new ones (read-only), or replace what " +
@@ -177,7 +177,7 @@ async function setState(
 /** Formats nodes with their names, for use in a sentence. */
 function describe(nodes: readonly ListedNodeReply[]): string {
   const nodeIds = nodes.map(({ nodeId }) => nodeId);
-  return describeNodes(nodes, nodeIds);
+  return formatNodesWithNames(nodes, nodeIds);
 }
 
 interface DrainOptions extends StateOptions {

@@ -2,11 +2,11 @@ import type { Command } from "commander";
 import type { ListedNodeReply, PartitionReply } from "#cluster";
 import { type CommandRun, commandGroup, operatorCommand, withAction } from "../../command.ts";
 import { resolveNodes } from "../cluster-replies.ts";
-import { appendNodeLegend, describeNodes } from "../node-names.ts";
+import { appendNodeLegend, formatNodesWithNames } from "../node-names.ts";
 import type { ExitCode } from "../operator-error.ts";
 import {
-  formatNode,
-  formatNodes,
+  formatNodeId,
+  formatNodeIds,
   parsePartitionId,
   parsePartitionIds,
 } from "../operator-values.ts";
@@ -50,11 +50,11 @@ function renderLeadership(partitions: readonly PartitionReply[]): string {
     partitions.map(
       ({ partitionId, leaderNode, term, pinnedNode, isLeadershipFrozen, replicas }) => [
         partitionId,
-        formatNode(leaderNode),
+        formatNodeId(leaderNode),
         term,
-        formatNode(pinnedNode),
+        formatNodeId(pinnedNode),
         isLeadershipFrozen,
-        formatNodes(replicas.map(({ nodeId }) => nodeId)),
+        formatNodeIds(replicas.map(({ nodeId }) => nodeId)),
       ],
     ),
   );
@@ -84,7 +84,7 @@ function pinCommand(): Command {
     const state = isLed ? "which leads it" : "which does not lead it yet";
     run.report(
       { partitionId, pinnedNode: nodeId, isLed },
-      `Partition ${partitionId} is pinned to ${describeNodes(nodes, [nodeId])}, ${state}`,
+      `Partition ${partitionId} is pinned to ${formatNodesWithNames(nodes, [nodeId])}, ${state}`,
     );
   });
 }
@@ -100,8 +100,8 @@ function transferCommand(): Command {
       nodeId,
     });
     const isLed = await waitForLeader(run, partitionId, nodeId);
-    const from = describeNodes(nodes, [reply.fromNode]);
-    const to = describeNodes(nodes, [nodeId]);
+    const from = formatNodesWithNames(nodes, [reply.fromNode]);
+    const to = formatNodesWithNames(nodes, [nodeId]);
     run.report(
       { partitionId, fromNode: reply.fromNode, toNode: nodeId, isLed },
       isLed
@@ -130,7 +130,7 @@ function balanceCommand(): Command {
   const command = operatorCommand("balance", "spread leaders evenly over the nodes, now");
   return withAction(command, async (run) => {
     const reply = await run.cluster.call("partitions.balance");
-    const node = formatNode(reply.controllerNode);
+    const node = formatNodeId(reply.controllerNode);
     run.report(reply, `Node ${node} moves leaders now, a few per round`);
   });
 }

@@ -1,9 +1,9 @@
 import type { Command } from "commander";
 import type { PartitionReply } from "#cluster";
-import { commandGroup, operatorCommand, withAction, withConfirmation } from "../../command.ts";
+import { commandGroup, operatorCommand, withAction, withYesFlagInHelp } from "../../command.ts";
 import { resolveNodes } from "../cluster-replies.ts";
-import { appendNodeLegend, describeNodes } from "../node-names.ts";
-import { formatNodes, parsePartitionId, parsePartitionIds } from "../operator-values.ts";
+import { appendNodeLegend, formatNodesWithNames } from "../node-names.ts";
+import { formatNodeIds, parsePartitionId, parsePartitionIds } from "../operator-values.ts";
 import { renderTable } from "../table.ts";
 import { commandWithPartitionIds, fetchSelectedPartitions } from "./partitions.ts";
 
@@ -22,8 +22,8 @@ function renderPlacement(partitions: readonly PartitionReply[]): string {
     ["ID", "NODES", "LEAVING", "FROZEN", "UNDER-REPLICATED", "QUORUM"],
     partitions.map((partition) => [
       partition.partitionId,
-      formatNodes(partition.replicas.map(({ nodeId }) => nodeId)),
-      formatNodes(partition.leaving.map(({ nodeId }) => nodeId)),
+      formatNodeIds(partition.replicas.map(({ nodeId }) => nodeId)),
+      formatNodeIds(partition.leaving.map(({ nodeId }) => nodeId)),
       partition.isPlacementFrozen,
       partition.isUnderReplicated,
       partition.hasQuorum,
@@ -42,7 +42,7 @@ function showCommand(): Command {
 }
 
 function setCommand(): Command {
-  const command = withConfirmation(
+  const command = withYesFlagInHelp(
     operatorCommand(
       "set",
       "put a partition on these nodes, one step after the other, and freeze it there",
@@ -55,13 +55,13 @@ function setCommand(): Command {
     const { nodes: all } = await run.cluster.call("nodes.list");
     const nodes = resolveNodes(all, run.options.nodes).map(({ nodeId }) => nodeId);
     await run.confirm(
-      `Partition ${partitionId} moves to ${describeNodes(all, nodes)}, and stays there until ` +
+      `Partition ${partitionId} moves to ${formatNodesWithNames(all, nodes)}, and stays there until ` +
         '"stet partitions placement unfreeze".',
     );
     const reply = await run.cluster.call("partitions.placement", { partitionId, nodes });
     run.report(
       { ...reply, nodes },
-      `Partition ${partitionId} moves to ${describeNodes(all, nodes)}; ` +
+      `Partition ${partitionId} moves to ${formatNodesWithNames(all, nodes)}; ` +
         '"stet partitions list" shows it',
     );
   });

@@ -3,13 +3,13 @@ import type { PartitionsReply } from "#cluster";
 import type { VerifiedPartition, VerifyPartitionsReply } from "#core/api-types/operators";
 import { type CommandRun, operatorCommand, withAction, withRequestTimeout } from "../../command.ts";
 import type { ClusterClient } from "../cluster-client.ts";
-import { choosePartitions } from "../cluster-replies.ts";
+import { selectPartitionsById } from "../cluster-replies.ts";
 import { appendNodeLegend } from "../node-names.ts";
-import { formatNodes, parsePartitionIds } from "../operator-values.ts";
+import { formatNodeIds, parsePartitionIds } from "../operator-values.ts";
 import {
   PARTITION_SORT_ORDERS,
   type PartitionSortOrder,
-  renderPartitions,
+  renderReplicaTable,
 } from "../partition-rows.ts";
 import { renderTable } from "../table.ts";
 
@@ -25,7 +25,7 @@ export function commandWithPartitionIds(name: string, description: string): Comm
 export async function fetchSelectedPartitions(run: CommandRun): Promise<PartitionsReply> {
   const ids = parsePartitionIds(run.parameters);
   const reply = await run.cluster.call("partitions.list");
-  return { ...reply, partitions: choosePartitions(reply.partitions, ids) };
+  return { ...reply, partitions: selectPartitionsById(reply.partitions, ids) };
 }
 
 export function listPartitionsCommand(): Command {
@@ -40,7 +40,7 @@ export function listPartitionsCommand(): Command {
   return withAction<{ readonly sort: PartitionSortOrder }>(command, async (run) => {
     const { partitions, nodes } = await fetchSelectedPartitions(run);
     run.report({ partitions, nodes }, () =>
-      appendNodeLegend(renderPartitions(partitions, run.options.sort), nodes),
+      appendNodeLegend(renderReplicaTable(partitions, run.options.sort), nodes),
     );
   });
 }
@@ -72,7 +72,7 @@ export async function verifyPartitions(
 ): Promise<readonly VerifiedPartition[]> {
   const { nodes } = await cluster.call("nodes.list");
   const { partitions } = await cluster.call("partitions.list");
-  const partitionIds = choosePartitions(partitions, ids).map(({ partitionId }) => partitionId);
+  const partitionIds = selectPartitionsById(partitions, ids).map(({ partitionId }) => partitionId);
   const verified = new Map<number, VerifiedPartition>();
   const alive = nodes.filter(({ isAlive }) => isAlive);
   await Promise.all(
@@ -93,7 +93,7 @@ function renderVerified(partitions: readonly VerifiedPartition[]): string {
       partitionId,
       kind,
       count,
-      formatNodes(nodes),
+      formatNodeIds(nodes),
     ]),
   );
 }

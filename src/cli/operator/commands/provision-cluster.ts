@@ -4,8 +4,8 @@ import {
   type CommandRun,
   operatorCommand,
   withAction,
-  withConfirmation,
   withRequestTimeout,
+  withYesFlagInHelp,
 } from "../../command.ts";
 import { type ExitCode, OperatorError } from "../operator-error.ts";
 import { formatReplication, parseCount, parseReplication } from "../operator-values.ts";
@@ -22,7 +22,9 @@ const CREATE_TIMEOUT = "10m";
 
 export function provisionCommand(): Command {
   const command = withRequestTimeout(
-    withConfirmation(operatorCommand("provision", "create a cluster on a node that waits for one")),
+    withYesFlagInHelp(
+      operatorCommand("provision", "create a cluster on a node that waits for one"),
+    ),
     CREATE_TIMEOUT,
   )
     // Before there is a cluster, a node has no admin API.

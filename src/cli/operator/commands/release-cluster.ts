@@ -4,9 +4,9 @@ import { plural } from "#base/plural";
 import type { RestoreLossReport } from "#core/api-types/operators";
 import type { ClusterResumeReply } from "#core/api-types/server";
 import { describeClusterPause } from "#core/cluster-status/index";
-import { describeOrigin } from "../../backup/describe-backups.ts";
-import { readLocalTime } from "../../backup/point-in-time.ts";
-import { type CommandRun, operatorCommand, withAction, withConfirmation } from "../../command.ts";
+import { describeRestoredBackup } from "../../backup/describe-backups.ts";
+import { currentTimeAndZone } from "../../backup/point-in-time.ts";
+import { type CommandRun, operatorCommand, withAction, withYesFlagInHelp } from "../../command.ts";
 import type { OperatorError } from "../operator-error.ts";
 
 /** Maximum number of invocation ids in the output. `stet invocations list` shows all of them. */
@@ -31,7 +31,7 @@ after you resume, and cancel them; "stet invocations restart-as-new" then runs o
   stet invocations cancel waits:lost`;
 
 export function resumeClusterCommand(): Command {
-  const command = withConfirmation(
+  const command = withYesFlagInHelp(
     operatorCommand(
       "release",
       "resume a cluster that is paused after a restore or import: its invocations continue",
@@ -108,7 +108,9 @@ function outcomeOf({ wasPaused, pause }: ClusterResumeReply): readonly string[] 
 function linesOf(restored: RestoreLossReport | undefined): readonly string[] {
   if (restored === undefined) return [];
   const { backup, snapshots, lostWaits } = restored;
-  const lines = backup ? [`It was restored from ${describeOrigin(backup, readLocalTime())}.`] : [];
+  const lines = backup
+    ? [`It was restored from ${describeRestoredBackup(backup, currentTimeAndZone())}.`]
+    : [];
   if (snapshots !== undefined) {
     const { oldest, newest, passedOver } = snapshots;
     const apartMs = Date.parse(newest.createdAt) - Date.parse(oldest.createdAt);

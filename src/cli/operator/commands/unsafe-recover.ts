@@ -1,11 +1,11 @@
 import type { Command } from "commander";
 import type { NodeReply, PartitionReply, RecoverReply } from "#cluster";
-import { type CommandRun, operatorCommand, withAction, withConfirmation } from "../../command.ts";
-import { choosePartitions, resolveNodes } from "../cluster-replies.ts";
-import { describeNodes } from "../node-names.ts";
+import { type CommandRun, operatorCommand, withAction, withYesFlagInHelp } from "../../command.ts";
+import { resolveNodes, selectPartitionsById } from "../cluster-replies.ts";
+import { formatNodesWithNames } from "../node-names.ts";
 import { type ExitCode, OperatorError, usageError } from "../operator-error.ts";
-import { formatNodes, parsePartitionId } from "../operator-values.ts";
-import { type PartitionRecovery, planRecoveries, renderRecoveries } from "../plan-recoveries.ts";
+import { formatNodeIds, parsePartitionId } from "../operator-values.ts";
+import { type PartitionRecovery, planRecoveries, renderRecoveryPlan } from "../plan-recoveries.ts";
 
 interface RecoverOptions {
   readonly survivors?: readonly string[];
@@ -39,7 +39,7 @@ const ACCEPTANCE =
   "Add --accept-data-loss if the lost nodes will never come back";
 
 export function unsafeRecoverCommand(): Command {
-  const command = withConfirmation(
+  const command = withYesFlagInHelp(
     operatorCommand(
       "unsafe-recover",
       "last resort: let the remaining replicas of partitions continue after most are " +
@@ -72,13 +72,13 @@ async function recover(run: CommandRun<RecoverOptions>): Promise<ExitCode> {
     run.report({ recovered: [] }, "Every partition has a leader: there is nothing to recover");
     return 0;
   }
-  terminal.note(renderRecoveries(plan, nodes));
+  terminal.note(renderRecoveryPlan(plan, nodes));
   const open = plan.filter(({ survivors }) => survivors.length > 0);
   if (open.length === 0) {
     throw new OperatorError("NOTHING_LEFT", "No replica is left of these partitions");
   }
   const expected = id === undefined ? "lost" : String(id);
-  const fate = `What is left on ${describeNodes(nodes, lost)} must not come back.`;
+  const fate = `What is left on ${formatNodesWithNames(nodes, lost)} must not come back.`;
   await run.confirm(`${fate} This cannot be taken back.`, expected);
   return carryOut(run, open, { nodes, isPartial: open.length < plan.length });
 }
@@ -102,7 +102,7 @@ async function carryOut(
   }
   const lines = [
     ...recovered.map(({ partitionId, recoveredFrom: { nodeId, lastIndex } }) => {
-      const node = describeNodes(nodes, [nodeId]);
+      const node = formatNodesWithNames(nodes, [nodeId]);
       const text = `Partition ${partitionId} goes on at ${node}, from index ${lastIndex}. Its `;
       return `${text}other replicas are made anew`;
     }),
@@ -149,7 +149,7 @@ function choose(
 ): readonly PartitionReply[] {
   return id === undefined
     ? partitions.filter(({ leaderNode }) => leaderNode === undefined)
-    : choosePartitions(partitions, [id]);
+    : selectPartitionsById(partitions, [id]);
 }
 
 /**
@@ -159,9 +159,9 @@ function choose(
 function withoutMetadata(nodes: readonly NodeReply[], lost: readonly number[]): OperatorError {
   return new OperatorError("METADATA_LOST", "The metadata has no leader, and comes first", {
     advice:
-      `If ${describeNodes(nodes, lost)} are lost for good: stop the survivor that "stet ` +
+      `If ${formatNodesWithNames(nodes, lost)} are lost for good: stop the survivor that "stet ` +
       'metadata status" shows with the highest LOG-TERM and LAST, and start it once with "stet ' +
-      `server --unsafe-recover-metadata ${formatNodes(lost)}". Nodes that are named there must ` +
+      `server --unsafe-recover-metadata ${formatNodeIds(lost)}". Nodes that are named there must ` +
       "never come back with what they had",
   });
 }

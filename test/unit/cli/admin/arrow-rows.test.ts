@@ -9,7 +9,7 @@ import {
   tableToIPC,
 } from "apache-arrow";
 import { expect, test } from "vitest";
-import { readArrow } from "#cli/admin/arrow-rows";
+import { arrowToTextRows } from "#cli/admin/arrow-rows";
 
 test("numbers and times are shown as SQL writes them", () => {
   const words = [408, 0, 0, 0, 2 ** 32 - 5, 2 ** 32 - 1, 2 ** 32 - 1, 2 ** 32 - 1];
@@ -26,7 +26,7 @@ test("numbers and times are shown as SQL writes them", () => {
     float: makeVector(makeData({ type: new Float32(), data: Float32Array.of(0.1, 1e30) })),
   });
 
-  const { rows } = readArrow(tableToIPC(table));
+  const { rows } = arrowToTextRows(tableToIPC(table));
 
   expect(rows).toEqual([
     ["0.408", "0.06s", "00:00:00.000", "0.1"],

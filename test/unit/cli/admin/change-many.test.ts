@@ -1,6 +1,6 @@
 // Commands that change more invocations than they list: the server does it.
 import { afterEach, expect, test } from "vitest";
-import { filtersOfQuery } from "#cli/admin/invocations/invocation-filter";
+import { filtersOfTarget } from "#cli/admin/invocations/invocation-filter";
 import { type Answers, type FakeAdmin, startAdmin } from "./fake-admin.ts";
 
 let admin: FakeAdmin | undefined;
@@ -138,7 +138,7 @@ test.each([
   ["Shop/sell", ["service:Shop handler:sell -key:*", "service:Shop key:sell"]],
   ["Desk/a b/c", ['service:Desk key:"a b" handler:c', 'service:Desk key:"a b/c"']],
 ])("%s as filter words", (query, words) => {
-  expect(filtersOfQuery(query)).toEqual(words);
+  expect(filtersOfTarget(query)).toEqual(words);
 });
 
 test("before the question, they are counted by cause, and the rest by state", async () => {

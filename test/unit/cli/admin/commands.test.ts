@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 import { afterAll, afterEach, expect, test } from "vitest";
 import { prepareStatement } from "#api/introspection/queries/statement";
 import { JsonText } from "#base/json-text";
-import { findAdmin } from "#cli/admin/admin-address";
+import { resolveAdminAddress } from "#cli/admin/admin-address";
 import { stateVersion } from "#core/model/index";
 import { type Answers, type FakeAdmin, NO_BODY, Refusal, startAdmin } from "./fake-admin.ts";
 
@@ -293,22 +293,24 @@ test("the address is found as the original's command finds it", () => {
   writeFileSync(join(folder, "config.toml"), `\uFEFF${staging}`, "utf16le");
   const files = { RESTATE_CLI_CONFIG_HOME: folder };
 
-  expect(findAdmin({}, files)).toMatchObject({ admin: "http://localhost:9070" });
-  expect(findAdmin({ environment: "staging" }, files)).toMatchObject({
+  expect(resolveAdminAddress({}, files)).toMatchObject({ admin: "http://localhost:9070" });
+  expect(resolveAdminAddress({ environment: "staging" }, files)).toMatchObject({
     admin: "http://s:1",
     token: "t",
   });
-  expect(findAdmin({}, { ...files, RESTATE_HOST: "h", RESTATE_ADMIN_URL: "" })).toMatchObject({
+  expect(
+    resolveAdminAddress({}, { ...files, RESTATE_HOST: "h", RESTATE_ADMIN_URL: "" }),
+  ).toMatchObject({
     admin: "http://h:9070",
     ingress: "http://h:8080",
   });
-  expect(findAdmin({ admin: "http://f" }, { RESTATE_ADMIN_URL: "http://v" }).admin).toBe(
+  expect(resolveAdminAddress({ admin: "http://f" }, { RESTATE_ADMIN_URL: "http://v" }).admin).toBe(
     "http://f",
   );
-  expect(() => findAdmin({ environment: "nowhere" }, files)).toThrow("has no address");
+  expect(() => resolveAdminAddress({ environment: "nowhere" }, files)).toThrow("has no address");
   // What other programs keep there may be in any encoding.
   writeFileSync(join(folder, "config.toml"), `# Käse\n${staging}`, "latin1");
-  expect(findAdmin({ environment: "staging" }, files).admin).toBe("http://s:1");
+  expect(resolveAdminAddress({ environment: "staging" }, files).admin).toBe("http://s:1");
 });
 
 test("a subscription is created with or without a sink, and its options may hold '='", async () => {

@@ -1,6 +1,6 @@
 // What commands ask the admin API for, what people and scripts see, and how the process ends.
 import { afterEach, expect, test } from "vitest";
-import { conditionOfQuery } from "#cli/admin/invocations/invocation-filter";
+import { sqlConditionOfTarget } from "#cli/admin/invocations/invocation-filter";
 import { ATTEMPT_CODES } from "#core/errors/index";
 import { type Answers, type FakeAdmin, Refusal, startAdmin } from "./fake-admin.ts";
 
@@ -236,7 +236,7 @@ test.each([
   ["Account/a/b/add", "(target_service_key = 'a/b' AND target_handler_name = 'add')"],
   ["Account/a", "(target_service_ty = 'service' AND target_handler_name = 'a')"],
 ])("%s speaks of %s", (query, condition) => {
-  expect(conditionOfQuery(query)).toContain(condition);
+  expect(sqlConditionOfTarget(query)).toContain(condition);
 });
 
 const FOUND = {

@@ -1,7 +1,7 @@
 /** What `stet invocations journal` says of each step. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
-import { describeStep, type JournalRow } from "#cli/admin/invocations/journal";
+import { describeJournalRow, type JournalRow } from "#cli/admin/invocations/journal";
 import { TimeFormatter } from "#cli/admin/times";
 
 const RECORDED = JSON.parse(
@@ -22,6 +22,6 @@ test.each([
   const row = RECORDED.find(({ entry_type }) => entry_type === type) as JournalRow;
 
   expect(
-    describeStep(row, new TimeFormatter("human", Date.parse("2026-11-22T18:33:41.576Z"))),
+    describeJournalRow(row, new TimeFormatter("human", Date.parse("2026-11-22T18:33:41.576Z"))),
   ).toBe(said);
 });

@@ -1,6 +1,6 @@
 // What a restored node takes from a copy of production's configuration.
 import { expect, test } from "vitest";
-import { type RestorePurpose, restoredNodeSettings } from "#cli/backup/restored-settings";
+import { type RestorePurpose, restoredNodeOverrides } from "#cli/backup/restored-settings";
 import { loadConfiguration } from "#platform/config/index";
 
 const PRODUCTION = `
@@ -24,7 +24,7 @@ const origin = { location: "s3://backups/live/1", name: "one", time: "2026-01-31
 
 function configure(purpose: RestorePurpose, wishes = {}) {
   return loadConfiguration({
-    ...restoredNodeSettings({ purpose, origin, isPaused: true, overrides: wishes }),
+    ...restoredNodeOverrides({ purpose, origin, isPaused: true, overrides: wishes }),
     configFile: "stet.toml",
     readFile: () => PRODUCTION,
     environment: { RESTATE_INGRESS__BIND_IP: "0.0.0.0", STET_JOIN_TOKEN: "secret" },

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { createProject } from "#cli/dev/create-project";
-import { findServiceCommand } from "#cli/dev/find-command";
+import { findServiceStartCommand } from "#cli/dev/find-command";
 import type { Language } from "#cli/dev/templates";
 
 const ROOT = join(import.meta.dirname, "../../../..");
@@ -35,7 +35,7 @@ test.each([
 ] as const)("stet dev knows how a new service in %s starts", (language, words) => {
   expect(create(language)).toBe(0);
 
-  expect(findServiceCommand(folder)?.words).toEqual(words);
+  expect(findServiceStartCommand(folder)?.words).toEqual(words);
   expect(readFileSync(join(folder, "README.md"), "utf8")).toMatch(/^# my-shop\n/);
   expect(output).toMatch(/cd '.*My Shop'\n.*install.*\n {2}stet dev\n/s);
 });

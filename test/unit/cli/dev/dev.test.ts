@@ -2,9 +2,13 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { CallLog, describeProgress } from "#cli/dev/call-log";
-import { exampleCall } from "#cli/dev/example-call";
-import { findServiceCommand, guessServiceCommand, toServiceCommand } from "#cli/dev/find-command";
+import { CallLog, describeInvocationProgress } from "#cli/dev/call-log";
+import { exampleCurlCommand } from "#cli/dev/example-call";
+import {
+  findServiceStartCommand,
+  guessServiceStartCommand,
+  toServiceStartCommand,
+} from "#cli/dev/find-command";
 import { diagnoseRegistration } from "#cli/dev/registered-service";
 import { ATTEMPT_CODES } from "#core/errors/index";
 import type { RegisteredServiceInfo } from "#libraries/endpoint/registration";
@@ -21,7 +25,7 @@ afterAll(() => {
 
 function findIn(scripts: Readonly<Record<string, string>>) {
   writeFileSync(join(folder, "package.json"), JSON.stringify({ scripts }));
-  return findServiceCommand(folder);
+  return findServiceStartCommand(folder);
 }
 
 test("a package tells how its service starts, and never with this very command", () => {
@@ -36,14 +40,14 @@ test("a package tells how its service starts, and never with this very command",
   expect(findIn({ test: "vitest" })).toBeUndefined();
   writeFileSync(join(folder, "pnpm-lock.yaml"), "");
   expect(findIn({ start: "node app.js" })?.words).toEqual(["pnpm", "run", "start"]);
-  expect(toServiceCommand(["python", "app.py"]).watchesSources).toBe(false);
+  expect(toServiceStartCommand(["python", "app.py"]).watchesSources).toBe(false);
 });
 
 test("who has named no command is shown one for the files of the folder", () => {
   const place = mkdtempSync(join(tmpdir(), "stet-usual-"));
   const commandWith = (file: string, text: string) => {
     writeFileSync(join(place, file), text);
-    return guessServiceCommand(place, 9_081);
+    return guessServiceStartCommand(place, 9_081);
   };
 
   try {
@@ -94,23 +98,25 @@ test("the example is a call that the handler takes", () => {
 
   const url = "http://localhost:8080";
   const type = "-H 'content-type: application/json'";
-  expect(exampleCall(url, [service("Service", schema)])).toBe(
+  expect(exampleCurlCommand(url, [service("Service", schema)])).toBe(
     `curl ${url}/Greeter/greet ${type} -d '{"name":"Ada","age":1}'`,
   );
-  expect(exampleCall(url, [service("VirtualObject")])).toBe(
+  expect(exampleCurlCommand(url, [service("VirtualObject")])).toBe(
     `curl ${url}/Greeter/my-key/greet ${type} -d '"Ada"'`,
   );
   for (const rule of ["inherit, required", "confined"]) {
     const scoped = { ...service("Service"), metadata: { "stet.scope": rule } };
-    expect(exampleCall(url, [scoped])).toContain("/restate/scope/my-scope/call/Greeter/greet ");
+    expect(exampleCurlCommand(url, [scoped])).toContain(
+      "/restate/scope/my-scope/call/Greeter/greet ",
+    );
   }
-  expect(exampleCall(url, [])).toBeUndefined();
+  expect(exampleCurlCommand(url, [])).toBeUndefined();
 });
 
 test("a line says how long a call took, or what follows", () => {
   const progress = { attemptCount: 20, failure: { code: 500, message: "down" } };
   const describe = (state: string, failure = progress.failure) =>
-    describeProgress({ ...progress, failure, state } as never, {
+    describeInvocationProgress({ ...progress, failure, state } as never, {
       tookMs: 1_250,
       inMs: 90_000,
       failures: 20,

@@ -3,7 +3,11 @@ import { parseAwaitedFuture } from "#cli/import/hold";
 import { findInvalidImportField, type ImportFile } from "#cli/import/import-file";
 import { parseJournalEntryRow } from "#cli/import/journals";
 import { parsePromiseRow, parseStateRow } from "#cli/import/read-retained";
-import { parseInvocationOutcome, parseInvocationRow, type StatusRow } from "#cli/import/status-row";
+import {
+  type InvocationStatusRow,
+  parseInvocationOutcome,
+  parseInvocationRow,
+} from "#cli/import/status-row";
 import { TIME_MS_MAX } from "#core/model/index";
 import { local } from "#fixtures/partition-commands";
 
@@ -31,7 +35,7 @@ const VALUE = { scope: undefined, service_name: "Cron", service_key: "", key: ""
 const PROMISE = { ...VALUE, completion_success_value: "" };
 
 const invocation = (row: object) =>
-  parseInvocationRow(row as StatusRow, { services: [] } as unknown as ImportFile);
+  parseInvocationRow(row as InvocationStatusRow, { services: [] } as unknown as ImportFile);
 
 test("a delayed call keeps its time, its retention and its caller", () => {
   expect(invocation(DELAYED).metadata).toMatchObject({

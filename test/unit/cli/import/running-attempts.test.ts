@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { ImportRun } from "#cli/import/import-command";
+import type { ImportCommandRun } from "#cli/import/import-command";
 import { AttemptDrainer, toRestateAttempt } from "#cli/import/running-attempts";
 import type { RestateClient } from "#cli/import/source";
 import { COMMAND_TYPES, entryTypeName, NOTIFICATION_TYPES } from "#core/model/index";
@@ -48,7 +48,10 @@ async function drain(sleepMs: number, sizes: number[]) {
     operate: (_verb: string, ids: string[]) => paused.push(...ids),
   };
   const run = { environment: { monotonicMs: () => 0 }, terminal: { status() {} }, note() {} };
-  const drain = new AttemptDrainer(run as unknown as ImportRun, source as unknown as RestateClient);
+  const drain = new AttemptDrainer(
+    run as unknown as ImportCommandRun,
+    source as unknown as RestateClient,
+  );
   await drain.round(false);
   await drain.round(false);
   return { paused, interrupted: drain.interrupted };

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from "vitest";
-import type { ImportRun } from "#cli/import/import-command";
-import { fetchResult } from "#cli/import/read-retained";
+import type { ImportCommandRun } from "#cli/import/import-command";
+import { fetchResultFromIngress } from "#cli/import/read-retained";
 import { RestateClient } from "#cli/import/source";
 import { local } from "#fixtures/partition-commands";
 import { startAdmin } from "../admin/fake-admin.ts";
@@ -9,13 +9,13 @@ async function start(given: object = {}) {
   const server = await startAdmin({ "GET /": "Please sign in" });
   onTestFinished(server.close);
   const options = { from: server.url, connectTimeout: "1m", requestTimeout: "1m", ...given };
-  return { server, run: { options, environment: { variables: {} } } as ImportRun };
+  return { server, run: { options, environment: { variables: {} } } as ImportCommandRun };
 }
 
 test("the page of another server does not pass for a result", async () => {
   const { server, run } = await start();
 
-  const result = fetchResult(new RestateClient(run, server.url), local("done"));
+  const result = fetchResultFromIngress(new RestateClient(run, server.url), local("done"));
 
   await expect(result).rejects.toThrow("without the header x-restate-id");
 });

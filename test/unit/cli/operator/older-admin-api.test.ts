@@ -3,7 +3,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { expect, onTestFinished, test } from "vitest";
 import type { AdminClient } from "#cli/admin/admin-client";
-import { findNodePort } from "#cli/operator/older-admin";
+import { findNodeAddressOfCluster } from "#cli/operator/older-admin";
 import { node, runCommand, status } from "./fake-cluster.ts";
 
 /** An admin API that answers these paths; resolves with the flag that names it. */
@@ -59,7 +59,8 @@ test("on its usual port, it leads to the usual node port of a cluster of its nam
     find: async () => undefined,
     call: async () => ({ cluster_name: "test" }),
   } as unknown as AdminClient;
-  const find = (clusterName: string) => findNodePort(admin, async () => status({ clusterName }));
+  const find = (clusterName: string) =>
+    findNodeAddressOfCluster(admin, async () => status({ clusterName }));
 
   expect(await find("test")).toBe("http://node-1:5122");
   await expect(find("other")).rejects.toThrow("belongs to another cluster");

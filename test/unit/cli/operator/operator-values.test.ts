@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
 
 import {
-  formatAge,
-  formatNodes,
+  formatNodeIds,
   formatReplication,
+  formatRoundedDuration,
   parseCount,
   parsePartitionId,
   parsePartitionIds,
@@ -79,9 +79,9 @@ test.each([
   [90_061_000, "1d 1h"],
   [3_630_000, "1h"],
 ])("an age of %s ms is %s", (durationMs, text) => {
-  expect(formatAge(durationMs)).toBe(text);
+  expect(formatRoundedDuration(durationMs)).toBe(text);
 });
 
 test("nodes are listed in ascending order", () => {
-  expect(formatNodes([10, 2, 1])).toBe("N1,N2,N10");
+  expect(formatNodeIds([10, 2, 1])).toBe("N1,N2,N10");
 });

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, test } from "vitest";
-import { ADMIN_TARGET, findOperatorTargets, type TargetFlags } from "#cli/admin/admin-address";
+import { ADMIN_API_TARGET, findOperatorTargets, type TargetFlags } from "#cli/admin/admin-address";
 import { AdminClient } from "#cli/admin/admin-client";
 import { ClusterClient } from "#cli/operator/cluster-client";
 import { type Answers, type FakeAdmin, Refusal, startAdmin } from "../admin/fake-admin.ts";
@@ -15,35 +15,35 @@ writeFileSync(join(folder, "config.toml"), '[far]\nadmin_base_url = "http://far:
 afterAll(() => rmSync(folder, { recursive: true }));
 
 describe("a command for operators asks", () => {
-  const both = [ADMIN_TARGET, NODE];
+  const both = [ADMIN_API_TARGET, NODE];
   test.each<[string, TargetFlags, Record<string, string>, readonly unknown[]]>([
     ["the admin API of this machine, then its node port", {}, {}, both],
     ["the same if they are named", {}, { RESTATE_ADMIN_URL: "http://127.0.0.1:9070/" }, both],
-    ["no node port beside another admin API", {}, { RESTATE_HOST: "far" }, [ADMIN_TARGET]],
+    ["no node port beside another admin API", {}, { RESTATE_HOST: "far" }, [ADMIN_API_TARGET]],
     [
       "nor beside one of another port",
       {},
       { RESTATE_ADMIN_URL: "http://localhost:9" },
-      [ADMIN_TARGET],
+      [ADMIN_API_TARGET],
     ],
-    ["nor beside one of an environment", {}, { RESTATE_ENVIRONMENT: "far" }, [ADMIN_TARGET]],
+    ["nor beside one of an environment", {}, { RESTATE_ENVIRONMENT: "far" }, [ADMIN_API_TARGET]],
     [
       "only the admin API that is named",
       { admin: NODE },
       { STET_ADDRESS: "http://a:1" },
-      [ADMIN_TARGET],
+      [ADMIN_API_TARGET],
     ],
-    ["only the environment that is named", { environment: "far" }, {}, [ADMIN_TARGET]],
+    ["only the environment that is named", { environment: "far" }, {}, [ADMIN_API_TARGET]],
     ["only node ports that are named", { address: "a:1,b:2" }, {}, ["a:1", "b:2"]],
     ["the same of a variable", {}, { STET_ADDRESS: "a:1", RESTATE_HOST: "far" }, ["a:1"]],
     ["for a new cluster the node port", { nodePort: "only" }, { RESTATE_HOST: "far" }, [NODE]],
     ["for its nodes those that are named", { nodePort: "only" }, { STET_ADDRESS: "a:1" }, ["a:1"]],
-    ["for recovery the node port first", { nodePort: "first" }, {}, [NODE, ADMIN_TARGET]],
+    ["for recovery the node port first", { nodePort: "first" }, {}, [NODE, ADMIN_API_TARGET]],
     [
       "for recovery the cluster of the others",
       { nodePort: "first" },
       { RESTATE_HOST: "far" },
-      [ADMIN_TARGET],
+      [ADMIN_API_TARGET],
     ],
   ])("%s", (_, flags, variables, places) => {
     const own = { RESTATE_CLI_CONFIG_HOME: folder, ...variables };
@@ -68,7 +68,7 @@ describe("between admin API and node port", () => {
     const asked: string[] = [];
     const client = new ClusterClient(() => ({
       ...times,
-      endpoints: [ADMIN_TARGET, NODE],
+      endpoints: [ADMIN_API_TARGET, NODE],
       openAdmin: () => {
         return new AdminClient({ ...times, url, token: "", skipsTlsVerify: false, variables: {} });
       },

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { parseProperties, printProperties } from "#cli/admin/properties-file";
+import { formatProperties, parseProperties } from "#cli/admin/properties-file";
 
 test("a file may have comments, colons, spaces, continued lines and any line ends", () => {
   const text =
@@ -20,7 +20,7 @@ test("what is printed for the editor is read back", () => {
     q: '"x"',
   };
 
-  expect(parseProperties(printProperties(properties), "f")).toEqual(properties);
+  expect(parseProperties(formatProperties(properties), "f")).toEqual(properties);
 });
 
 test.each([
@@ -49,5 +49,5 @@ test("a file that Java has stored keeps its quotes and spaces, and has all escap
 test("spaces around a value survive the editor", () => {
   const properties = { a: " x ", b: "\\ ", c: "\\u0041\\#" };
 
-  expect(parseProperties(printProperties(properties), "f")).toEqual(properties);
+  expect(parseProperties(formatProperties(properties), "f")).toEqual(properties);
 });
