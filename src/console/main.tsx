@@ -4,9 +4,9 @@ import { Console } from "./console.tsx";
 import { watchConnection } from "./frame/connection.ts";
 import { listenForKeys } from "./frame/keys.ts";
 import { watchOtherTabs } from "./frame/other-tabs.ts";
-import { followLinks } from "./frame/router.ts";
+import { interceptLinkClicks } from "./frame/router.ts";
 
-followLinks();
+interceptLinkClicks();
 listenForKeys();
 watchConnection();
 watchOtherTabs();

@@ -4,16 +4,16 @@
  */
 
 import type { SignInProvider, SignInProviderList, SignInStart } from "#core/api-types/access";
-import { API, currentView, linkTo } from "../frame/router.ts";
+import { ADMIN_API_BASE_URL, currentView, linkTo } from "../frame/router.ts";
 import { request } from "./client.ts";
 
-export async function listProviders(): Promise<readonly SignInProvider[]> {
+export async function listIdentityProviders(): Promise<readonly SignInProvider[]> {
   const path = ["stet", "access", "providers"];
   return (await request<SignInProviderList>(path)).providers;
 }
 
 export async function signInWithToken(token: string): Promise<void> {
-  const json = { token, address: API.href };
+  const json = { token, address: ADMIN_API_BASE_URL.href };
   await request(["stet", "access", "session"], { method: "POST", json });
   location.reload();
 }
@@ -22,7 +22,7 @@ export async function signInWithToken(token: string): Promise<void> {
 export async function signInWithProvider(provider: string): Promise<void> {
   const { path, query } = currentView.peek();
   const page = linkTo(path, Object.fromEntries(query)).slice(linkTo([]).length);
-  const json = { provider, address: API.href, page };
+  const json = { provider, address: ADMIN_API_BASE_URL.href, page };
   const begun = await request<SignInStart>(["stet", "access", "sign-in"], {
     method: "POST",
     json,

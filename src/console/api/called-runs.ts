@@ -3,7 +3,7 @@ import { getJournal } from "./run.ts";
 
 const CONCURRENT_READS = 4;
 
-export interface CalledRuns {
+export interface CalleeJournals {
   /** The journal steps of each called invocation, by its id. */
   readonly called: ReadonlyMap<string, readonly Step[]>;
   /** Number of called invocations that were not read. They may have made further calls. */
@@ -14,7 +14,7 @@ export interface CalledRuns {
 
 interface ReadOptions {
   /** The result of the previous read. */
-  readonly known: CalledRuns | undefined;
+  readonly known: CalleeJournals | undefined;
   /** Maximum number of invocations to read, including those in `known`. */
   readonly runsMax: number;
   /** Calls that are in view are read first. */
@@ -26,10 +26,10 @@ interface ReadOptions {
  * Reads the journal steps of the invocations that `steps` called, and recursively of the
  * invocations that those called.
  */
-export async function readCalledRuns(
+export async function readCalleeJournals(
   steps: readonly Step[],
   { known, runsMax, isInView, signal }: ReadOptions,
-): Promise<CalledRuns> {
+): Promise<CalleeJournals> {
   const called = new Map<string, readonly Step[]>();
   const [near, far]: [Step[], Step[]] = [[], []];
   const add = (own: readonly Step[]): void => {

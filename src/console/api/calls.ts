@@ -57,6 +57,6 @@ export async function rerunInvocation(id: string, json: RerunBody): Promise<stri
 }
 
 /** Returns the address of the ingress. */
-export async function getIngress(): Promise<string> {
+export async function getIngressAddress(): Promise<string> {
   return (await request<Required<VersionReply>>(["version"])).ingress_endpoint;
 }

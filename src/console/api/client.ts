@@ -3,9 +3,9 @@
 import { signal } from "@preact/signals";
 import { parseJsonKeepingText, printJson } from "#base/json-text";
 import { joinPathSegments } from "#base/url-path";
-import { checkConnection, noteResponse } from "../frame/connection.ts";
+import { checkConnection, markNodeResponded } from "../frame/connection.ts";
 import { hasManyTabs } from "../frame/other-tabs.ts";
-import { API } from "../frame/router.ts";
+import { ADMIN_API_BASE_URL } from "../frame/router.ts";
 import { parseTruncatedRows } from "../model/first-rows.ts";
 
 /** An error response of the admin API, with the server's message. */
@@ -115,7 +115,7 @@ async function send(path: readonly string[], options: RequestOptions): Promise<R
     if (signal?.aborted !== true) checkConnection();
     throw new Error(NO_RESPONSE_MESSAGE, { cause });
   });
-  noteResponse();
+  markNodeResponded();
   if (response.ok || response.status === NOT_MODIFIED) return response;
   const sentence = sentenceOf(await response.text());
   if (response.status === UNAUTHENTICATED) needsToken.value = true;
@@ -129,7 +129,7 @@ async function send(path: readonly string[], options: RequestOptions): Promise<R
  * @throws PathSegmentError
  */
 export function adminApiUrl(path: readonly string[], query: RequestOptions["query"] = {}): string {
-  const url = new URL(joinPathSegments(path), API);
+  const url = new URL(joinPathSegments(path), ADMIN_API_BASE_URL);
   for (const [name, value] of Object.entries(query)) {
     if (value !== undefined) url.searchParams.set(name, value);
   }

@@ -2,7 +2,7 @@
 import type { InvocationList } from "#core/api-types/lists";
 import { longPollJson } from "./client.ts";
 
-export interface ListQuery {
+export interface InvocationListQuery {
   /** The filter expression, as typed in the search field. */
   readonly show: string;
   readonly sort?: string | undefined;
@@ -22,7 +22,7 @@ const LIMIT = 200;
  * @param known the previous response, if the request should wait for a change
  */
 export function listInvocations(
-  { show, sort, after, about, limit = LIMIT }: ListQuery,
+  { show, sort, after, about, limit = LIMIT }: InvocationListQuery,
   signal?: AbortSignal,
   known?: InvocationList,
 ): Promise<InvocationList> {

@@ -10,7 +10,7 @@ const PREVIEW_BYTES = 4_000;
 const WHOLE_BYTES = 1_000_000;
 
 /** The first keys of a service. */
-export interface KeyList {
+export interface ObjectKeyList {
   readonly objects: readonly ListedObject[];
   /** The cursor for the next keys, or null if there are none. */
   readonly next: string | null;
@@ -24,7 +24,7 @@ interface KeySearch {
   readonly prefix: string;
   readonly wanted: number;
   /** The previous result, to continue it or to wait for a change. */
-  readonly known: KeyList | undefined;
+  readonly known: ObjectKeyList | undefined;
   /** True if the caller wants partial results, because it has nothing to show yet. */
   readonly takesParts: boolean;
 }
@@ -33,22 +33,22 @@ interface KeySearch {
  * Lists the keys of a service. A busy node returns short or empty pages, so this reads further
  * pages until it has enough keys.
  */
-export async function readKeys(
+export async function listObjectKeys(
   service: string,
   { prefix, wanted, known, takesParts }: KeySearch,
   signal: AbortSignal,
-): Promise<KeyList> {
+): Promise<ObjectKeyList> {
   const read = (after?: string, last?: ObjectList) => {
     const query = { prefix: prefix || undefined, after };
     return longPollJson<ObjectList>(["stet", "objects", service], { query, signal }, last);
   };
-  const listOf = (page: ObjectList, before?: KeyList): KeyList => {
+  const listOf = (page: ObjectList, before?: ObjectKeyList): ObjectKeyList => {
     const objects = before === undefined ? page.objects : [...before.objects, ...page.objects];
     const pageCount = (before?.pageCount ?? 0) + 1;
     const isPartial = page.next_page !== null && objects.length < wanted && pageCount * 2 < wanted;
     return { objects, next: page.next_page, isPartial, first: before?.first ?? page, pageCount };
   };
-  const readOn = async (list: KeyList) => listOf(await read(list.next ?? undefined), list);
+  const readOn = async (list: ObjectKeyList) => listOf(await read(list.next ?? undefined), list);
   if (known?.isPartial) return readOn(known);
   let list = listOf(await read(undefined, known?.pageCount === 1 ? known.first : undefined));
   while (list.isPartial && !takesParts) list = await readOn(list);

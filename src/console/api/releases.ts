@@ -8,7 +8,7 @@ import type {
   ReleaseReply,
 } from "#core/api-types/releases";
 import { request } from "./client.ts";
-import { forecastExpiry } from "./services.ts";
+import { completeExpiryForecasts } from "./services.ts";
 
 const PATH = ["stet", "releases"] as const;
 
@@ -40,10 +40,10 @@ export function endRelease(id: string, how: "promote" | "roll-back"): Promise<Re
 /** Forecasts which virtual objects would expire sooner if this gradual release were promoted. */
 export async function forecastPromotionExpiry(id: string): Promise<readonly ExpiryForecast[]> {
   const options = { method: "POST", query: { dry_run: "true" } } as const;
-  return forecastExpiry(await request<ReleaseReply>([...PATH, id, "promote"], options));
+  return completeExpiryForecasts(await request<ReleaseReply>([...PATH, id, "promote"], options));
 }
 
 /** Moves one page of invocations off a deployment that was rolled back. */
-export function moveRunsAfterRollback(id: string, json: MoveBackRequest): Promise<MoveBackReply> {
+export function moveInvocationsBack(id: string, json: MoveBackRequest): Promise<MoveBackReply> {
   return request([...PATH, id, "move-back"], { method: "POST", json });
 }

@@ -1,11 +1,11 @@
 /** The preview of an invocation that is shown beside a list. */
 import type { InvocationView, JournalView } from "#core/api-types/views";
-import { readSteps } from "../model/read-steps.ts";
+import { stepsFromColumns } from "../model/read-steps.ts";
 import type { Payload, Step } from "../model/step.ts";
 import { request } from "./client.ts";
 import { getInvocation } from "./run.ts";
 
-export interface RunExcerpt {
+export interface InvocationPreview {
   readonly run: InvocationView;
   readonly input: Payload | undefined;
   readonly result: Payload | undefined;
@@ -23,11 +23,11 @@ const PREVIEW_BYTES = "4096";
  * Fetches an invocation with the last few steps of its journal.
  * @param seesPayloads false for roles that may not read journals
  */
-export async function getRunExcerpt(
+export async function getInvocationPreview(
   id: string,
   seesPayloads: boolean,
   signal: AbortSignal,
-): Promise<RunExcerpt> {
+): Promise<InvocationPreview> {
   const read = (from: number, limit: number) => {
     const query = { from: String(from), limit: String(limit), preview: PREVIEW_BYTES };
     return request<JournalView>(["stet", "invocations", id, "journal"], { query, signal });
@@ -37,8 +37,8 @@ export async function getRunExcerpt(
     seesPayloads ? read(0, STEPS_MAX + 2) : undefined,
   ]);
   const from = first?.next ? Math.max(1, first.length - ENTRIES) : 0;
-  const all = first === undefined ? [] : readSteps(first.steps);
-  const last = from > 0 ? readSteps((await read(from, ENTRIES)).steps) : all.slice(1);
+  const all = first === undefined ? [] : stepsFromColumns(first.steps);
+  const last = from > 0 ? stepsFromColumns((await read(from, ENTRIES)).steps) : all.slice(1);
   const output = last.find(({ kind }) => kind === "output");
   const steps = last.filter((step) => step !== output).slice(-STEPS_MAX);
   return {

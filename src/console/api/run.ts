@@ -7,7 +7,7 @@ import type {
   StateHistory,
   TimingView,
 } from "#core/api-types/views";
-import { readSteps } from "../model/read-steps.ts";
+import { stepsFromColumns } from "../model/read-steps.ts";
 import type { Step } from "../model/step.ts";
 import { fetchBytes, request } from "./client.ts";
 import { listInvocations } from "./invocations.ts";
@@ -39,7 +39,7 @@ export async function getJournal(id: string, from = 0, signal?: AbortSignal): Pr
   const options = { query, ...(signal ? { signal } : {}) };
   const view = await request<JournalView>(path, options);
   const { length, next, attempts } = view;
-  return { steps: readSteps(view.steps), length, next, attempts };
+  return { steps: stepsFromColumns(view.steps), length, next, attempts };
 }
 
 /** Fetches the last steps of a journal, without reading all of it. */
@@ -49,7 +49,9 @@ export async function getLastSteps(id: string, signal: AbortSignal): Promise<rea
     return request<JournalView>(["stet", "invocations", id, "journal"], { query, signal });
   };
   const first = await read(0);
-  return readSteps((first.next === null ? first : await read(first.length - LAST_ENTRIES)).steps);
+  return stepsFromColumns(
+    (first.next === null ? first : await read(first.length - LAST_ENTRIES)).steps,
+  );
 }
 
 /** Fetches all steps of a journal, up to `ALL_STEPS_MAX`. */
@@ -71,7 +73,7 @@ export function getStateHistory(id: string, signal: AbortSignal): Promise<StateH
 }
 
 /** Fetches the result value of a completed invocation. */
-export async function getOutcome(id: string, signal: AbortSignal): Promise<Uint8Array> {
+export async function getResultBytes(id: string, signal: AbortSignal): Promise<Uint8Array> {
   const path = ["stet", "invocations", id, "result"];
   const { value_base64: encoded = "" } = await request<InvocationOutcome>(path, { signal });
   return Uint8Array.from(atob(encoded), (character) => character.charCodeAt(0));

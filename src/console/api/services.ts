@@ -21,7 +21,7 @@ export function getService(name: string, signal: AbortSignal): Promise<ServiceRe
   return request(["services", name], { signal });
 }
 
-export function getHandlerSteps(
+export function getHandlerStepStats(
   service: string,
   handler: string,
   signal: AbortSignal,
@@ -29,14 +29,14 @@ export function getHandlerSteps(
   return request(["stet", "services", service, "handlers", handler, "steps"], { signal });
 }
 
-export function getSettings(service: string, signal: AbortSignal): Promise<ServiceSettings> {
+export function getServiceSettings(service: string, signal: AbortSignal): Promise<ServiceSettings> {
   return request(["stet", "services", service, "settings"], { signal });
 }
 
 /** The part of a dry run's response that forecasts which objects would expire sooner. */
 type DryRunExpiry = Pick<RegisteredDeployment, "expiry">;
 
-export function changeSettings(service: string, json: object): Promise<DryRunExpiry> {
+export function changeServiceSettings(service: string, json: object): Promise<DryRunExpiry> {
   return request(["services", service], { method: "PATCH", json });
 }
 
@@ -44,7 +44,9 @@ export function changeSettings(service: string, json: object): Promise<DryRunExp
  * Completes a dry run's forecast of which virtual objects would expire sooner, by counting the
  * objects that the dry run did not scan.
  */
-export function forecastExpiry({ expiry = [] }: DryRunExpiry): Promise<readonly ExpiryForecast[]> {
+export function completeExpiryForecasts({
+  expiry = [],
+}: DryRunExpiry): Promise<readonly ExpiryForecast[]> {
   return Promise.all(
     expiry.map((first) =>
       sumExpiryForecastPages(first, (query) =>
@@ -93,7 +95,7 @@ export type ReplayCheckTarget =
  * Replays unfinished invocations against some code, without side effects. It replays a sample of
  * the server's default size, chosen from `invocations` if that is given.
  */
-export function replayCalls(
+export function runReplayCheck(
   code: ReplayCheckTarget,
   invocations?: readonly string[],
 ): Promise<ReplayReport> {
@@ -101,7 +103,7 @@ export function replayCalls(
   return request(["stet", "replay"], { method: "POST", json });
 }
 
-export function getNeededDeployments(signal: AbortSignal): Promise<CodeDependentsReport> {
+export function getDeploymentDependents(signal: AbortSignal): Promise<CodeDependentsReport> {
   return request(["stet", "deployments", "needs"], { signal });
 }
 

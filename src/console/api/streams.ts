@@ -5,7 +5,7 @@ import type {
   StreamMessagePage,
 } from "#core/api-types/streams";
 import { hasManyTabs } from "../frame/other-tabs.ts";
-import { appendMessagePage, type StreamText } from "../model/stream-text.ts";
+import { appendMessagePage, type DisplayedStream } from "../model/stream-text.ts";
 import { AdminApiError, request } from "./client.ts";
 
 /**
@@ -53,8 +53,8 @@ export function deleteStream(stream: string): Promise<void> {
 export async function followStream(
   stream: string,
   signal: AbortSignal,
-  known?: StreamText,
-): Promise<StreamText> {
+  known?: DisplayedStream,
+): Promise<DisplayedStream> {
   const wait = hasManyTabs() ? "1s" : "30s";
   const query = known ? { offset: known.page.next_offset, wait } : { last: LAST_APPENDS };
   try {

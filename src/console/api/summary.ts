@@ -25,7 +25,10 @@ export function getStartPageOutlook(signal: AbortSignal): Promise<StartPageOutlo
  * Fetches the call traffic between services.
  * @param known the previous response, if the request should wait for a change
  */
-export function getTraffic(signal: AbortSignal, known?: ServiceTraffic): Promise<ServiceTraffic> {
+export function getServiceTraffic(
+  signal: AbortSignal,
+  known?: ServiceTraffic,
+): Promise<ServiceTraffic> {
   return longPollJson(["stet", "traffic"], { signal }, known);
 }
 

@@ -1,7 +1,7 @@
 /** Detects whether the node that serves the console is reachable. */
 import { signal } from "@preact/signals";
 import { hasManyTabs } from "./other-tabs.ts";
-import { API } from "./router.ts";
+import { ADMIN_API_BASE_URL } from "./router.ts";
 
 /** The time at which the node stopped responding, or undefined while it responds. */
 export const unreachableSince = signal<number | undefined>(undefined);
@@ -15,7 +15,7 @@ let isChecking = false;
 let answeredAtMs = Number.NEGATIVE_INFINITY;
 
 /** Records that the node responded to a request, which makes the next health check unnecessary. */
-export function noteResponse(): void {
+export function markNodeResponded(): void {
   answeredAtMs = performance.now();
 }
 
@@ -29,7 +29,7 @@ export function checkConnection(): void {
 async function pollHealth(): Promise<void> {
   try {
     const signal = AbortSignal.timeout(TIMEOUT_MS);
-    await fetch(new URL("health", API), { cache: "no-store", signal });
+    await fetch(new URL("health", ADMIN_API_BASE_URL), { cache: "no-store", signal });
     isChecking = false;
     unreachableSince.value = undefined;
   } catch (error) {

@@ -5,7 +5,7 @@ import { listViews } from "../api/views.ts";
 import type { Page } from "./bar.tsx";
 import { shortcutsAreShown } from "./key-list.tsx";
 import { linkTo, navigate } from "./router.ts";
-import { nextTheme, theme, zone } from "./theme.ts";
+import { cycleTheme, theme, timeZoneChoice } from "./theme.ts";
 
 export const commandPaletteIsOpen = signal(false);
 
@@ -142,12 +142,12 @@ function find(
     ...services.map((name) => opens(name, "service", linkTo(["services", name]))),
     ...views.map((name) => opens(name, "saved view", linkTo(["views", name]))),
     ...pages.map(({ name, title }) => opens(title, "page", linkTo(name === "" ? [] : [name]))),
-    { title: `Colours: ${theme.value}`, kind: "change", run: nextTheme },
+    { title: `Colours: ${theme.value}`, kind: "change", run: cycleTheme },
     {
-      title: `Times: ${zone.value === "utc" ? "UTC" : "of this place"}`,
+      title: `Times: ${timeZoneChoice.value === "utc" ? "UTC" : "of this place"}`,
       kind: "change",
       run: () => {
-        zone.value = zone.value === "utc" ? "local" : "utc";
+        timeZoneChoice.value = timeZoneChoice.value === "utc" ? "local" : "utc";
       },
     },
     {

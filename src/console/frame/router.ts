@@ -6,7 +6,7 @@ import { isSafePathSegment, joinPathSegments } from "#base/url-path";
 /** The console's base URL, with a trailing slash. A proxy may add any prefix to its path. */
 const ROOT = new URL("./", import.meta.url);
 /** The base URL of the admin API. */
-export const API = new URL("../", ROOT);
+export const ADMIN_API_BASE_URL = new URL("../", ROOT);
 
 /** The history state of a view that was opened from another view of the console. */
 const FROM_HERE = "from here";
@@ -64,7 +64,7 @@ export function goBack(otherwise: string): void {
 }
 
 /** Updates the query parameters of the current view. An empty value removes its parameter. */
-export function setQuery(
+export function updateUrlQuery(
   changes: Readonly<Record<string, string | undefined>>,
   replace = true,
 ): void {
@@ -73,7 +73,7 @@ export function setQuery(
 }
 
 /** Intercepts clicks on internal links, so that they navigate without reloading the console. */
-export function followLinks(): void {
+export function interceptLinkClicks(): void {
   addEventListener("popstate", () => {
     currentView.value = read();
   });

@@ -1,6 +1,6 @@
 import { signal } from "@preact/signals";
 import {
-  listProviders,
+  listIdentityProviders,
   signInWithProvider,
   signInWithToken,
   takeSignInError,
@@ -14,7 +14,7 @@ const problem = signal<unknown>(takeSignInError());
 
 /** The sign-in page. The browser remembers the user afterwards. */
 export function SignIn() {
-  const providers = useResource("providers", listProviders).state.value.value ?? [];
+  const providers = useResource("providers", listIdentityProviders).state.value.value ?? [];
   return (
     <div class="sheet detail sign-in">
       <h1>Sign in to Stet</h1>
@@ -35,7 +35,7 @@ export function SignIn() {
 function Providers({
   providers,
 }: {
-  readonly providers: Awaited<ReturnType<typeof listProviders>>;
+  readonly providers: Awaited<ReturnType<typeof listIdentityProviders>>;
 }) {
   return (
     <div class="form">

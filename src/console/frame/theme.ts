@@ -7,16 +7,16 @@ const THEMES: readonly Theme[] = ["system", "light", "dark"];
 
 export const theme = signal<Theme>(read("theme", THEMES));
 /** Whether times are shown in the local time zone or in UTC. */
-export const zone = signal<"local" | "utc">(read("zone", ["local", "utc"]));
+export const timeZoneChoice = signal<"local" | "utc">(read("zone", ["local", "utc"]));
 
 theme.subscribe((value) => {
   if (value === "system") delete document.documentElement.dataset["theme"];
   else document.documentElement.dataset["theme"] = value;
   write("theme", value);
 });
-zone.subscribe((value) => write("zone", value));
+timeZoneChoice.subscribe((value) => write("zone", value));
 
-export function nextTheme(): void {
+export function cycleTheme(): void {
   theme.value = THEMES[(THEMES.indexOf(theme.value) + 1) % THEMES.length] ?? "system";
 }
 

@@ -24,7 +24,7 @@ export interface Tick {
   readonly offsetMs: number;
 }
 
-export interface Axis {
+export interface TimeAxis {
   readonly folds: readonly AxisFold[];
   readonly ticks: readonly Tick[];
   /** Converts a time to a position in pixels. */
@@ -53,10 +53,10 @@ interface Piece {
  *
  * @param originMs the time that ticks label as offset 0
  */
-export function layOutAxis(
+export function layOutTimeAxis(
   stretches: readonly TimeInterval[],
   options: { readonly width: number; readonly originMs: number; readonly folds: boolean },
-): Axis {
+): TimeAxis {
   const pieces = piecesOf(stretches, options);
   return {
     folds: pieces

@@ -58,7 +58,10 @@ function valuesOf({ input, result, failure }: Step): string {
  * Splits `text` at word boundaries into three parts: the prefix that it shares with `other`, the
  * part that differs, and the shared suffix.
  */
-export function splitDifference(text: string, other: string): readonly [string, string, string] {
+export function splitAroundDifference(
+  text: string,
+  other: string,
+): readonly [string, string, string] {
   const [own = [], others = []] = [text, other].map((each) => each.match(/[\p{L}\d]+|./gu) ?? []);
   let [from, to] = [0, own.length];
   while (from < to && own[from] === others[from]) from += 1;

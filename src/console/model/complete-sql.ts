@@ -1,9 +1,9 @@
 /** Autocompletion of table names, column names and keywords in a SQL statement. */
 
 /** The column names of each SQL table. */
-export type Schema = ReadonlyMap<string, readonly string[]>;
+export type SqlColumnsByTable = ReadonlyMap<string, readonly string[]>;
 
-export interface Completion {
+export interface SqlCompletion {
   /** The start of the word that a suggestion replaces. `to` is its end. */
   readonly from: number;
   readonly to: number;
@@ -24,9 +24,9 @@ const SOURCE = /\b(?:from|join)\s+(\w+)(?:\s+(?:as\s+)?(?!join\b)(\w+))?/gi;
 export function completeSql(
   text: string,
   caret: number,
-  schema: Schema,
+  schema: SqlColumnsByTable,
   isExplicit = false,
-): Completion | undefined {
+): SqlCompletion | undefined {
   const blank = (part: string) => part.replace(NO_CODE, (found) => "'".repeat(found.length));
   // Detect whether the caret is in a string literal or a comment: append a letter, and see whether
   // it is blanked out with them.
@@ -56,7 +56,7 @@ export function completeSql(
  * Returns the columns of the tables that the statement reads, or of all tables if it names none
  * yet. Adds keywords unless the word follows `owner.`, a table name or alias.
  */
-function namesIn(code: string, owner: string | undefined, schema: Schema) {
+function namesIn(code: string, owner: string | undefined, schema: SqlColumnsByTable) {
   const read = [...code.matchAll(SOURCE)]
     .filter(([, table, alias]) => owner === undefined || owner === table || owner === alias)
     .map(([, table = ""]) => table.toLowerCase())

@@ -6,7 +6,7 @@ const OF_RELEASES = { promoted: "is promoted", "rolled-back": "is rolled back" }
 /**
  * Describes when a rule sends an event: `Cart/add has failed, or a release of Cart is rolled back`.
  */
-export function describeTriggers({ service, handler, on }: EventRule): string {
+export function describeEventRuleTriggers({ service, handler, on }: EventRule): string {
   const clause = (subject: string, verbs: Readonly<Record<string, string>>) => {
     const meant = on.flatMap((each) => verbs[each] ?? []);
     return meant.length === 0 ? [] : `${subject} ${meant.join(" or ")}`;

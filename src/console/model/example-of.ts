@@ -12,7 +12,7 @@ const BY_TYPE: Readonly<Record<string, unknown>> = {
 };
 
 /** Returns the example as JSON, or an empty string if the schema does not describe a value. */
-export function exampleOf(schema: unknown): string {
+export function exampleJsonOfSchema(schema: unknown): string {
   if (typeof schema !== "object" || schema === null) return "";
   const value = exampleFor(schema as Schema, schema as Schema, 0);
   return value === undefined ? "" : JSON.stringify(value, null, 2);

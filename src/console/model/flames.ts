@@ -86,7 +86,7 @@ export function flameBarsInRange<T extends Pick<FlameChartBar, "startMs" | "endM
  * Returns the intervals in which any handler executes, as input for the axis. Intervals too close
  * to tell apart are merged.
  */
-export function busyTimes(
+export function busyIntervalsOf(
   flames: readonly FlameChartBar[],
   startMs: number,
   endMs: number,

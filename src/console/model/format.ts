@@ -99,7 +99,7 @@ const PART_MIN = 12;
  * Shortens a call target so that a row shows some of its service, key and handler. It keeps the end
  * of a qualified service name and both ends of a key, because those differ most.
  */
-export function fitTarget({ service, key, handler }: Names, charactersMax: number) {
+export function shortenCallTarget({ service, key, handler }: Names, charactersMax: number) {
   const parts = [oneLine(service), typeof key === "string" ? oneLine(key) : "", oneLine(handler)];
   let rest = parts.join("").length - charactersMax;
   // The calls below shorten the least informative part first.

@@ -17,7 +17,7 @@ const PIECE_BYTES = 32_768;
  * Returns the input as editable text if it is JSON that fits in a text field, and as bytes
  * otherwise.
  */
-export function readInput(bytes: Uint8Array): EditableInput {
+export function toEditableInput(bytes: Uint8Array): EditableInput {
   if (bytes.length > EDITED_BYTES_MAX) return { bytes };
   try {
     const text = new TextDecoder("utf-8", { fatal: true }).decode(bytes);

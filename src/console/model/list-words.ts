@@ -75,7 +75,7 @@ export function searchPatternsOf(words: readonly RunFilterWord[]): readonly Text
 }
 
 /** Whether the filter words allow runs in this state. */
-export function allowsState(
+export function filterAllowsState(
   words: readonly RunFilterWord[],
   state: InvocationDisplayState,
 ): boolean {

@@ -10,7 +10,7 @@ export interface PartitionReplicas {
   readonly members: readonly { readonly nodeId: number; readonly role?: string | undefined }[];
 }
 
-export interface NodeLoss {
+export interface NodeLossImpact {
   /** The number of partitions that would elect a new leader, which briefly delays their calls. */
   readonly moving: number;
   /**
@@ -23,7 +23,7 @@ export interface NodeLoss {
 export function predictNodeLoss(
   nodeIds: readonly number[],
   partitions: readonly PartitionReplicas[],
-): NodeLoss {
+): NodeLossImpact {
   let moving = 0;
   let stopped = 0;
   for (const { replicas, members, leaderNode } of partitions) {
@@ -38,7 +38,7 @@ export function predictNodeLoss(
 }
 
 /** Describes the effect of losing a node in a sentence. */
-export function describeLoss({ moving, stopped }: NodeLoss): string {
+export function describeNodeLoss({ moving, stopped }: NodeLossImpact): string {
   const partitions = (count: number) => `${count} ${plural(count, "partition")}`;
   if (stopped > 0) return `${partitions(stopped)} would stand still until it is back`;
   if (moving > 0) return `nothing is lost, ${partitions(moving)} would pause for a second`;

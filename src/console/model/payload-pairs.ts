@@ -2,7 +2,7 @@ import type { ListedInvocation } from "#core/api-types/lists";
 import { shortId } from "./format.ts";
 
 /** A JSON value and its property name. The name is empty if the value has none. */
-export interface PayloadPair {
+export interface PayloadNameValue {
   readonly name: string;
   readonly value: string;
 }
@@ -14,9 +14,9 @@ const TOKEN = /"((?:\\.|[^"\\])*)"?(\s*:)?|\[\s*\]|\{\s*\}|[^\s"{}[\],:]+/g;
  * `{"order":{"id":7},"it` begins with the pair `order id` and `7`. Text that is not JSON stays
  * unchanged.
  */
-export function parsePayloadPairs(text: string): readonly PayloadPair[] {
+export function parsePayloadNameValues(text: string): readonly PayloadNameValue[] {
   if (!/^(?:[{["]|…"[\w -]+"\s*:)/.test(text)) return [{ name: "", value: text }];
-  const pairs: PayloadPair[] = [];
+  const pairs: PayloadNameValue[] = [];
   let names: string[] = [];
   for (const [token, inner, colon] of text.replace(/^…/, "").matchAll(TOKEN)) {
     const value = inner?.replace(/\\(["\\/])/g, "$1") ?? token;
@@ -43,6 +43,6 @@ export function nameOfRun({
   if (field !== undefined) return `${field.name} ${field.value}`;
   // Do not name a queued run by its object's key, which all runs in that queue share.
   if (key !== null && state !== "queued") return key;
-  const [first] = input ? parsePayloadPairs(input) : [];
+  const [first] = input ? parsePayloadNameValues(input) : [];
   return first === undefined ? shortId(id) : `${first.name} ${first.value}`.trim();
 }

@@ -5,7 +5,7 @@ import type { Payload, Step } from "./step.ts";
 
 const encoder = new TextEncoder();
 
-export function readSteps(columns: StepColumns): readonly Step[] {
+export function stepsFromColumns(columns: StepColumns): readonly Step[] {
   const { index: indexes, kind: kinds, name: names, start_ms, took_ms } = columns;
   const epochMs = Date.parse(columns.epoch);
   const failures = new Map(columns.failures.map((each) => [each.row, each]));

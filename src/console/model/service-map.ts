@@ -1,7 +1,7 @@
 /** Lays out the service map, with callers to the left of the services that they call. */
 import type { TrafficRoute } from "#core/api-types/overview";
 
-export interface MapNode {
+export interface ServiceMapNode {
   /**
    * The name of a service. Other sources of calls begin with a slash, which no service name
    * contains.
@@ -20,9 +20,9 @@ export function callerNodeIdOf({ by, from }: Pick<TrafficRoute, "by" | "from">):
  * Positions the nodes of the map. The result does not depend on the order of the routes, so the map
  * stays still while the numbers change.
  */
-export function layOutMap(
+export function layOutServiceMap(
   routes: readonly Pick<TrafficRoute, "by" | "from" | "to">[],
-): ReadonlyMap<string, MapNode> {
+): ReadonlyMap<string, ServiceMapNode> {
   const ids = [...new Set(routes.flatMap((route) => [callerNodeIdOf(route), route.to]))].sort();
   const callersOf = (id: string) =>
     routes.filter(({ from, to }) => to === id && from !== id).map(callerNodeIdOf);
@@ -38,7 +38,7 @@ export function layOutMap(
     return column;
   };
   const groups = [...Map.groupBy(ids, columnOf)].sort(([left], [right]) => left - right);
-  const nodes = new Map<string, MapNode>();
+  const nodes = new Map<string, ServiceMapNode>();
   for (const [column, [, members]] of groups.entries()) {
     // Order the services of a column by the average height of their callers, so that few lines
     // cross.
@@ -54,17 +54,17 @@ export function layOutMap(
   return nodes;
 }
 
-export type MapPosition = Omit<MapNode, "id">;
+export type ServiceMapPosition = Omit<ServiceMapNode, "id">;
 
 /**
  * Returns the points at which the line from a caller to a service crosses each column. The line
  * passes beside boxes, not behind them.
  */
 export function waypointsBetween(
-  from: MapPosition,
-  to: MapPosition,
-  nodes: ReadonlyMap<string, MapPosition>,
-): readonly MapPosition[] {
+  from: ServiceMapPosition,
+  to: ServiceMapPosition,
+  nodes: ReadonlyMap<string, ServiceMapPosition>,
+): readonly ServiceMapPosition[] {
   const columns = Map.groupBy(nodes.values(), ({ column }) => column);
   const clearance = 0.5 / Math.max(3, ...[...columns.values()].map(({ length }) => length));
   const way = [from];

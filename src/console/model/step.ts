@@ -35,7 +35,7 @@ export interface Step {
 }
 
 /** Decodes bytes as UTF-8 text, or prints them in hexadecimal if they are not valid UTF-8. */
-export function printBytes(bytes: Uint8Array): string {
+export function bytesToTextOrHex(bytes: Uint8Array): string {
   try {
     return new TextDecoder("utf-8", { fatal: true }).decode(bytes);
   } catch {

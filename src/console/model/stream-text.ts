@@ -13,7 +13,7 @@ export interface DisplayedStreamMessage {
   readonly is?: "discarded" | "reset" | undefined;
 }
 
-export interface StreamText {
+export interface DisplayedStream {
   readonly pieces: readonly DisplayedStreamMessage[];
   /** Whether earlier messages are left out. */
   readonly isCut: boolean;
@@ -25,9 +25,9 @@ const PIECE_CHARACTERS_MAX = 5_000;
 const CHARACTERS_MAX = 300_000;
 
 export function appendMessagePage(
-  known: StreamText | undefined,
+  known: DisplayedStream | undefined,
   { messages, ...page }: StreamMessagePage,
-): StreamText {
+): DisplayedStream {
   const pieces = [...(known?.pieces ?? [])];
   for (const { base64, text = `base64:${base64}`, drop } of messages.slice(-PIECES_MAX)) {
     for (let at = Math.max(0, pieces.length - (drop ?? 0)); at < pieces.length; at++) {

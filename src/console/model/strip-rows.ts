@@ -14,7 +14,10 @@ interface Spot {
 }
 
 /** Returns the step that is drawn at a point, or else the step that is closest in time. */
-export function stepAt(steps: readonly Step[], { atMs, row, reachMs }: Spot): Step | undefined {
+export function stepAtStripPoint(
+  steps: readonly Step[],
+  { atMs, row, reachMs }: Spot,
+): Step | undefined {
   const inRow = closest(
     steps.filter((_, index) => index % OVERVIEW_STRIP_ROWS === row),
     atMs,

@@ -35,7 +35,7 @@ export function useCanvas(draw: (canvas: HTMLCanvasElement) => void, shows: read
 }
 
 /** Clears a canvas, scales it so that coordinates are CSS pixels, and calls `draw`. */
-export function paint(
+export function paintCanvas(
   canvas: HTMLCanvasElement,
   draw: (context: CanvasRenderingContext2D, colours: Colours, style: CSSStyleDeclaration) => void,
 ): void {

@@ -12,7 +12,7 @@ const CONFLICT = 409;
 const PASSING = ["at", "operation"];
 
 /** Returns the permanent URL of a saved view, which stays valid if the view is replaced. */
-export function addressOfView(name: string): string {
+export function savedViewUrl(name: string): string {
   return location.origin + linkTo(["views", name]);
 }
 
@@ -65,9 +65,9 @@ function Saving({ changes }: SaveViewProps) {
         <p class="soft">
           Colleagues find it with <kbd>/</kbd>, or by this link:
         </p>
-        <p class="excerpt">{addressOfView(saved.value)}</p>
+        <p class="excerpt">{savedViewUrl(saved.value)}</p>
         <div class="buttons">
-          <CopyLink name={saved.value} isFirst />
+          <CopySavedViewLink name={saved.value} isFirst />
           {close}
         </div>
       </>
@@ -107,7 +107,13 @@ function Saving({ changes }: SaveViewProps) {
   );
 }
 
-export function CopyLink({ name, isFirst }: { readonly name: string; readonly isFirst?: true }) {
+export function CopySavedViewLink({
+  name,
+  isFirst,
+}: {
+  readonly name: string;
+  readonly isFirst?: true;
+}) {
   const isCopied = useSignal(false);
   return (
     <button
@@ -115,7 +121,7 @@ export function CopyLink({ name, isFirst }: { readonly name: string; readonly is
       class={isFirst && "main"}
       ref={(button) => void (isFirst && button?.focus())}
       onClick={async () => {
-        await copyText(addressOfView(name));
+        await copyText(savedViewUrl(name));
         isCopied.value = true;
       }}
     >

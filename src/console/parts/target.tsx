@@ -1,5 +1,5 @@
 import type { ComponentChildren } from "preact";
-import { escapeInvisible, fitTarget } from "../model/format.ts";
+import { escapeInvisible, shortenCallTarget } from "../model/format.ts";
 import { printTarget } from "../model/read-steps.ts";
 import { isNarrow } from "./screen.ts";
 
@@ -25,12 +25,12 @@ const TARGET_CHARACTERS_NARROW = 26;
  * Shows the service, key and handler of a call. They are struck through if the run was cancelled or
  * killed.
  */
-export function Target({
+export function CallTargetLabel({
   of,
   write,
   charactersMax = isNarrow.value ? TARGET_CHARACTERS_NARROW : TARGET_CHARACTERS,
 }: TargetProps) {
-  const { service, key, handler } = fitTarget(of, charactersMax);
+  const { service, key, handler } = shortenCallTarget(of, charactersMax);
   const isGone = of.state === "cancelled" || of.state === "killed";
   const isShort = service !== of.service || key !== (of.key ?? null) || handler !== of.handler;
   return (

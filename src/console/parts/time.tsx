@@ -1,5 +1,5 @@
 import { signal } from "@preact/signals";
-import { zone } from "../frame/theme.ts";
+import { timeZoneChoice } from "../frame/theme.ts";
 import { formatAge, formatMoment } from "../model/format.ts";
 
 /** The current time, updated once a second while the tab is visible. */
@@ -14,7 +14,7 @@ const DAY_MS = 86_400_000;
 export function formatTime(at: number | string, withMilliseconds = false): string {
   const time = typeof at === "string" ? Date.parse(at) : at;
   const isRecent = Math.abs(Date.now() - time) < DAY_MS / 2;
-  const shiftMs = zone.value === "utc" ? 0 : new Date(time).getTimezoneOffset() * 60_000;
+  const shiftMs = timeZoneChoice.value === "utc" ? 0 : new Date(time).getTimezoneOffset() * 60_000;
   return formatMoment(time - shiftMs, !isRecent, withMilliseconds);
 }
 

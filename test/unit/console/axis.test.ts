@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { layOutAxis, roundTickSpacing, type TimeInterval } from "#console/model/axis";
+import { layOutTimeAxis, roundTickSpacing, type TimeInterval } from "#console/model/axis";
 
 const options = { width: 600, originMs: 0, folds: true };
 const work = (startMs: number, endMs: number): TimeInterval => ({ startMs, endMs, works: true });
@@ -9,14 +9,14 @@ const wait = (startMs: number, endMs: number): TimeInterval => ({ startMs, endMs
 test("two days of waiting take as much room as a word", () => {
   const days = 2 * 86_400_000;
 
-  const axis = layOutAxis([work(0, 50), wait(50, days), work(days, days + 50)], options);
+  const axis = layOutTimeAxis([work(0, 50), wait(50, days), work(days, days + 50)], options);
 
   expect(axis.folds).toEqual([{ x: 270, width: 60, durationMs: days - 50 }]);
   expect([0, 50, days, days + 50].map(axis.x)).toEqual([0, 270, 330, 600]);
 });
 
 test("idle time that is unfolded has its true length", () => {
-  const axis = layOutAxis([work(0, 50), wait(50, 10_000)], { ...options, folds: false });
+  const axis = layOutTimeAxis([work(0, 50), wait(50, 10_000)], { ...options, folds: false });
 
   expect(axis.folds).toEqual([]);
   expect(axis.x(50)).toBe(3);
@@ -25,15 +25,15 @@ test("idle time that is unfolded has its true length", () => {
 test("folds stay within a narrow lane", () => {
   const stretches = [work(0, 5), wait(5, 9_000), work(9_000, 9_005), wait(9_005, 60_000)];
 
-  expect(layOutAxis(stretches, { ...options, width: 56 }).x(60_000)).toBeCloseTo(56);
+  expect(layOutTimeAxis(stretches, { ...options, width: 56 }).x(60_000)).toBeCloseTo(56);
 });
 
 test("a short pause is not folded", () => {
-  expect(layOutAxis([work(0, 100), work(150, 300)], options).folds).toEqual([]);
+  expect(layOutTimeAxis([work(0, 100), work(150, 300)], options).folds).toEqual([]);
 });
 
 test("ticks are round numbers with room for their text", () => {
-  const axis = layOutAxis([work(0, 130)], options);
+  const axis = layOutTimeAxis([work(0, 130)], options);
 
   expect(axis.ticks.map(({ offsetMs }) => offsetMs)).toEqual([0, 20, 40, 60, 80, 100]);
   expect([0.3, 3, 70, 1_200, 40_000, 100_000_000].map(roundTickSpacing)).toEqual([
@@ -50,7 +50,7 @@ test("whatever there is, later is never further left, and everything is within t
       const stretches = drawn.map(({ startMs, length, works }) => {
         return { startMs, endMs: startMs + length, works };
       });
-      const axis = layOutAxis(stretches, { width: 4_000, originMs: 0, folds });
+      const axis = layOutTimeAxis(stretches, { width: 4_000, originMs: 0, folds });
       const moments = stretches.flatMap(({ startMs, endMs }) => [startMs, endMs]);
       const places = moments.sort((a, b) => a - b).map(axis.x);
       for (const [index, x] of places.entries()) {

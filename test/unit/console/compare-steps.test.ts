@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { compareSteps, splitDifference } from "#console/model/compare-steps";
+import { compareSteps, splitAroundDifference } from "#console/model/compare-steps";
 import type { Step } from "#console/model/step";
 
 const step = (name: string, text = "1"): Step => ({
@@ -42,5 +42,5 @@ test.each([
   ["[1,1]", "[1]", ["[1", ",1", "]"]],
   ["same", "same", ["same", "", ""]],
 ])("of %s beside %s, only what differs is marked", (text, other, parts) => {
-  expect(splitDifference(text, other)).toEqual(parts);
+  expect(splitAroundDifference(text, other)).toEqual(parts);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { describeTriggers } from "#console/model/event-rule";
+import { describeEventRuleTriggers } from "#console/model/event-rule";
 
 test.each([
   ["Cart", ["completed", "failed"], "Cart/* has succeeded or has failed"],
@@ -8,5 +8,5 @@ test.each([
 ])("a rule for %s on %j", (service, on, text) => {
   const rule = { name: "r", destination: "d", service, handler: "*", on, include_result: true };
 
-  expect(describeTriggers(rule)).toBe(text);
+  expect(describeEventRuleTriggers(rule)).toBe(text);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { exampleOf } from "#console/model/example-of";
+import { exampleJsonOfSchema } from "#console/model/example-of";
 
 test("a schema becomes an input to begin with", () => {
   const schema = {
@@ -13,7 +13,7 @@ test("a schema becomes an input to begin with", () => {
     $defs: { Line: { type: "object", properties: { count: { type: "integer", default: 1 } } } },
   };
 
-  expect(JSON.parse(exampleOf(schema))).toEqual({
+  expect(JSON.parse(exampleJsonOfSchema(schema))).toEqual({
     id: "",
     lines: [{ count: 1 }],
     kind: "new",
@@ -24,6 +24,6 @@ test("a schema becomes an input to begin with", () => {
 test("a schema that contains itself ends, and one that says nothing gives nothing", () => {
   const endless = { properties: { next: { $ref: "#" } } };
 
-  expect(exampleOf(endless)).toContain('"next": null');
-  expect([exampleOf(undefined), exampleOf({})]).toEqual(["", ""]);
+  expect(exampleJsonOfSchema(endless)).toContain('"next": null');
+  expect([exampleJsonOfSchema(undefined), exampleJsonOfSchema({})]).toEqual(["", ""]);
 });

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { busyTimes, layOutFlames } from "#console/model/flames";
+import { busyIntervalsOf, layOutFlames } from "#console/model/flames";
 import type { Step } from "#console/model/step";
 
 function step(name: string, startMs: number, endMs?: number, calledId?: string): Step {
@@ -29,7 +29,7 @@ test("steps of a call are below it, and what happens at the same time is below t
 test("work without a pause that could be seen is one stretch", () => {
   const steps = [step("a", 0, 100), step("b", 101, 200), step("c", 900, 1_000)];
   const flames = layOutFlames("top", steps, new Map(), 1_000);
-  expect(busyTimes(flames, 0, 1_000)).toMatchObject([
+  expect(busyIntervalsOf(flames, 0, 1_000)).toMatchObject([
     { works: false },
     { startMs: 0, endMs: 200 },
     { startMs: 900, endMs: 1_000 },

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
 import {
   escapeInvisible,
-  fitTarget,
   formatBytes,
   formatCount,
   formatDuration,
   formatMoment,
   oneLine,
+  shortenCallTarget,
   shortenIds,
   shortId,
   truncateMiddle,
@@ -75,7 +75,7 @@ test.each([
     "SSSSSS…SSSSS/kkkkkk…kkkkk/hhhhhhhh…hhhhhhh",
   ],
 ])("a row shows some of each part of a target", (target, text) => {
-  const { service, key, handler } = fitTarget(target, 40);
+  const { service, key, handler } = shortenCallTarget(target, 40);
   expect([service, ...(key === null ? [] : [key]), handler].join("/")).toBe(text);
 });
 

@@ -1,12 +1,12 @@
 import { expect, test } from "vitest";
-import { readInput, toBase64 } from "#console/model/input";
+import { toBase64, toEditableInput } from "#console/model/input";
 
 const encode = (text: string) => new TextEncoder().encode(text);
 
 test("JSON can be changed, however many digits or kilobytes it has", () => {
   const long = JSON.stringify({ text: "ä".repeat(200_000) });
   for (const text of ["", "12345678901234567890", '{"a": 1}', long]) {
-    expect(readInput(encode(text))).toEqual({ text });
+    expect(toEditableInput(encode(text))).toEqual({ text });
   }
 });
 
@@ -15,6 +15,6 @@ test.each([
   ["text that is no JSON", encode("hello")],
   ["what no field can hold", encode(`"${"a".repeat(1_000_000)}"`)],
 ])("%s are sent again as they are", (_, bytes) => {
-  expect(readInput(bytes)).toEqual({ bytes });
+  expect(toEditableInput(bytes)).toEqual({ bytes });
   expect(Buffer.from(toBase64(bytes), "base64").equals(bytes)).toBe(true);
 });

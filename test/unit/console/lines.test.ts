@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
 import { groupAttempts } from "#console/model/attempts";
-import { readSteps } from "#console/model/read-steps";
-import { buildStepLines, foldRepeats, unfoldCalls } from "#console/pages/run/lines";
+import { stepsFromColumns } from "#console/model/read-steps";
+import { buildStepLines, mergeRepeatedSteps, unfoldCalls } from "#console/pages/run/lines";
 import type { StepColumns } from "#core/api-types/views";
 
 const EPOCH = "2026-12-22T08:00:00.000Z";
@@ -24,7 +24,7 @@ const columns: StepColumns = {
   until: [{ row: 4, at: "2026-12-22T10:00:00.000Z" }],
 };
 
-const steps = readSteps(columns);
+const steps = stepsFromColumns(columns);
 const failed = (at: number, message: string, step_index: number | null) => {
   const time = new Date(epochMs + at).toISOString();
   return { at: time, message, step_index, step: null, stack: null, code: 500 };
@@ -96,7 +96,10 @@ test("steps that differ in numbers only become one line", () => {
     return { ...line, state: "succeeded" };
   });
 
-  const folded = foldRepeats([...lines, ...buildStepLines({ ...known, steps: steps.slice(3) })]);
+  const folded = mergeRepeatedSteps([
+    ...lines,
+    ...buildStepLines({ ...known, steps: steps.slice(3) }),
+  ]);
 
   expect(folded.map(({ name, repeats }) => [name, repeats])).toEqual([
     ["store row …", 2],

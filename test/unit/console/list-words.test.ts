@@ -5,7 +5,7 @@ import {
   restoreRelativeTimes,
   withStateFilter,
 } from "#console/model/list-words";
-import { parsePayloadPairs } from "#console/model/payload-pairs";
+import { parsePayloadNameValues } from "#console/model/payload-pairs";
 
 const NOW_MS = Date.parse("2026-12-26T03:00:00Z");
 
@@ -37,7 +37,7 @@ test.each([
   ["plain, text", "=plain, text"],
 ])("a row shows %s as %s", (text, shown) => {
   expect(
-    parsePayloadPairs(text)
+    parsePayloadNameValues(text)
       .map(({ name, value }) => `${name}=${value}`)
       .join(" "),
   ).toBe(shown);

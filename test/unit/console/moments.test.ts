@@ -1,6 +1,6 @@
 // A run as it was at some moment.
 import { expect, test } from "vitest";
-import { layOutAxis } from "#console/model/axis";
+import { layOutTimeAxis } from "#console/model/axis";
 import { adjacentEventTime, runEventTimes, stateAsOf } from "#console/model/moments";
 import type { Step } from "#console/model/step";
 import type { StateHistory } from "#core/api-types/views";
@@ -23,7 +23,7 @@ test("keys go from the present through all moments to before the first, and back
 
 test("a pixel has the time that is drawn there, also behind a fold", () => {
   const stretches = [0, 60_000].map((startMs) => ({ startMs, endMs: startMs + 100, works: true }));
-  const axis = layOutAxis(stretches, { width: 460, originMs: 0, folds: true });
+  const axis = layOutTimeAxis(stretches, { width: 460, originMs: 0, folds: true });
 
   const times = [-5, axis.x(50), axis.x(60_025), 999].map((x) => Math.round(axis.at(x)));
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { describeLoss, predictNodeLoss } from "#console/model/node-loss";
+import { describeNodeLoss, predictNodeLoss } from "#console/model/node-loss";
 
 const group = (leaderNode: number, up: readonly number[], replicas = [1, 2, 3]) => ({
   partitionId: 0,
@@ -20,9 +20,9 @@ test("what a node leads moves, and what needs it stands still", () => {
 });
 
 test("the worst is said", () => {
-  expect(describeLoss({ moving: 3, stopped: 1 })).toBe(
+  expect(describeNodeLoss({ moving: 3, stopped: 1 })).toBe(
     "1 partition would stand still until it is back",
   );
-  expect(describeLoss({ moving: 4, stopped: 0 })).toContain("4 partitions would pause");
-  expect(describeLoss({ moving: 0, stopped: 0 })).toBe("no call would notice");
+  expect(describeNodeLoss({ moving: 4, stopped: 0 })).toContain("4 partitions would pause");
+  expect(describeNodeLoss({ moving: 0, stopped: 0 })).toBe("no call would notice");
 });

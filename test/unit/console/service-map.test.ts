@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { layOutMap, waypointsBetween } from "#console/model/service-map";
+import { layOutServiceMap, waypointsBetween } from "#console/model/service-map";
 
 /** Routes such as `>A A>B`; one without a caller comes from clients. */
 function routesOf(text: string) {
@@ -15,7 +15,7 @@ test.each([
   [">B B>A A>B", { "/ingress": 0, B: 1, A: 2 }],
   ["A>B", { A: 0, B: 1 }],
 ])("%s has callers left of those they call", (text, columns) => {
-  const nodes = [...layOutMap(routesOf(text)).values()];
+  const nodes = [...layOutServiceMap(routesOf(text)).values()];
 
   expect(Object.fromEntries(nodes.map(({ id, column }) => [id, column]))).toEqual(columns);
 });
@@ -23,14 +23,14 @@ test.each([
 test("the order of routes does not move a service, and lines do not cross needlessly", () => {
   const routes = routesOf(">A >B A>Z B>Y");
 
-  const map = layOutMap(routes);
+  const map = layOutServiceMap(routes);
 
-  expect(layOutMap(routes.toReversed())).toEqual(map);
+  expect(layOutServiceMap(routes.toReversed())).toEqual(map);
   expect(["Z", "Y"].map((id) => map.get(id)?.height)).toEqual([0.25, 0.75]);
 });
 
 test("a line passes beside the services between its ends", () => {
-  const map = layOutMap(routesOf(">A A>B B>C >C"));
+  const map = layOutServiceMap(routesOf(">A A>B B>C >C"));
   const [from, to] = [
     { column: 0, height: 0.5 },
     { column: 3, height: 0.5 },

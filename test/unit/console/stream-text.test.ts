@@ -1,16 +1,16 @@
 import { expect, test } from "vitest";
 import type { StreamMessageView } from "#core/api-types/streams";
-import { appendMessagePage, type StreamText } from "../../../src/console/model/stream-text.ts";
+import { appendMessagePage, type DisplayedStream } from "../../../src/console/model/stream-text.ts";
 
 const FACTS = { is_json: true, is_first: true, is_up_to_date: true, is_at_end: false };
 const say = (value: unknown): StreamMessageView => ({ text: JSON.stringify(value) });
 const reset = (drop: number): StreamMessageView => ({ ...say({ stet: "reset", text: "x" }), drop });
 
-function textOf(...pages: readonly StreamMessageView[][]): StreamText {
-  let text: StreamText | undefined;
+function textOf(...pages: readonly StreamMessageView[][]): DisplayedStream {
+  let text: DisplayedStream | undefined;
   for (const messages of pages)
     text = appendMessagePage(text, { ...FACTS, next_offset: "", messages });
-  return text as StreamText;
+  return text as DisplayedStream;
 }
 
 test("a reset discards messages of earlier pages, and no more than it says", () => {

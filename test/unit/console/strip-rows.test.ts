@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Step } from "#console/model/step";
-import { stepAt } from "#console/model/strip-rows";
+import { stepAtStripPoint } from "#console/model/strip-rows";
 
 const step = (index: number, startMs: number, endMs: number | undefined) =>
   ({ index, startMs, endMs }) as Step;
@@ -17,11 +17,12 @@ test.each([
   ["where no bar is", 700, 4, 0],
   ["behind the last bar", 9_000, 2, 6],
 ])("a click %s means what is there", (_, atMs, row, found) => {
-  expect(stepAt(STEPS, { atMs, row, reachMs: 20 })?.index).toBe(found);
+  expect(stepAtStripPoint(STEPS, { atMs, row, reachMs: 20 })?.index).toBe(found);
 });
 
 test("a step without an end goes on", () => {
   expect(
-    stepAt([...STEPS, step(7, 7_000, undefined)], { atMs: 9_000, row: 1, reachMs: 20 })?.index,
+    stepAtStripPoint([...STEPS, step(7, 7_000, undefined)], { atMs: 9_000, row: 1, reachMs: 20 })
+      ?.index,
   ).toBe(7);
 });

@@ -1,6 +1,6 @@
 import { useEffect, useRef } from "preact/hooks";
 import { useShortcuts } from "../../frame/keys.ts";
-import { setQuery } from "../../frame/router.ts";
+import { updateUrlQuery } from "../../frame/router.ts";
 import { formatTime } from "../../parts/time.tsx";
 
 const HOUR_MS = 3_600_000;
@@ -39,7 +39,7 @@ export function AuditFilter({ text, result, access, period }: AuditFilterProps) 
       role="search"
       onSubmit={(event) => {
         event.preventDefault();
-        setQuery({ text: field.current?.value.trim(), at: undefined }, false);
+        updateUrlQuery({ text: field.current?.value.trim(), at: undefined }, false);
         field.current?.blur();
       }}
     >
@@ -59,14 +59,14 @@ export function AuditFilter({ text, result, access, period }: AuditFilterProps) 
           ["change", "changes"],
           ["read-payloads", "reads of payloads"],
         ]}
-        choose={(value) => setQuery({ access: value || "all", at: undefined }, false)}
+        choose={(value) => updateUrlQuery({ access: value || "all", at: undefined }, false)}
       />
       <Choice
         label="Result"
         value={result}
         all="any result"
         choices={RESULTS.map((each) => [each, each])}
-        choose={(value) => setQuery({ result: value, at: undefined }, false)}
+        choose={(value) => updateUrlQuery({ result: value, at: undefined }, false)}
       />
       <Choice
         label="Time"
@@ -75,7 +75,7 @@ export function AuditFilter({ text, result, access, period }: AuditFilterProps) 
         choices={[...since, ...PERIODS]}
         choose={(hours) => {
           const at = hours && new Date(Date.now() - Number(hours) * HOUR_MS).toISOString();
-          setQuery({ since: at, at: undefined }, false);
+          updateUrlQuery({ since: at, at: undefined }, false);
         }}
       />
     </form>

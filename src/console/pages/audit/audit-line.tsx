@@ -17,7 +17,7 @@ export function AuditLine(row: AuditRow) {
     <>
       <span class="what">
         <StateIcon state={MARKS[result]} label={result} />{" "}
-        <b class="users">{oneLine(callerOf(row), 80)}</b>
+        <b class="users">{oneLine(auditCallerLabel(row), 80)}</b>
       </span>
       <span class="says users">
         {auditOperationLabel(row)} <span class="soft">{oneLine(shortenIds(target), 120)}</span>
@@ -33,7 +33,7 @@ export function AuditLine(row: AuditRow) {
   );
 }
 
-export function callerOf({ identity, proof }: AuditRow): string {
+export function auditCallerLabel({ identity, proof }: AuditRow): string {
   if (proof === "open") return "anyone";
   return identity ?? "a stranger";
 }

@@ -3,7 +3,7 @@ import { useEffect } from "preact/hooks";
 import type { AuditRow } from "#core/api-types/audit";
 import { listAudit } from "../../api/audit.ts";
 import { useResource } from "../../frame/resource.ts";
-import { currentView, setQuery } from "../../frame/router.ts";
+import { currentView, updateUrlQuery } from "../../frame/router.ts";
 import { oneLine, shortenIds } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 import { PageHead } from "../../parts/page-head.tsx";
@@ -12,7 +12,7 @@ import { SaveView } from "../../parts/save-view.tsx";
 import { isNarrow } from "../../parts/screen.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { AuditFilter } from "./audit-filter.tsx";
-import { AuditLine, auditOperationLabel, callerOf } from "./audit-line.tsx";
+import { AuditLine, auditCallerLabel, auditOperationLabel } from "./audit-line.tsx";
 import { EntryPanel } from "./entry-panel.tsx";
 
 const EVERY_MS = 5_000;
@@ -70,7 +70,7 @@ export function AuditPage() {
             rows={rows}
             height={isNarrow.value ? 48 : 40}
             chosen={chosen}
-            choose={({ number }) => setQuery({ at: String(number) })}
+            choose={({ number }) => updateUrlQuery({ at: String(number) })}
             row={(row) => <AuditLine {...row} />}
           />
           {chosen >= 0 && <EntryPanel {...(rows[chosen] as AuditRow)} />}
@@ -115,5 +115,5 @@ function describe(
   const what = said === refused ? "refusal" : "change";
   const target = said.target === undefined ? "" : ` ${oneLine(shortenIds(said.target), 80)}`;
   const strong = `Last ${what}: ${auditOperationLabel(said)}`;
-  return { strong, rest: `${target}, by ${oneLine(callerOf(said), 60)}.`, tone: "plain" };
+  return { strong, rest: `${target}, by ${oneLine(auditCallerLabel(said), 60)}.`, tone: "plain" };
 }

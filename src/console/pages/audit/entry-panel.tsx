@@ -1,6 +1,6 @@
 import { Fragment } from "preact";
 import { type AuditRow, auditClientAddress } from "#core/api-types/audit";
-import { linkTo, setQuery } from "../../frame/router.ts";
+import { linkTo, updateUrlQuery } from "../../frame/router.ts";
 import { escapeInvisible, oneLine } from "../../model/format.ts";
 import { auditOperationLabel } from "./audit-line.tsx";
 
@@ -40,7 +40,7 @@ export function EntryPanel(row: AuditRow) {
       {details !== undefined && <Pairs pairs={Object.entries(details)} />}
       {details !== undefined && <h3>Request</h3>}
       <Pairs pairs={pairs} />
-      <button type="button" onClick={() => setQuery({ at: undefined })}>
+      <button type="button" onClick={() => updateUrlQuery({ at: undefined })}>
         Close
       </button>
     </aside>

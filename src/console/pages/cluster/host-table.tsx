@@ -1,6 +1,6 @@
 import type { ClusterNode, ClusterOverview, PartitionOverview } from "#core/api-types/server";
 import { formatDuration } from "../../model/format.ts";
-import { describeLoss, predictNodeLoss } from "../../model/node-loss.ts";
+import { describeNodeLoss, predictNodeLoss } from "../../model/node-loss.ts";
 import { type Column, Table } from "../../parts/table.tsx";
 
 /** A machine with its nodes, or one node. */
@@ -40,7 +40,7 @@ export function HostTable({ kind, hosts, partitions, answeredBy }: HostTableProp
           "If it stops",
           ({ nodes }) =>
             nodes.some(({ isAlive }) => isAlive) &&
-            describeLoss(predictNodeLoss(idsOf(nodes), partitions)),
+            describeNodeLoss(predictNodeLoss(idsOf(nodes), partitions)),
           "wraps",
         ],
       ]}

@@ -8,14 +8,14 @@ import { StateCountList } from "../../parts/state-counts.tsx";
 import { Time } from "../../parts/time.tsx";
 import {
   type DeploymentStatus,
+  type DeploymentsWithUsage,
   deploymentStatusOf,
   isNewestDeployment,
-  type RegistryUsage,
   replacesOlderDeployment,
   servicesByNewestDeployment,
 } from "./deployment-use.ts";
 import { MoveRunsAfterRollback } from "./move-back.tsx";
-import { MoveRuns } from "./move-runs.tsx";
+import { MoveRunsToNewestCode } from "./move-runs.tsx";
 import { EndedRelease, RunningRelease } from "./release.tsx";
 import { ReplayCheck } from "./replay-check.tsx";
 
@@ -26,7 +26,7 @@ interface CardProps {
    * releases.
    */
   readonly release: ReleaseReply | undefined;
-  readonly known: RegistryUsage;
+  readonly known: DeploymentsWithUsage;
   readonly onChange: () => void;
 }
 
@@ -128,7 +128,7 @@ function Actions({
         <MoveRunsAfterRollback from={id} count={runs} onChange={onChange} />
       )}
       {isOld && !isRolledBack && runs > 0 && successors.size > 0 && (
-        <MoveRuns from={id} count={runs} successors={successors} />
+        <MoveRunsToNewestCode from={id} count={runs} successors={successors} />
       )}
       {replacesOlderDeployment(deployment, known) && (
         <ReplayCheck name="Could older runs move here?" code={{ deployment: id }} />

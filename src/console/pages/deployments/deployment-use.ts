@@ -8,13 +8,13 @@ import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
 import type { CodeDependentsReport } from "#core/api-types/replay-check";
 import { counted } from "../../model/format.ts";
 
-export interface RegistryData {
+export interface DeploymentsAndServices {
   readonly deployments: readonly DeploymentReply[];
   readonly services: readonly ServiceReply[];
   readonly rights: DeploymentPermissions;
 }
 
-export interface RegistryUsage extends RegistryData {
+export interface DeploymentsWithUsage extends DeploymentsAndServices {
   /** The run counts of each deployment, or undefined while they are unknown. */
   readonly uses: readonly DeploymentRunCounts[] | undefined;
   /** Tells which deployments are still needed. Undefined until the report has loaded. */
@@ -23,14 +23,18 @@ export interface RegistryUsage extends RegistryData {
 
 export function servicesByNewestDeployment(
   { services }: DeploymentReply,
-  known: RegistryData,
+  known: DeploymentsAndServices,
 ): ReadonlyMap<string, string[]> {
   const newest = known.services.filter(({ name }) => services.some((own) => own.name === name));
   const groups = [...Map.groupBy(newest, ({ deployment_id: id }) => id)];
   return new Map(groups.map(([id, some]) => [id, some.map(({ name }) => name)]));
 }
 
-export function isNewestDeployment(name: string, id: string, { services }: RegistryData): boolean {
+export function isNewestDeployment(
+  name: string,
+  id: string,
+  { services }: DeploymentsAndServices,
+): boolean {
   return services.some((service) => service.name === name && service.deployment_id === id);
 }
 
@@ -40,7 +44,7 @@ export function isNewestDeployment(name: string, id: string, { services }: Regis
  */
 function rivalsOf(
   { id, services }: DeploymentReply,
-  known: RegistryData,
+  known: DeploymentsAndServices,
 ): readonly DeploymentReply[] {
   const newest = services
     .map(({ name }) => name)
@@ -51,14 +55,17 @@ function rivalsOf(
 }
 
 /** Whether the deployment has taken over a service from an older deployment. */
-export function replacesOlderDeployment(deployment: DeploymentReply, known: RegistryData): boolean {
+export function replacesOlderDeployment(
+  deployment: DeploymentReply,
+  known: DeploymentsAndServices,
+): boolean {
   return rivalsOf(deployment, known).some(
     ({ release }) => release?.state !== "running" && release?.state !== "rolled-back",
   );
 }
 
 /** Returns the status of a deployment, including the reasons why it is still in use. */
-export function deploymentStatusOf(deployment: DeploymentReply, known: RegistryUsage) {
+export function deploymentStatusOf(deployment: DeploymentReply, known: DeploymentsWithUsage) {
   const { id, services, release } = deployment;
   const counts = known.uses?.find((use) => use.id === id)?.counts;
   const runs = Object.values(counts ?? {}).reduce((sum, count) => sum + count, 0);

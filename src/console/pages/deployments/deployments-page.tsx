@@ -2,7 +2,7 @@ import { useEffect } from "preact/hooks";
 import type { DeploymentReply } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
 import { getDeploymentRights, listReleases } from "../../api/releases.ts";
-import { getNeededDeployments, listDeployments, listServices } from "../../api/services.ts";
+import { getDeploymentDependents, listDeployments, listServices } from "../../api/services.ts";
 import { getSummary } from "../../api/summary.ts";
 import { livePollPauseMs } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
@@ -10,15 +10,15 @@ import { currentView, linkTo } from "../../frame/router.ts";
 import { counted, escapeInvisible } from "../../model/format.ts";
 import { PageHead } from "../../parts/page-head.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
-import { OperationLine } from "../invocations/operation-line.tsx";
+import { BulkOperationProgress } from "../invocations/operation-line.tsx";
 import { DeploymentCard } from "./deployment-card.tsx";
 import {
   type DeploymentStatus,
+  type DeploymentsAndServices,
+  type DeploymentsWithUsage,
   deploymentStatusOf,
-  type RegistryData,
-  type RegistryUsage,
 } from "./deployment-use.ts";
-import { Register } from "./register.tsx";
+import { RegisterDeploymentForm } from "./register.tsx";
 
 /**
  * Deployments are polled slowly: they change only on registration, and the responses can be large.
@@ -29,7 +29,7 @@ const EVERY_MS = 15_000;
  */
 const RUNNING_EVERY_MS = 2_000;
 
-async function load(signal: AbortSignal): Promise<RegistryData> {
+async function load(signal: AbortSignal): Promise<DeploymentsAndServices> {
   const [deployments, services, rights] = await Promise.all([
     listDeployments(signal),
     listServices(signal),
@@ -46,7 +46,7 @@ export function DeploymentsPage() {
   const { state, refresh: reload } = useResource("deployments", load, () => EVERY_MS);
   const { state: needs, refresh: recount } = useResource(
     "needs",
-    getNeededDeployments,
+    getDeploymentDependents,
     () => EVERY_MS,
   );
   const { state: summary } = useResource("summary", getSummary, livePollPauseMs);
@@ -60,7 +60,7 @@ export function DeploymentsPage() {
   if (loaded === undefined) return <LoadStatus problem={problem} waitsFor="deployments" isPage />;
   const { deployments: uses, indexing } = summary.value.value ?? {};
   // Show no run counts while the invocation index is being built, since they are incomplete.
-  const value: RegistryUsage = {
+  const value: DeploymentsWithUsage = {
     ...loaded,
     uses: indexing === null ? uses : undefined,
     needs: needs.value.value,
@@ -73,8 +73,8 @@ export function DeploymentsPage() {
     <>
       <PageHead {...describe(value)} />
       <LoadStatus problem={problem ?? needs.value.problem ?? releases.problem} />
-      {value.rights.may_change && <Register onDone={refresh} />}
-      {operation !== null && <OperationLine id={operation} />}
+      {value.rights.may_change && <RegisterDeploymentForm onDone={refresh} />}
+      {operation !== null && <BulkOperationProgress id={operation} />}
       {chosen !== undefined && (
         <p>
           <a href={linkTo(["deployments"])}>Show all {deployments.length}</a>
@@ -108,7 +108,7 @@ export function DeploymentsPage() {
  * Loads the gradual releases of the deployments.
  * @param onStale called when a release has progressed beyond its state in the list of deployments
  */
-function useReleases(loaded: RegistryData | undefined, onStale: () => void) {
+function useReleases(loaded: DeploymentsAndServices | undefined, onStale: () => void) {
   const { deployments = [], rights } = loaded ?? {};
   const isWanted = rights?.may_read_releases === true && deployments.some((each) => each.release);
   const { state, refresh } = useResource<readonly ReleaseReply[]>(
@@ -131,7 +131,7 @@ function useReleases(loaded: RegistryData | undefined, onStale: () => void) {
   return { of, problem, refresh };
 }
 
-function describe(known: RegistryUsage) {
+function describe(known: DeploymentsWithUsage) {
   const holds = known.deployments.map((each) => deploymentStatusOf(each, known));
   const runsOn = (selects: (hold: DeploymentStatus) => boolean) =>
     holds.filter(selects).reduce((sum, each) => sum + each.invocations, 0);

@@ -1,7 +1,7 @@
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { InvocationMove, MoveBackRequest, MoveOutcome } from "#core/api-types/releases";
-import { moveRunsAfterRollback } from "../../api/releases.ts";
+import { moveInvocationsBack } from "../../api/releases.ts";
 import { linkTo } from "../../frame/router.ts";
 import { counted, formatCount, oneLine } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
@@ -53,7 +53,7 @@ export function MoveRunsAfterRollback({ from, count, onChange }: MoveBackProps) 
     try {
       let after: string | undefined;
       do {
-        const { invocations, remaining, next } = await moveRunsAfterRollback(from, {
+        const { invocations, remaining, next } = await moveInvocationsBack(from, {
           ...options,
           after,
         });

@@ -1,8 +1,8 @@
 import { useSignal } from "@preact/signals";
 import type { ReplayReport } from "#core/api-types/replay-check";
 import { startOperation } from "../../api/operations.ts";
-import { replayCalls } from "../../api/services.ts";
-import { setQuery } from "../../frame/router.ts";
+import { runReplayCheck } from "../../api/services.ts";
+import { updateUrlQuery } from "../../frame/router.ts";
 import { counted } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 import { ReplayReportView } from "./replay-check.tsx";
@@ -18,13 +18,13 @@ interface MoveRunsProps {
  * Moves the runs of an old deployment to the newest code. A replay first checks whether they can
  * continue there, and the user may move them regardless.
  */
-export function MoveRuns({ from, count, successors }: MoveRunsProps) {
+export function MoveRunsToNewestCode({ from, count, successors }: MoveRunsProps) {
   const reports = useSignal<readonly ReplayReport[]>([]);
   const check = async (): Promise<void> => {
     const found: ReplayReport[] = [];
     // Check one deployment after another: a node runs only two replay checks at a time.
     for (const [deployment, services] of successors) {
-      found.push(await replayCalls({ deployment, services }));
+      found.push(await runReplayCheck({ deployment, services }));
     }
     reports.value = found;
   };
@@ -32,7 +32,7 @@ export function MoveRuns({ from, count, successors }: MoveRunsProps) {
     const words = `unfinished deployment:${from}`;
     const { id } = await startOperation({ verb: "resume", show: words, deployment: "latest" });
     reports.value = [];
-    setQuery({ operation: id });
+    updateUrlQuery({ operation: id });
   };
   if (reports.value.length === 0)
     return <ActionButton name="Move to the newest code…" run={check} />;

@@ -2,8 +2,8 @@ import { type Signal, useSignal } from "@preact/signals";
 import { describeExpiryForecast } from "#core/api-types/expiry";
 import type { RegisteredDeployment } from "#core/api-types/registry";
 import {
+  completeExpiryForecasts,
   type DeploymentAddress,
-  forecastExpiry,
   type GradualReleaseOptions,
   registerDeployment,
 } from "../../api/services.ts";
@@ -26,7 +26,7 @@ type Stage =
   | { readonly kind: "problem"; readonly problem: string };
 
 /** The form that registers a deployment. It first shows the result of a dry run. */
-export function Register({ onDone }: { readonly onDone: () => void }) {
+export function RegisterDeploymentForm({ onDone }: { readonly onDone: () => void }) {
   const stage = useSignal<Stage>({ kind: "idle" });
   const isLambda = useSignal(false);
   const ask = async (
@@ -37,7 +37,9 @@ export function Register({ onDone }: { readonly onDone: () => void }) {
     stage.value = { kind: "asks" };
     try {
       const reply = await registerDeployment(address, releaseOptions, isDryRun);
-      const expiry = isDryRun ? (await forecastExpiry(reply)).map(describeExpiryForecast) : [];
+      const expiry = isDryRun
+        ? (await completeExpiryForecasts(reply)).map(describeExpiryForecast)
+        : [];
       stage.value = isDryRun
         ? { kind: "found", address, releaseOptions, reply, expiry }
         : { kind: "idle" };

@@ -6,7 +6,7 @@ import {
   type ReplayReport,
 } from "#core/api-types/replay-check";
 import { traitsOfStepKind } from "#core/journal/step-kinds";
-import { type ReplayCheckTarget, replayCalls } from "../../api/services.ts";
+import { type ReplayCheckTarget, runReplayCheck } from "../../api/services.ts";
 import { linkTo } from "../../frame/router.ts";
 import { counted, escapeInvisible, shortId } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
@@ -24,7 +24,7 @@ export function ReplayCheck({
   const report = useSignal<ReplayReport | undefined>(undefined);
   const run = async (): Promise<void> => {
     report.value = undefined;
-    report.value = await replayCalls(code);
+    report.value = await runReplayCheck(code);
   };
   return (
     <div class="replay">

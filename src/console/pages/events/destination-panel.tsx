@@ -2,7 +2,7 @@ import type { EventRule } from "#core/api-types/events";
 import { resendDeadLetters, sendTestEvent } from "../../api/events.ts";
 import { startOperation } from "../../api/operations.ts";
 import { linkTo, navigate } from "../../frame/router.ts";
-import { describeTriggers } from "../../model/event-rule.ts";
+import { describeEventRuleTriggers } from "../../model/event-rule.ts";
 import { counted, escapeInvisible, formatCount } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 import { type DestinationStats, destinationAddressOf } from "./deliveries.ts";
@@ -33,7 +33,7 @@ export function DestinationPanel(
         <dd>
           {rules.map((rule) => (
             <p key={rule.name}>
-              the rule <b>{rule.name}</b>, when {describeTriggers(rule)}
+              the rule <b>{rule.name}</b>, when {describeEventRuleTriggers(rule)}
             </p>
           ))}
           handlers that call <code>{service}</code>

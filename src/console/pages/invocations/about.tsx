@@ -3,15 +3,18 @@ import type { PayloadSummary as AboutRow } from "#core/api-types/lists";
 import { findMatchRanges, printFilterWord, type TextPattern } from "#core/filter-words/index";
 import { linkTo } from "../../frame/router.ts";
 import { oneLine } from "../../model/format.ts";
-import { type PayloadPair, parsePayloadPairs } from "../../model/payload-pairs.ts";
+import { type PayloadNameValue, parsePayloadNameValues } from "../../model/payload-pairs.ts";
 
 /** Props with the search patterns to highlight. */
-export interface SearchProps {
+export interface HighlightProps {
   readonly searched?: readonly TextPattern[] | undefined;
 }
 
 /** Shows user-supplied text with the search matches highlighted. */
-export function HighlightedText({ text, searched = [] }: { readonly text: string } & SearchProps) {
+export function HighlightedText({
+  text,
+  searched = [],
+}: { readonly text: string } & HighlightProps) {
   const ends = [0, ...findMatchRanges(text, searched).flat(), text.length];
   return (
     <>
@@ -30,7 +33,7 @@ export function HighlightedText({ text, searched = [] }: { readonly text: string
 export function NameValuePairs({
   pairs,
   searched,
-}: { readonly pairs: readonly PayloadPair[] } & SearchProps) {
+}: { readonly pairs: readonly PayloadNameValue[] } & HighlightProps) {
   return (
     <>
       {pairs.map(({ name, value }, index) => (
@@ -53,12 +56,12 @@ export function NameValuePairs({
 export function BusinessFields({
   of,
   searched = [],
-}: { readonly of: Partial<AboutRow> } & SearchProps) {
+}: { readonly of: Partial<AboutRow> } & HighlightProps) {
   const { about = [], input, found } = of;
-  const own = about.length > 0 ? about : input ? parsePayloadPairs(input) : [];
-  const has = ({ name, value }: PayloadPair) =>
+  const own = about.length > 0 ? about : input ? parsePayloadNameValues(input) : [];
+  const has = ({ name, value }: PayloadNameValue) =>
     findMatchRanges(`${name} ${value}`, searched).length > 0;
-  const hits = found?.in === "input" ? [...own, ...parsePayloadPairs(found.text)] : [];
+  const hits = found?.in === "input" ? [...own, ...parsePayloadNameValues(found.text)] : [];
   const hit = hits.find(has);
   const others = own.filter((pair) => pair !== hit);
   const pairs = hit === undefined || hit === own[0] ? own : others.toSpliced(1, 0, hit);
@@ -69,7 +72,7 @@ export function BusinessFields({
 export function BusinessFieldTags({
   about,
   searched,
-}: { readonly about: AboutRow["about"] | undefined } & SearchProps) {
+}: { readonly about: AboutRow["about"] | undefined } & HighlightProps) {
   return (
     <div class="about-tags">
       {about?.map(({ name, value }) => (

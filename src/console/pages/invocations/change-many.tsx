@@ -6,10 +6,10 @@ import type {
   BulkOperationVerb,
 } from "#core/api-types/bulk";
 import { previewOperation, startOperation } from "../../api/operations.ts";
-import { setQuery } from "../../frame/router.ts";
+import { updateUrlQuery } from "../../frame/router.ts";
 import { counted, formatCount } from "../../model/format.ts";
 import { StateIcon } from "../../parts/state-icon.tsx";
-import { Target } from "../../parts/target.tsx";
+import { CallTargetLabel } from "../../parts/target.tsx";
 
 const VERBS: readonly (readonly [BulkOperationVerb, string, string])[] = [
   ["resume", "Resume", "tried again now, or continued after a pause"],
@@ -53,7 +53,7 @@ export function BulkOperationForm({ selection, onClose }: ChangeManyProps) {
     attempt(async () => {
       const { id } = await startOperation({ ...body, at_most: matching });
       onClose();
-      setQuery({ operation: id });
+      updateUrlQuery({ operation: id });
     });
   const [, name = "", meaning = ""] = VERBS.find(([each]) => each === verb.value) ?? [];
   return (
@@ -118,7 +118,7 @@ function Preview({ preview, name, start }: PreviewProps) {
         ))}
         {examples.map((example) => (
           <li key={example.id}>
-            <StateIcon state={example.state} /> <Target of={example} />
+            <StateIcon state={example.state} /> <CallTargetLabel of={example} />
           </li>
         ))}
         {rest > examples.length && (

@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import { useRef } from "preact/hooks";
 import { useShortcuts } from "../../frame/keys.ts";
-import { setQuery } from "../../frame/router.ts";
+import { updateUrlQuery } from "../../frame/router.ts";
 import { oneLine } from "../../model/format.ts";
 import {
   normalizeFilter,
@@ -14,7 +14,7 @@ import { FilterSuggestions } from "./word-help.tsx";
 
 /** Navigates to the list of runs that match these filter words. */
 export function applyRunFilter(words: string): void {
-  setQuery({ show: normalizeFilter(words, Date.now()), at: undefined }, false);
+  updateUrlQuery({ show: normalizeFilter(words, Date.now()), at: undefined }, false);
 }
 
 interface FilterFieldProps {

@@ -2,17 +2,17 @@ import type { Signal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { ListedInvocation } from "#core/api-types/lists";
 import { useShortcuts } from "../../frame/keys.ts";
-import { currentView, linkTo, navigate, setQuery } from "../../frame/router.ts";
+import { currentView, linkTo, navigate, updateUrlQuery } from "../../frame/router.ts";
 import { formatAge, formatDuration, oneLine, shortenIds } from "../../model/format.ts";
-import { parsePayloadPairs } from "../../model/payload-pairs.ts";
+import { parsePayloadNameValues } from "../../model/payload-pairs.ts";
 import { VirtualRows } from "../../parts/rows.tsx";
 import { isNarrow } from "../../parts/screen.ts";
 import { StateIcon } from "../../parts/state-icon.tsx";
-import { Target } from "../../parts/target.tsx";
+import { CallTargetLabel } from "../../parts/target.tsx";
 import { formatTime, now } from "../../parts/time.tsx";
-import { BusinessFields, HighlightedText, NameValuePairs, type SearchProps } from "./about.tsx";
+import { BusinessFields, HighlightedText, type HighlightProps, NameValuePairs } from "./about.tsx";
 
-interface InvocationTableProps extends SearchProps {
+interface InvocationTableProps extends HighlightProps {
   readonly rows: readonly ListedInvocation[];
   readonly hasMore: boolean;
   readonly readOn: () => Promise<void>;
@@ -65,7 +65,7 @@ export function InvocationTable(props: InvocationTableProps) {
       head={isNarrow.value ? undefined : head}
       headHeight={ROW}
       chosen={chosen}
-      choose={({ id }) => setQuery({ at: id })}
+      choose={({ id }) => updateUrlQuery({ at: id })}
       open={({ id }) => navigate(linkTo(["invocations", id]))}
       onShown={(first, end) => {
         if (isRead !== undefined) isRead.value = first > 0 || chosen > 0;
@@ -86,7 +86,7 @@ export function InvocationTable(props: InvocationTableProps) {
   );
 }
 
-interface RowProps extends SearchProps {
+interface RowProps extends HighlightProps {
   readonly row: ListedInvocation;
 }
 
@@ -97,7 +97,10 @@ function InvocationRow({ row, searched, isPicked }: RowProps & { readonly isPick
       <span class="what">
         {isPicked ? <b class="picked">✓</b> : <StateIcon state={state} />}
         <a href={linkTo(["invocations", id])} tabIndex={-1}>
-          <Target of={row} write={(text) => <HighlightedText text={text} searched={searched} />} />
+          <CallTargetLabel
+            of={row}
+            write={(text) => <HighlightedText text={text} searched={searched} />}
+          />
         </a>
       </span>
       <span class="about users">
@@ -125,7 +128,7 @@ function Says({ row, searched }: RowProps) {
   if (state === "succeeded" && result && result !== "null") {
     return (
       <NameValuePairs
-        pairs={parsePayloadPairs(found?.in === "result" ? found.text : result)}
+        pairs={parsePayloadNameValues(found?.in === "result" ? found.text : result)}
         searched={searched}
       />
     );

@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import { useEffect, useLayoutEffect, useMemo } from "preact/hooks";
 import type { InvocationList } from "#core/api-types/lists";
 import { useShortcuts } from "../../frame/keys.ts";
-import { currentView, linkTo, setQuery } from "../../frame/router.ts";
+import { currentView, linkTo, updateUrlQuery } from "../../frame/router.ts";
 import { toggle } from "../../frame/toggle.ts";
 import { counted, formatCount } from "../../model/format.ts";
 import {
@@ -21,10 +21,10 @@ import { RunPage } from "../run/run-page.tsx";
 import { BulkOperationForm } from "./change-many.tsx";
 import { FilterField } from "./filter-field.tsx";
 import { InvocationTable } from "./invocation-table.tsx";
-import { ListTitle, SortSelect, StateBar } from "./list-head.tsx";
-import { OperationLine } from "./operation-line.tsx";
+import { ListTitle, SortSelect, StateFilterBar } from "./list-head.tsx";
+import { BulkOperationProgress } from "./operation-line.tsx";
 import { RunPreview } from "./run-preview.tsx";
-import { useList } from "./use-list.ts";
+import { useRunList } from "./use-list.ts";
 
 /** The sparkline is shown only with more data points than this. */
 const BARS_MIN = 12;
@@ -43,7 +43,7 @@ function useFilter(): string {
   const given = currentView.value.query.get("show") ?? "";
   const filter = useMemo(() => normalizeFilter(given, Date.now()), [given]);
   useEffect(() => {
-    if (filter !== given) setQuery({ show: filter });
+    if (filter !== given) updateUrlQuery({ show: filter });
   }, [given]);
   return filter;
 }
@@ -56,7 +56,7 @@ function InvocationListPage() {
   const picked = useSignal<ReadonlySet<string>>(new Set());
   const isChanging = useSignal(false);
   const isRead = useSignal(false);
-  const list = useList({ words: filter, sort, isRead });
+  const list = useRunList({ words: filter, sort, isRead });
   const { answer, rows, waiting, problem } = list;
   useEffect(() => {
     picked.value = new Set();
@@ -66,11 +66,12 @@ function InvocationListPage() {
   // first result may change until it is complete.
   const first = answer?.indexing === null ? rows[0] : undefined;
   useLayoutEffect(() => {
-    if (searched.length > 0 && at === null && !isNarrow.value && first) setQuery({ at: first.id });
+    if (searched.length > 0 && at === null && !isNarrow.value && first)
+      updateUrlQuery({ at: first.id });
   }, [filter, first === undefined]);
   const ids = [...picked.value];
   const leave = (): void => {
-    if (!isChanging.value && ids.length === 0) setQuery({ at: undefined });
+    if (!isChanging.value && ids.length === 0) updateUrlQuery({ at: undefined });
     isChanging.value = false;
     picked.value = new Set();
   };
@@ -109,14 +110,14 @@ function InvocationListPage() {
         {counts.length > BARS_MIN && <Sparkline counts={counts} label="When Stet accepted them" />}
         <SortSelect sort={sort} />
       </FilterField>
-      {problem === undefined && <StateBar words={words} answer={answer} />}
+      {problem === undefined && <StateFilterBar words={words} answer={answer} />}
       <IndexingNotice indexing={answer?.indexing ?? null} />
       <LoadStatus problem={problem} {...(answer === undefined ? { waitsFor: "runs" } : {})} />
       {answer?.search_notice !== undefined &&
         words.some(({ term }) => term?.field === "contains") && (
           <p class="notice">{answer.search_notice}</p>
         )}
-      {operation !== null && <OperationLine key={operation} id={operation} />}
+      {operation !== null && <BulkOperationProgress key={operation} id={operation} />}
       {isChanging.value && (
         <BulkOperationForm
           key={`${filter} ${ids.length}`}

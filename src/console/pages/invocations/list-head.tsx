@@ -6,10 +6,10 @@ import {
   type InvocationDisplayState,
   type InvocationSortOrder,
 } from "#core/filter-words/index";
-import { setQuery } from "../../frame/router.ts";
+import { updateUrlQuery } from "../../frame/router.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
 import {
-  allowsState,
+  filterAllowsState,
   type RunFilterWord,
   searchPatternsOf,
   withStateFilter,
@@ -25,7 +25,7 @@ interface HeadProps {
 export function ListTitle({ words, answer }: HeadProps) {
   if (answer === undefined) return <h1 class="soft">Runs</h1>;
   const { count, total } = answer;
-  const [state, ...others] = INVOCATION_STATES.filter((each) => allowsState(words, each));
+  const [state, ...others] = INVOCATION_STATES.filter((each) => filterAllowsState(words, each));
   const [text, ...more] = searchPatternsOf(words);
   const hasOthers = words.some(({ term }) => term?.field !== "state" || others.length > 0);
   const verb = text === undefined || more.length > 0 ? hasOthers && "match" : "contain";
@@ -66,20 +66,20 @@ const ORDER: readonly InvocationDisplayState[] = [
 ];
 
 /** Shows the number of runs in each state. Clicking a segment filters by its state. */
-export function StateBar({ words, answer }: HeadProps) {
+export function StateFilterBar({ words, answer }: HeadProps) {
   const counts = answer?.states ?? {};
   const states = ORDER.filter((state) => counts[state]);
   if (answer !== undefined && states.length === 0) return null;
   const most = Math.max(...Object.values(counts));
   const isOnly = (state: InvocationDisplayState) =>
-    ORDER.every((each) => allowsState(words, each) === (each === state));
+    ORDER.every((each) => filterAllowsState(words, each) === (each === state));
   return (
     <div class="facets" role="group" aria-label="States">
       {states.map((state) => (
         <button
           type="button"
           key={state}
-          class={allowsState(words, state) ? "tinted" : "off"}
+          class={filterAllowsState(words, state) ? "tinted" : "off"}
           data-state={state}
           aria-pressed={isOnly(state)}
           // The square root keeps a few failures visible beside a million successes.
@@ -109,7 +109,10 @@ export function SortSelect({ sort }: { readonly sort: string | undefined }) {
       value={sort ?? INVOCATION_SORT_ORDERS[0]}
       onChange={(event) => {
         const { value } = event.currentTarget;
-        setQuery({ sort: value === INVOCATION_SORT_ORDERS[0] ? undefined : value, at: undefined });
+        updateUrlQuery({
+          sort: value === INVOCATION_SORT_ORDERS[0] ? undefined : value,
+          at: undefined,
+        });
       }}
     >
       {INVOCATION_SORT_ORDERS.map((each) => (

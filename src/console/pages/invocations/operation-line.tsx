@@ -1,7 +1,7 @@
 import type { BulkOperationStatus } from "#core/api-types/bulk";
 import { getOperation, stopOperation } from "../../api/operations.ts";
 import { useResource } from "../../frame/resource.ts";
-import { linkTo, setQuery } from "../../frame/router.ts";
+import { linkTo, updateUrlQuery } from "../../frame/router.ts";
 import { formatCount } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
@@ -10,7 +10,7 @@ const EVERY_MS = 500;
 const OVER = new Set(["done", "stopped", "failed"]);
 
 /** Shows the progress of a bulk operation, and why runs were refused. */
-export function OperationLine({ id }: { readonly id: string }) {
+export function BulkOperationProgress({ id }: { readonly id: string }) {
   const { state, refresh } = useResource(
     id,
     (signal) => getOperation(id, signal),
@@ -28,7 +28,11 @@ export function OperationLine({ id }: { readonly id: string }) {
         <progress max={Math.max(1, matching)} value={tried} />
         {formatCount(tried)} of {formatCount(matching)}
         {OVER.has(value.state) ? (
-          <button type="button" class="plain" onClick={() => setQuery({ operation: undefined })}>
+          <button
+            type="button"
+            class="plain"
+            onClick={() => updateUrlQuery({ operation: undefined })}
+          >
             Close
           </button>
         ) : (

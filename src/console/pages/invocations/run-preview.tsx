@@ -2,9 +2,9 @@ import { useEffect } from "preact/hooks";
 import type { ListedInvocation } from "#core/api-types/lists";
 import type { InvocationView } from "#core/api-types/views";
 import type { TextPattern } from "#core/filter-words/index";
-import { getRunExcerpt, type RunExcerpt } from "../../api/run-excerpt.ts";
+import { getInvocationPreview, type InvocationPreview } from "../../api/run-excerpt.ts";
 import { useResource } from "../../frame/resource.ts";
-import { linkTo, setQuery } from "../../frame/router.ts";
+import { linkTo, updateUrlQuery } from "../../frame/router.ts";
 import {
   escapeInvisible,
   formatAge,
@@ -15,12 +15,12 @@ import {
 import type { Payload } from "../../model/step.ts";
 import { LoadStatus, SentenceParts } from "../../parts/sentence.tsx";
 import { StateIcon } from "../../parts/state-icon.tsx";
-import { Target } from "../../parts/target.tsx";
+import { CallTargetLabel } from "../../parts/target.tsx";
 import { now, Time } from "../../parts/time.tsx";
 import { objectFilterOf } from "../objects/lock-queue.tsx";
-import { CompleteWait } from "../run/complete-wait.tsx";
+import { CompleteWaitForm } from "../run/complete-wait.tsx";
 import { RunActions } from "../run/run-actions.tsx";
-import { BusinessFieldTags, HighlightedText, type SearchProps } from "./about.tsx";
+import { BusinessFieldTags, HighlightedText, type HighlightProps } from "./about.tsx";
 
 interface RunPreviewProps {
   readonly id: string;
@@ -37,7 +37,7 @@ const TITLE_CHARACTERS = 60;
 export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps) {
   const { state, refresh } = useResource(
     `${id} ${seesPayloads}`,
-    (signal) => getRunExcerpt(id, seesPayloads, signal),
+    (signal) => getInvocationPreview(id, seesPayloads, signal),
     ({ run }) => (run.ended_at === null ? RENEW_MS : undefined),
   );
   const { value, problem } = state.value;
@@ -53,7 +53,7 @@ export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps)
   return (
     <aside class="sheet detail preview" aria-label="Selected run" aria-busy={!glimpse && !problem}>
       <header>
-        <h2>{known && <Target of={known} charactersMax={TITLE_CHARACTERS} />}</h2>
+        <h2>{known && <CallTargetLabel of={known} charactersMax={TITLE_CHARACTERS} />}</h2>
         <a class="button" href={linkTo(["invocations", id])}>
           Open <kbd>Enter</kbd>
         </a>
@@ -61,7 +61,7 @@ export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps)
           type="button"
           aria-label="Close"
           title="Esc"
-          onClick={() => setQuery({ at: undefined })}
+          onClick={() => updateUrlQuery({ at: undefined })}
         >
           ×
         </button>
@@ -73,7 +73,7 @@ export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps)
             <>
               {" by "}
               <a href={linkTo(["invocations", run.called_by.id])}>
-                <Target of={run.called_by} />
+                <CallTargetLabel of={run.called_by} />
               </a>
             </>
           )}
@@ -90,7 +90,7 @@ export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps)
           <SentenceParts parts={run.sentence} tone="plain" />
           <KeyQueue run={run} />
           <Steps {...glimpse} />
-          {wait && <CompleteWait key={id} id={id} wait={wait} />}
+          {wait && <CompleteWaitForm key={id} id={id} wait={wait} />}
         </div>
       )}
       {glimpse && run && (
@@ -128,7 +128,7 @@ function KeyQueue({ run }: { readonly run: InvocationView }) {
 }
 
 /** Shows the last steps of a run, each with a bar for its duration. */
-function Steps({ run, steps, hasEarlierSteps }: RunExcerpt) {
+function Steps({ run, steps, hasEarlierSteps }: InvocationPreview) {
   const untilMs = run.ended_at === null ? now.value : Date.parse(run.ended_at);
   const startMs = steps[0]?.startMs ?? 0;
   const spanMs = Math.max(1, ...steps.map(({ endMs = untilMs }) => endMs - startMs));
@@ -162,7 +162,7 @@ function Steps({ run, steps, hasEarlierSteps }: RunExcerpt) {
   );
 }
 
-interface ExcerptProps extends SearchProps {
+interface ExcerptProps extends HighlightProps {
   readonly title: string;
   readonly payload: Payload | undefined;
 }

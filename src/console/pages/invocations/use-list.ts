@@ -13,7 +13,7 @@ interface ListOptions {
 }
 
 /** Loads a live list of runs, and holds back new rows while the user is reading it. */
-export function useList({ words, sort, isRead }: ListOptions) {
+export function useRunList({ words, sort, isRead }: ListOptions) {
   const { state } = useResource(
     `${words}\n${sort}`,
     (signal, known: InvocationList | undefined) =>

@@ -7,7 +7,7 @@ import {
 } from "../../api/flow-control.ts";
 import { useShortcuts } from "../../frame/keys.ts";
 import { useResource } from "../../frame/resource.ts";
-import { currentView, linkTo, setQuery } from "../../frame/router.ts";
+import { currentView, linkTo, updateUrlQuery } from "../../frame/router.ts";
 import { counted, formatCount, oneLine } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 import { EmptyState, PageHead } from "../../parts/page-head.tsx";
@@ -15,7 +15,7 @@ import { LoadStatus } from "../../parts/sentence.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Warnings } from "../../parts/warnings.tsx";
 import { QueueTable } from "./queue-table.tsx";
-import { RulePanel, UsageMeter } from "./rule-panel.tsx";
+import { ConcurrencyUsageMeter, RulePanel } from "./rule-panel.tsx";
 import { QuotaUsageMeter, RuleUsage } from "./rule-usage.tsx";
 
 const EVERY_MS = 2_000;
@@ -38,7 +38,7 @@ export function LimitsPage() {
     warnings.value = texts;
     refresh();
   };
-  const add = () => setQuery({ rule: undefined, new: "yes" });
+  const add = () => updateUrlQuery({ rule: undefined, new: "yes" });
   useShortcuts([{ key: "n", does: "add a rule", run: add }]);
   const { value, problem } = state.value;
   if (value === undefined) return <LoadStatus problem={problem} waitsFor="limits" isPage />;
@@ -72,7 +72,7 @@ export function LimitsPage() {
               keyOf={({ pattern }) => pattern}
               stateOf={(rule) => (usageOf(rule, value).held > 0 ? "failing" : undefined)}
               chosen={chosen}
-              choose={({ pattern }) => setQuery({ rule: pattern, new: undefined })}
+              choose={({ pattern }) => updateUrlQuery({ rule: pattern, new: undefined })}
               columns={columnsOf(value)}
             />
           )}
@@ -128,7 +128,7 @@ function InUse({
   return (
     <>
       {(concurrency !== undefined || names.length === 0) && (
-        <UsageMeter rule={rule} running={running} waiting={held} />
+        <ConcurrencyUsageMeter rule={rule} running={running} waiting={held} />
       )}
       {names.map((name) => {
         const { used = 0, count = 1 } = amounts?.find((each) => each.name === name) ?? {};

@@ -1,6 +1,6 @@
 import { deleteRule, type FlowRule, putRule, type RuleUsageRow } from "../../api/flow-control.ts";
 import { focusOnMount } from "../../frame/focus.ts";
-import { setQuery } from "../../frame/router.ts";
+import { updateUrlQuery } from "../../frame/router.ts";
 import { escapeInvisible, formatCount } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 import { Form } from "../../parts/form.tsx";
@@ -24,7 +24,7 @@ export function RulePanel({ rule, usages, onChange }: RulePanelProps) {
       { disabled: false, ...rule, pattern, concurrency, description },
       readFlowFields(text),
     );
-    setQuery({ rule: pattern, new: undefined });
+    updateUrlQuery({ rule: pattern, new: undefined });
     onChange(warnings);
   };
   const used = usages.filter(({ pattern, name }) => pattern === rule?.pattern && name);
@@ -39,7 +39,7 @@ export function RulePanel({ rule, usages, onChange }: RulePanelProps) {
           {used.map((usage) => [
             <dt key={usage.name}>{usage.name}</dt>,
             <dd key={`${usage.name} `}>
-              <UsageMeter rule={rule} {...usage} />
+              <ConcurrencyUsageMeter rule={rule} {...usage} />
               {usage.waiting > 0 && (
                 <span class="soft">, {formatCount(usage.waiting)} waiting</span>
               )}
@@ -116,7 +116,11 @@ interface UsageProps extends Pick<RuleUsageRow, "running" | "waiting"> {
   readonly rule: FlowRule;
 }
 
-export function UsageMeter({ rule: { concurrency, disabled }, running, waiting }: UsageProps) {
+export function ConcurrencyUsageMeter({
+  rule: { concurrency, disabled },
+  running,
+  waiting,
+}: UsageProps) {
   if (disabled || concurrency === undefined) {
     return <span class="soft">{disabled ? "disabled" : "any number"}</span>;
   }

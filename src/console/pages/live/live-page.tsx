@@ -2,16 +2,16 @@ import { useSignal } from "@preact/signals";
 import type { InvocationList } from "#core/api-types/lists";
 import { printFilterWord } from "#core/filter-words/index";
 import { listInvocations } from "../../api/invocations.ts";
-import { getTraffic } from "../../api/summary.ts";
+import { getServiceTraffic } from "../../api/summary.ts";
 import { useShortcuts } from "../../frame/keys.ts";
 import { livePollPauseMs } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
-import { currentView, linkTo, setQuery } from "../../frame/router.ts";
+import { currentView, linkTo, updateUrlQuery } from "../../frame/router.ts";
 import { counted, formatDuration, oneLine } from "../../model/format.ts";
 import { sum } from "../../model/issues.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { StateIcon } from "../../parts/state-icon.tsx";
-import { Target } from "../../parts/target.tsx";
+import { CallTargetLabel } from "../../parts/target.tsx";
 import { Time } from "../../parts/time.tsx";
 import { BusinessFields } from "../invocations/about.tsx";
 import { IndexingNotice } from "../now/indexing.tsx";
@@ -21,7 +21,7 @@ const ARRIVALS_SHOWN = 40;
 
 /** The live page: shows calls as they arrive, and a map of the traffic between services. */
 export function LivePage() {
-  const { value, problem } = useResource("traffic", getTraffic, livePollPauseMs).state.value;
+  const { value, problem } = useResource("traffic", getServiceTraffic, livePollPauseMs).state.value;
   if (value === undefined) return <LoadStatus problem={problem} waitsFor="the traffic" isPage />;
   const { routes, indexing } = value;
   const calls = sum(routes.map((route) => route.calls));
@@ -74,7 +74,7 @@ function Arrivals({ service }: { readonly service: string | null }) {
       <header class="buttons">
         <h2 class="users">Latest calls{service !== null && ` to ${oneLine(service)}`}</h2>
         {service !== null && (
-          <button type="button" onClick={() => setQuery({ service: undefined })}>
+          <button type="button" onClick={() => updateUrlQuery({ service: undefined })}>
             All services
           </button>
         )}
@@ -90,7 +90,7 @@ function Arrivals({ service }: { readonly service: string | null }) {
             <a href={linkTo(["invocations", row.id])} title={oneLine(row.sentence)}>
               <StateIcon state={row.state} />
               <span class="users">
-                <Target of={row} /> <BusinessFields of={row} />
+                <CallTargetLabel of={row} /> <BusinessFields of={row} />
               </span>
               <span class="soft">
                 {row.ended_at === null ? row.state : formatDuration(row.took_ms ?? 0)}

@@ -4,9 +4,9 @@ import { formatCount, oneLine } from "../../model/format.ts";
 import { sum } from "../../model/issues.ts";
 import {
   callerNodeIdOf,
-  layOutMap,
-  type MapNode,
-  type MapPosition,
+  layOutServiceMap,
+  type ServiceMapNode,
+  type ServiceMapPosition,
   waypointsBetween,
 } from "../../model/service-map.ts";
 import { isNarrow } from "../../parts/screen.ts";
@@ -32,7 +32,7 @@ const SOURCES: Readonly<Record<string, string>> = {
  * are blocked.
  */
 export function ServiceMap({ routes, chosen }: ServiceMapProps) {
-  const nodes = layOutMap(routes);
+  const nodes = layOutServiceMap(routes);
   const columns = Map.groupBy(nodes.values(), ({ column }) => column);
   const rows = Math.max(...[...columns.values()].map(({ length }) => length));
   const width = 100 / (columns.size - 1 + BOX);
@@ -81,7 +81,7 @@ function byUrgency(left: TrafficRoute, right: TrafficRoute): number {
 }
 
 /** Returns an SVG path with curves between columns and straight lines across them. */
-function pathOf(way: readonly MapPosition[], width: number): string {
+function pathOf(way: readonly ServiceMapPosition[], width: number): string {
   const bend = (width * (1 - BOX)) / 2;
   const parts = way.map(({ column, height }, index) => {
     const [left, right, y] = [column * width, (column + BOX) * width, height * 100];
@@ -93,11 +93,16 @@ function pathOf(way: readonly MapPosition[], width: number): string {
   return parts.join("");
 }
 
-function nameOf({ id }: MapNode): string {
+function nameOf({ id }: ServiceMapNode): string {
   return SOURCES[id] ?? oneLine(id);
 }
 
-function Box({ node, width, routes, chosen }: ServiceMapProps & { node: MapNode; width: number }) {
+function Box({
+  node,
+  width,
+  routes,
+  chosen,
+}: ServiceMapProps & { node: ServiceMapNode; width: number }) {
   const { id, column, height } = node;
   const isSource = id.startsWith("/");
   const own = routes.filter((route) => (isSource ? callerNodeIdOf(route) : route.to) === id);

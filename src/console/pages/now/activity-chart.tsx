@@ -1,6 +1,6 @@
 import type { CountSeries, InvocationSummary } from "#core/api-types/lists";
 import type { StartPageOutlook } from "#core/api-types/overview";
-import { currentView, linkTo, setQuery } from "../../frame/router.ts";
+import { currentView, linkTo, updateUrlQuery } from "../../frame/router.ts";
 import { counted, formatCount, formatShare, oneLine } from "../../model/format.ts";
 import { sum } from "../../model/issues.ts";
 import { StateIcon } from "../../parts/state-icon.tsx";
@@ -98,7 +98,7 @@ function Past({ summary }: Pick<ActivityChartProps, "summary">) {
           type="button"
           class="plain"
           title={`Show the last ${isDay ? "hour" : "24 hours"}`}
-          onClick={() => setQuery({ past: isDay ? "hour" : "day" })}
+          onClick={() => updateUrlQuery({ past: isDay ? "hour" : "day" })}
         >
           {isDay ? "24 hours" : "hour"}
         </button>

@@ -1,12 +1,12 @@
 import { useSignal } from "@preact/signals";
 import type { ComponentChildren } from "preact";
 import type { ServiceReply } from "#core/api-types/registry";
-import { callHandler, getIngress } from "../../api/calls.ts";
+import { callHandler, getIngressAddress } from "../../api/calls.ts";
 import { listServices } from "../../api/services.ts";
 import { copyText } from "../../frame/copy.ts";
 import { useResource } from "../../frame/resource.ts";
-import { API, linkTo } from "../../frame/router.ts";
-import { exampleOf } from "../../model/example-of.ts";
+import { ADMIN_API_BASE_URL, linkTo } from "../../frame/router.ts";
+import { exampleJsonOfSchema } from "../../model/example-of.ts";
 import { counted, escapeInvisible } from "../../model/format.ts";
 import { printCurl } from "../../model/print-call.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
@@ -21,7 +21,7 @@ const REGISTER = "stet deployments register http://localhost:9080";
  */
 export function GettingStartedGuide({ children }: { readonly children?: ComponentChildren }) {
   const services = useResource("services", listServices, () => EVERY_MS).state.value.value;
-  const ingress = useResource("ingress", getIngress).state.value.value;
+  const ingress = useResource("ingress", getIngressAddress).state.value.value;
   const call = services && firstCallOf(services);
   const hasServices = (services?.length ?? 0) > 0;
   return (
@@ -45,7 +45,7 @@ export function GettingStartedGuide({ children }: { readonly children?: Componen
                   <a href={linkTo(["deployments"])}>Deployments</a>. No service yet?{" "}
                   <code>stet new</code> writes one.
                 </p>
-                <Command text={`${REGISTER} --admin ${API.href.slice(0, -1)}`} />
+                <Command text={`${REGISTER} --admin ${ADMIN_API_BASE_URL.href.slice(0, -1)}`} />
               </>
             )}
           </li>
@@ -81,7 +81,7 @@ function firstCallOf(services: readonly ServiceReply[]) {
     .filter(({ handler }) => handler.public);
   if (found === undefined) return undefined;
   const { service, handler } = found;
-  const example = exampleOf(handler.input_json_schema) || GREETING.input;
+  const example = exampleJsonOfSchema(handler.input_json_schema) || GREETING.input;
   return {
     service: service.name,
     key: service.ty === "Service" ? null : "first",

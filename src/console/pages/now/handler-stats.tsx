@@ -23,7 +23,7 @@ export function HandlerStats({ summary }: { readonly summary: InvocationSummary 
   const shown = handlers
     .slice(0, SHOWN)
     .sort((a, b) => a.service.localeCompare(b.service) || a.handler.localeCompare(b.handler));
-  const top = maxInProgress(shown);
+  const top = loadBarScaleOf(shown);
   return (
     <section>
       <h2 class="caption">Handlers, last {isDay ? "24 hours" : "hour"}</h2>
@@ -56,7 +56,7 @@ export function HandlerStats({ summary }: { readonly summary: InvocationSummary 
  * Returns the scale of the handlers' load bars: the highest number of runs in progress of any
  * handler, and at least 10.
  */
-export function maxInProgress(handlers: readonly HandlerSummary[]): number {
+export function loadBarScaleOf(handlers: readonly HandlerSummary[]): number {
   return Math.max(...handlers.map(openOf), 10);
 }
 

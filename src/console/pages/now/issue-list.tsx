@@ -1,6 +1,6 @@
 import { useSignal } from "@preact/signals";
 import { useShortcuts } from "../../frame/keys.ts";
-import { linkTo, navigate, setQuery } from "../../frame/router.ts";
+import { linkTo, navigate, updateUrlQuery } from "../../frame/router.ts";
 import { toggle } from "../../frame/toggle.ts";
 import { formatCount, oneLine } from "../../model/format.ts";
 import {
@@ -11,7 +11,7 @@ import {
 } from "../../model/issues.ts";
 import { StateIcon } from "../../parts/state-icon.tsx";
 import { runsLink } from "./activity-chart.tsx";
-import { Remedy } from "./remedies.tsx";
+import { PrimaryIssueAction } from "./remedies.tsx";
 import { TrendLine } from "./trend-line.tsx";
 
 interface IssueListProps {
@@ -47,7 +47,7 @@ export function IssueList({ issues, chosen }: IssueListProps) {
   const at = issues.indexOf(chosen);
   const move = (by: number): void => {
     const { fingerprint } = issues[at + by] ?? chosen;
-    setQuery({ cause: fingerprint });
+    updateUrlQuery({ cause: fingerprint });
     document.getElementById(fingerprint)?.focus();
   };
   useShortcuts([
@@ -84,7 +84,7 @@ function Row({ issue, isChosen }: { readonly issue: HealthIssue; readonly isChos
       aria-current={isChosen}
       onClick={({ target }) => {
         if ((target as Element).closest("a, button") !== null) return;
-        setQuery({ cause: fingerprint });
+        updateUrlQuery({ cause: fingerprint });
         document.querySelector(".now aside")?.scrollIntoView({ block: "nearest" });
       }}
     >
@@ -104,7 +104,9 @@ function Row({ issue, isChosen }: { readonly issue: HealthIssue; readonly isChos
       {isProblemCause(issue) && !issue.stalled && (
         <TrendLine counts={issue.history} label={describeTrend(issue)} />
       )}
-      <span class="remedy">{!isIssueKnownOrOver(issue) && <Remedy issue={issue} />}</span>
+      <span class="remedy">
+        {!isIssueKnownOrOver(issue) && <PrimaryIssueAction issue={issue} />}
+      </span>
     </li>
   );
 }

@@ -5,7 +5,7 @@ import { listInvocations } from "../../api/invocations.ts";
 import { markFailureCauseKnown } from "../../api/summary.ts";
 import { focusOnMount } from "../../frame/focus.ts";
 import { useResource } from "../../frame/resource.ts";
-import { linkTo, setQuery } from "../../frame/router.ts";
+import { linkTo, updateUrlQuery } from "../../frame/router.ts";
 import { toggle } from "../../frame/toggle.ts";
 import { counted, escapeInvisible, formatAge, formatCount, oneLine } from "../../model/format.ts";
 import {
@@ -20,7 +20,7 @@ import { ActionError } from "../../parts/action-error.tsx";
 import { Ago, now, Time } from "../../parts/time.tsx";
 import { ExampleRun } from "./example-run.tsx";
 import { IssueTitle, issueStateOf, linkToIssue } from "./issue-list.tsx";
-import { Remedies } from "./remedies.tsx";
+import { CauseActions } from "./remedies.tsx";
 
 interface IssuePanelProps {
   readonly issue: HealthIssue;
@@ -123,7 +123,7 @@ export function IssuePanel({ issue, changes, onMark }: IssuePanelProps) {
           <ExampleRun issue={issue} id={example} isHolder={cause?.state === "queued"} />
         )}
         <div class="buttons">
-          {cause !== undefined && <Remedies cause={cause} />}
+          {cause !== undefined && <CauseActions cause={cause} />}
           <a class="button" href={linkToIssue(issue)}>
             {cause === undefined ? "Open schedule" : "Show the runs"}
           </a>
@@ -159,7 +159,7 @@ function Note({ issue: { fingerprint, known }, onMark }: Omit<IssuePanelProps, "
   const mark = async (note: string | undefined): Promise<void> => {
     // Marking a problem as known moves it in the list. Put the problem in the URL, so that it stays
     // selected.
-    setQuery({ cause: fingerprint });
+    updateUrlQuery({ cause: fingerprint });
     await markFailureCauseKnown(fingerprint, note);
     isOpen.value = false;
     onMark();
@@ -170,7 +170,7 @@ function Note({ issue: { fingerprint, known }, onMark }: Omit<IssuePanelProps, "
     const open = (): void => {
       // Keep this problem selected, since another may move to the top while the user writes the
       // note.
-      setQuery({ cause: fingerprint });
+      updateUrlQuery({ cause: fingerprint });
       toggle(isOpen);
     };
     return (

@@ -11,7 +11,7 @@ import { headlineOf, listIssues } from "../../model/issues.ts";
 import { LoadStatus, ScreenReaderStatus } from "../../parts/sentence.tsx";
 import { formatMinute } from "../../parts/time.tsx";
 import { describeCluster, PauseNotice } from "../cluster/cluster-page.tsx";
-import { OperationLine } from "../invocations/operation-line.tsx";
+import { BulkOperationProgress } from "../invocations/operation-line.tsx";
 import { ActivityChart } from "./activity-chart.tsx";
 import { GettingStartedGuide } from "./first-start.tsx";
 import { HandlerStats } from "./handler-stats.tsx";
@@ -69,7 +69,7 @@ export function NowPage() {
       </header>
       {notices}
       <ActivityChart summary={value} outlook={outlook} />
-      {operation !== null && <OperationLine key={operation} id={operation} />}
+      {operation !== null && <BulkOperationProgress key={operation} id={operation} />}
       {shown !== undefined && (
         <div class="split">
           <IssueList issues={issues} chosen={shown} />

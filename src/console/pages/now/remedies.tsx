@@ -4,18 +4,18 @@ import type { BulkOperationBody } from "#core/api-types/bulk";
 import type { ProblemCause } from "#core/api-types/lists";
 import { changeInvocation } from "../../api/calls.ts";
 import { startOperation } from "../../api/operations.ts";
-import { linkTo, setQuery } from "../../frame/router.ts";
+import { linkTo, updateUrlQuery } from "../../frame/router.ts";
 import { formatCount } from "../../model/format.ts";
 import { type HealthIssue, isProblemCause } from "../../model/issues.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 
 function onAll(cause: ProblemCause, body: BulkOperationBody): () => Promise<void> {
   return async () =>
-    setQuery({ operation: (await startOperation({ ...body, show: cause.show })).id });
+    updateUrlQuery({ operation: (await startOperation({ ...body, show: cause.show })).id });
 }
 
 /** Shows the single most useful action for a problem, in its row of the list. */
-export function Remedy({ issue }: { readonly issue: HealthIssue }) {
+export function PrimaryIssueAction({ issue }: { readonly issue: HealthIssue }) {
   if (!isProblemCause(issue)) {
     return (
       <a class="button" href={linkTo(["schedules", issue.name])}>
@@ -37,7 +37,7 @@ export function Remedy({ issue }: { readonly issue: HealthIssue }) {
 }
 
 /** Shows, in the detail panel, all actions for the runs that share a failure cause. */
-export function Remedies({ cause }: { readonly cause: ProblemCause }) {
+export function CauseActions({ cause }: { readonly cause: ProblemCause }) {
   const { state, count, held_by } = cause;
   const all = count === 1 ? "it" : `all ${formatCount(count)}`;
   const resume = onAll(cause, { verb: "resume" });

@@ -11,7 +11,7 @@ import { parseObjectFilters } from "#core/model/services/object-filters";
 import { AdminApiError, isForbidden } from "../../api/client.ts";
 import { findObjects } from "../../api/object-lists.ts";
 import { useResource } from "../../frame/resource.ts";
-import { currentView, linkTo, linkToObject, navigate, setQuery } from "../../frame/router.ts";
+import { currentView, linkTo, linkToObject, navigate, updateUrlQuery } from "../../frame/router.ts";
 import { counted, oneLine, truncateMiddle } from "../../model/format.ts";
 import { PageHead } from "../../parts/page-head.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
@@ -87,7 +87,7 @@ async function ask(service: string, query: URLSearchParams, signal: AbortSignal)
 
 function Turn({ cursor, title }: { readonly cursor: string | undefined; readonly title: string }) {
   return (
-    <button type="button" onClick={() => setQuery({ cursor }, false)}>
+    <button type="button" onClick={() => updateUrlQuery({ cursor }, false)}>
       {title}
     </button>
   );
@@ -102,7 +102,7 @@ function Filters({ query }: { readonly query: URLSearchParams }) {
         event.preventDefault();
         const typed = new FormData(event.currentTarget);
         const [scope, where] = ["scope", "where"].map((name) => String(typed.get(name)).trim());
-        setQuery({ scope, where, cursor: undefined }, false);
+        updateUrlQuery({ scope, where, cursor: undefined }, false);
       }}
     >
       <input
@@ -163,7 +163,7 @@ function Heading({ field, sort }: { readonly field: string; readonly sort: strin
       <button
         type="button"
         class="users"
-        onClick={() => setQuery({ sort: next, cursor: undefined })}
+        onClick={() => updateUrlQuery({ sort: next, cursor: undefined })}
       >
         {field}
         {order && <span aria-hidden="true">{order === "ascending" ? " ↑" : " ↓"}</span>}

@@ -1,14 +1,14 @@
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 import type { ListedObject } from "#core/api-types/views";
-import { type KeyList, readKeys } from "../../api/objects.ts";
+import { listObjectKeys, type ObjectKeyList } from "../../api/objects.ts";
 import { listServices } from "../../api/services.ts";
 import { moveFocus } from "../../frame/focus.ts";
 import { useShortcuts } from "../../frame/keys.ts";
 import { lazyLoadedPage } from "../../frame/on-demand.tsx";
 import { livePollPauseMs } from "../../frame/other-tabs.ts";
 import { useResource } from "../../frame/resource.ts";
-import { currentView, linkTo, linkToObject, navigate, setQuery } from "../../frame/router.ts";
+import { currentView, linkTo, linkToObject, navigate, updateUrlQuery } from "../../frame/router.ts";
 import { counted, formatBytes, formatCount, oneLine } from "../../model/format.ts";
 import { sum } from "../../model/issues.ts";
 import { EmptyState, PageHead } from "../../parts/page-head.tsx";
@@ -90,11 +90,11 @@ function Tabs({ names, chosen }: { readonly names: readonly string[]; readonly c
 function Keys({ service, names }: { readonly service: string; readonly names: readonly string[] }) {
   const prefix = currentView.value.query.get("prefix") ?? "";
   const wanted = useSignal(KEYS);
-  const { state, refresh } = useResource<KeyList>(
+  const { state, refresh } = useResource<ObjectKeyList>(
     `${service}\n${prefix}`,
-    (signal, known): Promise<KeyList> => {
+    (signal, known): Promise<ObjectKeyList> => {
       const takesParts: boolean = state.peek().value === undefined;
-      return readKeys(service, { prefix, wanted: wanted.peek(), known, takesParts }, signal);
+      return listObjectKeys(service, { prefix, wanted: wanted.peek(), known, takesParts }, signal);
     },
     pauseAfter,
   );
@@ -114,7 +114,7 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
   // Keys arrive in no particular order. Put the shown key in the URL, so that it stays selected
   // when more arrive.
   useEffect(() => {
-    if (object !== undefined && named < 0) setQuery({ at: idOf(object) });
+    if (object !== undefined && named < 0) updateUrlQuery({ at: idOf(object) });
   }, [object === undefined, named]);
   useShortcuts([{ key: "s", does: "find a key", run: () => moveFocus("#prefix") }]);
   const readOn = (): void => {
@@ -142,7 +142,7 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
         onSubmit={(event) => {
           event.preventDefault();
           const typed = String(new FormData(event.currentTarget).get("prefix"));
-          setQuery({ prefix: typed, at: undefined }, false);
+          updateUrlQuery({ prefix: typed, at: undefined }, false);
           event.currentTarget.querySelector("input")?.blur();
         }}
       >
@@ -173,7 +173,7 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
             height={ROW}
             headHeight={ROW}
             chosen={chosen}
-            choose={(each) => (isNarrow.value ? open(each) : setQuery({ at: idOf(each) }))}
+            choose={(each) => (isNarrow.value ? open(each) : updateUrlQuery({ at: idOf(each) }))}
             open={open}
             head={
               <>
@@ -191,7 +191,7 @@ function Keys({ service, names }: { readonly service: string; readonly names: re
   );
 }
 
-function pauseAfter({ isPartial, pageCount }: KeyList): number {
+function pauseAfter({ isPartial, pageCount }: ObjectKeyList): number {
   if (isPartial) return 0;
   return pageCount === 1 ? livePollPauseMs() : pageCount * MS_PER_PAGE;
 }
@@ -208,7 +208,7 @@ function busiestOf(objects: readonly ListedObject[]): ListedObject | undefined {
   return objects.toSorted((left, right) => right.waiting - left.waiting)[0];
 }
 
-function describe(service: string, list: KeyList | undefined) {
+function describe(service: string, list: ObjectKeyList | undefined) {
   const name = oneLine(service, 80);
   if (list === undefined) return { strong: name, rest: "", tone: "plain", lead: "…" } as const;
   const { objects, next, isPartial } = list;

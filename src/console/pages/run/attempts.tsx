@@ -10,7 +10,7 @@ import { now } from "../../parts/time.tsx";
 const FOREIGN_FRAME = /node_modules|\(?node:|site-packages|\/usr\/|<anonymous>/;
 
 /** Lists failed attempts, the newest first, with consecutive equal failures grouped. */
-export function Attempts({ attempts }: { readonly attempts: readonly FailedAttempt[] }) {
+export function FailedAttemptList({ attempts }: { readonly attempts: readonly FailedAttempt[] }) {
   return (
     <section class="attempts" data-state="failing">
       <h3 class="caption">{counted(attempts.length, "failed attempt")}</h3>

@@ -2,8 +2,8 @@ import { useMemo } from "preact/hooks";
 import type { InvocationView } from "#core/api-types/views";
 import { getInvocation, getWholeJournal } from "../../api/run.ts";
 import { useResource } from "../../frame/resource.ts";
-import { currentView, linkTo, setQuery } from "../../frame/router.ts";
-import { compareSteps, type StepPair, splitDifference } from "../../model/compare-steps.ts";
+import { currentView, linkTo, updateUrlQuery } from "../../frame/router.ts";
+import { compareSteps, type StepPair, splitAroundDifference } from "../../model/compare-steps.ts";
 import { formatDuration, oneLine, shortenIds } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
 import { isSlowerThanUsual } from "../../model/usual.ts";
@@ -57,7 +57,7 @@ export function CompareTable({ run, steps, other }: CompareTableProps) {
     <button
       type="button"
       title="Esc"
-      onClick={() => setQuery({ with: undefined, pair: undefined })}
+      onClick={() => updateUrlQuery({ with: undefined, pair: undefined })}
     >
       This run alone
     </button>
@@ -88,7 +88,7 @@ export function CompareTable({ run, steps, other }: CompareTableProps) {
         height={34}
         headHeight={34}
         chosen={chosen}
-        choose={(_, index) => setQuery({ pair: String(index) })}
+        choose={(_, index) => updateUrlQuery({ pair: String(index) })}
         head={
           <>
             <span>Step</span>
@@ -180,7 +180,7 @@ function textOf(step: Step | undefined): string {
 }
 
 function Side({ step, other, isSame, mostMs }: SideProps) {
-  const [same, differs, sameAgain] = splitDifference(textOf(step), textOf(other));
+  const [same, differs, sameAgain] = splitAroundDifference(textOf(step), textOf(other));
   const isSlower = other?.endMs !== undefined && isSlowerThanUsual(took(step), took(other));
   return (
     <>

@@ -6,13 +6,13 @@ import { focusOnMount } from "../../frame/focus.ts";
 import { Form } from "../../parts/form.tsx";
 
 /** A form that resolves or rejects the awakeable or promise that a run waits for. */
-export function CompleteWait({ id, wait }: { readonly id: string; readonly wait: WaitingFor }) {
+export function CompleteWaitForm({ id, wait }: { readonly id: string; readonly wait: WaitingFor }) {
   if (wait.kind !== "awakeable" && wait.kind !== "promise") return null;
   const what =
     wait.kind === "awakeable" ? { awakeable: wait.awakeable } : { promise: wait.promise };
   const send: ResultFormProps["send"] = (result) =>
     completeInvocationWait(id, { ...what, ...result });
-  return <ResultForm action="Resolve" failing="Reject" send={send} />;
+  return <ManualResultForm action="Resolve" failing="Reject" send={send} />;
 }
 
 interface ResultFormProps {
@@ -33,7 +33,14 @@ interface ResultFormProps {
 }
 
 /** A form in which the user enters a value or a failure by hand. */
-export function ResultForm({ action, failing, first, send, others, children }: ResultFormProps) {
+export function ManualResultForm({
+  action,
+  failing,
+  first,
+  send,
+  others,
+  children,
+}: ResultFormProps) {
   const read = async (text: (name: string) => string): Promise<void> => {
     const value = text("value").trim();
     if (text("ends") === "reject") await send({ failure: value || "rejected by an operator" });

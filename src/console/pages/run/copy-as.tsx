@@ -3,7 +3,7 @@ import { useRef } from "preact/hooks";
 import { isJson } from "#base/json-text";
 import type { InvocationView } from "#core/api-types/views";
 import { ENDED_STATES } from "#core/filter-words/index";
-import { getIngress } from "../../api/calls.ts";
+import { getIngressAddress } from "../../api/calls.ts";
 import { getPayload } from "../../api/run.ts";
 import { copyText } from "../../frame/copy.ts";
 import { linkTo } from "../../frame/router.ts";
@@ -18,7 +18,7 @@ const INPUT_BYTES_MAX = 20_000;
 /**
  * A menu that copies a run's call as a shell command or as code, or shows the whole run as text.
  */
-export function CopyAs({ run }: { readonly run: InvocationView }) {
+export function CopyAsMenu({ run }: { readonly run: InvocationView }) {
   const menu = useRef<HTMLDetailsElement>(null);
   const said = useSignal("");
   const copy = async (name: string, print: () => Promise<string> | string): Promise<void> => {
@@ -64,7 +64,10 @@ export function CopyAs({ run }: { readonly run: InvocationView }) {
 }
 
 async function readCall(run: InvocationView): Promise<PrintableCall> {
-  const [ingress, bytes] = await Promise.all([getIngress(), getPayload(run.id, 0, "result")]);
+  const [ingress, bytes] = await Promise.all([
+    getIngressAddress(),
+    getPayload(run.id, 0, "result"),
+  ]);
   const text = textOf(bytes);
   const file = `${run.id}-0-result.${text === undefined ? "bin" : isJson(text) ? "json" : "txt"}`;
   return { ...run, ingress, file, input: bytes.length > INPUT_BYTES_MAX ? undefined : text };

@@ -1,14 +1,14 @@
-import type { Axis } from "../../model/axis.ts";
+import type { TimeAxis } from "../../model/axis.ts";
 import { type FlameChartBar, isExecutingStep } from "../../model/flames.ts";
 import { oneLine } from "../../model/format.ts";
-import { paint } from "../../parts/canvas.ts";
+import { paintCanvas } from "../../parts/canvas.ts";
 
-export const ROW_PIXELS = 32;
+export const FLAME_ROW_PIXELS = 32;
 const LETTER_PIXELS = 6.5;
 const LABELLED_PIXELS = 28;
 
 interface Drawing {
-  readonly axis: Axis;
+  readonly axis: TimeAxis;
   readonly chosen: FlameChartBar | undefined;
   /** The bars on the critical path. The other bars are drawn pale, unless their step failed. */
   readonly critical: ReadonlySet<FlameChartBar>;
@@ -23,15 +23,15 @@ export function drawFlames(
   flames: readonly FlameChartBar[],
   { axis, chosen, critical }: Drawing,
 ): void {
-  paint(canvas, (context, { ink, paper, waiting, running, failed }, { fontFamily }) => {
+  paintCanvas(canvas, (context, { ink, paper, waiting, running, failed }, { fontFamily }) => {
     context.font = `13px ${fontFamily}`;
     context.textBaseline = "middle";
     for (const flame of flames) {
       const { step, startMs, endMs, row } = flame;
       const left = axis.x(startMs);
       const width = Math.max(2, axis.x(endMs) - left - 1);
-      const top = row * ROW_PIXELS + 3;
-      const height = ROW_PIXELS - 6;
+      const top = row * FLAME_ROW_PIXELS + 3;
+      const height = FLAME_ROW_PIXELS - 6;
       const isCritical = critical.has(flame);
       const isSolid = (isExecutingStep(step) && isCritical) || step.failure !== undefined;
       context.fillStyle = step.failure === undefined ? running : failed;

@@ -1,12 +1,12 @@
 import { type Signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo, useRef } from "preact/hooks";
 import type { InvocationView } from "#core/api-types/views";
-import { type CalledRuns, readCalledRuns } from "../../api/called-runs.ts";
+import { type CalleeJournals, readCalleeJournals } from "../../api/called-runs.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo } from "../../frame/router.ts";
-import { layOutAxis } from "../../model/axis.ts";
+import { layOutTimeAxis } from "../../model/axis.ts";
 import {
-  busyTimes,
+  busyIntervalsOf,
   criticalPathBars,
   type FlameChartBar,
   flameBarsInRange,
@@ -16,9 +16,9 @@ import { counted, formatCount, formatDuration, oneLine } from "../../model/forma
 import type { Step } from "../../model/step.ts";
 import { useCanvas } from "../../parts/canvas.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
-import { drawFlames, ROW_PIXELS } from "./draw-flames.ts";
-import { openRun, useFlameKeys, type Zoom } from "./flame-keys.ts";
-import { TimeMarks } from "./time-marks.tsx";
+import { drawFlames, FLAME_ROW_PIXELS } from "./draw-flames.ts";
+import { openRunOfFlameBar, useFlameKeys, type ZoomedTimeRange } from "./flame-keys.ts";
+import { TimeAxisLabels } from "./time-marks.tsx";
 
 const EVERY_MS = 3_000;
 /**
@@ -36,10 +36,10 @@ interface FlamesProps {
  * Shows a flame chart of a run and all the runs that it called. The callee's steps appear below
  * each call.
  */
-export function Flames({ run, steps }: FlamesProps) {
+export function FlameChart({ run, steps }: FlamesProps) {
   const width = useSignal(0);
   const chosen = useSignal(-1);
-  const zoom = useSignal<Zoom>(undefined);
+  const zoom = useSignal<ZoomedTimeRange>(undefined);
   const { state, readOn } = useCalledRuns(run, steps, zoom);
   const { value, problem } = state.value;
   const originMs = Date.parse(run.started_at ?? run.created_at);
@@ -50,11 +50,11 @@ export function Flames({ run, steps }: FlamesProps) {
   const axis = useMemo(() => {
     const endMs = flames.reduce((last, flame) => Math.max(last, flame.endMs), originMs + 1);
     const shown = zoom.value ?? { startMs: originMs, endMs };
-    const busy = busyTimes(flames, shown.startMs, shown.endMs);
+    const busy = busyIntervalsOf(flames, shown.startMs, shown.endMs);
     // Collapse idle time on the axis only once some executing step is known. Until then, the waits
     // are all that the chart can show.
     const folds = busy.some((each) => each.works && each.endMs > each.startMs);
-    return layOutAxis(busy, { width: width.value, originMs, folds });
+    return layOutTimeAxis(busy, { width: width.value, originMs, folds });
   }, [flames, width.value, zoom.value]);
   const visible = useMemo(() => flameBarsInRange(flames, zoom.value), [flames, zoom.value]);
   const critical = useMemo(() => criticalPathBars(flames), [flames]);
@@ -64,10 +64,10 @@ export function Flames({ run, steps }: FlamesProps) {
     drawFlames(canvas, visible, { axis, chosen: one, critical });
   };
   const canvas = useCanvas(draw, [visible, axis, one]);
-  const open = (): void => openRun(one);
+  const open = (): void => openRunOfFlameBar(one);
   useFlameKeys(flames, chosen, zoom);
   const pick = (event: MouseEvent): void => {
-    const row = Math.floor(event.offsetY / ROW_PIXELS);
+    const row = Math.floor(event.offsetY / FLAME_ROW_PIXELS);
     const found = visible.findLast((each) => {
       const left = axis.x(each.startMs);
       const right = Math.max(left + 4, axis.x(each.endMs));
@@ -81,12 +81,12 @@ export function Flames({ run, steps }: FlamesProps) {
       <LoadStatus problem={problem} />
       <p role="status">{one === undefined ? <Help /> : <About flame={one} sinceMs={originMs} />}</p>
       <div class="times">
-        <TimeMarks axis={axis} />
+        <TimeAxisLabels axis={axis} />
       </div>
       <canvas
         ref={canvas}
         aria-hidden="true"
-        style={{ height: `${rows * ROW_PIXELS}px` }}
+        style={{ height: `${rows * FLAME_ROW_PIXELS}px` }}
         onClick={pick}
         onDblClick={open}
       />
@@ -99,17 +99,17 @@ export function Flames({ run, steps }: FlamesProps) {
  * Loads the steps of the runs that a run called. It polls while the run is unfinished, and loads
  * more runs on request or after a zoom.
  */
-function useCalledRuns(run: InvocationView, steps: readonly Step[], zoom: Signal<Zoom>) {
+function useCalledRuns(run: InvocationView, steps: readonly Step[], zoom: Signal<ZoomedTimeRange>) {
   const latest = useRef({ run, steps });
   latest.current = { run, steps };
-  const found = useRef<CalledRuns | undefined>(undefined);
+  const found = useRef<CalleeJournals | undefined>(undefined);
   const runsMax = useRef(RUNS);
   const { state, refresh } = useResource(
     run.id,
     async (signal) => {
       const isInView = (call: Step) => flameBarsInRange([spanOf(call)], zoom.peek()).length > 0;
       const options = { known: found.current, runsMax: runsMax.current, isInView, signal };
-      found.current = await readCalledRuns(latest.current.steps, options);
+      found.current = await readCalleeJournals(latest.current.steps, options);
       return found.current;
     },
     () => (latest.current.run.ended_at === null ? EVERY_MS : undefined),
@@ -126,7 +126,7 @@ function useCalledRuns(run: InvocationView, steps: readonly Step[], zoom: Signal
 }
 
 interface RestProps {
-  readonly runs: CalledRuns;
+  readonly runs: CalleeJournals;
   readonly readOn: () => void;
 }
 

@@ -13,7 +13,7 @@ import {
 } from "../../api/run.ts";
 import { type Freshness, useDataAge } from "../../frame/age.tsx";
 import { hasManyTabs } from "../../frame/other-tabs.ts";
-import { readSteps } from "../../model/read-steps.ts";
+import { stepsFromColumns } from "../../model/read-steps.ts";
 import type { Step } from "../../model/step.ts";
 
 export interface FollowedRun {
@@ -145,7 +145,7 @@ class RunFollower {
       {
         invocation: (run: LiveUpdateEvents["invocation"]) => this.#onRunChanged(run),
         steps: ({ length, steps }: LiveUpdateEvents["steps"]) => {
-          this.#merge(length, readSteps(steps));
+          this.#merge(length, stepsFromColumns(steps));
         },
         reload: () => void this.#load(true),
       },

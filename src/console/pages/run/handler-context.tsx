@@ -4,7 +4,7 @@ import { useResource } from "../../frame/resource.ts";
 import { linkTo } from "../../frame/router.ts";
 import { oneLine } from "../../model/format.ts";
 import { isLastDayRangeShown } from "../now/activity-chart.tsx";
-import { HandlerStatsRow, HandlerStatsTable, maxInProgress } from "../now/handler-stats.tsx";
+import { HandlerStatsRow, HandlerStatsTable, loadBarScaleOf } from "../now/handler-stats.tsx";
 
 const EVERY_MS = 15_000;
 const SHOWN = 6;
@@ -13,7 +13,11 @@ const SHOWN = 6;
  * Shows statistics of the run's handler and the service's other handlers, to reveal whether a
  * problem affects more than this run.
  */
-export function HandlerContext({ run: { service, handler } }: { readonly run: InvocationView }) {
+export function ServiceHandlerStats({
+  run: { service, handler },
+}: {
+  readonly run: InvocationView;
+}) {
   const summary = useResource(
     "summary",
     (signal) => getSummary(signal),
@@ -24,7 +28,7 @@ export function HandlerContext({ run: { service, handler } }: { readonly run: In
   const shown = all
     .sort((left, right) => Number(right.handler === handler) - Number(left.handler === handler))
     .slice(0, SHOWN);
-  const scale = { top: maxInProgress(shown), isDay: isLastDayRangeShown(summary) };
+  const scale = { top: loadBarScaleOf(shown), isDay: isLastDayRangeShown(summary) };
   return (
     <section>
       <h2 class="caption users">

@@ -120,7 +120,7 @@ export function stepLineAtTime(line: StepLine, atMs: number | undefined): StepLi
  * Merges consecutive steps of the same kind, state and depth into one row if their names differ
  * only in numbers.
  */
-export function foldRepeats(lines: readonly StepLine[]): readonly StepLine[] {
+export function mergeRepeatedSteps(lines: readonly StepLine[]): readonly StepLine[] {
   const folded: StepLine[] = [];
   for (const line of lines) {
     const last = folded.at(-1);

@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import type { ReplayReport } from "#core/api-types/replay-check";
 import type { InvocationView } from "#core/api-types/views";
 import { moveToDeployment } from "../../api/calls.ts";
-import { getService, listDeployments, replayCalls } from "../../api/services.ts";
+import { getService, listDeployments, runReplayCheck } from "../../api/services.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo } from "../../frame/router.ts";
 import { shortId } from "../../model/format.ts";
@@ -51,7 +51,7 @@ interface CheckProps {
 function Check({ run, deployment, isRolledBack }: CheckProps) {
   const report = useSignal<ReplayReport | undefined>(undefined);
   const check = async (): Promise<void> => {
-    report.value = await replayCalls({ deployment }, [run.id]);
+    report.value = await runReplayCheck({ deployment }, [run.id]);
   };
   const [problem] = report.value?.handlers[0]?.problems ?? [];
   const isFit = report.value?.calls === 1 && !report.value.unstarted && problem === undefined;

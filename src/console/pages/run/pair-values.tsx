@@ -2,7 +2,7 @@ import { isJson, reformatJson } from "#base/json-text";
 import { getPayload } from "../../api/run.ts";
 import { useResource } from "../../frame/resource.ts";
 import type { StepPair } from "../../model/compare-steps.ts";
-import { printBytes, type Step } from "../../model/step.ts";
+import { bytesToTextOrHex, type Step } from "../../model/step.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { SideBySide } from "../../parts/side-by-side.tsx";
 import { AUTO_LOAD_BYTES_MAX } from "./step-payload.tsx";
@@ -38,7 +38,7 @@ async function printValues(id: string, step: Step | undefined): Promise<string> 
       return `${payload.text}…`;
     const text = payload.isWhole
       ? payload.text
-      : printBytes(await getPayload(id, step.index, which));
+      : bytesToTextOrHex(await getPayload(id, step.index, which));
     return isJson(text) ? reformatJson(text, 2) : text;
   };
   const texts = [...(await Promise.all([print("input"), print("result")])), step.failure];

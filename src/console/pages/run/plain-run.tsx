@@ -2,7 +2,7 @@ import type { InvocationView } from "#core/api-types/views";
 import type { Journal } from "../../api/run.ts";
 import { copyText } from "../../frame/copy.ts";
 import { useShortcuts } from "../../frame/keys.ts";
-import { setQuery } from "../../frame/router.ts";
+import { updateUrlQuery } from "../../frame/router.ts";
 import { printRun } from "../../model/print-run.ts";
 
 interface PlainRunProps {
@@ -12,7 +12,7 @@ interface PlainRunProps {
 
 export function PlainTextRunView({ run, journal }: PlainRunProps) {
   const text = printRun(run, journal);
-  const leave = (): void => setQuery({ plain: undefined });
+  const leave = (): void => updateUrlQuery({ plain: undefined });
   useShortcuts([{ key: "Escape", does: "back to the page", run: leave }]);
   return (
     <>

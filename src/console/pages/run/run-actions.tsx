@@ -18,7 +18,7 @@ export function RunActions({ run }: { readonly run: InvocationView }) {
         <ActionButton
           name="Run again…"
           obstacle={rerunObstacleOf(run)}
-          run={async () => offerRerun(id)}
+          run={async () => openRerunForm(id)}
         />
       </span>
     );
@@ -55,7 +55,7 @@ export function RunActions({ run }: { readonly run: InvocationView }) {
 }
 
 /** Navigates to the run's page, with the rerun form open. */
-export function offerRerun(id: string): void {
+export function openRerunForm(id: string): void {
   navigate(linkTo(["invocations", id], { again: "yes" }), {
     replace: currentView.peek().path[1] === id,
   });

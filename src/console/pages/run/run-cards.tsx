@@ -5,12 +5,12 @@ import type { CriticalPathStep, InvocationView, TimingView } from "#core/api-typ
 import { printFilterWord } from "#core/filter-words/index";
 import { listInvocations } from "../../api/invocations.ts";
 import { getObject } from "../../api/objects.ts";
-import { getOutcome, type Journal } from "../../api/run.ts";
+import { getResultBytes, type Journal } from "../../api/run.ts";
 import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo, navigate } from "../../frame/router.ts";
 import { escapeInvisible, formatCount, formatDuration, oneLine } from "../../model/format.ts";
 import { nameOfRun } from "../../model/payload-pairs.ts";
-import { printBytes, type Step } from "../../model/step.ts";
+import { bytesToTextOrHex, type Step } from "../../model/step.ts";
 import { isSlowerThanUsual, stepKindAndNameLabels } from "../../model/usual.ts";
 import { Card } from "../../parts/card.tsx";
 import { Meter } from "../../parts/meter.tsx";
@@ -112,10 +112,12 @@ function Outcome({ run, step }: { readonly run: InvocationView; readonly step: S
 
 /** Loads the result separately, since it may be retained longer than the journal. */
 function KeptResult({ id }: { readonly id: string }) {
-  const { value, problem } = useResource(id, (signal) => getOutcome(id, signal)).state.value;
+  const { value, problem } = useResource(id, (signal) => getResultBytes(id, signal)).state.value;
   if (value === undefined) return <LoadStatus problem={problem} waitsFor="the result" />;
   return (
-    <PayloadView payload={{ text: printBytes(value), byteCount: value.length, isWhole: true }} />
+    <PayloadView
+      payload={{ text: bytesToTextOrHex(value), byteCount: value.length, isWhole: true }}
+    />
   );
 }
 

@@ -1,13 +1,13 @@
 import type { ComponentChildren } from "preact";
 import type { InvocationView, TraceView } from "#core/api-types/views";
 import type { Journal } from "../../api/run.ts";
-import { currentView, linkTo, linkToObject, setQuery } from "../../frame/router.ts";
+import { currentView, linkTo, linkToObject, updateUrlQuery } from "../../frame/router.ts";
 import { escapeInvisible, formatDuration, oneLine, shortId } from "../../model/format.ts";
 import { Time } from "../../parts/time.tsx";
-import { Attempts } from "./attempts.tsx";
-import { CompleteWait } from "./complete-wait.tsx";
+import { FailedAttemptList } from "./attempts.tsx";
+import { CompleteWaitForm } from "./complete-wait.tsx";
 import { waitLabelOf } from "./lines.ts";
-import { RunAgain, rerunObstacleOf, StepActions } from "./step-actions.tsx";
+import { RerunForm, rerunObstacleOf, StepActions } from "./step-actions.tsx";
 
 const KEY_CHARACTERS = 80;
 const GONE = {
@@ -32,14 +32,14 @@ export function RunDetails({ run, journal: { steps, attempts } }: RunDetailsProp
     rerunObstacleOf(run) === undefined
   ) {
     const back = (
-      <button type="button" onClick={() => setQuery({ again: undefined })}>
+      <button type="button" onClick={() => updateUrlQuery({ again: undefined })}>
         Not now
       </button>
     );
     return (
       <aside class="sheet detail run-panel" aria-label="Run again">
         <h2>Run again</h2>
-        <RunAgain run={run} step={input} steps={steps} others={back} />
+        <RerunForm run={run} step={input} steps={steps} others={back} />
       </aside>
     );
   }
@@ -59,9 +59,9 @@ export function RunDetails({ run, journal: { steps, attempts } }: RunDetailsProp
       {wait !== undefined && waits.length === 1 && (
         // The `key` prop resets the form, so that a value typed for one awakeable or promise is
         // never sent to another.
-        <CompleteWait key={waitLabelOf(wait)} id={run.id} wait={wait} />
+        <CompleteWaitForm key={waitLabelOf(wait)} id={run.id} wait={wait} />
       )}
-      {attempts.length > 0 && <Attempts attempts={attempts} />}
+      {attempts.length > 0 && <FailedAttemptList attempts={attempts} />}
       {failing && <StepActions key={failing.index} run={run} step={failing} steps={steps} />}
       <dl class="pairs">
         <Detail name="Accepted">

@@ -9,9 +9,9 @@ import { sentenceToneOf } from "../../model/sentence.ts";
 import type { Step } from "../../model/step.ts";
 import { SentenceParts } from "../../parts/sentence.tsx";
 import { StateIcon } from "../../parts/state-icon.tsx";
-import { Target } from "../../parts/target.tsx";
+import { CallTargetLabel } from "../../parts/target.tsx";
 import { BusinessFieldTags } from "../invocations/about.tsx";
-import { CopyAs } from "./copy-as.tsx";
+import { CopyAsMenu } from "./copy-as.tsx";
 import { RunActions } from "./run-actions.tsx";
 
 /** The maximum length of the key in the title. */
@@ -55,7 +55,7 @@ export function RunHeading({ run, timing, steps }: HeadingProps) {
       </p>
       <h1>
         <StateIcon state={run.state} />{" "}
-        <Target
+        <CallTargetLabel
           of={{ ...run, key: run.key && truncateMiddle(run.key, KEY_CHARACTERS) }}
           charactersMax={Infinity}
         />
@@ -77,7 +77,7 @@ export function RunHeading({ run, timing, steps }: HeadingProps) {
             {isFlames ? "Steps" : "Flames"}
           </a>
         )}
-        <CopyAs run={run} />
+        <CopyAsMenu run={run} />
       </div>
     </header>
   );

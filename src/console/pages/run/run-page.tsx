@@ -5,33 +5,33 @@ import { findExampleInvocation, getTiming, type Journal } from "../../api/run.ts
 import { copyText } from "../../frame/copy.ts";
 import { moveFocus } from "../../frame/focus.ts";
 import { useShortcuts } from "../../frame/keys.ts";
-import { currentView, goBack, linkTo, navigate, setQuery } from "../../frame/router.ts";
+import { currentView, goBack, linkTo, navigate, updateUrlQuery } from "../../frame/router.ts";
 import { toggle } from "../../frame/toggle.ts";
 import { formatCount } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
 import { findUsualStepTiming } from "../../model/usual.ts";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { CompareTable, NO_RUN_TO_COMPARE } from "./compare-table.tsx";
-import { Flames } from "./flames.tsx";
+import { FlameChart } from "./flames.tsx";
 import { type FollowedRun, useRun } from "./follow-run.ts";
-import { HandlerContext } from "./handler-context.tsx";
+import { ServiceHandlerStats } from "./handler-context.tsx";
 import {
   buildStepLines,
-  foldRepeats,
+  mergeRepeatedSteps,
   type StepLine,
   stepLineAtTime,
   unfoldCalls,
 } from "./lines.ts";
 import { NewerDeploymentCheck } from "./newer-code.tsx";
 import { PlainTextRunView } from "./plain-run.tsx";
-import { offerRerun } from "./run-actions.tsx";
+import { openRerunForm } from "./run-actions.tsx";
 import { RunCards } from "./run-cards.tsx";
 import { RunDetails } from "./run-details.tsx";
 import { RunHeading } from "./run-heading.tsx";
 import { useRunResource } from "./run-resource.ts";
 import { StepPanel } from "./step-panel.tsx";
 import { StepTable } from "./step-table.tsx";
-import { OverviewStrip, type VisibleRange } from "./strip.tsx";
+import { OverviewStrip, type VisibleTimeRange } from "./strip.tsx";
 import { type TimeCursor, useTimeCursor } from "./time-line.tsx";
 import { useUnfoldedCalls } from "./unfolded-calls.ts";
 
@@ -78,7 +78,7 @@ function Run({ run, journal, example }: Omit<StepsProps, "usual" | "travel">) {
       )}
       <div class="run-body">
         {hasNoSteps ? null : query.has("flames") ? (
-          <Flames run={run} steps={steps} />
+          <FlameChart run={run} steps={steps} />
         ) : other !== null ? (
           <CompareTable run={run} steps={steps} other={other} />
         ) : (
@@ -88,7 +88,7 @@ function Run({ run, journal, example }: Omit<StepsProps, "usual" | "travel">) {
           {hasNoSteps && <RunDetails run={run} journal={journal} />}
         </RunCards>
       </div>
-      {steps.length < STRIP_STEPS_MIN && <HandlerContext run={run} />}
+      {steps.length < STRIP_STEPS_MIN && <ServiceHandlerStats run={run} />}
     </>
   );
 }
@@ -103,7 +103,7 @@ interface StepsProps {
 
 function Steps({ run, journal, example, usual, travel }: StepsProps) {
   const { steps, attempts } = journal;
-  const shown = useSignal<VisibleRange>({ from: undefined, to: undefined });
+  const shown = useSignal<VisibleTimeRange>({ from: undefined, to: undefined });
   const unfolds = useSignal(false);
   const { query } = currentView.value;
   const onlyFailed = query.get("failed") !== null;
@@ -117,21 +117,21 @@ function Steps({ run, journal, example, usual, travel }: StepsProps) {
   }, [run, steps, attempts, example, words, onlyFailed]);
   const lines = useMemo(() => {
     const all = unfoldCalls(own, calls.unfolded.value);
-    return isFolded ? foldRepeats(all) : all;
+    return isFolded ? mergeRepeatedSteps(all) : all;
   }, [own, isFolded, calls.unfolded.value]);
   const named = query.get("step");
   const chosen = named === null ? -1 : lines.findIndex(({ id }) => id === named);
-  const choose = (index: number): void => setQuery({ step: lines[index]?.id });
+  const choose = (index: number): void => updateUrlQuery({ step: lines[index]?.id });
   useShortcuts([
     {
       key: "f",
       does: "failed steps only, or all",
-      run: () => setQuery({ failed: onlyFailed ? undefined : "only", step: undefined }),
+      run: () => updateUrlQuery({ failed: onlyFailed ? undefined : "only", step: undefined }),
     },
     {
       key: "g",
       does: "fold steps that repeat",
-      run: () => setQuery({ repeats: isFolded ? undefined : "folded", step: undefined }),
+      run: () => updateUrlQuery({ repeats: isFolded ? undefined : "folded", step: undefined }),
     },
     {
       key: "ArrowRight",
@@ -194,7 +194,7 @@ function useRunKeys(run: InvocationView): void {
     { key: "Escape", does: "back", run: leave },
     ...(run.ended_at === null
       ? []
-      : [{ key: "r", does: "run it again", run: () => offerRerun(run.id) }]),
+      : [{ key: "r", does: "run it again", run: () => openRerunForm(run.id) }]),
     {
       key: "c",
       does: "compare with the last run that succeeded",
@@ -203,7 +203,7 @@ function useRunKeys(run: InvocationView): void {
     {
       key: "v",
       does: "show it with all that it called, as flames",
-      run: () => setQuery({ flames: "yes", step: undefined }),
+      run: () => updateUrlQuery({ flames: "yes", step: undefined }),
     },
     { key: "y", does: "copy the link", run: () => void copyText(location.href) },
     {
@@ -225,7 +225,7 @@ async function compare(run: InvocationView): Promise<void> {
   const found =
     run.restarted_from ?? (await findExampleInvocation(run, new AbortController().signal));
   const other = found === undefined || found === "later" ? NO_RUN_TO_COMPARE : found;
-  setQuery({ with: other, step: undefined, flames: undefined }, false);
+  updateUrlQuery({ with: other, step: undefined, flames: undefined }, false);
 }
 
 /**
@@ -240,7 +240,7 @@ function followingIn(example: FollowedRun["example"], count: number): readonly S
 function leave(): void {
   const chosen = ["step", "at", "again", "with", "pair"];
   if (!chosen.some((name) => currentView.peek().query.has(name))) goBack(linkTo(["invocations"]));
-  else setQuery(Object.fromEntries(chosen.map((name) => [name, undefined])));
+  else updateUrlQuery(Object.fromEntries(chosen.map((name) => [name, undefined])));
 }
 
 function callerOf(run: InvocationView): string {

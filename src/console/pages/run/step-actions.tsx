@@ -10,12 +10,12 @@ import { focusOnMount } from "../../frame/focus.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo, navigate } from "../../frame/router.ts";
 import { counted, escapeInvisible, oneLine } from "../../model/format.ts";
-import { readInput } from "../../model/input.ts";
+import { toEditableInput } from "../../model/input.ts";
 import type { Step } from "../../model/step.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 import { Form } from "../../parts/form.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
-import { ResultForm } from "./complete-wait.tsx";
+import { ManualResultForm } from "./complete-wait.tsx";
 
 const NAMED_MAX = 8;
 /** An input or result of more bytes than this is not offered for editing before a rerun. */
@@ -52,15 +52,15 @@ export function StepActions(props: StepActionsProps) {
     </button>
   );
   const back = opener(undefined, "Not now");
-  if (open.value === "again") return <RunAgain {...props} others={back} />;
+  if (open.value === "again") return <RerunForm {...props} others={back} />;
   const isOpen = run.ended_at === null && step.kind === "run" && step.endMs === undefined;
   if (open.value === "result" && isOpen) {
     const send = (result: RerunBody) =>
       completeInvocationWait(run.id, { step: step.index, ...result });
     return (
-      <ResultForm action="Record it" failing="Let it fail" send={send} others={back} first="">
+      <ManualResultForm action="Record it" failing="Let it fail" send={send} others={back} first="">
         The step is not tried again. The run goes on as if the step had returned this.
-      </ResultForm>
+      </ManualResultForm>
     );
   }
   if (open.value === "result" && run.ended_at !== null) {
@@ -83,7 +83,7 @@ type FormProps = StepActionsProps & { readonly others: ComponentChildren };
  * The form that reruns from a step, keeping the earlier results. It lists the steps that will run
  * again.
  */
-export function RunAgain({ run, step, steps, others }: FormProps) {
+export function RerunForm({ run, step, steps, others }: FormProps) {
   const { value: input, problem } = useEditable(run.id, steps[0]);
   const { rerun, objection } = useRerun(run);
   if (input === undefined) return <LoadStatus problem={problem} waitsFor="its input" />;
@@ -124,7 +124,7 @@ function OtherResult({ run, step, steps, others }: FormProps) {
   if (result === undefined) return <LoadStatus problem={problem} waitsFor="its result" />;
   return (
     <>
-      <ResultForm
+      <ManualResultForm
         action="Run again with it"
         failing="With a failure"
         first={result ?? ""}
@@ -132,7 +132,7 @@ function OtherResult({ run, step, steps, others }: FormProps) {
         others={others}
       >
         {repeated(steps, step.index + 1)}
-      </ResultForm>
+      </ManualResultForm>
       {objection}
     </>
   );
@@ -151,7 +151,7 @@ function useEditable(id: string, step: Step | undefined) {
     const byteCount = step?.result?.byteCount ?? 0;
     if (step === undefined || byteCount === 0) return "";
     if (byteCount > EDITED_BYTES_MAX) return null;
-    const { text } = readInput(await getPayload(id, step.index, "result"));
+    const { text } = toEditableInput(await getPayload(id, step.index, "result"));
     return text ? reformatJson(text, 2) : null;
   };
   return useResource(`${id} ${step?.index}`, load).state.value;

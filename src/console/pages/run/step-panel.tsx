@@ -1,6 +1,6 @@
 import type { InvocationView, StepStats } from "#core/api-types/views";
 import { streamNameOfTarget } from "#core/journal/called-stream";
-import { linkTo, setQuery } from "../../frame/router.ts";
+import { linkTo, updateUrlQuery } from "../../frame/router.ts";
 import {
   counted,
   escapeInvisible,
@@ -10,8 +10,8 @@ import {
 } from "../../model/format.ts";
 import type { Step } from "../../model/step.ts";
 import { formatTime } from "../../parts/time.tsx";
-import { Attempts } from "./attempts.tsx";
-import { CompleteWait } from "./complete-wait.tsx";
+import { FailedAttemptList } from "./attempts.tsx";
+import { CompleteWaitForm } from "./complete-wait.tsx";
 import type { StepLine } from "./lines.ts";
 import { StepActions } from "./step-actions.tsx";
 import { StepPayload } from "./step-payload.tsx";
@@ -39,7 +39,7 @@ export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
           type="button"
           class="plain"
           title="Esc"
-          onClick={() => setQuery({ step: undefined })}
+          onClick={() => updateUrlQuery({ step: undefined })}
         >
           Close
         </button>
@@ -49,7 +49,7 @@ export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
       </h2>
       {step !== undefined && <Times step={step} failures={attempts.length} usual={usual} />}
       {wait?.kind === "awakeable" && <p class="mono users">{escapeInvisible(wait.awakeable)}</p>}
-      {wait !== undefined && <CompleteWait key={line.id} id={run.id} wait={wait} />}
+      {wait !== undefined && <CompleteWaitForm key={line.id} id={run.id} wait={wait} />}
       {step?.calledId !== undefined && (
         <p>
           <a href={linkTo(["invocations", step.calledId])}>Open the run that it called</a>
@@ -69,7 +69,7 @@ export function StepPanel({ run, line, steps, usual }: StepPanelProps) {
         </div>
       )}
       {own !== undefined && <StepActions key={own.index} run={run} step={own} steps={steps} />}
-      {attempts.length > 0 && <Attempts attempts={attempts} />}
+      {attempts.length > 0 && <FailedAttemptList attempts={attempts} />}
     </aside>
   );
 }

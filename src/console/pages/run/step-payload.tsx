@@ -3,7 +3,7 @@ import { useEffect } from "preact/hooks";
 import { adminApiUrl } from "../../api/client.ts";
 import { getPayload } from "../../api/run.ts";
 import { formatBytes } from "../../model/format.ts";
-import { type Payload, printBytes, type Step } from "../../model/step.ts";
+import { bytesToTextOrHex, type Payload, type Step } from "../../model/step.ts";
 import { PayloadView } from "../../parts/payload.tsx";
 
 /**
@@ -25,7 +25,7 @@ export function WholePayload({ id, step, which }: StepPayloadProps) {
   const { byteCount = 0, isWhole = true } = payload ?? {};
   const load = async (): Promise<void> => {
     const bytes = await getPayload(id, step.index, which);
-    whole.value = { text: printBytes(bytes), byteCount: bytes.length, isWhole: true };
+    whole.value = { text: bytesToTextOrHex(bytes), byteCount: bytes.length, isWhole: true };
   };
   useEffect(() => {
     whole.value = undefined;

@@ -1,9 +1,9 @@
 import type { HandlerStepStats } from "#core/api-types/views";
 import { moveFocus } from "../../frame/focus.ts";
 import { linkTo } from "../../frame/router.ts";
-import type { Axis, TimeInterval } from "../../model/axis.ts";
-import { fitTarget, formatDuration, oneLine, shortenIds } from "../../model/format.ts";
-import { parsePayloadPairs } from "../../model/payload-pairs.ts";
+import type { TimeAxis, TimeInterval } from "../../model/axis.ts";
+import { formatDuration, oneLine, shortenCallTarget, shortenIds } from "../../model/format.ts";
+import { parsePayloadNameValues } from "../../model/payload-pairs.ts";
 import { printTarget } from "../../model/read-steps.ts";
 import { findUsualStepTiming, isSlowerThanUsual } from "../../model/usual.ts";
 import { StateIcon } from "../../parts/state-icon.tsx";
@@ -23,7 +23,7 @@ const RECORDED = "Its result is recorded: this step will never run again";
 
 interface StepRowProps {
   readonly line: StepLine;
-  readonly axis: Axis;
+  readonly axis: TimeAxis;
   readonly unfold: (line: StepLine) => void;
   readonly nowMs: number;
   /**
@@ -61,7 +61,7 @@ export function StepRow(props: StepRowProps) {
         <b class={`users ${isRecorded ? "stands" : ""}`} title={isRecorded ? RECORDED : name}>
           {step?.called === undefined
             ? oneLine(shortenIds(name), 120)
-            : printTarget(fitTarget(step.called, NAME_CHARACTERS))}
+            : printTarget(shortenCallTarget(step.called, NAME_CHARACTERS))}
         </b>
         {repeats !== undefined && <span class="soft"> × {repeats}</span>}
         {step?.calledId !== undefined && (
@@ -149,7 +149,7 @@ function Result({ line, lastTime }: Pick<StepRowProps, "line" | "lastTime">) {
   if (value === undefined) return null;
   if (value.text === "") return value.isWhole ? null : <span class="soft">a long value</span>;
   if (!value.text.startsWith('{"')) return <span class="mono">{oneLine(value.text)}</span>;
-  return <NameValuePairs pairs={parsePayloadPairs(value.text)} />;
+  return <NameValuePairs pairs={parsePayloadNameValues(value.text)} />;
 }
 
 function tookOf({ step, usualMs }: StepLine, stretch: TimeInterval | undefined): string {

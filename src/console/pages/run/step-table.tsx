@@ -3,14 +3,14 @@ import { useMemo } from "preact/hooks";
 import type { HandlerStepStats, InvocationView } from "#core/api-types/views";
 import { moveFocus } from "../../frame/focus.ts";
 import { linkTo, navigate } from "../../frame/router.ts";
-import { layOutAxis } from "../../model/axis.ts";
+import { layOutTimeAxis } from "../../model/axis.ts";
 import { VirtualRows } from "../../parts/rows.tsx";
 import { useSize } from "../../parts/size.ts";
 import { formatTime, now } from "../../parts/time.tsx";
 import type { StepLine } from "./lines.ts";
 import { StepRow, stepTimeInterval } from "./step-row.tsx";
-import { type TimeCursor, TimeHandle } from "./time-line.tsx";
-import { TimeMarks } from "./time-marks.tsx";
+import { type TimeCursor, TimeCursorHandle } from "./time-line.tsx";
+import { TimeAxisLabels } from "./time-marks.tsx";
 
 /** A table with more rows than this uses a smaller row height. */
 const TALL_LINES_MAX = 12;
@@ -43,7 +43,7 @@ export function StepTable(props: StepTableProps) {
   const nowMs = run.ended_at === null ? now.value : Date.parse(run.ended_at);
   const axis = useMemo(() => {
     const stretches = lines.slice(from, end).flatMap((line) => stepTimeInterval(line, nowMs) ?? []);
-    return layOutAxis(stretches, { width: width.value - 8, originMs, folds });
+    return layOutTimeAxis(stretches, { width: width.value - 8, originMs, folds });
   }, [lines, from, end, width.value, folds, nowMs]);
   const { atMs } = travel;
   const lineX = axis.x(atMs ?? Number.POSITIVE_INFINITY);
@@ -64,8 +64,8 @@ export function StepTable(props: StepTableProps) {
       </span>
       <span class="result">Result</span>
       <span class="lane" ref={timeline}>
-        <TimeMarks axis={axis} />
-        <TimeHandle travel={travel} axis={axis} x={lineX} />
+        <TimeAxisLabels axis={axis} />
+        <TimeCursorHandle travel={travel} axis={axis} x={lineX} />
       </span>
       <span class="number">Took</span>
     </>

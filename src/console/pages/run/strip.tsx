@@ -1,14 +1,14 @@
 import type { ReadonlySignal } from "@preact/signals";
 import { useMemo } from "preact/hooks";
 import type { Step } from "../../model/step.ts";
-import { OVERVIEW_STRIP_ROWS, stepAt } from "../../model/strip-rows.ts";
-import { paint, useCanvas } from "../../parts/canvas.ts";
+import { OVERVIEW_STRIP_ROWS, stepAtStripPoint } from "../../model/strip-rows.ts";
+import { paintCanvas, useCanvas } from "../../parts/canvas.ts";
 
 /** A click within this many pixels of a step selects it, since thin steps are hard to hit. */
 const REACH_PIXELS = 4;
 const BLOCK_PIXELS = 3;
 
-export type VisibleRange = Readonly<Record<"from" | "to", number | undefined>>;
+export type VisibleTimeRange = Readonly<Record<"from" | "to", number | undefined>>;
 
 interface StripProps {
   readonly steps: readonly Step[];
@@ -16,7 +16,7 @@ interface StripProps {
    * The time range of the visible rows. It is a signal, so that scrolling re-renders only the
    * strip.
    */
-  readonly shown: ReadonlySignal<VisibleRange>;
+  readonly shown: ReadonlySignal<VisibleTimeRange>;
   readonly onPick: (step: Step) => void;
 }
 
@@ -38,7 +38,7 @@ export function OverviewStrip({ steps, shown, onPick }: StripProps) {
       title="Every step over time; the frame marks the visible rows"
       onClick={(event) => {
         const box = event.currentTarget.getBoundingClientRect();
-        const found = stepAt(steps, {
+        const found = stepAtStripPoint(steps, {
           atMs: startMs + (lengthMs * (event.clientX - box.left)) / box.width,
           row: Math.floor((OVERVIEW_STRIP_ROWS * (event.clientY - box.top)) / box.height),
           reachMs: (lengthMs * REACH_PIXELS) / box.width,
@@ -60,7 +60,7 @@ function drawSteps(
   const { clientWidth, clientHeight } = canvas;
   const rowHeight = clientHeight / OVERVIEW_STRIP_ROWS;
   const pixelOf = (atMs: number) => Math.floor((clientWidth * (atMs - startMs)) / lengthMs);
-  paint(canvas, (context, { running, waiting, failed }) => {
+  paintCanvas(canvas, (context, { running, waiting, failed }) => {
     const colours = [waiting, running, failed];
     // Thousands of steps can share the same pixels. Track how far each row and colour is drawn, to
     // draw each pixel only once.

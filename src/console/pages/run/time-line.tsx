@@ -1,8 +1,8 @@
 import { useSignal } from "@preact/signals";
 import type { Journal } from "../../api/run.ts";
 import { useShortcuts } from "../../frame/keys.ts";
-import { currentView, setQuery } from "../../frame/router.ts";
-import type { Axis } from "../../model/axis.ts";
+import { currentView, updateUrlQuery } from "../../frame/router.ts";
+import type { TimeAxis } from "../../model/axis.ts";
 import { adjacentEventTime, runEventTimes } from "../../model/moments.ts";
 import { formatTime } from "../../parts/time.tsx";
 
@@ -29,7 +29,7 @@ export function useTimeCursor({ steps, attempts }: Journal): TimeCursor {
   ] as const;
   const go = (toMs: number | undefined, more = {}): void => {
     dragged.value = undefined;
-    setQuery({ at: toMs === undefined ? toMs : new Date(toMs).toISOString(), ...more });
+    updateUrlQuery({ at: toMs === undefined ? toMs : new Date(toMs).toISOString(), ...more });
   };
   const move = (direction: -1 | 1): void => {
     const failures = attempts.map(({ at }) => Date.parse(at));
@@ -49,13 +49,13 @@ export function useTimeCursor({ steps, attempts }: Journal): TimeCursor {
 
 interface HandleProps {
   readonly travel: TimeCursor;
-  readonly axis: Axis;
+  readonly axis: TimeAxis;
   /** The position of the cursor, in pixels. */
   readonly x: number;
 }
 
 /** The drag handle of the time cursor. The whole header of the timeline responds to the pointer. */
-export function TimeHandle({ travel, axis, x }: HandleProps) {
+export function TimeCursorHandle({ travel, axis, x }: HandleProps) {
   const { atMs, endsMs, drag, go, move } = travel;
   const [first, last] = endsMs;
   const momentAt = ({ clientX, currentTarget }: PointerEvent): number => {

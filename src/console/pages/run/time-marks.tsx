@@ -1,8 +1,8 @@
-import type { Axis } from "../../model/axis.ts";
+import type { TimeAxis } from "../../model/axis.ts";
 import { formatDuration } from "../../model/format.ts";
 
 /** Labels the ticks of an axis, and the durations of its folded periods. */
-export function TimeMarks({ axis }: { readonly axis: Axis }) {
+export function TimeAxisLabels({ axis }: { readonly axis: TimeAxis }) {
   return (
     <>
       {axis.ticks.map(({ x, offsetMs }) => (

@@ -6,9 +6,9 @@ import { getPayload } from "../../api/run.ts";
 import { useResource } from "../../frame/resource.ts";
 import { currentView, linkTo, navigate } from "../../frame/router.ts";
 import { toggle } from "../../frame/toggle.ts";
-import { exampleOf } from "../../model/example-of.ts";
+import { exampleJsonOfSchema } from "../../model/example-of.ts";
 import { formatBytes } from "../../model/format.ts";
-import { type EditableInput, readInput, toBase64 } from "../../model/input.ts";
+import { type EditableInput, toBase64, toEditableInput } from "../../model/input.ts";
 import { Form } from "../../parts/form.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
 
@@ -25,7 +25,7 @@ export function CallForm({ service }: { readonly service: ServiceReply }) {
   const again = query.get("again");
   const { state: earlier } = useResource(again ?? "", async (): Promise<EditableInput> => {
     if (again === null) return { text: query.get("input") ?? undefined };
-    return readInput(await getPayload(again, 0, "result"));
+    return toEditableInput(await getPayload(again, 0, "result"));
   });
   const writesNew = useSignal(false);
   const given = writesNew.value ? {} : earlier.value.value;
@@ -102,7 +102,7 @@ export function CallForm({ service }: { readonly service: ServiceReply }) {
             name="input"
             rows={5}
             spellcheck={false}
-            defaultValue={given.text ?? exampleOf(schema)}
+            defaultValue={given.text ?? exampleJsonOfSchema(schema)}
           />
         </label>
       )}

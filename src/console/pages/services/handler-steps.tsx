@@ -1,5 +1,5 @@
 import type { HandlerStepStats, StepStats } from "#core/api-types/views";
-import { getHandlerSteps } from "../../api/services.ts";
+import { getHandlerStepStats } from "../../api/services.ts";
 import { useResource } from "../../frame/resource.ts";
 import { linkTo } from "../../frame/router.ts";
 import { counted, formatCount, formatDuration, oneLine } from "../../model/format.ts";
@@ -20,10 +20,10 @@ interface HandlerStepsProps {
 }
 
 /** Shows the steps of a handler, sorted by the time that they take. */
-export function StepTimes({ service, handler }: HandlerStepsProps) {
+export function HandlerStepTimesCard({ service, handler }: HandlerStepsProps) {
   const { value, problem } = useResource(
     `${service}/${handler}`,
-    (signal) => getHandlerSteps(service, handler, signal),
+    (signal) => getHandlerStepStats(service, handler, signal),
     ({ sampled }) => (sampled === 0 ? SOON_MS : EVERY_MS),
   ).state.value;
   return (

@@ -15,9 +15,9 @@ import { EmptyState, PageHead } from "../../parts/page-head.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { Warnings } from "../../parts/warnings.tsx";
 import { isLastDayRangeShown } from "../now/activity-chart.tsx";
-import { HandlerStatsRow, HandlerStatsTable, maxInProgress } from "../now/handler-stats.tsx";
+import { HandlerStatsRow, HandlerStatsTable, loadBarScaleOf } from "../now/handler-stats.tsx";
 import { CallForm } from "./call-form.tsx";
-import { StepTimes } from "./handler-steps.tsx";
+import { HandlerStepTimesCard } from "./handler-steps.tsx";
 import { MetadataEffects } from "./in-force.tsx";
 import { SettingTable } from "./setting-table.tsx";
 
@@ -148,7 +148,7 @@ function Handlers({ service, summary, chosen, children }: HandlersProps) {
     left.handler.localeCompare(right.handler),
   );
   const scale = {
-    top: maxInProgress(summary?.handlers ?? []),
+    top: loadBarScaleOf(summary?.handlers ?? []),
     isDay: !!summary && isLastDayRangeShown(summary),
   };
   return (
@@ -200,7 +200,7 @@ function OneService({ service, summary, onChange }: ServiceProps & { onChange: (
       <HandlerStatsTable>
         <Handlers service={service} summary={summary} chosen={timed} />
       </HandlerStatsTable>
-      {timed !== undefined && <StepTimes service={name} handler={timed} />}
+      {timed !== undefined && <HandlerStepTimesCard service={name} handler={timed} />}
       <MetadataEffects service={service} />
       <div class="service-forms">
         <Card title="Call a handler">

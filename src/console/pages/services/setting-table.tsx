@@ -1,7 +1,11 @@
 import { useSignal } from "@preact/signals";
 import { describeExpiryForecast } from "#core/api-types/expiry";
 import type { ServiceSetting } from "#core/api-types/views";
-import { changeSettings, forecastExpiry, getSettings } from "../../api/services.ts";
+import {
+  changeServiceSettings,
+  completeExpiryForecasts,
+  getServiceSettings,
+} from "../../api/services.ts";
 import { focusOnMount } from "../../frame/focus.ts";
 import { useResource } from "../../frame/resource.ts";
 import { toggle } from "../../frame/toggle.ts";
@@ -33,19 +37,19 @@ interface SettingTableProps {
  * them here.
  */
 export function SettingTable({ service, onChange }: SettingTableProps) {
-  const { state, refresh } = useResource(service, (signal) => getSettings(service, signal));
+  const { state, refresh } = useResource(service, (signal) => getServiceSettings(service, signal));
   const { value, problem } = state.value;
   const pending = useSignal<{ readonly changes: object; readonly text: string } | null>(null);
   const apply = async (changes: object): Promise<void> => {
-    await changeSettings(service, changes);
+    await changeServiceSettings(service, changes);
     pending.value = null;
     refresh();
     onChange();
   };
   const change = async (changes: object): Promise<void> => {
     pending.value = null;
-    const [forecast] = await forecastExpiry(
-      await changeSettings(service, { ...changes, dry_run: true }),
+    const [forecast] = await completeExpiryForecasts(
+      await changeServiceSettings(service, { ...changes, dry_run: true }),
     );
     if (forecast === undefined) await apply(changes);
     else pending.value = { changes, text: describeExpiryForecast(forecast) };

@@ -1,20 +1,20 @@
 import { runSql } from "../../api/client.ts";
 import { linkTo } from "../../frame/router.ts";
-import type { Schema } from "../../model/complete-sql.ts";
+import type { SqlColumnsByTable } from "../../model/complete-sql.ts";
 import { oneLine } from "../../model/format.ts";
 import { clearSqlHistory, statementHistory } from "./history.ts";
 
 const COLUMNS = `SELECT table_name, column_name FROM information_schema.columns
 WHERE table_schema = 'public' ORDER BY table_name, ordinal_position`;
 
-export async function readSchema(signal: AbortSignal): Promise<Schema> {
+export async function loadSqlSchema(signal: AbortSignal): Promise<SqlColumnsByTable> {
   const { rows } = await runSql(COLUMNS, signal);
   const tables = [...Map.groupBy(rows, (row) => String(row["table_name"]))];
   return new Map(tables.map(([name, all]) => [name, all.map((row) => String(row["column_name"]))]));
 }
 
 interface SidePanelProps {
-  readonly schema: Schema;
+  readonly schema: SqlColumnsByTable;
   readonly onPick: (text: string) => void;
 }
 
@@ -22,7 +22,7 @@ interface SidePanelProps {
  * Lists earlier statements, and the tables with their columns. Clicking a column inserts its name
  * into the editor.
  */
-export function SidePanel({ schema, onPick }: SidePanelProps) {
+export function SqlSidePanel({ schema, onPick }: SidePanelProps) {
   return (
     <aside class="sheet detail sql-side" aria-label="History and tables">
       {statementHistory.value.length > 0 && (

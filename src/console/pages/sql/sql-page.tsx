@@ -3,7 +3,7 @@ import { useEffect, useRef } from "preact/hooks";
 import { runSql, type SqlResult } from "../../api/client.ts";
 import { useShortcuts } from "../../frame/keys.ts";
 import { useResource } from "../../frame/resource.ts";
-import { currentView, linkTo, setQuery } from "../../frame/router.ts";
+import { currentView, linkTo, updateUrlQuery } from "../../frame/router.ts";
 import { counted, escapeInvisible, formatDuration } from "../../model/format.ts";
 import type { Sentence } from "../../model/sentence.ts";
 import { PageHead } from "../../parts/page-head.tsx";
@@ -11,7 +11,7 @@ import { saveFile } from "../../parts/save-file.ts";
 import { SaveView } from "../../parts/save-view.tsx";
 import { addToSqlHistory } from "./history.ts";
 import { ResultTable } from "./result-table.tsx";
-import { readSchema, SidePanel } from "./side-panel.tsx";
+import { loadSqlSchema, SqlSidePanel } from "./side-panel.tsx";
 import { insertText, StatementField } from "./statement-field.tsx";
 import { toCsv } from "./to-csv.ts";
 
@@ -67,9 +67,9 @@ export function SqlPage() {
   useShortcuts([{ key: "s", does: "write a statement", run: () => field.current?.focus() }]);
   const run = (text: string): void => {
     if (text.trim() === statement) runCount.value += 1;
-    else setQuery({ q: text.trim() }, false);
+    else updateUrlQuery({ q: text.trim() }, false);
   };
-  const schema = useResource("schema", readSchema).state.value.value ?? new Map();
+  const schema = useResource("schema", loadSqlSchema).state.value.value ?? new Map();
   const { value } = answer;
   return (
     <>
@@ -94,7 +94,7 @@ export function SqlPage() {
           {value.kind === "rows" && <ResultTable rows={value.rows} />}
           {value.kind === "none" && <Examples />}
         </div>
-        <SidePanel schema={schema} onPick={(name) => insertText(field.current, name)} />
+        <SqlSidePanel schema={schema} onPick={(name) => insertText(field.current, name)} />
       </div>
     </>
   );

@@ -1,11 +1,15 @@
 import { useSignal } from "@preact/signals";
 import type { RefObject } from "preact";
-import { type Completion, completeSql, type Schema } from "../../model/complete-sql.ts";
+import {
+  completeSql,
+  type SqlColumnsByTable,
+  type SqlCompletion,
+} from "../../model/complete-sql.ts";
 import { statementHistory } from "./history.ts";
 
 interface StatementFieldProps {
   readonly field: RefObject<HTMLTextAreaElement | null>;
-  readonly schema: Schema;
+  readonly schema: SqlColumnsByTable;
   readonly run: (statement: string) => void;
 }
 
@@ -17,7 +21,7 @@ export function insertText(field: HTMLTextAreaElement | null, text: string): voi
 
 /** The SQL editor, with name completion and a history of earlier statements. */
 export function StatementField({ field, schema, run }: StatementFieldProps) {
-  const offer = useSignal<Completion | undefined>(undefined);
+  const offer = useSignal<SqlCompletion | undefined>(undefined);
   /**
    * The selected suggestion. It is -1 until the user presses an arrow key, and Enter still inserts
    * a new line until then.

@@ -3,7 +3,7 @@ import type { StreamDetails } from "#core/api-types/streams";
 import { deleteStream, followStream, getStream } from "../../api/streams.ts";
 import { useShortcuts } from "../../frame/keys.ts";
 import { useResource } from "../../frame/resource.ts";
-import { currentView, linkTo, setQuery } from "../../frame/router.ts";
+import { currentView, linkTo, updateUrlQuery } from "../../frame/router.ts";
 import {
   counted,
   escapeInvisible,
@@ -11,7 +11,7 @@ import {
   shortId,
   truncateMiddle,
 } from "../../model/format.ts";
-import type { StreamText } from "../../model/stream-text.ts";
+import type { DisplayedStream } from "../../model/stream-text.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { Ago } from "../../parts/time.tsx";
@@ -105,7 +105,7 @@ function Details(stream: StreamDetails) {
  * @param known an error that the panel already shows
  */
 function Messages({ stream, known }: { stream: string; known: string | undefined }) {
-  const { value, problem } = useResource<StreamText>(
+  const { value, problem } = useResource<DisplayedStream>(
     stream,
     (signal, text) => followStream(stream, signal, text),
     ({ page }) => (page.is_at_end ? undefined : page.is_up_to_date ? PAUSE_MS : 0),
@@ -124,7 +124,7 @@ function Messages({ stream, known }: { stream: string; known: string | undefined
       <input
         type="checkbox"
         checked={query.has(name)}
-        onChange={() => setQuery({ [name]: query.has(name) ? undefined : "yes" })}
+        onChange={() => updateUrlQuery({ [name]: query.has(name) ? undefined : "yes" })}
       />{" "}
       {label}
     </label>

@@ -2,7 +2,7 @@ import { useSignal } from "@preact/signals";
 import type { ListedStream } from "#core/api-types/streams";
 import { listStreams } from "../../api/streams.ts";
 import { useResource } from "../../frame/resource.ts";
-import { currentView, linkTo, navigate, setQuery } from "../../frame/router.ts";
+import { currentView, linkTo, navigate, updateUrlQuery } from "../../frame/router.ts";
 import { counted, escapeInvisible, formatBytes, truncateMiddle } from "../../model/format.ts";
 import { PageHead } from "../../parts/page-head.tsx";
 import { VirtualRows } from "../../parts/rows.tsx";
@@ -64,7 +64,7 @@ export function StreamsPage() {
           aria-label="Name begins with"
           placeholder="Name begins with …, or @scope/…"
           defaultValue={prefix}
-          onChange={(event) => setQuery({ prefix: event.currentTarget.value }, false)}
+          onChange={(event) => updateUrlQuery({ prefix: event.currentTarget.value }, false)}
         />
       </div>
       <LoadStatus problem={problem} {...(value === undefined ? { waitsFor: "streams" } : {})} />

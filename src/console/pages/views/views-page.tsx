@@ -6,7 +6,7 @@ import { currentView, linkTo, navigate } from "../../frame/router.ts";
 import { counted, oneLine } from "../../model/format.ts";
 import { ActionButton } from "../../parts/action-button.tsx";
 import { EmptyState, PageHead } from "../../parts/page-head.tsx";
-import { CopyLink } from "../../parts/save-view.tsx";
+import { CopySavedViewLink } from "../../parts/save-view.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
 import { type Column, Table } from "../../parts/table.tsx";
 import { Ago } from "../../parts/time.tsx";
@@ -75,7 +75,7 @@ function columns(refresh: () => void): readonly Column<SavedView>[] {
       "",
       ({ name }) => (
         <span class="buttons">
-          <CopyLink name={name} />
+          <CopySavedViewLink name={name} />
           <ActionButton
             name="Delete"
             warning="For everyone."
