@@ -147,7 +147,7 @@ async function create(request: NewCommandArguments): Promise<void> {
 }
 
 async function serveTests(request: TestServerArguments): Promise<void> {
-  const { serveTests: run } = await import("#libraries/testing/serve-tests");
+  const { runStandaloneTestServer: run } = await import("#libraries/testing/serve-tests");
   await run(request, (line) => void process.stdout.write(`${line}\n`));
   process.exit(0);
 }
@@ -159,6 +159,6 @@ async function serveTests(request: TestServerArguments): Promise<void> {
 async function openCalls(options: { readonly connectTimeoutMs: number }) {
   kindOfCommand = "node-port-command";
   const { openOperatorTransport } = await import("#cli/operator/operator-calls");
-  const { toolSecurity } = await import("#security/tls/tool-security");
-  return openOperatorTransport({ ...options, security: toolSecurity(process.env) });
+  const { createToolLinkSecurity } = await import("#security/tls/tool-security");
+  return openOperatorTransport({ ...options, security: createToolLinkSecurity(process.env) });
 }

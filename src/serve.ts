@@ -178,14 +178,14 @@ async function joinProtectedCluster(
   const folder = new AccessFolder(tls.accessFolder);
   if (tls.joinToken === undefined || tls.certFile !== folder.pathOf("certificate")) return;
   const { joinWithToken } = await import("#security/ca/join-cluster");
-  const { ownHosts } = await import("#security/ca/own-hosts");
+  const { certificateHostsOf } = await import("#security/ca/own-hosts");
   const stopping = new AbortController();
   void stopped.then(() => stopping.abort());
   await joinWithToken({
     token: tls.joinToken.reveal(),
     folder,
     nodeName: node.nodeName,
-    hosts: ownHosts(configuration),
+    hosts: certificateHostsOf(configuration),
     logger,
     timeoutMs: node.initializationTimeoutMs,
     signal: stopping.signal,
@@ -201,15 +201,15 @@ async function openCertificates(
   environment: Pick<NodeCertificatesOptions, "logger" | "conditions">,
 ): Promise<NodeCertificates | undefined> {
   if (tls.mode === "off") return undefined;
-  const { Certificates: NodeCertificates } = await import("#security/tls/certificates");
+  const { NodeCertificates } = await import("#security/tls/certificates");
   const certificates = new NodeCertificates({ ...environment, ...tls, files: tls });
   // No self-check is needed: the cluster's own CA issues only certificates that its nodes accept.
   if (tls.certFile === new AccessFolder(tls.accessFolder).pathOf("certificate"))
     return certificates;
-  const { checkExternalCertificate } = await import("#security/tls/self-check");
+  const { watchOwnCertificateAcceptance } = await import("#security/tls/self-check");
   const { advertisedAddress, advertisedHost } = node.listener;
   const host = URL.parse(advertisedAddress ?? "")?.hostname || advertisedHost;
-  await checkExternalCertificate(certificates, {
+  await watchOwnCertificateAcceptance(certificates, {
     ...environment,
     ...tls,
     host,

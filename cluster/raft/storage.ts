@@ -16,9 +16,9 @@ export interface InitialRaftState {
  *
  * Only applied entries may be compacted away.
  *
- * All methods are synchronous and have no side effects. They return a `MissingIndexReason` for a missing index.
- * An implementation that fails for another reason, such as a lost disk, throws, and the replica
- * must then be stopped.
+ * All methods are synchronous and have no side effects. They return a `MissingIndexReason` for a
+ * missing index. An implementation that fails for another reason, such as a lost disk, throws, and
+ * the replica must then be stopped.
  */
 export interface RaftStorage {
   /**
@@ -27,12 +27,13 @@ export interface RaftStorage {
    */
   initialState(): InitialRaftState;
   /**
-   * Entries `lo` (inclusive) to `hi` (exclusive), cut so that their `encodedEntrySize` fits `bytesMax`.
+   * Entries `lo` (inclusive) to `hi` (exclusive), cut so that their `encodedEntrySize` fits
+   * `bytesMax`.
    *
-   * At least one entry is returned when `lo < hi`, however large. The array belongs to the
-   * caller; the entries are shared. "compacted" if `lo` is below the first index, "unavailable"
-   * if `hi - 1` is above the last. Called on the hot path for committed entries: serve the newest
-   * entries from memory.
+   * At least one entry is returned when `lo < hi`, however large. The array belongs to the caller;
+   * the entries are shared. "compacted" if `lo` is below the first index, "unavailable" if `hi - 1`
+   * is above the last. Called on the hot path for committed entries: serve the newest entries from
+   * memory.
    */
   entries(lo: number, hi: number, bytesMax: number): Entry[] | MissingIndexReason;
   /** Term of the entry at `index`; known for `firstIndex() - 1` to `lastIndex()`. */

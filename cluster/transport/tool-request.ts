@@ -16,7 +16,8 @@ export type ToolRequestFields = Readonly<Record<string, unknown>>;
 export function readToolRequest({ name }: NodeRpcService, payload: Uint8Array): ToolRequestFields {
   const { hasDryRun, isLarge } = TOOL_REQUEST_SPECS.get(name) ?? {};
   if (payload.length > DEFAULT_REQUEST_BYTES_MAX && !isLarge) {
-    const text = `${name} takes at most ${DEFAULT_REQUEST_BYTES_MAX} bytes, and got ${payload.length}`;
+    const text =
+      `${name} takes at most ${DEFAULT_REQUEST_BYTES_MAX} bytes, and got ` + `${payload.length}`;
     throw new ClusterError("INVALID_REQUEST", text);
   }
   const members = membersOf(payload);

@@ -170,8 +170,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "an invocation sleeps although what it awaits is there",
     file: "src/core/state-machine/commands/attempt-event.ts",
-    from: "  if (isResolved(awaiting, turn.state.journals.index(id).notifications)) {",
-    to: "  if (id.length === 0 && isResolved(awaiting, turn.state.journals.index(id).notifications)) {",
+    from: "  if (isFutureResolved(awaiting, turn.state.journals.index(id).notifications)) {",
+    to: "  if (id.length === 0 && isFutureResolved(awaiting, turn.state.journals.index(id).notifications)) {",
   },
   {
     name: "a locked key is entered",
@@ -182,8 +182,8 @@ export const PLANTED_DEFECTS: readonly PlantedDefect[] = [
   {
     name: "the lock of a key is kept after the end",
     file: "src/core/state-machine/completion.ts",
-    from: "  if (isExclusive(metadata.target)) releaseLock(turn, instanceOf(metadata.target));\n  if (",
-    to: "  if (isExclusive(metadata.target) && id.length === 0) {\n    releaseLock(turn, instanceOf(metadata.target));\n  }\n  if (",
+    from: "  if (isExclusive(metadata.target)) releaseLock(turn, serviceInstanceKeyOf(metadata.target));\n  if (",
+    to: "  if (isExclusive(metadata.target) && id.length === 0) {\n    releaseLock(turn, serviceInstanceKeyOf(metadata.target));\n  }\n  if (",
   },
   {
     name: "a repeated request starts the invocation anew",

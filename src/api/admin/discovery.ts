@@ -55,7 +55,10 @@ export interface DeploymentPostRequest extends DiscoverRequest {
   readonly series?: AbortSignal;
 }
 
-/** Sends one POST request to a deployment, with the same added headers and errors as `SendDiscoveryRequest`. */
+/**
+ * Sends one POST request to a deployment, with the same added headers and errors as
+ * `SendDiscoveryRequest`.
+ */
 export type PostToDeployment = (request: DeploymentPostRequest) => Promise<DiscoverResponse>;
 
 export interface DiscoveryDependencies {

@@ -35,12 +35,12 @@ export class ContractService {
    * @throws ServerError `CONTRACT_INVALID`, `CONTRACT_INCOMPATIBLE`, `REGISTRY_FULL`
    */
   async set(request: SetContractRequest, isDryRun: boolean): Promise<ContractReport> {
-    const { readContract } = await import("./read-contract.ts");
+    const { buildContract } = await import("./read-contract.ts");
     await loadProtobufLibrary();
     const nowMs = this.#clock.nowMs();
     const contract = await this.#contracts.change((contracts) => {
       const before = contracts.find(({ service }) => service === request.service);
-      const after = readContract(request, before, nowMs);
+      const after = buildContract(request, before, nowMs);
       requireFreeName(contracts, after);
       this.#requireKeyed(after, request);
       const isUnchanged = before !== undefined && saysTheSame(before, after);

@@ -89,11 +89,11 @@ export function certificateCommand(): Command {
     if (taken !== undefined) {
       throw usageError(`There is a file ${taken} already: move it away, or choose another name`);
     }
-    const { createKey, createRequest } = await import("#security/ca/x509");
-    const key = createKey();
+    const { generatePrivateKeyPem, createCertificateRequest } = await import("#security/ca/x509");
+    const key = generatePrivateKeyPem();
     const created = await run.client.call<CreatedCertificate>("/stet/access/certificates", {
       method: "POST",
-      body: { name, roles, request: await createRequest(key, name) },
+      body: { name, roles, request: await createCertificateRequest(key, name) },
     });
     // A node of an earlier version ignores the requested roles. Fail without saving the private
     // key, which makes the issued certificate useless.

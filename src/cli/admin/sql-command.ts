@@ -67,8 +67,8 @@ function printJson({ options, terminal }: CommandRun<{ jsonl?: true }>, text: st
  * null.
  */
 async function printRows({ table, terminal }: CommandRun, bytes: Buffer): Promise<number> {
-  const { readArrow } = await import("./arrow-rows.ts");
-  const { names, rows } = readArrow(bytes);
+  const { arrowToTextRows } = await import("./arrow-rows.ts");
+  const { names, rows } = arrowToTextRows(bytes);
   terminal.print(
     table(
       names.map((name) => name.toUpperCase()),

@@ -27,14 +27,14 @@ function listCommand(): Command {
     "show the backups, and the moments that can be restored",
   ).alias("ls");
   return withAction<BackupSourceOptions>(command, async (run) => {
-    const { queryClusterBackups, findBackupLocation, listBackups, withStore } = await import(
+    const { queryClusterBackups, findBackupLocation, listBackups, withBackupStore } = await import(
       "./backup-source.ts"
     );
     const location = await findBackupLocation(run);
     const clusters =
       location === undefined
         ? foldersOf(await queryClusterBackups<BackupList>(run, "list"))
-        : await withStore(run, location, listBackups);
+        : await withBackupStore(run, location, listBackups);
     const texts = clusters.map((list) => describeBackupList(list, currentTimeAndZone()));
     run.report({ clusters }, texts.join("\n\n") || `There are no backups at ${location}.`);
   });

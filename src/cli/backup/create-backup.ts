@@ -46,7 +46,8 @@ export function createBackupCommand(): Command {
     const { time, bytes, writtenBytes, durationMs } = backup;
     run.report(
       backup,
-      `Backup "${name}" has everything up to ${formatPointInTime(time, currentTimeAndZone().zone)}: ` +
+      `Backup "${name}" has everything up to ` +
+        `${formatPointInTime(time, currentTimeAndZone().zone)}: ` +
         `${formatSize(bytes)}, of which ${formatSize(writtenBytes)} were written, in ` +
         `${formatRoundedDuration(Math.round(durationMs))}.`,
     );

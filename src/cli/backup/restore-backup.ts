@@ -57,12 +57,12 @@ export function restoreCommand(): Command {
   return withAction<RestoreOptions>(command, async (run) => {
     const { paused: isPaused = false, replace, dryRun } = run.options;
     const overrides = overridesOf(run.options);
-    const { readConfiguration, tryMasterKey, withRestorePoint } = await import(
+    const { readConfiguration, checkBackupMasterKey, withRestorePoint } = await import(
       "./backup-source.ts"
     );
     const origin = await withRestorePoint(run, async (chosen, point) => {
       // Check the master key first. The node would notice a wrong key only after reading all data.
-      await tryMasterKey(run, point);
+      await checkBackupMasterKey(run, point);
       return chosen;
     });
     const purpose = replace ? "replace" : "drill";

@@ -25,7 +25,7 @@ export function verifyBackupCommand(): Command {
     .option("--start", "also restore it into a temporary node, and count what it holds")
     .addHelpText("after", REMARKS);
   return withAction<RestorePointOptions & { readonly start?: true }>(command, async (run) => {
-    const { tryMasterKey, verifyRestorePoint, withRestorePoint } = await import(
+    const { checkBackupMasterKey, verifyRestorePoint, withRestorePoint } = await import(
       "./backup-source.ts"
     );
     const show = createProgressPrinter(run);
@@ -33,7 +33,7 @@ export function verifyBackupCommand(): Command {
       run,
       async (chosen, point) => {
         run.show(`Verifying ${describeRestoredBackup(chosen, currentTimeAndZone())}`);
-        const untriedMasterKey = await tryMasterKey(run, point);
+        const untriedMasterKey = await checkBackupMasterKey(run, point);
         const reading = verifyRestorePoint(point, ({ bytes, totalBytes }) =>
           show(`Reading: ${formatSize(bytes)} of ${formatSize(totalBytes)}`),
         );

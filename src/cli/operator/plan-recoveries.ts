@@ -47,7 +47,8 @@ export function planRecoveries(
   if (silent.length > 0) {
     throw new OperatorError(
       "NODE_DOWN",
-      `${formatNodesWithNames(nodes, silent)} has replicas, too, and does not answer: it may have what ` +
+      `${formatNodesWithNames(nodes, silent)} has replicas, too, and does not ` +
+        `answer: it may have what ` +
         "the others lack",
     );
   }

@@ -8,7 +8,8 @@
  * | `POST /stet/operations` | 202 `BulkOperationStatus`, with its address in `location` |
  * | `GET /stet/operations` | 200 `{ operations: Operation[] }`, the latest first |
  * | `GET /stet/operations/{id}` | 200 `BulkOperationStatus` |
- * | `DELETE /stet/operations/{id}` | 200 `BulkOperationStatus`: stopped, or as it was if it is over |
+ * | `DELETE /stet/operations/{id}` | 200 `BulkOperationStatus`: stopped, or as it was if it is over
+ * |
  */
 import type { ShortInvocation } from "./lists.ts";
 

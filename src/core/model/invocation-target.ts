@@ -50,8 +50,8 @@ export function serviceInstanceKeyOf(
 }
 
 /**
- * Caches the last result of `serviceInstanceKeyOf`. Applying a record looks up one instance several times,
- * and V8 would hash each new string again.
+ * Caches the last result of `serviceInstanceKeyOf`. Applying a record looks up one instance several
+ * times, and V8 would hash each new string again.
  */
 let lastTarget: object | undefined;
 let lastInstance = "";

@@ -6,8 +6,8 @@ import { afterStateChange, beforeStateChange } from "./objects/state-changes.ts"
 import type { Turn } from "./turn.ts";
 
 /**
- * Returns the identity of the object or workflow whose state a mutation replaces, as `serviceInstanceKeyOf`
- * computes it.
+ * Returns the identity of the object or workflow whose state a mutation replaces, as
+ * `serviceInstanceKeyOf` computes it.
  */
 export function instanceKeyOfMutation(mutation: StateMutation): string {
   return serviceInstanceKeyOf(mutation);

@@ -46,7 +46,7 @@ async function loadFeed(parts: Parts): Promise<ChangeFeed> {
     encryption: () => keys?.encryption,
     format: () => cluster.format,
     openStore: async (destination) =>
-      (await import("#platform/object-store/configured-store")).openStore(storeHost, {
+      (await import("#platform/object-store/configured-store")).openConfiguredStore(storeHost, {
         destination,
         isReadOnly: false,
         section: "snapshots",

@@ -130,12 +130,12 @@ export const IGNORED_KEYS: readonly IgnoredKeys[] = [
     keys: new Set(MESSAGES),
   },
   {
-    reason: "it tunes a part of the original that Stet does not have",
+    reason: "it tunes a part of Restate that Stet does not have",
     loud: false,
     keys: new Set(OTHER_DESIGN),
   },
   {
-    reason: "the original has removed it",
+    reason: "Restate has removed it",
     loud: true,
     keys: new Set(REMOVED),
   },

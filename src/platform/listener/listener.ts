@@ -181,8 +181,8 @@ export class Listener {
    *
    * Closing the listening socket resets the connections in the kernel's accept queue, and Node
    * accepts only one per event-loop iteration. So this closes when no connection has come for a
-   * while. Meanwhile it leaves new connections unread: a client that waits for its response opens no
-   * further connection, so even busy clients become quiet.
+   * while. Meanwhile it leaves new connections unread: a client that waits for its response opens
+   * no further connection, so even busy clients become quiet.
    */
   async stopAccepting(): Promise<void> {
     if (this.#accepting.length === 0) return;

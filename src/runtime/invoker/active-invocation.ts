@@ -163,6 +163,14 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
     this.#driver.onRetryDue(this);
   }
 
+  /** Passes a call on to the stream, or keeps it for the stream that is about to open. */
+  onStream(call: (stream: AttemptStream) => void): void {
+    const { stream } = this;
+    if (stream === undefined && this.phase !== "starting") return;
+    if (stream !== undefined && stream !== this.heldStream) call(stream);
+    else this.pendingCalls.push(call);
+  }
+
   report(events: readonly AttemptEvent[]): void {
     this.unappliedReports++;
     this.host.report(this.invocationId, this.token, events, this.owner);

@@ -233,11 +233,11 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   ): void {
     // The journal has changed, so an invocation delayed for lack of progress can start now.
     if (this.#find(invocationId, token)?.isHeldBack === true) this.retryNow(invocationId);
-    else this.#onStream(invocationId, token, (stream) => stream.notify(entryIndex, entry));
+    else this.#find(invocationId, token)?.onStream((stream) => stream.notify(entryIndex, entry));
   }
 
   acknowledgeCommand(invocationId: InvocationId, token: HandoverToken, commandIndex: number): void {
-    this.#onStream(invocationId, token, (stream) => stream.acknowledgeCommand(commandIndex));
+    this.#find(invocationId, token)?.onStream((stream) => stream.acknowledgeCommand(commandIndex));
   }
 
   acknowledgeRun(
@@ -246,7 +246,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     entryIndex: number,
     completionId: number,
   ): void {
-    this.#onStream(invocationId, token, (stream) =>
+    this.#find(invocationId, token)?.onStream((stream) =>
       stream.acknowledgeRun(entryIndex, completionId),
     );
   }
@@ -588,17 +588,5 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   #find(invocationId: InvocationId, token: HandoverToken): ActiveInvocation | undefined {
     const active = this.#invocations.get(invocationId);
     return active?.token === token ? active : undefined;
-  }
-
-  /** Passes a call on to the stream, or keeps it for the stream that is about to open. */
-  #onStream(
-    invocationId: InvocationId,
-    token: HandoverToken,
-    call: (stream: AttemptStream) => void,
-  ): void {
-    const active = this.#find(invocationId, token);
-    if (active?.stream === undefined && active?.phase !== "starting") return;
-    if (active.stream !== undefined && active.stream !== active.heldStream) call(active.stream);
-    else active.pendingCalls.push(call);
   }
 }

@@ -200,7 +200,7 @@ export interface InvocationRow {
   /** Log index of the record that accepted the invocation, or 0 if it was not recorded. */
   readonly incarnation: number;
   readonly status: import("#core/journal/index").RestateStatus;
-  readonly state: import("#core/filter-words/index").State;
+  readonly state: import("#core/filter-words/index").InvocationDisplayState;
   readonly target: import("#core/model/index").InvocationTarget;
   readonly limitKey: string | undefined;
   readonly idempotencyKey: string | undefined;

@@ -54,7 +54,10 @@ export function mayListObjects(
 
 /** Returns the message for a client that `mayListObjects` refuses. */
 export function describeListRefusal(limits: TokenRestrictions): string {
-  return `${describeRestrictionRefusal(limits)}. To list objects, name a scope whose keys it may all use`;
+  return (
+    `${describeRestrictionRefusal(limits)}. To list objects, name a scope ` +
+    `whose keys it may all use`
+  );
 }
 
 /** Returns restrictions that allow exactly what at least one of the given restrictions allows. */

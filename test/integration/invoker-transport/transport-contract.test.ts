@@ -296,7 +296,7 @@ describe.each(TRANSPORTS)("$name", ({ start, secure, client, protocol }) => {
     }
   });
 
-  describe("fetchOnce", () => {
+  describe("fetchWholeResponse", () => {
     const request = { method: "GET", path: "/discover", headers: [] } as const;
 
     test("collects a response", async () => {

@@ -19,7 +19,7 @@ const CALLS: readonly Limit[] = [
   ["body of a call", "ingress.request-size-limit", "PAYLOAD_TOO_LARGE"],
   [
     "body of a request for facts, such as a status or a health check",
-    ["src/api/ingress/http/ingress-request.ts", "READ_REQUEST_BYTES_MAX"],
+    ["src/api/ingress/http/ingress-request.ts", "READ_ONLY_REQUEST_BYTES_MAX"],
     "PAYLOAD_TOO_LARGE",
   ],
   [
@@ -140,7 +140,7 @@ const FLOW_CONTROL: readonly Limit[] = [
     ["src/core/model/flow/flow-metadata.ts", "LIMIT_COMPONENTS_MAX"],
     "it is refused",
   ],
-  ["units in a cost", ["src/core/model/flow/flow-metadata.ts", "UNITS_MAX"], "it is refused"],
+  ["units in a cost", ["src/core/model/flow/flow-metadata.ts", "COST_UNITS_MAX"], "it is refused"],
   [
     "characters of a template",
     ["src/core/model/flow/call-template.ts", "TEMPLATE_LENGTH_MAX"],
@@ -226,7 +226,7 @@ const EVENTS: readonly Limit[] = [
 const ADMIN: readonly Limit[] = [
   [
     "body of a request",
-    ["cluster/base/tool-requests.ts", "REQUEST_BYTES_MAX"],
+    ["cluster/base/tool-requests.ts", "DEFAULT_REQUEST_BYTES_MAX"],
     "PAYLOAD_TOO_LARGE",
   ],
   [
@@ -263,7 +263,7 @@ const ADMIN: readonly Limit[] = [
   ["a file that a command reads", ["src/cli/read-input.ts", "FILE_BYTES_MAX"], "it is refused"],
   [
     "what a search looks at, of each input and result",
-    ["src/runtime/partition/sql-index-feed/index-rows.ts", "SEARCHED_BYTES_MAX"],
+    ["src/runtime/partition/sql-index-feed/index-rows.ts", "SEARCHED_PAYLOAD_BYTES_MAX"],
     "the rest is not found",
   ],
   [
@@ -479,7 +479,7 @@ const OBJECT_LISTS: readonly Limit[] = [
     ["src/core/model/services/object-settings.ts", "INDEX_TEXT_LENGTH_MAX"],
     "a hash replaces the rest",
   ],
-  ["a query", [QUERY, "QUERY_BYTES_MAX"], "it is refused"],
+  ["a query", [QUERY, "LIST_QUERY_BYTES_MAX"], "it is refused"],
   ["objects in a page", [QUERY, "PAGE_MAX"], "INVALID_ARGUMENT"],
   [
     "characters of their keys and values",

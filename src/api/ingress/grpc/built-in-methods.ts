@@ -125,7 +125,7 @@ async function* reflect(
   { environment }: GrpcCall,
   read: () => AsyncGenerator<Uint8Array>,
 ): AsyncGenerator<Uint8Array> {
-  const { Reflection: GrpcReflectionService } = await import("./reflection.ts");
+  const { GrpcReflectionService } = await import("./reflection.ts");
   const answering = reflections.get(environment) ?? new GrpcReflectionService(environment, builtIn);
   reflections.set(environment, answering);
   for await (const received of read()) yield answering.answer(received);

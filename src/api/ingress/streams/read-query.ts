@@ -14,8 +14,8 @@ export interface StreamReadQuery extends Pick<StreamReadOptions, "address" | "fr
    */
   readonly knowsClose: boolean;
   /**
-   * The cache-busting number from the client's previous response (see `nextCacheBustingCursor`), or 0 if it
-   * sent none.
+   * The cache-busting number from the client's previous response (see `nextCacheBustingCursor`), or
+   * 0 if it sent none.
    */
   readonly cursor: number;
 }

@@ -176,8 +176,8 @@ export class StreamReader implements FeedWaiter {
         (batch) => {
           const { from, next, isAtEnd, isUpToDate } = batch.page;
           if (next.position > from.position || isAtEnd) return this.take(batch);
-          // The page is empty, for example because a new leader has not yet applied the appends that
-          // the feed has seen. Retry later.
+          // The page is empty, for example because a new leader has not yet applied the appends
+          // that the feed has seen. Retry later.
           this.#isUpToDate = isUpToDate;
           return this.#fetchLater();
         },

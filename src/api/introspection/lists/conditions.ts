@@ -138,7 +138,10 @@ function matches(field: TextField, pattern: TextPattern): readonly string[] {
 function equals(column: string, text: string): string {
   const id = column === "id" ? parseInvocationId(text) : undefined;
   if (id?.ok === true)
-    return `row_key = ${rowKeyOf(invocationIdToBytes(id.value))}::UBIGINT AND id = ${quoteSqlString(text)}`;
+    return (
+      `row_key = ${rowKeyOf(invocationIdToBytes(id.value))}::UBIGINT AND id = ` +
+      `${quoteSqlString(text)}`
+    );
   return `${column} = ${quoteSqlString(text)}`;
 }
 

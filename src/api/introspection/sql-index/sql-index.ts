@@ -297,7 +297,8 @@ export class SqlIndex {
     this.#store = store;
     this.#saved = saved?.states ?? NO_STATES;
     const { keys } = await this.#request({ ask: "begin", isResumed: saved !== undefined });
-    this.#openError = keys && (await import("#security/encryption/index")).errorDecryptor(keys);
+    this.#openError =
+      keys && (await import("#security/encryption/index")).createFailureDecryptor(keys);
     return store;
   }
 

@@ -105,7 +105,10 @@ export async function fetchStateExplanations(
   return found;
 }
 
-/** Returns the holders of keys, indexed by `serviceInstanceKeyOf`. Keys that are not locked are left out. */
+/**
+ * Returns the holders of keys, indexed by `serviceInstanceKeyOf`. Keys that are not locked are left
+ * out.
+ */
 export async function findLockHolders(
   keys: readonly InstanceKey[],
   client: AdminClient,

@@ -90,6 +90,7 @@ function nothingToDo(format: number): string {
  */
 function refuseEarlierBuild({ nodes, answeredBy }: StatusReply, format: number): void {
   if (nodes.every(({ report }) => (report?.format ?? format) <= format)) return;
-  const text = `The upgrade is not finished: node ${formatNodeId(answeredBy)} runs an earlier build`;
+  const text =
+    `The upgrade is not finished: node ${formatNodeId(answeredBy)} runs ` + `an earlier build`;
   throw new OperatorError("CONFLICT", text, { advice: "Upgrade it, and run this command again" });
 }

@@ -55,7 +55,8 @@ function setCommand(): Command {
     const { nodes: all } = await run.cluster.call("nodes.list");
     const nodes = resolveNodes(all, run.options.nodes).map(({ nodeId }) => nodeId);
     await run.confirm(
-      `Partition ${partitionId} moves to ${formatNodesWithNames(all, nodes)}, and stays there until ` +
+      `Partition ${partitionId} moves to ${formatNodesWithNames(all, nodes)}, and ` +
+        `stays there until ` +
         '"stet partitions placement unfreeze".',
     );
     const reply = await run.cluster.call("partitions.placement", { partitionId, nodes });

@@ -217,6 +217,7 @@ function noteOnMove(
   const detail =
     count > leaders.length
       ? `It has ${leaders.length} partitions instead of ${count}`
-      : `${describeCopiedPartition(unknown)}. If this is a copy that has yet to catch up, resume later`;
+      : `${describeCopiedPartition(unknown)}. If this is a copy that has yet to ` +
+        `catch up, resume later`;
   return `The topic '${name}' is not the one that was read. ${detail}`;
 }

@@ -54,8 +54,7 @@ function InvocationListPage() {
   const words = useMemo(() => parseFilterWords(filter), [filter]);
   const searched = searchPatternsOf(words);
   const picked = useSignal<ReadonlySet<string>>(new Set());
-  const isChanging = useSignal(false);
-  const isRead = useSignal(false);
+  const [isChanging, isRead] = [useSignal(false), useSignal(false)];
   const list = useRunList({ words: filter, sort, isRead });
   const { answer, rows, waiting, problem } = list;
   useEffect(() => {

@@ -180,7 +180,9 @@ function stateOfTime({ kind }: CriticalPathStep): string {
 }
 
 function LastRuns({ run }: { readonly run: InvocationView }) {
-  const show = `${printFilterWord("service", [run.service])} ${printFilterWord("handler", [run.handler])}`;
+  const show =
+    `${printFilterWord("service", [run.service])} ` +
+    `${printFilterWord("handler", [run.handler])}`;
   const { value, problem } = useResource<InvocationList>(
     `${run.id} ${run.ended_at}`,
     (signal) => listInvocations({ show, limit: LAST_RUNS, about: true }, signal),

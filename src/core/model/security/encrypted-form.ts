@@ -142,7 +142,9 @@ export function packEncryptedParts(kind: number, parts: readonly Uint8Array[]): 
   return packed;
 }
 
-/** Reverses `packEncryptedParts`. Returns undefined if the bytes are not packed parts of this kind. */
+/**
+ * Reverses `packEncryptedParts`. Returns undefined if the bytes are not packed parts of this kind.
+ */
 export function unpackEncryptedParts(
   kind: number,
   packed: Uint8Array,

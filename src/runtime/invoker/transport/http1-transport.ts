@@ -387,7 +387,8 @@ class Http1Stream implements RequestStream {
       this.fail(lost(cause));
       return;
     }
-    const message = `Connection to the deployment could not be opened: ${describeNetworkError(cause)}`;
+    const message =
+      `Connection to the deployment could not be opened: ` + `${describeNetworkError(cause)}`;
     this.fail(
       new TransportError("CONNECT_FAILED", message, { cause, retrySafe: this.#isConnecting }),
     );

@@ -81,8 +81,8 @@ export class LostWaitsCache {
 }
 
 /**
- * Registers the search's inspectors on this node, and returns a `LostWaitsCache` that queries the whole
- * cluster.
+ * Registers the search's inspectors on this node, and returns a `LostWaitsCache` that queries the
+ * whole cluster.
  */
 export function openLostWaitsCache(
   host: InspectorClient & { addInspector(name: string, inspector: Inspector): void },

@@ -23,8 +23,8 @@ export function resultReceiverKeyOf({
 }
 
 /**
- * Returns the `resultReceiverKeyOf` name for a response sink (a waiting caller), or undefined if the
- * sink is an external client or refers to a page of further sinks.
+ * Returns the `resultReceiverKeyOf` name for a response sink (a waiting caller), or undefined if
+ * the sink is an external client or refers to a page of further sinks.
  */
 export function resultReceiverKeyOfSink(sink: ResponseSink): string | undefined {
   if (sink.kind !== "invocation") return undefined;

@@ -13,8 +13,8 @@ const LATEST_ENTRIES_MAX = 2_048;
 const LATEST_BYTES_MAX = 4 * 1024 * 1024;
 
 /**
- * Typed access to the tables of a partition that another node leads. The underlying `RemoteRowReader`
- * can only scan forwards.
+ * Typed access to the tables of a partition that another node leads. The underlying
+ * `RemoteRowReader` can only scan forwards.
  */
 export class RemotePartitionTables extends PartitionTables {
   /** Reads the whole journal, and yields only its last entries, newest first. */

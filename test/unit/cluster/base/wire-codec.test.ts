@@ -30,7 +30,7 @@ const WHOLE_BYTES = Buffer.from("88808000" + "0a046d696e65" + "1007", "hex");
 describe("a value that cannot be encoded", () => {
   test.each([
     ["encode", (value: Note) => encode(note, value)],
-    ["encodeShared", (value: Note) => encodeToSharedChunk(note, value)],
+    ["encodeToSharedChunk", (value: Note) => encodeToSharedChunk(note, value)],
     ["encodeTagged", (value: Note) => encodeTagged(0, note, value).subarray(1)],
   ])("leaves nothing to what %s makes next", (_name, encodeNote) => {
     for (let i = 0; i < 3; i++) {
