@@ -94,8 +94,12 @@ class SampledAttempt implements AttemptTrace {
     // The wall clock is rounded down, so make sure that the attempt does not start before its
     // invocation.
     this.#startMs = Math.max(attempt.startedAtMs + this.#offsetMs, attempt.input.createdAtMs);
-    for (const entry of attempt.input.entries) this.#replay(entry);
+    this.noteReplayed(attempt.input.entries);
     this.#recordQueued(attempt.startedAtMs - attempt.readyAtMs);
+  }
+
+  noteReplayed(entries: readonly JournalEntry[]): void {
+    for (const entry of entries) this.#replay(entry);
   }
 
   note(events: AttemptEvent[]): void {

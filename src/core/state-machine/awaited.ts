@@ -75,9 +75,15 @@ export function findSignalEntry(
 ): JournalEntry | undefined {
   const key = signalKey(signal);
   if (!journals.index(id).notifications.has(key)) return undefined;
-  const isIt = ({ type, body }: JournalEntry) =>
-    type === NOTIFICATION_TYPES.signal && readNotificationHead(body).key === key;
-  return journals.view(id).entries.find(isIt);
+  const keep = (entry: JournalEntry) =>
+    entry.type === NOTIFICATION_TYPES.signal && readNotificationHead(entry.body).key === key
+      ? entry
+      : undefined;
+  // The first match fills the selection.
+  return journals.select(id, {
+    filter: { name: `signal ${JSON.stringify(key)}`, keep },
+    bytesMax: 1,
+  })[0];
 }
 
 /**

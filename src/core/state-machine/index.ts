@@ -74,6 +74,7 @@ export { headersForNewInput } from "./given-results.ts";
 export type { Group, GroupMember, GroupTable, GroupWindow } from "./groups/group-row.ts";
 export { withGroupFields } from "./groups/member.ts";
 export { describeBusySingleton } from "./groups/singleton.ts";
+export { entriesOfTypes, type JournalQuery, JournalSelection } from "./journal-selection.ts";
 export { ENABLE_LINEAGES_RULE, keepsLineages, lineageOf } from "./lineage.ts";
 export { countChangeInSegments, nextChangeRow } from "./note-change.ts";
 export { readNotificationHead, signalKey } from "./notification-head.ts";

@@ -13,6 +13,7 @@ import type { AnyTimer, PartitionRule, StateMutation } from "./command.ts";
 import type { JournalEvent } from "./effect.ts";
 import type { LimitTables } from "./flow-control/limit-tables.ts";
 import type { GroupedCallsOfKey, GroupTable } from "./groups/group-row.ts";
+import type { JournalQuery } from "./journal-selection.ts";
 import type { CatalogueTables, ObjectExpiryTimes } from "./objects/catalogue.ts";
 import type { OutboxMessage } from "./outbox-message.ts";
 import type { PartitionReply } from "./partition-reply.ts";
@@ -141,7 +142,9 @@ export interface JournalTables {
   /** Appends an entry. `index` must be the length of the journal. */
   append(id: InvocationId, index: number, entry: JournalEntry): void;
   index(id: InvocationId): JournalIndex;
-  /** Returns all entries, which may have to be read from disk. Prefer `index`. */
+  /** Returns a part of a journal. It holds no other entries in memory, however many it reads. */
+  select(id: InvocationId, query: JournalQuery): readonly JournalEntry[];
+  /** Returns all entries, however large they are together. Prefer `index` or `select`. */
   view(id: InvocationId): LoadedJournal;
   /**
    * Removes a journal.

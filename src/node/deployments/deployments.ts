@@ -130,6 +130,7 @@ export class DeploymentClients {
 function transportSettings(invoker: NodeOptions["configuration"]["invoker"]) {
   return {
     http2Client: invoker.transport,
+    resendBytesMax: Math.floor(invoker.memoryBytesMax / 12),
     connectTimeoutMs: invoker.connectTimeoutMs,
     keepAliveIntervalMs: invoker.keepAliveIntervalMs,
     keepAliveTimeoutMs: invoker.keepAliveTimeoutMs,

@@ -12,6 +12,7 @@ import { type Deadline, NOT_SCHEDULED } from "./deadlines.ts";
 import type { AttemptStream } from "./execution/attempt-stream.ts";
 import type { AttemptTrace } from "./execution/attempt-tracer.ts";
 import type { ReleaseTrial } from "./execution/release-trial.ts";
+import type { BudgetShare } from "./execution/shared-budget.ts";
 import type {
   HandoverToken,
   InvocationAttemptStatus,
@@ -36,7 +37,7 @@ export interface ActiveInvocationDriver {
  * |---------------|----------------------------------------------------|-------------------------|
  * | `following`   | waits until the handler before it has ended        | `ready`                 |
  * | `ready`       | waits for a slot                                   | `starting`              |
- * | `starting`    | has a slot, reads journal and state                | `running`, `recording`  |
+ * | `starting`    | has a slot, waits for memory, reads its input      | `running`, `recording`  |
  * | `running`     | has a slot and a stream                            | `recording`, `over`     |
  * | `recording`   | the failure is being stored                        | `backing-off`           |
  * | `backing-off` | waits for the time of the retry, or is held back   | `following`             |
@@ -103,6 +104,8 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
    */
   isHeldBack = false;
 
+  /** The memory that a starting attempt holds or waits for. */
+  memory: BudgetShare | undefined;
   stream: AttemptStream | undefined;
   /** The trace of the current attempt, if the node exports traces. */
   trace: AttemptTrace | undefined;
@@ -168,7 +171,19 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
     const { stream } = this;
     if (stream === undefined && this.phase !== "starting") return;
     if (stream !== undefined && stream !== this.heldStream) call(stream);
-    else this.pendingCalls.push(call);
+    // An attempt that waits for memory reads the journal afterwards, with all its notifications.
+    else if (this.memory?.granted === undefined) this.pendingCalls.push(call);
+  }
+
+  freeMemory(): void {
+    this.memory?.free();
+    this.memory = undefined;
+  }
+
+  /** Drops the calls and the memory of an attempt that ends before or with its stream. */
+  leaveAttempt(): void {
+    this.pendingCalls = [];
+    this.freeMemory();
   }
 
   report(events: readonly AttemptEvent[]): void {

@@ -42,6 +42,7 @@ export type {
   InvocationHandover,
   Invoker,
   InvokerHost,
+  LongJournal,
   StateSelection,
 } from "./invoker-contract.ts";
 export type {

@@ -40,6 +40,18 @@ export interface InvocationHandover {
   readonly isFromPass?: boolean;
 }
 
+/** A journal that is too long to hold in memory, as it was when its attempt started. */
+export interface LongJournal {
+  readonly length: number;
+  readonly commandCount: number;
+  readonly hasOutput: boolean;
+  /** The stored size of all entries' bodies. */
+  readonly bytes: number;
+  readonly lastEntryAtMs: number | undefined;
+  /** Reads exactly `length` entries in pieces, or throws. */
+  pieces(): AsyncIterable<readonly JournalEntry[]>;
+}
+
 /** The data that an attempt reads from its partition when it starts. */
 export interface AttemptInput {
   readonly target: InvocationTarget;
@@ -47,8 +59,9 @@ export interface AttemptInput {
   readonly idempotencyKey: string | undefined;
   readonly pinnedDeploymentId: DeploymentId | undefined;
   readonly pinnedProtocolVersion: number | undefined;
-  /** The whole journal; entry 0 is Input. */
+  /** The whole journal, whose entry 0 is Input. It is empty if the journal is long. */
   readonly entries: readonly JournalEntry[];
+  readonly long?: LongJournal | undefined;
   readonly traceParent: string | undefined;
   readonly invokedBy?: InvokedBy;
   readonly createdAtMs: number;
@@ -99,6 +112,8 @@ export interface InvokerHost {
    * the data is in memory.
    */
   readInput(invocationId: InvocationId): AttemptInput | Promise<AttemptInput>;
+  /** Returns whether `readInput` and `readState` would not read from the disk now. */
+  isStartCached?(invocationId: InvocationId, target: InvocationTarget): boolean;
   readState(target: InvocationTarget, selection: StateSelection): EagerState | Promise<EagerState>;
   /**
    * Proposes events of the current attempt, in order, as one record. The host responds later with

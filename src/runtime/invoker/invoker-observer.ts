@@ -1,4 +1,9 @@
-import type { AttemptFailure, DeploymentId, InvocationId } from "#core/model/index";
+import type {
+  AttemptFailure,
+  DeploymentId,
+  InvocationId,
+  InvocationTarget,
+} from "#core/model/index";
 
 /** The outcome of an attempt, as metrics count it. */
 export type AttemptResult = "completed" | "suspended" | "failed";
@@ -22,6 +27,14 @@ export interface FinishedAttempt {
   readonly cause: AttemptFailure | undefined;
 }
 
+export interface StartedReplay {
+  readonly invocationId: InvocationId;
+  readonly target: InvocationTarget;
+  readonly entryCount: number;
+  readonly bytes: number;
+  readonly isLambda: boolean;
+}
+
 /** Receives the invoker's events, for metrics. Callbacks must be cheap and must not throw. */
 export interface InvokerObserver {
   /** Called when a partition hands an invocation to the invoker. */
@@ -29,6 +42,8 @@ export interface InvokerObserver {
   onSlotAcquired?(): void;
   onSlotReleased?(): void;
   onAttemptStarted?(partitionId: number): void;
+  /** Called when an attempt begins to replay a long journal. */
+  onReplay?(replay: StartedReplay): void;
   onAttemptFinished?(partitionId: number, attempt: FinishedAttempt): void;
   /**
    * Called when a retry is counted as failed without a request, since its deployment is

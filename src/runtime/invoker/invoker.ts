@@ -13,7 +13,8 @@ import { attemptFailureOf } from "./attempt/failure-cause.ts";
 import { Deadlines } from "./deadlines.ts";
 import { AbandonedAttempts } from "./execution/abandoned-attempts.ts";
 import { AttemptStarter } from "./execution/attempt-starter.ts";
-import type { AttemptStream, AttemptStreamDependencies } from "./execution/attempt-stream.ts";
+import type { AttemptStream } from "./execution/attempt-stream.ts";
+import type { AttemptStreamDependencies } from "./execution/attempt-stream-options.ts";
 import { CallResolver } from "./execution/call-resolver.ts";
 import { AttemptRequestBuilder } from "./execution/deployment-call.ts";
 import { addRacedFutures } from "./execution/earlier-races.ts";
@@ -28,6 +29,7 @@ import {
 import { PendingFinalReports } from "./execution/last-reports.ts";
 import { MemoryBudget } from "./execution/memory-budget.ts";
 import { observeAttemptEnd } from "./execution/observe-end.ts";
+import { ReplayMemory } from "./execution/replay-memory.ts";
 import { suspendHandlersForShutdown } from "./execution/wind-down.ts";
 import type {
   HandoverToken,
@@ -122,6 +124,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       deadlines,
       limits: this.#limits,
       memory: new MemoryBudget(this.#limits.memoryBytesMax),
+      replays: new ReplayMemory(this.#limits.memoryBytesMax),
       suspects,
       observer: this.#observer,
       silent,
@@ -408,7 +411,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       invocations: this.#invocations.size + this.#outages.parked.size + this.stored.count,
       waiting: this.#quota.waitingCount,
       concurrentAttemptsMax: this.#limits.concurrentAttemptsMax,
-      heldBytes: this.#environment.memory.heldBytes,
+      heldBytes: this.#environment.memory.heldBytes + this.#environment.replays.usedBytes,
       memoryBytesMax: this.#limits.memoryBytesMax,
     };
   }
@@ -534,7 +537,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     events: readonly AttemptEvent[],
     phase: "recording" | "over",
   ): void {
-    active.pendingCalls = [];
+    active.leaveAttempt();
     active.limits?.endAttempt();
     this.#outages.remove(active);
     if (phase === "over") {
@@ -564,7 +567,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     active.stream = undefined;
     stream?.abandon();
     if (stream !== undefined) this.#abandoned.add(active, stream);
-    active.pendingCalls = [];
+    active.leaveAttempt();
     if (phase === "ready") this.#quota.abandon(active);
     if (holdsSlot) this.#releaseSlot(active);
   }

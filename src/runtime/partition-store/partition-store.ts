@@ -245,6 +245,17 @@ export class PartitionStore implements PartitionState, RecordObservers {
     return this.#answer(query, false);
   }
 
+  /** Returns whether a query finds all its rows in memory. It loads none. */
+  isCached(query: () => unknown): boolean {
+    try {
+      query();
+      return true;
+    } catch (error) {
+      if (this.missingOf(error) === undefined) throw error;
+      return false;
+    }
+  }
+
   #answer<T>(query: (state: PartitionState) => T, hasLoaded: boolean): T | Promise<T> {
     try {
       const answer = query(this);

@@ -55,8 +55,8 @@ import { readPartitionMetadata } from "./metadata/partition-metadata.ts";
 import {
   decodeJournalRun,
   encodeJournalRun,
+  type JournalScanOptions,
   JournalScanPageSizes,
-  type JournalSelection,
   readStoredJournalRuns,
   type StoredJournalRun,
 } from "./reads/journal-runs.ts";
@@ -243,7 +243,7 @@ export class PartitionTables {
   /** Like `journal`, for large reads: pages of encoded entries, with journals in any order. */
   async *journalRuns(
     id?: InvocationId,
-    { sizes = new JournalScanPageSizes(), ...choice }: Partial<Omit<JournalSelection, "id">> = {},
+    { sizes = new JournalScanPageSizes(), ...choice }: Partial<Omit<JournalScanOptions, "id">> = {},
   ): AsyncIterable<readonly StoredJournalRun[]> {
     const contents = this.#contents;
     const selection = { ...choice, id, sizes };

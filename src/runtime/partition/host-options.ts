@@ -30,6 +30,8 @@ export interface PartitionHostOptions extends Pick<LeaderServices, "tracer" | "b
   readonly digestIntervalMs?: number;
   /** Bytes of log payload, over all partitions, that trigger compaction. Default 256 MiB. */
   readonly compactionBytes?: number;
+  /** Bytes of a journal above which it is replayed in pieces of this size. Default 1 MiB. */
+  readonly journalPieceBytes?: number;
   /** Replaces this node's replica, which has diverged, with a new one. Retried if it rejects. */
   rebuildReplica?(partitionId: number): Promise<void>;
   /**

@@ -11,6 +11,7 @@ import { formatAllows, NEWEST_FORMAT } from "#core/records/formats";
 import type { PartitionRule } from "#core/state-machine/index";
 import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import {
+  type CacheBudgets,
   ChangeNotes,
   createCacheBudgets,
   PartitionImage,
@@ -101,7 +102,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
    * Cache capacity that all replicas share, so a busy replica can use memory that others leave
    * free.
    */
-  readonly #cacheBudgets = createCacheBudgets();
+  readonly #cacheBudgets: CacheBudgets;
   readonly #services: LeaderServices;
   readonly #metrics: PartitionMetrics;
   readonly #router: PartitionRouter;
@@ -123,6 +124,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
 
   constructor(options: PartitionHostOptions) {
     this.#options = options;
+    this.#cacheBudgets = createCacheBudgets(options.journalPieceBytes);
     const { metrics } = options;
     this.#metrics = metrics;
     const { engine, scheduler, clock, invoker, onFatal } = options;

@@ -40,6 +40,8 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
     journals: {
       // Readers use the index only for the ids and types of entries.
       index: "stored",
+      // The query's filter and size bound apply to the encrypted entries.
+      select: (id, query) => journals.select(id, query).map((entry) => decryptor.entry(entry)),
       view: (id) => {
         const { entries, notifications } = journals.view(id);
         return { notifications, entries: entries.map((entry) => decryptor.entry(entry)) };

@@ -289,6 +289,8 @@ export class SimServer {
         invoker: { waitingMax: settings.concurrentAttemptsMax, ...settings.invoker },
         partitions: {
           compactionBytes,
+          // Where the log is compacted early, most journals are replayed in pieces.
+          ...(compactionBytes < 2 ** 20 && { journalPieceBytes: 100 }),
           digestIntervalMs,
           onDigestReport: (report) => onDigestReport(this, report),
         },

@@ -3,13 +3,13 @@ import {
   decodeNotification,
   type InvocationId,
   type InvocationResult,
-  type JournalEntry,
   KILLED,
   NOTIFICATION_TYPES,
 } from "#core/model/index";
 import type { CommandOf, RequestId } from "../command.ts";
 import { completeInvocation, completeUnstarted, type StartedStatus } from "../completion.ts";
 import { hasRunBefore, leaveLimitQueue } from "../flow-control/admission.ts";
+import { entriesOfTypes } from "../journal-selection.ts";
 import { reply, sendThroughOutbox } from "../messages.ts";
 import type { OutboxMessage } from "../outbox-message.ts";
 import type { PartitionReply } from "../partition-reply.ts";
@@ -18,6 +18,7 @@ import { pauseWithoutJournalEvent } from "./pause-invocation.ts";
 
 /** The most journal entries that one record scans for callees. */
 const ENTRIES_PER_RECORD_MAX = 256;
+const CALLEE_IDS = entriesOfTypes(NOTIFICATION_TYPES.callInvocationId);
 const KILLED_RESULT: InvocationResult = { kind: "failure", failure: KILLED };
 
 /** Kills an invocation at an operator's request, without involving its handler. */
@@ -97,17 +98,15 @@ function killStarted(
   { id, status }: { readonly id: InvocationId; readonly status: StartedStatus },
   { requestId, from = 0 }: KillProgress,
 ): PartitionReply | "goes-on" {
-  const { entries } = turn.state.journals.view(id);
-  const end = Math.min(entries.length, from + ENTRIES_PER_RECORD_MAX);
-  for (let index = from; index < end; index++) {
-    const { type, body } = entries[index] as JournalEntry;
-    if (type !== NOTIFICATION_TYPES.callInvocationId) continue;
+  const { length } = status.journal;
+  const end = Math.min(length, from + ENTRIES_PER_RECORD_MAX);
+  for (const { body } of turn.state.journals.select(id, { from, end, filter: CALLEE_IDS })) {
     const { result } = decodeNotification(body);
     assert(result.kind === "invocation-id", "this completion names the callee");
     sendThroughOutbox(turn, { kind: "kill", targetId: result.invocationId as InvocationId });
   }
   turn.effects.push({ kind: "abort", invocationId: id });
-  if (end < entries.length) {
+  if (end < length) {
     // Pause the invocation, so that it does not run while its remaining callees are killed.
     pauseWithoutJournalEvent(turn, id, status);
     const { incarnation } = status.metadata;

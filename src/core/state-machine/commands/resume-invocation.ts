@@ -85,7 +85,7 @@ function resumeWithResult(
   status: StartedStatus,
   { index, result }: OperatorStepResult,
 ): PartitionReply {
-  const step = turn.state.journals.view(id).entries[index];
+  const step = turn.state.journals.index(id).entry(index);
   const draft = new JournalDraft(turn, { id, token: undefined }, status);
   const isRecorded =
     step?.type === COMMAND_TYPES.run &&

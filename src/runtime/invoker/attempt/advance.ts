@@ -29,7 +29,11 @@ export function advanceAttempt(
     case "end-of-stream":
       return failAttempt(attempt, attemptFailureOf("RT0007", "unknown"));
     case "stream-failed":
-      return failAttempt(attempt, attemptFailureOf("RT0010", event.message));
+      return failAttempt(attempt, attemptFailureOf(event.code ?? "RT0010", event.message));
+    case "replay-failed": {
+      const cause = attemptFailureOf("RT0006", `error when reading the journal: ${event.message}`);
+      return failAttempt(attempt, cause, { isReset: true });
+    }
     case "inactivity-timeout":
       return halfClose(attempt);
     case "abort-timeout":

@@ -99,7 +99,8 @@ export type AttemptInputEvent =
   | { readonly kind: "message"; readonly frame: Frame | OversizeFrame }
   | { readonly kind: "looked-up"; readonly frame: Frame; readonly resolved: ResolvedCommand }
   | { readonly kind: "end-of-stream" }
-  | { readonly kind: "stream-failed"; readonly message: string }
+  | { readonly kind: "stream-failed"; readonly code?: string; readonly message: string }
+  | { readonly kind: "replay-failed"; readonly message: string }
   | { readonly kind: "inactivity-timeout" }
   | { readonly kind: "abort-timeout" }
   | { readonly kind: "out-of-memory" }

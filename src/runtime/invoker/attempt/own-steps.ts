@@ -27,16 +27,26 @@ export function findUnfinishedSteps(
     else if (type === NOTIFICATION_TYPES.run) openCount--;
   }
   if (openCount <= 0) return undefined;
-  const steps = new Map<number, RelatedCommand>();
-  let index = 0;
-  for (const { type, body } of entries) {
-    if (type === COMMAND_TYPES.run) addUnfinishedStep(steps, { index, type, body });
-    if (!isNotificationType(type)) index++;
-    if (type !== NOTIFICATION_TYPES.run) continue;
-    const { id } = peekNotification(body);
-    if (id.kind === "completion") steps.delete(id.completionId);
+  const search = new UnfinishedStepSearch();
+  search.add(entries);
+  return search.steps;
+}
+
+/** Finds the unfinished steps of a journal whose entries pass in pieces. */
+export class UnfinishedStepSearch {
+  readonly steps = new Map<number, RelatedCommand>();
+  #index = 0;
+
+  add(entries: readonly JournalEntry[]): void {
+    for (const { type, body } of entries) {
+      if (type === COMMAND_TYPES.run)
+        addUnfinishedStep(this.steps, { index: this.#index, type, body });
+      if (!isNotificationType(type)) this.#index++;
+      if (type !== NOTIFICATION_TYPES.run) continue;
+      const { id } = peekNotification(body);
+      if (id.kind === "completion") this.steps.delete(id.completionId);
+    }
   }
-  return steps;
 }
 
 export function addUnfinishedStep(

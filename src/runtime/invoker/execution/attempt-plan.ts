@@ -170,7 +170,7 @@ export function eagerStateBudget(
   if (plan.deployment.lambda === undefined) return eagerStateBytesMax;
   const available = input.entries.reduce(
     (left, { body }) => left - body.length,
-    LAMBDA_EAGER_BYTES_MAX,
+    LAMBDA_EAGER_BYTES_MAX - (input.long?.bytes ?? 0),
   );
   return Math.max(0, Math.min(available, eagerStateBytesMax));
 }
@@ -187,8 +187,8 @@ export function attemptContextOf(
   plan: AttemptPlan,
   shared: { readonly limits: InvokerLimits; readonly resolveCommand: ResolveCommand },
 ): AttemptContext {
-  let commandCount = 0;
-  let hasOutput = false;
+  let commandCount = input.long?.commandCount ?? 0;
+  let hasOutput = input.long?.hasOutput ?? false;
   for (const { type } of input.entries) {
     if (!isNotificationType(type)) commandCount++;
     if (type === COMMAND_TYPES.output) hasOutput = true;
@@ -199,7 +199,7 @@ export function attemptContextOf(
     deploymentId: deployment.id,
     version,
     isPinned: input.pinnedDeploymentId !== undefined,
-    knownEntries: input.entries.length,
+    knownEntries: input.long?.length ?? input.entries.length,
     commandCount,
     hasOutput,
     isRequestResponse:
@@ -216,7 +216,7 @@ export function attemptContextOf(
 
 const idBytes = new Uint8Array(INVOCATION_ID_BYTES);
 
-/** Encodes the Start message and the journal as buffers to send. */
+/** Encodes the Start message, and the journal unless it is long, as buffers to send. */
 export function encodeReplay(
   invocationId: InvocationId,
   input: AttemptInput,
@@ -227,15 +227,15 @@ export function encodeReplay(
     readonly nowMs: number;
   },
 ): readonly Uint8Array[] {
-  const { entries, target } = input;
+  const { entries, long, target } = input;
   const { version, state } = details;
   const isNewest = version >= 7;
-  const lastEntryMs = entries[entries.length - 1]?.appendedAtMs ?? details.nowMs;
+  const lastEntryMs = long?.lastEntryAtMs ?? entries.at(-1)?.appendedAtMs ?? details.nowMs;
   writeInvocationId(invocationId, idBytes, 0);
   const start = encodeStartFrame({
     id: idBytes,
     debugId: input.shownId ?? invocationId,
-    knownEntries: entries.length,
+    knownEntries: long?.length ?? entries.length,
     state: state.entries,
     partialState: state.partial,
     key: target.key ?? "",

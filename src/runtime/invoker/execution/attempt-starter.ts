@@ -1,10 +1,10 @@
 import { errorMessage } from "#base/error-message";
 import { PROTOCOL_VERSION_MAX } from "#core/service-protocol/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
-import { createAttempt, type ResolveCommand } from "../attempt/attempt.ts";
+import { type Attempt, createAttempt, type ResolveCommand } from "../attempt/attempt.ts";
 import { attemptFailureOf } from "../attempt/failure-cause.ts";
-import { findUnfinishedSteps } from "../attempt/own-steps.ts";
-import type { AttemptInput, EagerState } from "../invoker-contract.ts";
+import { findUnfinishedSteps, UnfinishedStepSearch } from "../attempt/own-steps.ts";
+import type { AttemptInput, EagerState, LongJournal } from "../invoker-contract.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
 import { confirmLeadForOldGrant } from "../limits/late-grants.ts";
 import type { SlotPreemption } from "../queues/slot-preemption.ts";
@@ -18,13 +18,12 @@ import {
   NO_EAGER_STATE,
   planAttempt,
 } from "./attempt-plan.ts";
-import {
-  type AttemptOwner,
-  AttemptStream,
-  type AttemptStreamDependencies,
-} from "./attempt-stream.ts";
+import { AttemptStream } from "./attempt-stream.ts";
+import type { AttemptOwner, AttemptStreamDependencies } from "./attempt-stream-options.ts";
 import type { AttemptRequestBuilder } from "./deployment-call.ts";
 import { assignReleaseSide, mayBeUnawareOfRelease } from "./release-trial.ts";
+import type { LongReplay } from "./request-writer.ts";
+import type { BudgetShare } from "./shared-budget.ts";
 
 export interface AttemptStarterOptions {
   readonly options: InvokerOptions;
@@ -47,7 +46,10 @@ interface PreparedAttempt {
   readonly state: EagerState;
 }
 
-/** Starts attempts: reads journal and state, chooses the deployment, opens the stream. */
+/**
+ * Starts attempts: waits for memory, reads journal and state, chooses the deployment, and opens the
+ * stream.
+ */
 export class AttemptStarter {
   readonly #parts: AttemptStarterOptions;
   readonly #options: InvokerOptions;
@@ -62,7 +64,20 @@ export class AttemptStarter {
     active.phase = "starting";
     active.attemptCount++;
     active.lastStartAtMs = clock.nowMs();
-    active.startedAtMs = clock.monotonicMs();
+    active.memory = this.#parts.environment.replays.admit(active);
+    if (active.memory === undefined) this.#begin(active);
+    else this.#whenGranted(active, active.memory);
+  }
+
+  /** Begins the attempt once it has its memory, with the journal as it is then. */
+  #whenGranted(active: ActiveInvocation, { granted }: BudgetShare): void {
+    active.pendingCalls = [];
+    if (granted === undefined) this.#begin(active);
+    else this.#whenRead(active, granted, () => this.#begin(active));
+  }
+
+  #begin(active: ActiveInvocation): void {
+    active.startedAtMs = this.#options.clock.monotonicMs();
     const confirmed = confirmLeadForOldGrant(active, this.#options);
     if (confirmed === undefined) this.#readInput(active);
     else this.#whenRead(active, confirmed, () => this.#readInput(active));
@@ -81,6 +96,17 @@ export class AttemptStarter {
   #continueWithInput(active: ActiveInvocation, input: AttemptInput): void {
     active.owner = input.owner ?? active.target;
     const { schema, refreshSchema } = this.#options;
+    const { replays } = this.#parts.environment;
+    if (input.long !== undefined && !replays.isLong(active.memory)) {
+      const id = input.pinnedDeploymentId;
+      const isLambda = id !== undefined && schema().deployment(id)?.lambda !== undefined;
+      active.freeMemory();
+      active.memory = replays.requestLong(id ?? active.service, input.long.bytes, isLambda);
+      if (active.memory.granted !== undefined) {
+        this.#whenGranted(active, active.memory);
+        return;
+      }
+    }
     if (refreshSchema && mayBeUnawareOfRelease(input, schema(), active.lastStartAtMs ?? 0))
       this.#whenRead(active, refreshSchema(), () => this.#plan(active, input));
     else this.#plan(active, input);
@@ -134,6 +160,7 @@ export class AttemptStarter {
   /** Calls `proceed` when the read resolves, unless the attempt is no longer the current one. */
   #whenRead<T>(active: ActiveInvocation, read: Promise<T>, proceed: (value: T) => void): void {
     const { attemptCount } = active;
+    active.memory ??= this.#parts.environment.replays.takeForRead(active.service);
     const isCurrent = () => active.phase === "starting" && active.attemptCount === attemptCount;
     read
       .then((value) => {
@@ -165,10 +192,10 @@ export class AttemptStarter {
     const inactivityTimeoutMs = options.ownInactivityTimeoutMs ?? options.inactivityTimeoutMs;
     const owner = this.#parts.ownerOf(active);
     const attempt = createAttempt(context, findUnfinishedSteps(input.entries));
-    active.journalLength = input.entries.length;
+    active.journalLength = context.knownEntries;
     const mode = deployment.protocolMode;
-    const { invocationId } = active;
-    const parts = { owner, attempt, invocationId, inactivityTimeoutMs, mode };
+    const { invocationId, service } = active;
+    const parts = { owner, attempt, invocationId, service, inactivityTimeoutMs, mode };
     const stream = new AttemptStream(parts, environment);
     stream.isLimited = active.limits !== undefined;
     active.stream = stream;
@@ -176,11 +203,40 @@ export class AttemptStarter {
     active.lastAwaitingOn = undefined;
     const transport = this.#options.transports(deployment);
     const { trial } = active;
+    const long = input.long && this.#longReplay(active, input.long, { attempt, plan });
     const timed = trial && { ...request, onDequeued: () => trial.timeFromNow() };
-    stream.open(transport, withReceipt(timed ?? request, active, stream), replay);
+    stream.open(transport, withReceipt(timed ?? request, active, stream), replay, long);
+    if (long === undefined) active.freeMemory();
+    else active.memory = undefined;
     preemption.onOpened(transport);
     if (active.pendingCalls.length === 0) return;
     for (const repeat of active.pendingCalls.splice(0)) repeat(stream);
+  }
+
+  /** Returns a replay that gives the attempt its unfinished steps along with the last piece. */
+  #longReplay(
+    { invocationId, target, memory: share, trace }: ActiveInvocation,
+    journal: LongJournal,
+    { attempt, plan }: { readonly attempt: Attempt; readonly plan: AttemptPlan },
+  ): LongReplay {
+    const { length: entryCount, bytes } = journal;
+    const isLambda = plan.deployment.lambda !== undefined;
+    this.#parts.environment.observer.onReplay?.({
+      invocationId,
+      target,
+      entryCount,
+      bytes,
+      isLambda,
+    });
+    const search = new UnfinishedStepSearch();
+    let leftCount = entryCount;
+    const onPiece: LongReplay["onPiece"] = (entries) => {
+      search.add(entries);
+      trace?.noteReplayed?.(entries);
+      leftCount -= entries.length;
+      if (leftCount === 0) attempt.unfinishedSteps = search.steps;
+    };
+    return { journal, share, onPiece };
   }
 
   #failRead(active: ActiveInvocation, error: unknown): void {

@@ -1,4 +1,4 @@
-import type { Clock } from "#base/clock";
+import { errorMessage } from "#base/error-message";
 import type { AttemptEvent, Future, InvocationId, JournalEntry } from "#core/model/index";
 import { FrameDecoder } from "#core/service-protocol/index";
 import { advanceAttempt } from "../attempt/advance.ts";
@@ -9,12 +9,12 @@ import type {
   AttemptOutcome,
 } from "../attempt/attempt.ts";
 import { hasUnfinishedStep } from "../attempt/attempt.ts";
-import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
-import type { AttemptMode, InvokerObserver } from "../invoker-observer.ts";
+import { type Deadline, NOT_SCHEDULED } from "../deadlines.ts";
+import type { AttemptMode } from "../invoker-observer.ts";
 import type { IntrusiveQueue, IntrusiveQueueItem } from "../queues/intrusive-queue.ts";
-import type { InvokerLimits } from "../resource-limits.ts";
 import { parseRetryAfter } from "../retries/retry-after.ts";
 import {
+  documentedCodeOf,
   HANDLER_NEVER_RAN_STATUSES,
   handlerMayOutliveStream,
   provesHandlerNeverRan,
@@ -25,8 +25,14 @@ import {
   type TransportError,
   type TransportRequest,
 } from "../transport/transport.ts";
+import type {
+  AttemptOwner,
+  AttemptStreamDependencies,
+  AttemptStreamOptions,
+} from "./attempt-stream-options.ts";
 import { CRASH_MARKER_BYTES_MIN, type CrashSuspects } from "./crash-suspects.ts";
-import type { MemoryBudget, MemoryWaiter } from "./memory-budget.ts";
+import type { MemoryWaiter } from "./memory-budget.ts";
+import { type LongReplay, type ReplayListener, RequestWriter } from "./request-writer.ts";
 
 /** Messages of at least this size wait for memory if many arrive. Smaller messages never wait. */
 const LARGE_BYTES = 1024 * 1024;
@@ -40,69 +46,38 @@ type HeldCommand = Extract<AttemptAction, { readonly kind: "look-up" }> & {
   isLast: boolean;
 };
 
-/** Receives the events of a stream, at most once per received chunk. */
-export interface AttemptOwner {
-  /** Delivers events in stream order. If `outcome` is set, the attempt is over. */
-  onProgress(
-    stream: AttemptStream,
-    events: AttemptEvent[],
-    outcome: AttemptOutcome | undefined,
-  ): void;
-  /** Called when the handler reports what it awaits, which may differ from before. */
-  onAwaiting(stream: AttemptStream): void;
-}
-
-/** The dependencies that all streams of an invoker share. */
-export interface AttemptStreamDependencies {
-  readonly clock: Clock;
-  readonly deadlines: Deadlines;
-  readonly limits: InvokerLimits;
-  readonly memory: MemoryBudget;
-  /** Records which invocation's large message is being read, in case it crashes the process. */
-  readonly suspects: CrashSuspects | undefined;
-  readonly observer: InvokerObserver;
-  /** Streams whose handlers can be asked to suspend, longest idle first. */
-  readonly silent: IntrusiveQueue<AttemptStream>;
-  /** True if the owner calls `onReportApplied` for each report, which enables backpressure. */
-  readonly countsAppliedReports: boolean;
-  /** Called for the head of each response that is no gateway error. */
-  onResponse(invocationId: InvocationId): void;
-}
-
-export interface AttemptStreamOptions {
-  readonly owner: AttemptOwner;
-  readonly attempt: Attempt;
-  readonly invocationId: InvocationId;
-  readonly inactivityTimeoutMs: number;
-  /** The protocol mode, used only for metrics. */
-  readonly mode: AttemptMode;
-}
-
 /**
  * Runs one attempt on one stream: feeds events to the attempt's state machine (`attempt/`), and
  * carries out the actions that it returns.
  *
  * One timer runs at a time: `inactivity` while the request is open, then `abort`, then `drain`.
+ * While a long journal is replayed, `abort` bounds the wait for the deployment to read a piece.
  * `farewell` runs when the stream is closed but its handler may still be running.
  */
 export class AttemptStream
-  implements StreamHandlers, Deadline, IntrusiveQueueItem<AttemptStream>, MemoryWaiter
+  implements
+    StreamHandlers,
+    Deadline,
+    IntrusiveQueueItem<AttemptStream>,
+    MemoryWaiter,
+    ReplayListener
 {
   readonly #owner: AttemptOwner;
   readonly #attempt: Attempt;
   readonly #invocationId: InvocationId;
+  readonly #service: string;
   readonly #inactivityTimeoutMs: number;
   readonly #mode: AttemptMode;
   readonly #environment: AttemptStreamDependencies;
   readonly #decoder: FrameDecoder;
   #request: RequestStream | undefined;
+  #writer: RequestWriter | undefined;
   #timer: "inactivity" | "abort" | "drain" | "farewell" = "inactivity";
   /** The unused part of the inactivity timeout, if the handler was asked to suspend early. */
   #unusedInactivityMs = 0;
   /** True once the handler's grace period for ending has expired. */
   #hadGrace = false;
   #lastActivityMs = 0;
-  #isRequestEnded = false;
   #isClosed = false;
   /** The events from the received chunk that have not been reported yet. */
   #events: AttemptEvent[] = [];
@@ -152,6 +127,7 @@ export class AttemptStream
     this.#owner = parts.owner;
     this.#attempt = parts.attempt;
     this.#invocationId = parts.invocationId;
+    this.#service = parts.service;
     this.#inactivityTimeoutMs = parts.inactivityTimeoutMs;
     this.#mode = parts.mode;
     this.#environment = environment;
@@ -203,11 +179,22 @@ export class AttemptStream
     return this.#environment.clock.monotonicMs() - this.#lastActivityMs;
   }
 
-  /** Opens the stream and sends the replay. */
-  open(transport: Transport, request: TransportRequest, replay: readonly Uint8Array[]): void {
+  /**
+   * Opens the stream and sends the replay.
+   * @param replay the Start message, followed by the journal unless that is `long`
+   */
+  open(
+    transport: Transport,
+    request: TransportRequest,
+    replay: readonly Uint8Array[],
+    long?: LongReplay,
+  ): void {
     this.transport = transport;
     this.#request = transport.open(request, this);
-    this.#write(replay);
+    const options = { service: this.#service, mode: this.#mode };
+    this.#writer = new RequestWriter(this.#request, options, this.#environment);
+    if (long === undefined) this.#writer.write(replay);
+    else this.#writer.replay(replay, long, this);
     this.#lastActivityMs = this.#environment.clock.monotonicMs();
     if (this.#attempt.phase === "half-closed") {
       this.#unusedInactivityMs = this.#inactivityTimeoutMs;
@@ -216,7 +203,23 @@ export class AttemptStream
     this.#arm();
   }
 
+  onReplayProgress(): void {
+    this.#noteActivity();
+    this.#arm();
+  }
+
+  onReplayFailed(error: unknown): void {
+    this.neverStarted = true;
+    this.#advanceAndSettle({ kind: "replay-failed", message: errorMessage(error) });
+  }
+
+  onDrain(): void {
+    if (this.#attempt.phase !== "over") this.#writer?.onDrain();
+  }
+
   notify(entryIndex: number, entry: JournalEntry): void {
+    // A notification that does not fit into memory stays on disk, and the next attempt replays it.
+    if (this.#writer?.fits(entry.body) === false) this.askToSuspend();
     this.#advanceAndSettle({ kind: "notification", entryIndex, entry });
   }
 
@@ -269,7 +272,8 @@ export class AttemptStream
   /** Stops reporting the handler's events, and gives the handler a short time to end. */
   abandon(): void {
     if (this.#isClosed) return;
-    if (!this.#attempt.hasHead && this.#request?.hidesSteps !== true) {
+    const isUnsent = !this.#attempt.hasHead && this.#request?.hidesSteps !== true;
+    if (isUnsent || this.#writer?.isReplaying === true) {
       // The request may not have been sent yet. Closing ensures that it never is.
       this.close();
       return;
@@ -307,6 +311,7 @@ export class AttemptStream
   onData(chunk: Uint8Array): void {
     this.#environment.observer.onBytesReceived?.(chunk.length, this.#mode);
     if (this.#attempt.phase === "over") return;
+    this.#writer?.recount();
     if (this.#held === undefined) this.#readMessages(chunk);
     else this.#held.chunks.push(Buffer.from(chunk));
   }
@@ -373,7 +378,11 @@ export class AttemptStream
     this.isUnreachable = error.code === "CONNECT_FAILED";
     if (!this.hasHead) this.neverStarted = provesHandlerNeverRan(error);
     this.mayStillRun = this.isInStep && handlerMayOutliveStream(error);
-    this.#advanceAndSettle({ kind: "stream-failed", message: error.message });
+    this.#advanceAndSettle({
+      kind: "stream-failed",
+      code: documentedCodeOf(error),
+      message: error.message,
+    });
     this.#finishStream();
   }
 
@@ -416,7 +425,9 @@ export class AttemptStream
 
   #arm(): void {
     if (this.#isClosed || this.#attempt.phase === "over") return;
-    this.#timer = this.#attempt.phase === "live" ? "inactivity" : "abort";
+    // Asking a handler to suspend would not help while its deployment has not read the journal.
+    const isLive = this.#attempt.phase === "live" && this.#writer?.isReplaying !== true;
+    this.#timer = isLive ? "inactivity" : "abort";
     this.#environment.deadlines.schedule(this, this.#timeoutMs());
   }
 
@@ -430,8 +441,8 @@ export class AttemptStream
   #noteActivity(): void {
     this.#lastActivityMs = this.#environment.clock.monotonicMs();
     const { phase, hasHead } = this.#attempt;
-    if (phase === "live" && hasHead && !hasUnfinishedStep(this.#attempt))
-      this.#environment.silent.join(this);
+    const isIdle = phase === "live" && hasHead && !hasUnfinishedStep(this.#attempt);
+    if (isIdle && this.#writer?.isReplaying !== true) this.#environment.silent.join(this);
     else this.line?.remove(this);
   }
 
@@ -454,7 +465,7 @@ export class AttemptStream
         this.#events.push(action.event);
         return;
       case "write":
-        this.#write(action.buffers);
+        this.#writer?.write(action.buffers);
         return;
       case "half-close":
         this.#endRequest();
@@ -542,6 +553,7 @@ export class AttemptStream
     this.#hold(0);
     const wasHeldUp = this.#isPaused || this.#awaitsMemory || this.#held !== undefined;
     this.#freeLarge();
+    this.#writer?.stop();
     this.#endRequest();
     this.line?.remove(this);
     if (wasHeldUp) this.#request?.resumeReading();
@@ -560,6 +572,7 @@ export class AttemptStream
   #finishStream(): void {
     const { deadlines, limits } = this.#environment;
     this.#isClosed = true;
+    this.#writer?.stop();
     this.#hold(0);
     this.#freeLarge();
     this.line?.remove(this);
@@ -579,21 +592,8 @@ export class AttemptStream
     onGone?.();
   }
 
-  #write(buffers: readonly Uint8Array[]): void {
-    const { onBytesSent } = this.#environment.observer;
-    if (onBytesSent !== undefined) {
-      let bytes = 0;
-      for (const buffer of buffers) bytes += buffer.length;
-      this.#environment.observer.onBytesSent?.(bytes, this.#mode);
-    }
-    const [only] = buffers;
-    this.#request?.write(buffers.length === 1 && only !== undefined ? only : buffers);
-  }
-
   #endRequest(): void {
-    if (this.#isRequestEnded) return;
-    this.#isRequestEnded = true;
     this.line?.remove(this);
-    this.#request?.end();
+    this.#writer?.end();
   }
 }

@@ -1,4 +1,4 @@
-import type { AttemptEvent, AttemptFailure, InvocationId } from "#core/model/index";
+import type { AttemptEvent, AttemptFailure, InvocationId, JournalEntry } from "#core/model/index";
 import type { ResolvedDeployment } from "#runtime/schema/index";
 import type { AttemptInput } from "../invoker-contract.ts";
 import type { AttemptResult } from "../invoker-observer.ts";
@@ -24,6 +24,8 @@ export interface AttemptTraceStart {
 export interface AttemptTrace {
   /** The trace context for the deployment. */
   readonly context: string;
+  /** Shows the trace a piece of a long journal, whose unfinished steps run again. */
+  noteReplayed?(entries: readonly JournalEntry[]): void;
   /** Records the handler's events, and adds the trace context to its calls in place. */
   note(events: AttemptEvent[]): void;
   /**

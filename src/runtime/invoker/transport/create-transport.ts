@@ -32,7 +32,10 @@ export function createTransport(
   if (refusal !== undefined) return refusingTransport(refusal);
   const hasTls = target.secure || options.proxies.proxyFor(target)?.protocol === "https:";
   if (hasTls) options.trustSystem();
-  return new ResendingTransport(createForProtocol(address, target, options));
+  return new ResendingTransport(
+    createForProtocol(address, target, options),
+    options.resendBytesMax,
+  );
 }
 
 function createForProtocol(

@@ -19,10 +19,13 @@ import {
   type TransportRequest,
   type TransportStats,
 } from "./transport.ts";
-import { WRITE_HIGH_WATER_BYTES } from "./transport-options.ts";
+import { TRANSPORT_DEFAULTS, WRITE_HIGH_WATER_BYTES } from "./transport-options.ts";
 
-/** Most bytes that all requests may buffer for a resend. A request beyond it is sent only once. */
-const KEPT_BYTES_MAX = 128 * 1024 * 1024;
+/**
+ * A request stops keeping its data once the peer has taken this many bytes of it. A peer refuses a
+ * request before it reads that much.
+ */
+const TAKEN_BYTES_MIN = 2 * 1024 * 1024;
 /**
  * The most resends of one request. The first is immediate. Later ones back off, for about 14 s in
  * total.
@@ -43,12 +46,14 @@ const REFUSALS: ReadonlySet<TransportErrorCode> = new Set([
 ]);
 
 export class ResendingTransport implements Transport {
+  readonly keptBytesMax: number;
   readonly #inner: Transport;
   readonly #pausing = new Set<ResendableStream>();
   #keptBytes = 0;
 
-  constructor(inner: Transport) {
+  constructor(inner: Transport, keptBytesMax = TRANSPORT_DEFAULTS.resendBytesMax) {
     this.#inner = inner;
+    this.keptBytesMax = keptBytesMax;
   }
 
   open(request: TransportRequest, handlers: StreamHandlers): RequestStream {
@@ -75,7 +80,7 @@ export class ResendingTransport implements Transport {
 
   /** Reserves memory to buffer a request for a resend; returns false if the budget is used up. */
   keep(bytes: number): boolean {
-    if (this.#keptBytes + bytes > KEPT_BYTES_MAX) return false;
+    if (this.#keptBytes + bytes > this.keptBytesMax) return false;
     this.#keptBytes += bytes;
     return true;
   }
@@ -118,6 +123,7 @@ class ResendableStream implements RequestStream, StreamHandlers {
   }
 
   write(data: Uint8Array | readonly Uint8Array[]): boolean {
+    if (this.#keptBytes - this.bufferedBytes >= TAKEN_BYTES_MIN) this.#forget();
     if (this.#kept !== undefined && !this.#isEnded) this.#keep(data);
     const isFlowing =
       this.#inner?.write(data) ??
@@ -217,7 +223,8 @@ class ResendableStream implements RequestStream, StreamHandlers {
     // While the request waits to be resent, the dropped buffer was the only copy of its data, so
     // the request must fail.
     if (this.#pause !== undefined) {
-      const message = `Requests that wait to be sent again have more than ${KEPT_BYTES_MAX} bytes`;
+      const { keptBytesMax } = this.#owner;
+      const message = `Requests that wait to be sent again have more than ${keptBytesMax} bytes`;
       const error = new TransportError("SEND_QUEUE_FULL", message);
       process.nextTick(() => this.#failIfPausing(error));
     }

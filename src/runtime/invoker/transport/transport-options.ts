@@ -18,6 +18,8 @@ export interface TransportLimits {
    * The most unsent body bytes that one stream buffers. Beyond that, it fails with SEND_QUEUE_FULL.
    */
   readonly sendQueueBytesMax: number;
+  /** Bytes that all requests may keep for a resend. A request beyond them is sent only once. */
+  readonly resendBytesMax: number;
   /**
    * The limit on the decoded size of response headers (RFC 9113, 6.5.2). Beyond it, the stream is
    * reset.
@@ -83,6 +85,7 @@ export const TRANSPORT_DEFAULTS: TransportOptions = {
   connectionsMax: 256,
   queuedStreamsMax: 32_768,
   sendQueueBytesMax: 128 * MEBIBYTE,
+  resendBytesMax: 128 * MEBIBYTE,
   headerListBytesMax: 64 * KIBIBYTE,
   connectTimeoutMs: 10 * SECOND_MS,
   keepAliveIntervalMs: 40 * SECOND_MS,

@@ -75,6 +75,15 @@ export function provesHandlerNeverRan({ code, retrySafe }: TransportError): bool
   return (retrySafe && code !== "CONNECTION_LOST") || UNSENT_CODES.has(code);
 }
 
+/**
+ * Returns Restate's code for the failure of an attempt. A bound of the node or of Lambda does not
+ * mean that the deployment is unreachable.
+ */
+export function documentedCodeOf({ code }: TransportError): string {
+  if (code === "BODY_TOO_LARGE") return "RT0019";
+  return code === "QUEUE_FULL" || code === "SEND_QUEUE_FULL" ? "RT0006" : "RT0010";
+}
+
 const UNSENT_CODES: ReadonlySet<TransportErrorCode> = new Set([
   "ADDRESS_FORBIDDEN",
   "INVALID_REQUEST",

@@ -1,6 +1,7 @@
 import { CacheBudget } from "./generational-cache.ts";
 
 const MEBIBYTE = 1024 * 1024;
+const JOURNAL_PIECE_BYTES = MEBIBYTE;
 
 /** The budgets of the partitions' caches. Each applies to each of a cache's two generations. */
 export interface CacheBudgets {
@@ -16,10 +17,12 @@ export interface CacheBudgets {
   readonly journals: CacheBudget;
   /** Bytes of journal entries that are already written to the engine. */
   readonly entries: CacheBudget;
+  /** A journal with more bytes than this is not cached, and is read in pieces of this size. */
+  readonly journalPieceBytes: number;
 }
 
 /** Creates the budgets that all partitions of a node share. */
-export function createCacheBudgets(): CacheBudgets {
+export function createCacheBudgets(journalPieceBytes = JOURNAL_PIECE_BYTES): CacheBudgets {
   return {
     invocations: new CacheBudget(24 * 1024),
     instances: new CacheBudget(24 * 1024),
@@ -27,5 +30,6 @@ export function createCacheBudgets(): CacheBudgets {
     groups: new CacheBudget(64 * MEBIBYTE),
     journals: new CacheBudget(16 * MEBIBYTE),
     entries: new CacheBudget(32 * MEBIBYTE),
+    journalPieceBytes,
   };
 }

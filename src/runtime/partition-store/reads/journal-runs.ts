@@ -31,7 +31,7 @@ export interface StoredJournalRun {
 }
 
 /** Selects the journals to read. Without an id and a scope, it selects all. */
-export interface JournalSelection {
+export interface JournalScanOptions {
   readonly id?: InvocationId | undefined;
   /**
    * Selects the journals with this scope's partition key. Other scopes may share that key, so check
@@ -74,7 +74,7 @@ export function encodeJournalRun(
 export async function* readStoredJournalRuns(
   reader: KeyValueReader,
   partitionId: number,
-  { id, scope, withScopes = scope !== undefined, sizes }: JournalSelection,
+  { id, scope, withScopes = scope !== undefined, sizes }: JournalScanOptions,
 ): AsyncIterable<readonly StoredJournalRun[]> {
   const statuses = tablePrefix(partitionId, TABLES.invocation);
   let start = tablePrefix(partitionId, TABLES.journal);

@@ -25,6 +25,7 @@ export class JournalRows extends JournalTable implements JournalTables {
       hasInputAlone,
       budget: budgets.journals,
       entriesBudget: budgets.entries,
+      pieceBytes: budgets.journalPieceBytes,
     });
     tables.add(this);
     this.#events = tables.add(new InvocationEventTable(partitionId, undo));

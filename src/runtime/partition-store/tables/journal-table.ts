@@ -1,85 +1,66 @@
 import { copyBytes } from "#base/copy-bytes";
 import { POOLED_BYTES_MAX } from "#base/pooled-bytes";
-import { decode, encodeToSharedChunk } from "#base/wire-codec";
-import { type InvocationId, isNotificationType, type JournalEntry } from "#core/model/index";
+import { encodeToSharedChunk } from "#base/wire-codec";
+import type { InvocationId, JournalEntry } from "#core/model/index";
 import { journalChunkCodec } from "#core/records/row-codec";
 import {
   type JournalIndex,
+  type JournalQuery,
+  JournalSelection,
   type LoadedJournal,
-  type NotificationKey,
-  type NotificationOutcome,
-  readNotificationHead,
 } from "#core/state-machine/index";
 import type { KeyValueReader, WriteBatch } from "#engine";
 import { type CacheBudget, GenerationalCache } from "../cache/generational-cache.ts";
 import { CacheMissSignal } from "../cache/miss.ts";
 import { type InFlightLoad, LoadDeduplicator } from "../cache/shared-loads.ts";
-import { type CachedUnit, WriteBehindCache } from "../cache/write-behind-cache.ts";
+import { WriteBehindCache } from "../cache/write-behind-cache.ts";
+import { invocationKey, numberedInvocationKey, prefixEnd } from "../keys.ts";
+import { StoredJournals } from "../reads/journal-pages.ts";
 import {
-  invocationKey,
-  keyAfter,
-  numberedInvocationKey,
-  numberOfInvocationKey,
-  prefixEnd,
-} from "../keys.ts";
-import { journalEntriesInRow } from "../rows/ended-rows.ts";
+  addStoredEntries,
+  type CachedJournal,
+  cachedJournalLength,
+  emptyCachedJournal,
+  indexNotification,
+  JOURNAL_WEIGHT,
+  NOTIFICATION_WEIGHT,
+  noteJournalRow,
+  possibleJournalRows,
+  REMOVED_ONE_BY_ONE_MAX,
+} from "./cached-journal.ts";
 import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 
-const JOURNAL_WEIGHT = 400;
-const NOTIFICATION_WEIGHT = 100;
 const ENTRY_WEIGHT = 160;
 /**
- * Fixed cache weight of a journal's written entries. They keep the `Journal` object alive, and hold
+ * Fixed cache weight of a journal's written entries. They keep the `CachedJournal` object alive, and hold
  * a copy of the first entry.
  */
 const EARLIER_WEIGHT = JOURNAL_WEIGHT + 400;
-const PAGE_ROWS = 256;
 /** Maximum of entries in one stored row. It bounds the row's size if entries are small. */
 const CHUNK_ENTRIES_MAX = 256;
 /** A stored row of a journal ends once its entries' bodies reach this many bytes. */
 const CHUNK_BYTES_MAX = 64 * 1024;
 /** Maximum of body bytes of a journal that is stored in the row of its ended invocation. */
 const SHORT_BYTES_MAX = 2 * 1024;
-/**
- * Up to this many rows are deleted one by one, since a range deletion slows all readers until
- * compaction.
- */
-const REMOVED_ONE_BY_ONE_MAX = 16;
-/**
- * An uncached journal of up to this many entries is deleted row by row, although most of those rows
- * do not exist.
- */
-const POSSIBLE_ROWS_MAX = 8;
-
-/**
- * The empty map that all journals without notifications share, which are most. It must not be
- * modified.
- */
-const NO_NOTIFICATIONS = new Map<NotificationKey, NotificationOutcome>();
-
-/** The cached state of a journal that appending needs. */
-interface Journal extends CachedUnit {
-  readonly name: InvocationId;
-  notifications: Map<NotificationKey, NotificationOutcome>;
-  /** Index of the first entry of each row that the engine holds, or that is being written. */
-  readonly rows: number[];
-  /** The last entries: all unwritten ones, and perhaps some that are written. */
-  recent: JournalEntry[];
-  /** Index of the first entry in `recent`. */
-  recentFrom: number;
-  /** Entries below this index are in the engine, or in the batch that is being written. */
-  writtenLength: number;
-  /** True if the journal is stored in its invocation's row, not in the journal table. */
-  isInside: boolean;
-  /** The journal may leave memory as soon as it is written. */
-  isReleased: boolean;
-}
 
 interface EarlierEntries {
-  readonly journal: Journal;
+  readonly journal: CachedJournal;
   readonly entries: JournalEntry[];
   weight: number;
+}
+
+/** The part of a query's result that was read from the engine. */
+interface StoredSelection {
+  readonly journal: CachedJournal;
+  readonly selection: JournalSelection;
+}
+
+/** The size of a journal that is too long to be held in memory. */
+export interface LongJournalInfo {
+  /** The stored size of all entries' bodies. */
+  readonly bytes: number;
+  readonly lastEntryAtMs: number | undefined;
 }
 
 /**
@@ -89,16 +70,20 @@ interface EarlierEntries {
  * separately and may be evicted first, since an attempt reads them only once, when it starts. The
  * entries appended between two flushes are written as one row (a run), so a short journal costs one
  * row.
+ *
+ * The written entries of a long journal, one with more bytes than a piece, are not cached. Attempts
+ * read them with `pieces`, and others with `select`. Only `view` loads them all.
  */
 export class JournalTable {
   readonly #prefix: Uint8Array;
-  readonly #invocationPrefix: Uint8Array;
-  readonly #reader: KeyValueReader;
+  readonly #stored: StoredJournals;
+  readonly #pieceBytes: number;
   readonly #undo: UndoLog;
   readonly #assert: RowAssertion;
   readonly #hasInputAlone: (id: InvocationId) => boolean;
-  readonly #cache: WriteBehindCache<Journal>;
+  readonly #cache: WriteBehindCache<CachedJournal>;
   readonly #earlier: GenerationalCache<EarlierEntries>;
+  readonly #selections: GenerationalCache<StoredSelection>;
   /**
    * Journals removed since the last flush, each with the first entry indexes of the rows that the
    * engine may hold.
@@ -115,26 +100,31 @@ export class JournalTable {
   ) {
     const { reader, undo, assert, budget, entriesBudget } = options;
     this.#prefix = prefixes.journal;
-    this.#invocationPrefix = prefixes.invocation;
-    this.#reader = reader;
+    this.#stored = new StoredJournals(reader, prefixes);
+    this.#pieceBytes = options.pieceBytes;
     this.#undo = undo;
     this.#assert = assert;
     this.#hasInputAlone = options.hasInputAlone;
     this.#cache = new WriteBehindCache(budget, assert);
     this.#earlier = new GenerationalCache(entriesBudget, ({ weight }) => weight);
+    this.#selections = new GenerationalCache(
+      entriesBudget,
+      ({ journal, selection }) =>
+        journal.weight + selection.entries.length * ENTRY_WEIGHT + selection.bytes,
+    );
   }
 
   trim(): void {
     this.#cache.trim();
     this.#earlier.trim();
+    this.#selections.trim();
   }
 
   get dirtyCount(): number {
     return this.#cache.dirtyCount + this.#deleted.size;
   }
 
-  // Returns a lookup for a journal's notifications and entries. Throws `CacheMissSignal` if the
-  // journal is not in memory.
+  // These reads throw `CacheMissSignal` if the rows that they need are not in memory.
 
   index(id: InvocationId): JournalIndex {
     const journal = this.#loaded(id);
@@ -143,15 +133,64 @@ export class JournalTable {
   }
 
   view(id: InvocationId): LoadedJournal {
-    const journal = this.#loaded(id);
+    const journal = this.#cache.get(id) ?? this.#miss(id, (load) => this.#load(id, load, "all"));
     const { notifications, recent, recentFrom } = journal;
     if (recentFrom === 0) return { entries: recent, notifications };
     return { entries: [...this.#entriesBefore(journal), ...recent], notifications };
   }
 
-  #entry(journal: Journal, index: number): JournalEntry | undefined {
+  #entry(journal: CachedJournal, index: number): JournalEntry | undefined {
+    const { name, recent, recentFrom } = journal;
+    if (index >= recentFrom) return recent[index - recentFrom];
+    return this.select(name, { from: index, end: index + 1 })[0];
+  }
+
+  select(id: InvocationId, query: JournalQuery): readonly JournalEntry[] {
+    const journal = this.#loaded(id);
     const { recent, recentFrom } = journal;
-    return index < recentFrom ? this.#entriesBefore(journal)[index] : recent[index - recentFrom];
+    let selection = new JournalSelection(query);
+    if (selection.needsBelow(recentFrom)) {
+      if (!this.#isLong(journal) || this.#earlierOf(journal) !== undefined) {
+        selection.add(this.#entriesBefore(journal), 0);
+      } else selection = this.#storedSelection(journal, query);
+    }
+    selection.add(recent, recentFrom);
+    return selection.entries;
+  }
+
+  /** Returns the size of a journal if it is long, and otherwise undefined. */
+  longInfo(id: InvocationId): LongJournalInfo | undefined {
+    const journal = this.#loaded(id);
+    if (!this.#isLong(journal)) return undefined;
+    const { bytes, recent, earlierAtMs } = journal;
+    return { bytes, lastEntryAtMs: recent.at(-1)?.appendedAtMs ?? earlierAtMs };
+  }
+
+  /**
+   * Yields the first `length` entries of a journal in pieces, without caching them. A piece ends
+   * with the entry that fills it. The caller must check that the journal was not replaced meanwhile.
+   */
+  async *pieces(id: InvocationId, length: number): AsyncGenerator<readonly JournalEntry[]> {
+    const startPiece = (from: number) =>
+      new JournalSelection({ from, end: length, bytesMax: this.#pieceBytes });
+    let piece = startPiece(0);
+    while (piece.next < length) {
+      const { next } = piece;
+      const journal = this.#cache.get(id);
+      const rows =
+        journal !== undefined && next >= journal.recentFrom
+          ? [{ first: journal.recentFrom, entries: journal.recent.slice() }]
+          : this.#stored.rows(id, next);
+      for await (const { first, entries } of rows) {
+        if (first > piece.next) break;
+        for (piece.add(entries, first); !piece.needsBelow(length); piece.add(entries, first)) {
+          yield piece.entries;
+          if (piece.next === length) return;
+          piece = startPiece(piece.next);
+        }
+      }
+      if (piece.next === next) throw new Error(`The journal of ${id} has no entry ${next}`);
+    }
   }
 
   /** True if all entries are in memory. */
@@ -163,11 +202,11 @@ export class JournalTable {
 
   create(id: InvocationId): void {
     const present = this.#cache.get(id);
-    const isNew = present === undefined || lengthOf(present) === 0;
+    const isNew = present === undefined || cachedJournalLength(present) === 0;
     this.#assert(isNew, "a journal is created where there is none", id);
     this.#loads.overtake(id);
     if (present !== undefined) present.isRemoved = true;
-    const journal = this.#cache.add(emptyJournal(id));
+    const journal = this.#cache.add(emptyCachedJournal(id));
     this.#undo.push(() => {
       journal.isRemoved = true;
       this.#cache.delete(id);
@@ -176,15 +215,17 @@ export class JournalTable {
 
   append(id: InvocationId, index: number, entry: JournalEntry): void {
     const journal = this.#loaded(id);
-    this.#assert(lengthOf(journal) === index, "a journal grows at its end", id);
+    this.#assert(cachedJournalLength(journal) === index, "a journal grows at its end", id);
     const { recent } = journal;
     recent.push(entry);
-    const key = indexEntry(journal, entry);
+    journal.bytes += entry.body.length;
+    const key = indexNotification(journal, entry);
     if (key !== undefined) this.#cache.grow(journal, NOTIFICATION_WEIGHT);
     this.#cache.markDirty(journal);
     journal.isReleased = false;
     this.#undo.push(() => {
       recent.pop();
+      journal.bytes -= entry.body.length;
       if (key === undefined) return;
       journal.notifications.delete(key);
       this.#cache.grow(journal, -NOTIFICATION_WEIGHT);
@@ -200,7 +241,7 @@ export class JournalTable {
     this.#loads.overtake(id);
     this.#cache.delete(id);
     if (journal !== undefined) journal.isRemoved = true;
-    const rows = journal?.rows ?? possibleRows(length);
+    const rows = journal?.rows ?? possibleJournalRows(length);
     const mayBeStored = rows.length > 0 || journal?.isInside === true;
     const isNoted = mayBeStored && !this.#deleted.has(id);
     if (isNoted) this.#deleted.set(id, rows);
@@ -221,83 +262,111 @@ export class JournalTable {
 
   // --- reading --------------------------------------------------------------------------------
 
-  #loaded(id: InvocationId): Journal {
-    return this.#cache.get(id) ?? this.#miss(id);
+  #loaded(id: InvocationId): CachedJournal {
+    return this.#cache.get(id) ?? this.#miss(id, (load) => this.#load(id, load, "if-short"));
   }
 
-  #earlierOf(journal: Journal): EarlierEntries | undefined {
+  /** A journal with only its input is never long, since one entry cannot be split into pieces. */
+  #isLong(journal: CachedJournal): boolean {
+    return (
+      journal.bytes > this.#pieceBytes && cachedJournalLength(journal) > 1 && !journal.isInside
+    );
+  }
+
+  #earlierOf(journal: CachedJournal): EarlierEntries | undefined {
     const earlier = this.#earlier.get(journal.name);
     return earlier?.journal === journal ? earlier : undefined;
   }
 
-  #entriesBefore(journal: Journal): readonly JournalEntry[] {
-    return this.#earlierOf(journal)?.entries ?? this.#miss(journal.name);
+  #entriesBefore(journal: CachedJournal): readonly JournalEntry[] {
+    return (
+      this.#earlierOf(journal)?.entries ??
+      this.#miss(`${journal.name} all`, async () => {
+        const selection = new JournalSelection({});
+        await this.#readInto(selection, journal, () => {
+          this.#keepEarlier(this.#startEarlier(journal), selection.entries);
+        });
+      })
+    );
   }
 
-  #miss(id: InvocationId): never {
-    throw new CacheMissSignal({
-      load: () => this.#loads.share(id, (load) => this.#load(id, load)),
-    });
+  /** Returns a copy of the cached selection, which reaches up to the journal's recent entries. */
+  #storedSelection(journal: CachedJournal, query: JournalQuery): JournalSelection {
+    const key = [journal.name, query.from, query.end, query.bytesMax, query.filter?.name].join(" ");
+    const known = this.#selections.get(key);
+    const begun = known?.journal === journal ? known.selection : undefined;
+    const selection = new JournalSelection(query, begun);
+    if (!selection.needsBelow(journal.recentFrom)) return selection;
+    return this.#miss(key, () =>
+      this.#readInto(selection, journal, () => this.#selections.set(key, { journal, selection })),
+    );
+  }
+
+  #miss(name: string, read: (load: InFlightLoad) => Promise<void>): never {
+    throw new CacheMissSignal({ load: () => this.#loads.share(name, read) });
   }
 
   /**
-   * Loads a journal. During the load, an uncached journal can only be removed or recreated, and
-   * either marks the load as stale.
+   * Loads a journal's notifications, and keeps its entries as `keeps` says. During the load, an
+   * uncached journal can only be removed or recreated, and either marks the load as stale.
    */
-  async #load(id: InvocationId, load: InFlightLoad): Promise<void> {
-    if (this.isLoaded(id)) return;
-    const present = this.#cache.get(id);
-    if (present === undefined && (this.#deleted.has(id) || this.#deleting.has(id))) {
-      this.#cache.add(emptyJournal(id));
+  async #load(id: InvocationId, load: InFlightLoad, keeps: "all" | "if-short"): Promise<void> {
+    if (this.#cache.get(id) !== undefined) return;
+    const journal = emptyCachedJournal(id);
+    if (this.#deleted.has(id) || this.#deleting.has(id)) {
+      this.#cache.add(journal);
       return;
     }
-    const read = () => this.#loadStored(id, { load, present });
-    await (present === undefined ? read() : this.#cache.read(present, read));
-  }
-
-  async #loadStored(
-    id: InvocationId,
-    { load, present }: { readonly load: InFlightLoad; readonly present: Journal | undefined },
-  ): Promise<void> {
-    const stored = await this.#readStored(id);
+    // An invocation that has not started has only its input in the journal.
+    const input = this.#hasInputAlone(id) ? await this.#stored.firstRow(id) : [];
+    const rows = input.length === 1 ? [{ first: 0, entries: input }] : this.#stored.rows(id);
+    let kept: JournalEntry[] = [];
+    for await (const { first, entries } of rows) {
+      if (load.isOvertaken) return;
+      this.#assert(first === journal.recentFrom, "a journal is stored without gaps", id);
+      noteJournalRow(journal, first);
+      addStoredEntries(journal, entries);
+      if (keeps === "if-short" && this.#isLong(journal)) kept = [];
+      else kept.push(...entries);
+    }
+    if (journal.recentFrom === 0) {
+      kept = [...(await this.#stored.inInvocationRow(id))];
+      addStoredEntries(journal, kept);
+      journal.isInside = kept.length > 0;
+    }
     if (load.isOvertaken) return;
-    this.#assert(stored.isWhole, "a journal is stored without gaps", id);
-    const journal = present ?? this.#cache.add(storedJournal(id, stored));
-    // Entries that were written during the read are still in `recent`, so leave them out here.
-    this.#keepEarlier(this.#startEarlier(journal), stored.entries.slice(0, journal.recentFrom));
+    this.#cache.add(journal);
+    if (kept.length === journal.recentFrom) this.#keepEarlier(this.#startEarlier(journal), kept);
   }
 
-  async #readStored(id: InvocationId): Promise<StoredJournal> {
-    // Invocations that have not started have only their input in the journal. Read that by a point
-    // lookup, which is much cheaper than a scan.
-    if (this.#hasInputAlone(id)) {
-      const row = await this.#reader.get(numberedInvocationKey(this.#prefix, id, 0));
-      const entries = row === undefined ? [] : decode(journalChunkCodec, row).entries;
-      if (entries.length === 1) return { entries, rows: [0], isWhole: true };
-    }
-    const start = invocationKey(this.#prefix, id);
-    const end = prefixEnd(start);
-    const entries: JournalEntry[] = [];
-    const rows: number[] = [];
-    let isWhole = true;
-    for (let from = start; ; ) {
-      const page = await this.#reader.scan({ start: from, end }, { limit: PAGE_ROWS });
-      for (const { key, value } of page) {
-        const first = numberOfInvocationKey(key);
-        isWhole &&= first === entries.length;
-        noteRow(rows, first);
-        for (const entry of decode(journalChunkCodec, value).entries) entries.push(entry);
+  /**
+   * Offers a selection the entries that are only in the engine, and then calls `keep`, unless the
+   * journal has left the cache. No entry leaves `recent` meanwhile.
+   */
+  async #readInto(
+    selection: JournalSelection,
+    journal: CachedJournal,
+    keep: () => void,
+  ): Promise<void> {
+    const { name: id, recentFrom } = journal;
+    if (this.#cache.get(id) !== journal) return;
+    await this.#cache.read(journal, async () => {
+      const rows = journal.isInside
+        ? [{ first: 0, entries: await this.#stored.inInvocationRow(id) }]
+        : this.#stored.rows(id, selection.next);
+      for await (const { first, entries } of rows) {
+        if (first > selection.next) break;
+        // Entries that were written during the read are still in `recent`, so leave them out here.
+        selection.add(entries.slice(0, recentFrom - first), first, withCopiedBody);
+        if (!selection.needsBelow(recentFrom)) break;
       }
-      const last = page.at(-1);
-      if (last === undefined || page.length < PAGE_ROWS) break;
-      from = keyAfter(last.key);
-    }
-    if (entries.length > 0) return { entries, rows, isWhole };
-    const row = await this.#reader.get(invocationKey(this.#invocationPrefix, id));
-    return { entries: row === undefined ? [] : journalEntriesInRow(row), rows, isWhole };
+      if (journal.isRemoved) return;
+      this.#assert(!selection.needsBelow(recentFrom), "a journal is stored without gaps", id);
+      keep();
+    });
   }
 
-  #startEarlier(journal: Journal): EarlierEntries {
+  #startEarlier(journal: CachedJournal): EarlierEntries {
     const earlier = { journal, entries: [], weight: EARLIER_WEIGHT };
     this.#earlier.set(journal.name, earlier);
     return earlier;
@@ -342,9 +411,9 @@ export class JournalTable {
     for (const journal of this.#cache.collect()) this.#collectJournal(batch, journal);
   }
 
-  #collectJournal(batch: WriteBatch, journal: Journal): void {
+  #collectJournal(batch: WriteBatch, journal: CachedJournal): void {
     const { recent, recentFrom } = journal;
-    while (journal.writtenLength < lengthOf(journal)) {
+    while (journal.writtenLength < cachedJournalLength(journal)) {
       const first = journal.writtenLength - recentFrom;
       let end = first;
       let bytes = 0;
@@ -355,7 +424,7 @@ export class JournalTable {
       const chunk = { entries: recent.slice(first, end) };
       const key = numberedInvocationKey(this.#prefix, journal.name, journal.writtenLength);
       batch.put(key, encodeToSharedChunk(journalChunkCodec, chunk));
-      noteRow(journal.rows, journal.writtenLength);
+      noteJournalRow(journal, journal.writtenLength);
       journal.writtenLength = end + recentFrom;
     }
   }
@@ -372,22 +441,19 @@ export class JournalTable {
   }
 
   /** Moves written entries to `#earlier`, from which they can be evicted before their journal. */
-  #moveWritten(journal: Journal): void {
+  #moveWritten(journal: CachedJournal): void {
     const { recent, recentFrom, writtenLength } = journal;
     const written = recent.slice(0, writtenLength - recentFrom);
-    if (recentFrom === 0 && written[0] !== undefined) written[0] = withOwnMemory(written[0]);
-    const earlier = recentFrom === 0 ? this.#startEarlier(journal) : this.#earlierOf(journal);
-    if (earlier !== undefined) this.#keepEarlier(earlier, written);
+    if (this.#isLong(journal)) this.#earlier.delete(journal.name);
+    else {
+      if (recentFrom === 0 && written[0] !== undefined) written[0] = withOwnMemory(written[0]);
+      const earlier = recentFrom === 0 ? this.#startEarlier(journal) : this.#earlierOf(journal);
+      if (earlier !== undefined) this.#keepEarlier(earlier, written);
+    }
+    journal.earlierAtMs = written.at(-1)?.appendedAtMs ?? journal.earlierAtMs;
     journal.recent = recent.slice(written.length);
     journal.recentFrom = writtenLength;
   }
-}
-
-interface StoredJournal {
-  readonly entries: readonly JournalEntry[];
-  readonly rows: readonly number[];
-  /** False if there is a gap between rows. */
-  readonly isWhole: boolean;
 }
 
 /**
@@ -395,72 +461,11 @@ interface StoredJournal {
  * alive.
  */
 function withOwnMemory(entry: JournalEntry): JournalEntry {
-  const { body } = entry;
-  const isShared = body.length <= POOLED_BYTES_MAX;
-  return isShared ? { ...entry, body: copyBytes(body, 0, body.length) } : entry;
+  return entry.body.length <= POOLED_BYTES_MAX ? withCopiedBody(entry) : entry;
 }
 
-function emptyJournal(id: InvocationId): Journal {
-  return {
-    // The flags are written out, since spreading `NEW_CACHED_UNIT_FLAGS` here would slow down every
-    // invocation.
-    isDirty: false,
-    isWriting: false,
-    isRemoved: false,
-    readCount: 0,
-    name: id,
-    weight: JOURNAL_WEIGHT,
-    notifications: NO_NOTIFICATIONS,
-    rows: [],
-    recent: [],
-    recentFrom: 0,
-    writtenLength: 0,
-    isInside: false,
-    isReleased: false,
-  };
-}
-
-function storedJournal(id: InvocationId, { entries, rows }: StoredJournal): Journal {
-  const { length } = entries;
-  const journal = {
-    ...emptyJournal(id),
-    rows: [...rows],
-    recentFrom: length,
-    writtenLength: length,
-    isInside: length > 0 && rows.length === 0,
-  };
-  for (const entry of entries) indexEntry(journal, entry);
-  journal.weight += journal.notifications.size * NOTIFICATION_WEIGHT;
-  return journal;
-}
-
-function lengthOf({ recent, recentFrom }: Journal): number {
-  return recentFrom + recent.length;
-}
-
-/** Indexes a notification; returns its key if it is the first of its id. */
-function indexEntry(journal: Journal, { type, body }: JournalEntry): NotificationKey | undefined {
-  if (!isNotificationType(type)) return undefined;
-  const { key, outcome } = readNotificationHead(body);
-  if (journal.notifications.has(key)) return undefined;
-  if (journal.notifications === NO_NOTIFICATIONS) journal.notifications = new Map();
-  journal.notifications.set(key, outcome);
-  return key;
-}
-
-/**
- * Records a row's first index, unless there are so many rows that they will be deleted as a range.
- */
-function noteRow(rows: number[], first: number): void {
-  if (rows.length <= REMOVED_ONE_BY_ONE_MAX) rows.push(first);
-}
-
-/**
- * Returns the rows that an uncached journal may have, since any entry may be the first of a row.
- */
-function possibleRows(length: number): readonly number[] {
-  const count = length <= POSSIBLE_ROWS_MAX ? length : REMOVED_ONE_BY_ONE_MAX + 1;
-  return Array.from({ length: count }, (_, index) => index);
+function withCopiedBody(entry: JournalEntry): JournalEntry {
+  return { ...entry, body: copyBytes(entry.body, 0, entry.body.length) };
 }
 
 export interface JournalTableOptions {
@@ -473,4 +478,6 @@ export interface JournalTableOptions {
   readonly budget: CacheBudget;
   /** The budget for entries that are already written. */
   readonly entriesBudget: CacheBudget;
+  /** A journal with more bytes is long, and is read in pieces of this size. */
+  readonly pieceBytes: number;
 }

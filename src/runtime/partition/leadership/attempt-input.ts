@@ -15,12 +15,20 @@ import {
   lineageOf,
   type PartitionState,
 } from "#core/state-machine/index";
-import type { AttemptInput } from "#runtime/invoker/index";
+import type { AttemptInput, HandoverToken, LongJournal } from "#runtime/invoker/index";
 import type { Encryption } from "#security/encryption/index";
 
 export const UNSCOPED_CONTENT_OWNER: EncryptionContext = { scope: undefined };
 
 const MESSAGE_LENGTH_MAX = 1_000;
+
+/** Reads journals that are too long to hold in memory. */
+export interface JournalSource {
+  /** Returns undefined if the journal is short. */
+  longInfo(id: InvocationId): Pick<LongJournal, "bytes" | "lastEntryAtMs"> | undefined;
+  /** Yields the first `length` entries, decrypted, for as long as this handover lasts. */
+  pieces(id: InvocationId, token: HandoverToken, length: number): ReturnType<LongJournal["pieces"]>;
+}
 
 /**
  * Returns the input of an attempt (target, pinned deployment, journal), or an error that says why
@@ -30,6 +38,7 @@ const MESSAGE_LENGTH_MAX = 1_000;
 export function readAttemptInput(
   state: PartitionState,
   id: InvocationId,
+  source: JournalSource,
 ): AttemptInput | ServerError {
   const status = state.invocations.get(id);
   if (status?.kind !== "invoked") {
@@ -43,6 +52,7 @@ export function readAttemptInput(
     const problem = findRerunProblem(state, id, metadata.target);
     if (problem !== undefined) return problem;
   }
+  const info = source.longInfo(id);
   const parts = metadata.flow?.group?.parts;
   return {
     target: metadata.target,
@@ -50,7 +60,14 @@ export function readAttemptInput(
     idempotencyKey: metadata.idempotencyKey,
     pinnedDeploymentId: pin?.deploymentId,
     pinnedProtocolVersion: pin?.protocolVersion,
-    entries: state.journals.view(id).entries.slice(),
+    entries: info === undefined ? state.journals.view(id).entries.slice() : [],
+    long: info && {
+      ...info,
+      length: journal.length,
+      commandCount: journal.commandCount,
+      hasOutput: journal.outputIndex !== undefined,
+      pieces: () => source.pieces(id, status.token, journal.length),
+    },
     traceParent: metadata.traceParent,
     invokedBy: metadata.invokedBy,
     createdAtMs: metadata.createdAtMs,
@@ -74,9 +91,10 @@ export function readAttemptInput(
 export function readDecryptedAttemptInput(
   stored: PartitionState,
   id: InvocationId,
+  source: JournalSource,
   encryption: Encryption,
 ): AttemptInput | ServerError {
-  const input = readAttemptInput(encryption.decrypt(stored), id);
+  const input = readAttemptInput(encryption.decrypt(stored), id, source);
   if (input instanceof Error) return input;
   const problem =
     encryption.problemOf(input.target.scope) ?? findEventDecryptionError(stored, id, encryption);
@@ -104,7 +122,7 @@ export function findEventDecryptionError(
   const status = stored.invocations.get(id);
   if (status === undefined || !isEventService(status.metadata.target.service)) return undefined;
   if (status.kind === "completed" && status.journalLength === 0) return undefined;
-  const [input] = stored.journals.view(id).entries;
+  const input = stored.journals.index(id).entry(0);
   try {
     if (input !== undefined) decryptor.requireInput(input);
     return undefined;

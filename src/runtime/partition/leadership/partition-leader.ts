@@ -2,14 +2,12 @@ import { assertPresent } from "#base/assert";
 import type { Logger } from "#base/logger";
 import type { ProposeResult } from "#cluster";
 import type { ServerError } from "#core/errors/index";
-import {
-  type AttemptEvent,
-  type EncryptionContext,
-  failureOf,
-  type InvocationId,
-  type InvocationTarget,
-  type ScheduleProblem,
-  serviceInstanceKeyOf,
+import type {
+  AttemptEvent,
+  EncryptionContext,
+  InvocationId,
+  InvocationTarget,
+  ScheduleProblem,
 } from "#core/model/index";
 import { payloadBytesOf } from "#core/records/command-kinds";
 import type {
@@ -35,11 +33,8 @@ import { type BuiltCommand, buildLogCommand, type LoggedRequest } from "../rpc/b
 import { submitSignalAndCheckKey } from "../rpc/encrypt-request.ts";
 import { serveReadRequest } from "../rpc/read-reply.ts";
 import { encryptRequest } from "../rpc/request-kinds.ts";
-import {
-  readAttemptInput,
-  readDecryptedAttemptInput,
-  UNSCOPED_CONTENT_OWNER,
-} from "./attempt-input.ts";
+import { UNSCOPED_CONTENT_OWNER } from "./attempt-input.ts";
+import { AttemptReader } from "./attempt-reader.ts";
 import { decryptEffect } from "./decrypt-effect.ts";
 import type { DigestCheck } from "./digest-check.ts";
 import { dispatchToInvoker } from "./dispatch-to-invoker.ts";
@@ -57,7 +52,6 @@ import {
   startAttemptsLeftInStore,
 } from "./recover-attempts.ts";
 import { notPausedError, proposalRefusalError, requestAbortedError } from "./refusals.ts";
-import { selectEagerState } from "./select-state.ts";
 import { LimitClaimReviewTask } from "./tasks/claim-review-task.ts";
 import { retentionCleanerTask } from "./tasks/cleaner-task.ts";
 import { digestTask } from "./tasks/digest-task.ts";
@@ -105,6 +99,7 @@ export interface LeaderOptions {
  */
 export class PartitionLeader implements InvokerHost {
   readonly #options: LeaderOptions;
+  readonly #reader: AttemptReader;
   readonly #replies: PendingReplies;
   readonly #tasks: readonly LeaderTask[];
   readonly #taskOfEffect = new Map<Effect["kind"], LeaderTask>();
@@ -143,6 +138,7 @@ export class PartitionLeader implements InvokerHost {
       apply: (command) => this.#apply(command),
       onError: (error) => this.#fail(error),
     };
+    this.#reader = new AttemptReader(context);
     const outbox = outboxTask(context);
     this.#outbox = outbox.shuffle;
     this.#digestCheck = digestTask(context);
@@ -346,40 +342,11 @@ export class PartitionLeader implements InvokerHost {
 
   readInput(invocationId: InvocationId): AttemptInput | Promise<AttemptInput> {
     this.#notifyChange(invocationId);
-    const { store, services } = this.#options;
-    const encryption = services.encryption?.();
-    const input =
-      encryption === undefined
-        ? store.read((state) => readAttemptInput(state, invocationId))
-        : store.readStored((stored) =>
-            readDecryptedAttemptInput(stored, invocationId, services.encryption?.() ?? encryption),
-          );
-    if (!(input instanceof Promise)) return this.#requireInput(invocationId, input);
-    return input.then((read) => this.#requireInput(invocationId, read));
+    return this.#reader.input(invocationId);
   }
 
-  /**
-   * Returns the input. If no attempt can ever start, for example because a key was destroyed, fails
-   * the invocation so that its callers get the error, and throws.
-   */
-  #requireInput(id: InvocationId, read: AttemptInput | ServerError): AttemptInput {
-    if (!(read instanceof Error)) return read;
-    this.#endWith(id, read).catch((error: unknown) => this.#fail(error));
-    throw read;
-  }
-
-  async #endWith(id: InvocationId, { status: code, message }: ServerError): Promise<void> {
-    const { store, services } = this.#options;
-    const status = await store.readStored((state) => state.invocations.get(id));
-    if (status?.kind !== "invoked") return;
-    const events = [{ kind: "fail", failure: failureOf(code, message) }] as const;
-    const command = {
-      kind: "attempt-event",
-      invocationId: id,
-      token: status.token,
-      events,
-    } as const;
-    this.#propose(command, () => services.invoker.abort(id));
+  isStartCached(invocationId: InvocationId, target: InvocationTarget): boolean {
+    return this.#reader.isCached(invocationId, target);
   }
 
   isLimited(target: InvocationTarget): boolean {
@@ -415,9 +382,7 @@ export class PartitionLeader implements InvokerHost {
   }
 
   readState(target: InvocationTarget, selection: StateSelection): EagerState | Promise<EagerState> {
-    return this.#options.store.read((state) =>
-      selectEagerState(state.objects.stateValues(serviceInstanceKeyOf(target)), selection),
-    );
+    return this.#reader.state(target, selection);
   }
 
   report(

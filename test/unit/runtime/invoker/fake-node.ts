@@ -166,6 +166,8 @@ export class FakeStream {
   isEnded = false;
   isReset = false;
   isReading = true;
+  /** While this is true, the deployment reads only when the test calls `drain`. */
+  isStalled = false;
 
   constructor(request: TransportRequest, handlers: StreamHandlers) {
     this.request = request;
@@ -186,8 +188,11 @@ export class FakeStream {
   readonly side = {
     write: (data: Uint8Array | readonly Uint8Array[]): boolean => {
       if (this.isEnded) throw new Error("write after end");
-      for (const part of data instanceof Uint8Array ? [data] : data) this.#sent.push(part.slice());
-      return true;
+      for (const part of data instanceof Uint8Array ? [data] : data) {
+        this.#sent.push(part.slice());
+        if (this.isStalled) this.side.bufferedBytes += part.length;
+      }
+      return !this.isStalled;
     },
     end: () => {
       this.isEnded = true;
@@ -203,6 +208,11 @@ export class FakeStream {
       this.isReading = true;
     },
   };
+
+  drain(): void {
+    this.side.bufferedBytes = 0;
+    this.#handlers.onDrain?.();
+  }
 
   head(status = 200, headers: Readonly<Record<string, string>> = {}): void {
     const version = Number(this.request.staticHeaders?.[0]?.[1].slice(-1));
@@ -270,6 +280,7 @@ export class FakeNode implements InvokerHost {
   /** Streams that wait for a connection, as the transport says. */
   streamsQueued = 0;
   hasFreeSlots = false;
+  stallsStreams = false;
   #timers: { readonly dueMs: number; readonly run: () => void }[] = [];
   #idCount = 0;
   readonly clock = { nowMs: () => this.nowMs, monotonicMs: () => this.nowMs - 1_000_000 };
@@ -283,6 +294,7 @@ export class FakeNode implements InvokerHost {
   readonly transport: Transport = {
     open: (request, handlers) => {
       const stream = new FakeStream(request, handlers);
+      stream.isStalled = this.stallsStreams;
       this.streams.push(stream);
       return stream.side;
     },

@@ -27,11 +27,13 @@ const WRITES_MAX = 10;
 /** An engine that is written to while each page is read. */
 class BusyEngine extends MemoryEngine {
   scans = 0;
+  rowCount = 0;
   writeMore: (() => Promise<void>) | undefined;
 
   override async scan(range: KeyRange, options?: ScanOptions): Promise<KeyValueRow[]> {
     this.scans++;
     const rows = await super.scan(range, options);
+    this.rowCount += rows.length;
     if (this.scans <= WRITES_MAX) await this.writeMore?.();
     return rows;
   }
@@ -51,6 +53,7 @@ async function busyPartition(engine: BusyEngine): Promise<TestPartition> {
     return written;
   };
   engine.scans = 0;
+  engine.rowCount = 0;
   return partition;
 }
 
@@ -79,7 +82,7 @@ describe("in a busy partition", () => {
     const partition = await TestPartition.open(CRAMPED, engine);
     await partition.apply(invoke(id));
     const large = command({ kind: "set-state", key: "k", value: bytes("v") });
-    // A row of the engine holds 64 KiB, and a page 256 rows.
+    // A row of the engine holds 64 KiB.
     const step = { ...large, body: new Uint8Array(64 * 1024) };
     await partition.attempt(id, PIN, ...Array.from({ length: 300 }, () => step));
     await partition.flush();
@@ -88,7 +91,7 @@ describe("in a busy partition", () => {
     const entries = await busy.entries(id);
 
     expect(entries).toHaveLength(301);
-    expect(engine.scans).toBe(2);
+    expect(engine.rowCount).toBe(300);
   });
 
   test("a journal whose invocation ends meanwhile is read whole", async () => {

@@ -3,7 +3,7 @@
 // others ask meanwhile, and the process crashes.
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { COMMAND_TYPES, type InvocationId } from "#core/model/index";
+import { COMMAND_TYPES, type InvocationId, type JournalEntry } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
 import type { KeyRange, KeyValueRow, ScanOptions, WriteBatch } from "#engine";
 import { MemoryEngine } from "#engine";
@@ -230,6 +230,12 @@ function passLock(at: PartitionState, instance: string): InvocationId | undefine
   return next;
 }
 
+const isOdd = (text = "") => /[13579]$/.test(text);
+const ODD = {
+  name: "odd",
+  keep: (entry: JournalEntry) => (isOdd(textOf(entry.body)) ? entry : undefined),
+};
+
 function journalOperation(
   { journals, sequence }: Model,
   id: InvocationId,
@@ -252,8 +258,14 @@ function journalOperation(
   if (present === undefined) return [];
   if (what === "read") return [{ expected: [...present], run: (at) => journalOf(at, id) }];
   if (what === "read-index") {
-    const run = (at: PartitionState) => textOf(at.journals.index(id).entry(0)?.body);
-    return [{ expected: present[0], run }];
+    const from = sequence % present.length;
+    const run = (at: PartitionState) => textOf(at.journals.index(id).entry(from)?.body);
+    const odd = (at: PartitionState) =>
+      at.journals.select(id, { from, filter: ODD }).map(({ body }) => textOf(body));
+    return [
+      { expected: present[from], run },
+      { expected: present.slice(from).filter(isOdd), run: odd },
+    ];
   }
   journals.delete(id);
   const { length } = present;
@@ -280,6 +292,8 @@ function journalOf(at: PartitionState, id: InvocationId): (string | undefined)[]
 /** A store and a model that have applied the same. */
 class Twins {
   #partition: TestPartition;
+  /** For each record, the journals that it removes. */
+  readonly #removals: InvocationId[][] = [];
   readonly #sizes: RoomSizes;
   /** What the store has to say between records. */
   #model = emptyModel();
@@ -311,6 +325,10 @@ class Twins {
   }
 
   async #apply(record: readonly Operation[], after: Model): Promise<void> {
+    const before = [...this.#model.journals];
+    const isKept = ([id, [first]]: (typeof before)[number]) =>
+      after.journals.get(id)?.[0] === first;
+    this.#removals.push(before.filter((journal) => !isKept(journal)).map(([id]) => id));
     await this.#run(record, after);
     this.#records.push(record);
   }
@@ -351,6 +369,27 @@ class Twins {
     this.#started.push(asked);
     // It is looked at in the end.
     asked.catch(() => undefined);
+    if (detail % 3 === 2) this.#replay(id);
+  }
+
+  /** Reads a journal in pieces while it grows and is written. */
+  #replay(id: InvocationId): void {
+    const expected = this.#model.journals.get(id);
+    if (expected === undefined) return;
+    const recordCount = this.#records.length;
+    const wasRemoved = () => this.#removals.slice(recordCount).some((ids) => ids.includes(id));
+    const read = async () => {
+      const texts: (string | undefined)[] = [];
+      for await (const piece of this.#partition.store.journals.pieces(id, expected.length)) {
+        texts.push(...piece.map(({ body }) => textOf(body)));
+      }
+      expect(texts).toEqual(expected);
+    };
+    const replayed = read().catch((error: unknown) => {
+      if (!wasRemoved()) throw error;
+    });
+    this.#started.push(replayed);
+    replayed.catch(() => undefined);
   }
 
   async #crash(): Promise<void> {
@@ -409,8 +448,10 @@ describe("a store with little room", { timeout: TIMEOUT_MS }, () => {
       stepsArbitrary,
       fc.constantFrom(1, 1_000, 10_000),
       fc.infiniteStream(fc.nat({ max: 30 })),
-      async (steps, room, delays) => {
-        const sizes = { invocations: 1, instances: 1, groups: room, journals: room, entries: room };
+      fc.constantFrom(5, 2 ** 20),
+      async (steps, room, delays, journalPieceBytes) => {
+        const rooms = { invocations: 1, instances: 1, groups: room, journals: room, entries: room };
+        const sizes = { ...rooms, journalPieceBytes };
         const engine = new SlowEngine(delays);
         const twins = new Twins(await TestPartition.open(sizes, engine, isLocalId), sizes);
         await twins.play(steps);

@@ -13,6 +13,8 @@ const CHUNK_BYTES = 256 * 1024;
 
 export interface BufferedStreamOptions {
   readonly handlers: StreamHandlers;
+  /** The size of a request that `exchange` certainly refuses. */
+  readonly bytesMax: number;
   /**
    * Sends the whole request and resolves with the whole response. Rejects with a `TransportError`.
    */
@@ -21,7 +23,8 @@ export interface BufferedStreamOptions {
 }
 
 export class BufferedStream implements RequestStream {
-  readonly bufferedBytes = 0;
+  /** The size of the request, which stays in memory until the function has responded. */
+  bufferedBytes = 0;
   /**
    * True while the function may be running, during which its steps are invisible. The transport
    * sets it.
@@ -48,8 +51,15 @@ export class BufferedStream implements RequestStream {
   }
 
   write(data: Uint8Array | readonly Uint8Array[]): boolean {
-    for (const chunk of data instanceof Uint8Array ? [data] : data) this.#written?.push(chunk);
-    return true;
+    if (this.#written === undefined) return true;
+    for (const chunk of data instanceof Uint8Array ? [data] : data) {
+      this.#written.push(chunk);
+      this.bufferedBytes += chunk.length;
+    }
+    if (this.bufferedBytes <= this.#parts.bytesMax) return true;
+    // The exchange refuses a body of this size, so the rest need not be read.
+    this.end();
+    return false;
   }
 
   end(): void {
@@ -84,6 +94,7 @@ export class BufferedStream implements RequestStream {
   #respond({ status, headers, body }: FetchedResponse): void {
     if (this.#isOver) return;
     this.#unread = body;
+    this.bufferedBytes = 0;
     this.hidesSteps = false;
     this.#parts.handlers.onHead(status, headers);
     this.#deliver();

@@ -45,7 +45,7 @@ function tooLarge(bytes: number, canCompress: boolean): TransportError {
   const compression = canCompress ? "" : "update the SDK to one that compresses requests, ";
   return new TransportError(
     "BODY_TOO_LARGE",
-    `the request has ${bytes} bytes in base64, and AWS Lambda takes at most ` +
+    `the request has at least ${bytes} bytes in base64, and AWS Lambda takes at most ` +
       `${LAMBDA_PAYLOAD_BYTES_MAX}. It contains the input and the results of all steps so far: ` +
       `keep large values in a store such as S3 and pass their keys, ${compression}or resume the ` +
       "invocation on a deployment that is reached over HTTP",

@@ -17,7 +17,12 @@ import {
   type TransportStats,
 } from "../transport.ts";
 import { BufferedStream } from "./buffered-stream.ts";
-import { decodeLambdaResult, encodeLambdaEvent, LAMBDA_PAYLOAD_BYTES_MAX } from "./lambda-event.ts";
+import {
+  decodeLambdaResult,
+  encodeLambdaEvent,
+  LAMBDA_BODY_BYTES_MAX,
+  LAMBDA_PAYLOAD_BYTES_MAX,
+} from "./lambda-event.ts";
 import { lambdaErrorNameOf, lambdaFailureOf } from "./lambda-failure.ts";
 import { LambdaThrottle } from "./throttle.ts";
 
@@ -80,6 +85,10 @@ export class LambdaTransport implements Transport {
   open(request: TransportRequest, handlers: StreamHandlers): RequestStream {
     const stream: BufferedStream = new BufferedStream({
       handlers,
+      bytesMax:
+        this.#options.compressFromBytes === undefined
+          ? LAMBDA_PAYLOAD_BYTES_MAX
+          : LAMBDA_BODY_BYTES_MAX,
       exchange: (body) =>
         encodeLambdaEvent(request, body, this.#options.compressFromBytes)
           .then((event) => this.#invoke(event, stream))

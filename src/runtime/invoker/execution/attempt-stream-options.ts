@@ -1,0 +1,51 @@
+import type { Clock } from "#base/clock";
+import type { AttemptEvent, InvocationId } from "#core/model/index";
+import type { Attempt, AttemptOutcome } from "../attempt/attempt.ts";
+import type { Deadlines } from "../deadlines.ts";
+import type { AttemptMode, InvokerObserver } from "../invoker-observer.ts";
+import type { IntrusiveQueue } from "../queues/intrusive-queue.ts";
+import type { InvokerLimits } from "../resource-limits.ts";
+import type { AttemptStream } from "./attempt-stream.ts";
+import type { CrashSuspects } from "./crash-suspects.ts";
+import type { MemoryBudget } from "./memory-budget.ts";
+import type { ReplayMemory } from "./replay-memory.ts";
+
+/** Receives the events of a stream, at most once per received chunk. */
+export interface AttemptOwner {
+  /** Delivers events in stream order. If `outcome` is set, the attempt is over. */
+  onProgress(
+    stream: AttemptStream,
+    events: AttemptEvent[],
+    outcome: AttemptOutcome | undefined,
+  ): void;
+  /** Called when the handler reports what it awaits, which may differ from before. */
+  onAwaiting(stream: AttemptStream): void;
+}
+
+/** The dependencies that all streams of an invoker share. */
+export interface AttemptStreamDependencies {
+  readonly clock: Clock;
+  readonly deadlines: Deadlines;
+  readonly limits: InvokerLimits;
+  readonly memory: MemoryBudget;
+  readonly replays: ReplayMemory;
+  /** Records which invocation's large message is being read, in case it crashes the process. */
+  readonly suspects: CrashSuspects | undefined;
+  readonly observer: InvokerObserver;
+  /** Streams whose handlers can be asked to suspend, longest idle first. */
+  readonly silent: IntrusiveQueue<AttemptStream>;
+  /** True if the owner calls `onReportApplied` for each report, which enables backpressure. */
+  readonly countsAppliedReports: boolean;
+  /** Called for the head of each response that is no gateway error. */
+  onResponse(invocationId: InvocationId): void;
+}
+
+export interface AttemptStreamOptions {
+  readonly owner: AttemptOwner;
+  readonly attempt: Attempt;
+  readonly invocationId: InvocationId;
+  readonly service: string;
+  readonly inactivityTimeoutMs: number;
+  /** The protocol mode, used only for metrics. */
+  readonly mode: AttemptMode;
+}

@@ -1,0 +1,72 @@
+import { decode } from "#base/wire-codec";
+import type { InvocationId, JournalEntry } from "#core/model/index";
+import { journalChunkCodec } from "#core/records/row-codec";
+import type { KeyValueReader } from "#engine";
+import {
+  invocationKey,
+  keyAfter,
+  numberedInvocationKey,
+  numberOfInvocationKey,
+  prefixEnd,
+} from "../keys.ts";
+import { journalEntriesInRow } from "../rows/ended-rows.ts";
+import { AdaptivePageSize, readRangeInPages } from "./large-rows.ts";
+
+const PAGE_ROWS_MAX = 256;
+
+/** The entries of one stored row of a journal. */
+export interface JournalRow {
+  /** The index of the row's first entry. */
+  readonly first: number;
+  readonly entries: readonly JournalEntry[];
+}
+
+/** Reads the journals of a partition from the engine, and holds one page of rows at a time. */
+export class StoredJournals {
+  readonly #reader: KeyValueReader;
+  readonly #prefixes: Readonly<Record<"journal" | "invocation", Uint8Array>>;
+
+  constructor(reader: KeyValueReader, prefixes: Record<"journal" | "invocation", Uint8Array>) {
+    this.#reader = reader;
+    this.#prefixes = prefixes;
+  }
+
+  /** Yields a journal's rows in order, from the one that has the entry with the index `from`. */
+  async *rows(id: InvocationId, from = 0): AsyncIterable<JournalRow> {
+    const all = invocationKey(this.#prefixes.journal, id);
+    let start = all;
+    if (from > 0) {
+      const end = keyAfter(numberedInvocationKey(this.#prefixes.journal, id, from));
+      const [row] = await this.#reader.scan({ start, end }, LAST_KEY);
+      start = row?.key ?? start;
+    }
+    const paging = { size: new AdaptivePageSize(PAGE_ROWS_MAX), isUneven: true };
+    for await (const page of readRangeInPages(
+      this.#reader,
+      { start, end: prefixEnd(all) },
+      paging,
+    )) {
+      for (const { key, value } of page) {
+        yield { first: numberOfInvocationKey(key), entries: entriesIn(value) };
+      }
+    }
+  }
+
+  /** Reads the entries of a journal's first row by a point lookup, which is cheaper than a scan. */
+  async firstRow(id: InvocationId): Promise<readonly JournalEntry[]> {
+    const row = await this.#reader.get(numberedInvocationKey(this.#prefixes.journal, id, 0));
+    return row === undefined ? [] : entriesIn(row);
+  }
+
+  /** Reads a short journal that is stored in the row of its ended invocation. */
+  async inInvocationRow(id: InvocationId): Promise<readonly JournalEntry[]> {
+    const row = await this.#reader.get(invocationKey(this.#prefixes.invocation, id));
+    return row === undefined ? [] : journalEntriesInRow(row);
+  }
+}
+
+const LAST_KEY = { reverse: true, limit: 1, keysOnly: true };
+
+function entriesIn(row: Uint8Array): readonly JournalEntry[] {
+  return decode(journalChunkCodec, row).entries;
+}

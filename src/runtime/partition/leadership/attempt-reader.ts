@@ -1,0 +1,108 @@
+import type { ServerError } from "#core/errors/index";
+import {
+  failureOf,
+  type InvocationId,
+  type InvocationTarget,
+  type JournalEntry,
+  serviceInstanceKeyOf,
+} from "#core/model/index";
+import type { Command } from "#core/state-machine/index";
+import type {
+  AttemptInput,
+  EagerState,
+  HandoverToken,
+  StateSelection,
+} from "#runtime/invoker/index";
+import type { PartitionStore } from "#runtime/partition-store/index";
+import {
+  type JournalSource,
+  readAttemptInput,
+  readDecryptedAttemptInput,
+} from "./attempt-input.ts";
+import type { LeaderTaskContext } from "./leader-task.ts";
+import { selectEagerState } from "./select-state.ts";
+
+/** Reads for the invoker what an attempt sends to its deployment: the journal and the state. */
+export class AttemptReader implements JournalSource {
+  readonly #context: LeaderTaskContext;
+  readonly #store: PartitionStore;
+
+  constructor(context: LeaderTaskContext) {
+    this.#context = context;
+    this.#store = context.store;
+  }
+
+  /** Returns whether an attempt can start without reading from the disk. */
+  isCached(id: InvocationId, target: InvocationTarget): boolean {
+    const store = this.#store;
+    return store.isCached(() => {
+      store.invocations.get(id);
+      if (store.journals.longInfo(id) === undefined) store.journals.view(id);
+      if (target.serviceType !== "service") store.objects.stateValues(serviceInstanceKeyOf(target));
+    });
+  }
+
+  input(id: InvocationId): AttemptInput | Promise<AttemptInput> {
+    const { services } = this.#context;
+    const encryption = services.encryption?.();
+    const input =
+      encryption === undefined
+        ? this.#store.read((state) => readAttemptInput(state, id, this))
+        : this.#store.readStored((stored) =>
+            readDecryptedAttemptInput(stored, id, this, services.encryption?.() ?? encryption),
+          );
+    if (!(input instanceof Promise)) return this.#require(id, input);
+    return input.then((read) => this.#require(id, read));
+  }
+
+  state(target: InvocationTarget, selection: StateSelection): EagerState | Promise<EagerState> {
+    return this.#store.read((state) =>
+      selectEagerState(state.objects.stateValues(serviceInstanceKeyOf(target)), selection),
+    );
+  }
+
+  longInfo(id: InvocationId) {
+    return this.#store.journals.longInfo(id);
+  }
+
+  async *pieces(
+    id: InvocationId,
+    token: HandoverToken,
+    length: number,
+  ): AsyncGenerator<readonly JournalEntry[]> {
+    for await (const piece of this.#store.journals.pieces(id, length)) {
+      // Another invocation may have taken the id, and the piece may be from its journal.
+      const status = await this.#store.readStored((state) => state.invocations.get(id));
+      if (status?.kind !== "invoked" || status.token !== token) {
+        throw new Error(`Invocation "${id}" no longer runs`);
+      }
+      const encryption = this.#context.services.encryption?.();
+      const problem = encryption?.problemOf(status.metadata.target.scope);
+      if (problem !== undefined) throw problem;
+      yield encryption ? piece.map((entry) => encryption.decryptor.entry(entry)) : piece;
+    }
+  }
+
+  /**
+   * Returns the input. If no attempt can ever start, for example because a key was destroyed, fails
+   * the invocation so that its callers get the error, and throws.
+   */
+  #require(id: InvocationId, read: AttemptInput | ServerError): AttemptInput {
+    if (!(read instanceof Error)) return read;
+    this.#endWith(id, read).catch((error: unknown) => this.#context.onError(error));
+    throw read;
+  }
+
+  async #endWith(id: InvocationId, { status: code, message }: ServerError): Promise<void> {
+    const status = await this.#store.readStored((state) => state.invocations.get(id));
+    if (status?.kind !== "invoked") return;
+    const events = [{ kind: "fail", failure: failureOf(code, message) }] as const;
+    const command: Command = {
+      kind: "attempt-event",
+      invocationId: id,
+      token: status.token,
+      events,
+    };
+    this.#context.propose(command, () => this.#context.services.invoker.abort(id));
+  }
+}
