@@ -38,8 +38,8 @@ export interface NodeParts extends NodeOptionsWithCaches {
 }
 
 /**
- * The hooks through which the node drives a feature. A feature may return further members, for
- * later features and for the ports.
+ * The hooks through which the node drives a feature. The object may have further members, which
+ * the ports and the features opened after it use.
  */
 export interface Feature {
   /** The services that the feature's admin routes have declared with `createRouteBuilder`. */

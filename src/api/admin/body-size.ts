@@ -65,7 +65,7 @@ export interface BodyReservation {
   release(): void;
 }
 
-/** Limits the total body bytes held for requests that have no response yet. */
+/** Limits the total bytes of large bodies that are held for requests without a response. */
 export class BodyBudget {
   readonly #budget: ByteBudget;
 

@@ -1,6 +1,6 @@
 /** Minimum interval between a load balancer's probes. Scripts that wait for a node poll faster. */
 const PAUSE_MS_MIN = 900;
-/** Maximum interval between probes. The longest common setting is half a minute. */
+/** Maximum interval between a load balancer's probes, which is rarely set above 30 seconds. */
 const PAUSE_MS_MAX = 35_000;
 const PAUSES_MIN = 2;
 

@@ -110,8 +110,8 @@ const LOCAL_NODE_PORT = "http://127.0.0.1:5122";
 const LOCAL_ADMIN_URL = /^http:\/\/(localhost|127\.0\.0\.1|\[::1\]):9070\/?$/;
 
 /**
- * Returns the targets that an operator command tries, in order. If the user named a target, there
- * is no fallback, since that could reach another cluster.
+ * Returns the targets that an operator command tries, in order. If the user named a target other
+ * than the local default, there is no fallback, since that could reach another cluster.
  */
 export function findOperatorTargets(
   flags: TargetFlags,

@@ -60,8 +60,8 @@ export class DatabaseClient {
     const guard = network.guard(host);
     if (sslMode !== "disable") network.trustSystem();
     this.#pools = USES_TLS[sslMode].map((usesTls) => {
-      // Set every option explicitly, so that `pg` takes nothing from the node's environment, least
-      // of all a password.
+      // Set the address, user, password and TLS explicitly, so that `pg` does not take them from
+      // the node's environment.
       const pool = new pg.Pool({
         ...{ host, port, user, database },
         password: () => options["password"] ?? "",

@@ -310,7 +310,7 @@ export interface InvocationCountsByStatus {
   readonly groups: readonly InvocationStatusCount[];
 }
 
-/** Invocations that have the same status, workflow flag and journal flag. */
+/** The number of invocations with the same `status`, `is_workflow` and `has_journal`. */
 export interface InvocationStatusCount {
   /** The status as in `sys_invocation`. */
   readonly status: string;

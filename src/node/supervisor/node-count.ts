@@ -8,7 +8,7 @@ import type { StetConfiguration } from "#platform/config/index";
 export interface NodeCounts {
   /** The number of nodes that may have data. */
   readonly present: number;
-  /** The number of nodes to keep. Nodes with a higher index were being removed. */
+  /** The number of nodes to keep. If it is below `present`, the others are still being removed. */
   readonly wanted: number;
 }
 

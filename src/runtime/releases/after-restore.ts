@@ -9,7 +9,7 @@ export const RESTORED_RELEASE_WAIT_TEXT =
   "the restored moment. Roll it back, promote it, or set its share or steps again";
 
 /**
- * Returns the line that `stet cluster release` prints about a gradual release that came from a
+ * Returns the line that `stet cluster resume` prints about a gradual release that came from a
  * restore.
  */
 export function describeRestoredRelease(release: Release): string {

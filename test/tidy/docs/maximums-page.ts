@@ -101,6 +101,16 @@ const HANDLERS: readonly Limit[] = [
   ],
   ["memory of all running invocations", "worker.invoker.memory-limit", "they wait"],
   [
+    "journals over 1 MiB that one node replays to a deployment at a time; a larger one runs alone",
+    ["src/runtime/invoker/execution/replay-memory.ts", "DEPLOYMENT_BYTES_MAX"],
+    "they wait",
+  ],
+  [
+    "results that a running handler has not read",
+    ["src/runtime/invoker/execution/request-writer.ts", "UNSENT_BYTES_MAX"],
+    "Stet asks it to suspend, and resumes it",
+  ],
+  [
     "time that a handler may run without a message",
     "worker.invoker.inactivity-timeout",
     "Stet asks it to suspend",

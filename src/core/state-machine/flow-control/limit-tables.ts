@@ -85,8 +85,9 @@ export interface LevelBlock {
    */
   readonly untilMs: number | undefined;
   /**
-   * Restricts which tickets the block stops. `budget` stops those that may not overspend. Any other
-   * value stops only the queues with that tag; see `coordinator/obstacles.ts`.
+   * If set, only some tickets at this limit path must wait. With `budget`, those wait that may not
+   * exceed the budget. With another value, those in the queues with that tag wait;
+   * see `coordinator/obstacles.ts`.
    */
   readonly tag?: string | undefined;
   /** The cost of the ticket that the budget could not cover. */

@@ -158,8 +158,8 @@ function givenSideOf({ invokedBy }: AttemptInput): ReleaseSide | undefined {
 }
 
 /**
- * Returns whether a running invocation holds a singleton or a key, which blocks other calls. A
- * `replace` singleton blocks nothing, since the next call ends it.
+ * Returns what a running invocation holds that blocks other calls: a singleton, a key or nothing.
+ * A `replace` singleton blocks nothing, since the next call ends it.
  */
 function blockedBy({ group, target }: AttemptInput): BlockingCaller["blocks"] | undefined {
   if (group?.mode === "replace") return undefined;

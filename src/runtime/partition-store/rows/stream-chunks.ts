@@ -85,7 +85,8 @@ export class StreamChunks implements StoredTable {
   }
 
   /**
-   * Returns appends while a record is applied. Throws `CacheMissSignal` if some are not in memory.
+   * Returns a range of a stream's chunks to the state machine. Throws `CacheMissSignal` if some are
+   * not in memory.
    */
   get(id: InvocationId, range: ChunkRange): readonly StreamChunk[] {
     const loaded = this.#loaded.get(id) ?? new Map();

@@ -30,7 +30,7 @@ export interface IndexRowEncoderOptions {
   processor(partitionId: number): Pick<PartitionProcessor, "store"> | undefined;
   /** Returns the tables of a partition in this node's store. */
   tables(partitionId: number): PartitionTables;
-  /** Called after each row that is added for a changed attempt. */
+  /** Called after an invocation's row is encoded because the status of its attempt has changed. */
   onAdded(): void;
 }
 
