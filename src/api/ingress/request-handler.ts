@@ -2,7 +2,7 @@
 
 import type { ByteBudget } from "#async/byte-budget";
 import type { Logger } from "#base/logger";
-import { clientKeyOf } from "#platform/listener/client-counts";
+import { clientKeyOf } from "#platform/listener/client-connection-counts";
 import type { IngressResponse, ServerExchange } from "#platform/listener/server-exchange";
 import type { StreamedResponse } from "#platform/listener/streamed-response";
 import { findHeader } from "#runtime/submit/header-fields";

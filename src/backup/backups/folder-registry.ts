@@ -9,8 +9,8 @@ import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Metadata } from "#cluster";
 import { BACKUP_FOLDERS_DOCUMENT, type BackupFolderRegistry } from "#core/api-types/backups";
 import { hasCode } from "#core/errors/index";
-import { PrefixedStore } from "#platform/object-store/folder-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
+import { PrefixedStore } from "#platform/object-store/prefixed-store";
 import {
   CLUSTERS_FOLDER,
   decodeBackupFile,

@@ -2,8 +2,8 @@ import type { Clock } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
 import { hasCode } from "#core/errors/index";
-import { PrefixedStore } from "#platform/object-store/folder-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
+import { PrefixedStore } from "#platform/object-store/prefixed-store";
 import { requireConditionalWrites } from "#platform/object-store/probe-conditions";
 import { findLatestSnapshotForExport } from "./read-snapshots.ts";
 import {

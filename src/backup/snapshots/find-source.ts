@@ -1,7 +1,7 @@
 import type { Logger } from "#base/logger";
 import { hasCode, ServerError } from "#core/errors/index";
-import { PrefixedStore } from "#platform/object-store/folder-store";
 import type { ObjectStore } from "#platform/object-store/object-store";
+import { PrefixedStore } from "#platform/object-store/prefixed-store";
 import { findLatestSnapshot } from "./read-snapshots.ts";
 import {
   CLUSTER_FILE_BYTES_MAX,

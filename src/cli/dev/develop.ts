@@ -15,9 +15,9 @@ import {
   toServiceStartCommand,
 } from "./find-command.ts";
 import { killLeftoverService } from "./leftover.ts";
-import { diagnoseRegistration, ServiceRegistrar } from "./registered-service.ts";
 import { chooseNodeJs } from "./service-node.ts";
 import { ServiceProcess } from "./service-process.ts";
+import { diagnoseRegistration, ServiceRegistrar } from "./service-registrar.ts";
 import { SOURCE_DEBOUNCE_MS, watchSources } from "./source-watch.ts";
 
 /** The arguments and the environment of `stet dev`. */

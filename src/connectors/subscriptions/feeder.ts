@@ -17,7 +17,7 @@ import {
   withRecordPosition,
 } from "#runtime/submit/record-gate";
 import { type PartitionAccess, PartitionBatchSender } from "./producer-link.ts";
-import { RecordCallBuilder, type RecordCallBuilderOptions } from "./record-reader.ts";
+import { RecordCallBuilder, type RecordCallBuilderOptions } from "./record-call-builder.ts";
 import {
   displayNameOfStream,
   type PoisonRecord,

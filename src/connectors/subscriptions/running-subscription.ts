@@ -6,7 +6,7 @@ import type { RecordGatePartitions } from "#runtime/submit/record-gate";
 import { SourceRecordIngester } from "./feeder.ts";
 import { LowWatermarkReporter } from "./low-watermarks.ts";
 import { type PartitionAccess, PartitionBatchSender } from "./producer-link.ts";
-import type { RecordCallBuilderOptions } from "./record-reader.ts";
+import type { RecordCallBuilderOptions } from "./record-call-builder.ts";
 import type {
   RunningSource,
   SourceKind,

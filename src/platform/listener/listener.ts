@@ -2,7 +2,7 @@ import { createServer, type Server, type Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { operatingSystem } from "#async/operating-system";
 import type { Conditions } from "#core/conditions/condition-table";
-import { ClientConnectionCounts, clientKeyOf } from "./client-counts.ts";
+import { ClientConnectionCounts, clientKeyOf } from "./client-connection-counts.ts";
 import {
   type ClientCertificate,
   type ConnectionInfo,

@@ -1,5 +1,6 @@
 import { createHash } from "node:crypto";
 import { contentsOfElements, isXmlRootClosed, textOfElement } from "#platform/aws/index";
+import { AccessDeniedProbe } from "./access-denied-probe.ts";
 import {
   type BucketOptions,
   BucketStore,
@@ -7,7 +8,6 @@ import {
   type ListingPage,
   type ListingPageRequest,
 } from "./bucket-store.ts";
-import { AccessDeniedProbe } from "./denial-check.ts";
 import { objectChangedError, type PutOptions, type StoredObject } from "./object-store.ts";
 import {
   BODY_HASH_HEADER,

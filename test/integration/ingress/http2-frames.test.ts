@@ -4,8 +4,8 @@ import { connect, createServer, type Socket } from "node:net";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { Http2Server } from "#api/ingress/http2/http2-server";
 import { ByteBudget } from "#async/byte-budget";
-import { HeaderBlockWriter } from "#platform/http2/field-writer";
 import { FrameParser } from "#platform/http2/frame-parser";
+import { HeaderBlockWriter } from "#platform/http2/header-block-writer";
 import {
   CONNECTION_PREFACE,
   encodeSettings,

@@ -1,4 +1,4 @@
-import { HeaderBlockWriter } from "#platform/http2/field-writer";
+import { HeaderBlockWriter } from "#platform/http2/header-block-writer";
 
 /** Indexes into the HPACK static table (RFC 7541, appendix A). */
 const STATUS_NAME = 8;

@@ -9,7 +9,7 @@ import {
   guessServiceStartCommand,
   toServiceStartCommand,
 } from "#cli/dev/find-command";
-import { diagnoseRegistration } from "#cli/dev/registered-service";
+import { diagnoseRegistration } from "#cli/dev/service-registrar";
 import { ATTEMPT_CODES } from "#core/errors/index";
 import type { RegisteredServiceInfo } from "#libraries/endpoint/registration";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { clientKeyOf } from "#platform/listener/client-counts";
+import { clientKeyOf } from "#platform/listener/client-connection-counts";
 import { RequestRateLimiter } from "#security/auth/request-rates";
 import { ratePerSecond } from "#security/permissions/rate";
 

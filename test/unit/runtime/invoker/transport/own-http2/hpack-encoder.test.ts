@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { InvalidHeadError } from "#platform/http2/field-writer";
+import { InvalidHeadError } from "#platform/http2/header-block-writer";
 import { HpackDecoder } from "#platform/http2/hpack-decoder";
 import { HpackEncoder } from "#runtime/invoker/transport/own-http2/hpack-encoder";
 import type { TransportRequest } from "#runtime/invoker/transport/transport";
