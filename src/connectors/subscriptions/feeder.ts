@@ -2,6 +2,7 @@ import { setMaxListeners } from "node:events";
 import { backoffMs } from "#async/backoff";
 import { Semaphore } from "#async/semaphore";
 import { sleep } from "#async/sleep";
+import { unlessAborted } from "#async/unless-aborted";
 import type { Scheduler } from "#base/clock";
 import {
   type InvocationRequest,
@@ -296,6 +297,7 @@ export class SourceRecordIngester {
     for (let tries = 1; ; tries++) {
       signal.throwIfAborted();
       try {
+        // A request may search for a leader for 30 s, which must not delay a stop.
         const result = await unlessAborted(attempt(), this.#cutOff.signal);
         onProblem(name, undefined);
         return result;
@@ -322,16 +324,4 @@ function addCall(queue: BatchQueue, call: CallWithOffset, bytes: number): void {
     queue.batches.push([call]);
     queue.bytes = bytes;
   }
-}
-
-/**
- * Rejects as soon as the signal aborts. A request may search for a leader for 30 s, which must not
- * delay a stop.
- */
-function unlessAborted<Result>(work: Promise<Result>, signal: AbortSignal): Promise<Result> {
-  return new Promise((resolve, reject) => {
-    const abort = (): void => reject(signal.reason);
-    signal.addEventListener("abort", abort);
-    work.then(resolve, reject).finally(() => signal.removeEventListener("abort", abort));
-  });
 }

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
+import { unlessAborted } from "#async/unless-aborted";
 import type { IndexProgress } from "#core/api-types/lists";
 import type { FilterTerm, HandlerStatsQuery, IndexQuery } from "#core/filter-words/index";
 import { formatRfc3339 } from "#core/model/index";
@@ -284,14 +285,6 @@ export class InvocationLists {
     const buildMs = Math.max(timeoutMs, this.#resumedAtMs - performance.now());
     return Promise.race([isFresh, sleep(isBuilt ? INDEX_WAIT_MS : buildMs, false)]);
   }
-}
-
-/** Waits for a shared promise. An abort ends only this wait, not the shared work. */
-function unlessAborted<T>(shared: Promise<T>, signal: AbortSignal): Promise<T> {
-  return new Promise((resolve, reject) => {
-    signal.addEventListener("abort", () => reject(signal.reason));
-    shared.then(resolve, reject);
-  });
 }
 
 function tableWithin(table: string, limits: TokenRestrictions | undefined): string {
