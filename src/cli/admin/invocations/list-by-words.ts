@@ -100,12 +100,13 @@ function filterOf({ options }: CommandRun<ListOptions>, given: string): string {
     handler,
     key,
     deployment: [...deployment, ...dp],
-    state: completionResult === undefined ? status : results,
+    state: status,
   };
   const words = [given, ...scopeFilterWords(scopeChoiceOf({ options }))];
   for (const [name, values = []] of Object.entries(named)) {
     if (values.length > 0) words.push(printFilterWord(name, values));
   }
+  if (completionResult !== undefined) words.push(printFilterWord("state", results));
   const parsed = parseFilter(words.join(" "));
   if (!parsed.ok) throw usageError(parsed.problem);
   const hasState = parsed.terms.some(({ field }) => field === "state");

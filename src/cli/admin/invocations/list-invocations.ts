@@ -107,7 +107,7 @@ function conditionsOf({ options }: CommandRun<ListOptions>): (string | undefined
     options.zombie &&
       `(pinned_deployment_id IS NOT NULL AND pinned_deployment_id NOT IN (${registered}))`,
     completionResult && `status = 'completed' AND completion_result = '${completionResult}'`,
-    status && options.all !== true ? sqlOneOf("status", status) : undefined,
+    status && sqlOneOf("status", status),
     isFiltered || options.all === true ? undefined : "status <> 'completed'",
   ];
 }

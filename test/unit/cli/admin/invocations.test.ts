@@ -188,6 +188,23 @@ test("statuses may be words of the console as well as those of SQL", async () =>
   expect(asked[1]?.body).toMatchObject({ query: expect.stringContaining("status = 'suspended'") });
 });
 
+test("no other flag drops --status", async () => {
+  const { run, asked } = await serve({
+    "GET /stet/invocations?": { invocations: [], indexing: null, next_page: null },
+    SELECT: [],
+  });
+
+  await run("invocations list --all --status suspended");
+  await run("invocations list --status killed --completion-result failure");
+
+  expect
+    .soft(asked[0]?.body)
+    .toMatchObject({ query: expect.stringContaining("WHERE status = 'suspended' ORDER") });
+  expect(new URLSearchParams(asked[1]?.line.split("?")[1]).get("show")).toBe(
+    "state:killed state:failed,cancelled,killed",
+  );
+});
+
 test("calls of a service are counted by what they do in the words of the console", async () => {
   const counted = { service: "Account", handler: "add", since: ROW.created_at, oldest: "inv_1" };
   const service = { name: "Account", ty: "VirtualObject", handlers: [{ name: "add" }] };
