@@ -215,8 +215,11 @@ export function updateDeployment(
     ...storedConnection(update, discovered),
     services,
   };
-  if (update.isOverwriting)
-    for (const each of [present, deployment]) requireNotInRelease(document, each);
+  if (update.isOverwriting) {
+    requireNotInRelease(document, present);
+    // A service that the update adds can make this deployment the old side of a release.
+    requireNotInRelease(withDeployment(document, deployment), deployment);
+  }
   return withRegistered(document, deployment);
 }
 

@@ -7,7 +7,7 @@ import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { limitRulesFromMetadata } from "#node/partition-rules";
 import { planAttempt } from "#runtime/invoker/execution/attempt-plan";
 import type { AttemptInput } from "#runtime/invoker/invoker-contract";
-import { deleteDeployments } from "#runtime/schema/deployment-changes";
+import { deleteDeployments, updateDeployment } from "#runtime/schema/deployment-changes";
 import { SchemaSnapshot } from "#runtime/schema/index";
 import { objectSettingText } from "#runtime/schema/object-settings";
 import { lastReleaseChange } from "#runtime/schema/release";
@@ -302,6 +302,22 @@ test("the old side cannot be replaced by other services, which would end the sha
   expect(stateOf(register(running.document, "old", { isForced: true }).document)).toBe(
     "superseded",
   );
+});
+
+test("an update of another deployment cannot take the place of the old side", () => {
+  const addCart = (before: SchemaDocument) => {
+    const { document, deployment } = register(before, "other", {
+      services: [cart({ name: "Other" })],
+      nowMs: 3_000,
+    });
+    const discovered = { ...deployment, services: [cart({ name: "Other" }), cart()] };
+    return updateDeployment(document, { ...deployment, discovered, isOverwriting: true }).document;
+  };
+  const second = register(old.document, "second", { nowMs: 1_500 });
+
+  expect(() => takerOf(addCart(running.document))).toThrow(refusal("RELEASE_RUNNING", running.id));
+  // An added service has revision 1, so it takes no calls from a later revision.
+  expect(takerOf(addCart(start({}, second.document).document))).toBe(second.id);
 });
 
 test("a new expiry begins with the promotion, and that of an operator outlasts it", () => {
