@@ -96,6 +96,7 @@ export function reportReplayOutcome(
   if (old > 0) note(`${old} of the calls fail without this code, too, and do not count against it`);
   if (skipped > 0)
     note(`${skipped} more were skipped: their journals are too long, or time ran out`);
+  if (report.has_more) note("That is a sample: further calls were not checked");
   return failures === 0 && !hasSkippedAllJournals(report);
 }
 

@@ -89,11 +89,16 @@ export function registerDeployment(
 /** New code at an address, or a registered deployment by its id. */
 export type ReplayCheckTarget =
   | DeploymentAddress
-  | { readonly deployment: string; readonly services?: readonly string[] };
+  | {
+      readonly deployment: string;
+      readonly services?: readonly string[];
+      readonly from_deployment?: string;
+      readonly sample?: number;
+    };
 
 /**
- * Replays unfinished invocations against some code, without side effects. It replays a sample of
- * the server's default size, chosen from `invocations` if that is given.
+ * Replays unfinished invocations against some code, without side effects. It replays a sample,
+ * chosen from `invocations` if that is given.
  */
 export function runReplayCheck(
   code: ReplayCheckTarget,

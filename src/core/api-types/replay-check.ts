@@ -110,6 +110,8 @@ export interface ReplayReport {
   readonly failures: number;
   /** The number of calls not replayed, because they are too long or the time ran out. */
   readonly skipped: number;
+  /** True if more calls have steps than fit in the sample. `skipped` does not count the rest. */
+  readonly has_more?: boolean;
   /**
    * The number of `calls` that have no steps yet. For these, the check only verifies that the
    * handler exists.
@@ -118,6 +120,14 @@ export interface ReplayReport {
   /** The number of `calls` that also fail without the new code. They do not count as `failures`. */
   readonly already_failing?: number;
   readonly handlers: readonly HandlerReplayReport[];
+}
+
+/** The most calls that one replay check can be asked to replay. */
+export const REPLAY_SAMPLE_SIZE_MAX = 10_000;
+
+/** True if every selected call was checked, and the new code breaks none of them. */
+export function hasPassedAllCalls({ failures, skipped, has_more }: ReplayReport): boolean {
+  return failures + skipped === 0 && has_more === false;
 }
 
 /** True if all journals were skipped, so that the report says nothing about steps. */

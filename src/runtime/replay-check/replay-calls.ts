@@ -78,7 +78,10 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
   const journalOf = (id: InvocationId) =>
     readJournal(ask, id, journalBytesMax).catch(skipIfTooLong);
   const choice = choiceOf(request);
-  const calls = choice.services.length === 0 ? [] : [...(await findCallsToReplay(ask, choice))];
+  // One extra call shows whether the sample leaves any out.
+  const oneMore = { ...choice, count: choice.count + 1 };
+  const found = choice.services.length === 0 ? [] : await findCallsToReplay(ask, oneMore);
+  const calls = found.slice(0, choice.count);
   const draft = new ReplayReportBuilder();
   let done = 0;
   let hasFailed = false;
@@ -107,7 +110,7 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
     throw error;
   }
   noteUnstarted(request, choice, draft);
-  return draft.finish();
+  return { ...draft.finish(), has_more: found.length > choice.count };
 }
 
 function choiceOf(request: ReplayRequest): ReplayCallSelection {

@@ -1,9 +1,11 @@
 // The replay check as a node makes it: for registrations, the console and `stet dev`.
+
 import { once } from "node:events";
 import { createServer, type Http2Server } from "node:http2";
 import type { AddressInfo } from "node:net";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { hasPassedAllCalls, type ReplayReport } from "#core/api-types/replay-check";
 import { TestServer } from "#libraries/testing/index";
 import type { QueryRows } from "#runtime/replay-check/index";
 import { until } from "../../compat/conformance/support/wait.ts";
@@ -162,6 +164,31 @@ test("a registered deployment is tried with the calls of the others", async () =
   const same = await ask("POST /stet/replay", { deployment: firstDeployment });
 
   expect([newer.json, same.json]).toMatchObject([{ failures: 3 }, { calls: 0 }]);
+});
+
+test("a check can be limited to the calls of one deployment", async () => {
+  const code = await serve(orders("charge"));
+  const { json } = await ask("POST /deployments", code);
+  const check = (from_deployment: unknown) =>
+    ask("POST /stet/replay", { ...code, from_deployment });
+
+  expect((await check(firstDeployment)).json).toMatchObject({ calls: 3 });
+  expect((await check(json.id)).json).toMatchObject({ calls: 0 });
+  expect((await check("first")).status).toBe(400);
+});
+
+test("the report tells whether the sample left calls out", async () => {
+  const code = await serve(orders("charge"));
+  const check = async (sample: number) =>
+    (await ask("POST /stet/replay", { ...code, sample })).json;
+
+  const reports = [await check(2), await check(3)] as unknown as ReplayReport[];
+
+  expect(reports).toMatchObject([
+    { calls: 2, failures: 0, has_more: true },
+    { calls: 3, failures: 0, has_more: false },
+  ]);
+  expect(reports.map(hasPassedAllCalls)).toEqual([false, true]);
 });
 
 test("code that gives no answer is not taken for code that understands the calls", async () => {

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { REPLAY_SAMPLE_SIZE_MAX } from "#core/api-types/replay-check";
 import { deploymentNotFound, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { additionalHeadersSchema, parseDeploymentConnection } from "../deployment-request.ts";
@@ -8,7 +9,6 @@ import { checkReplay, REPLAY_SAMPLE_SIZE_DEFAULT, type ReplayCheck } from "../re
 import { route } from "../route.ts";
 import { addressWithoutQuery, connectionAuditDetails } from "../route-audit-details.ts";
 
-const SAMPLE_MAX = 10_000;
 const IDS_MAX = 1_000;
 
 const bodySchema = z.strictObject({
@@ -21,13 +21,14 @@ const bodySchema = z.strictObject({
     .string()
     .optional()
     .describe("In place of `uri`: a registered deployment, tried with the calls of the others"),
+  from_deployment: z.string().optional().describe("Only the calls that run or ran on this one"),
   services: z.array(z.string()).optional().describe("All of the deployment if left out"),
   invocations: z.array(z.string()).min(1).max(IDS_MAX).optional().describe("Only these, by id"),
   unfinished: z.boolean().default(false).describe("Leave out completed calls"),
   sample: z
     .int()
     .min(1)
-    .max(SAMPLE_MAX)
+    .max(REPLAY_SAMPLE_SIZE_MAX)
     .default(REPLAY_SAMPLE_SIZE_DEFAULT)
     .describe("Calls to replay"),
 });
@@ -52,6 +53,7 @@ export const replayCheckRoute = route({
     ...(body.deployment && {
       to: addressWithoutQuery(registry.view().storedDeployment(body.deployment)?.uri),
     }),
+    from_deployment: body.from_deployment,
     services: body.services,
     invocations: body.invocations,
   }),
@@ -65,9 +67,11 @@ export const replayCheckRoute = route({
     if (unknown !== undefined) {
       throw invalidField("services", `the deployment has ${known.join(", ")}, but no ${unknown}`);
     }
+    const from = body.from_deployment;
     const check = {
       ...{ ...target, discovered, count: body.sample, isUnfinished: body.unfinished },
       ...(body.services && { services: body.services }),
+      onlyDeployment: from === undefined ? undefined : deploymentIdOf(from),
       ids: body.invocations?.map((id) => invocationIdOf(id)),
     };
     return { status: 200, json: await checkReplay(services, check, request) };

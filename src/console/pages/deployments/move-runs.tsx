@@ -1,5 +1,9 @@
 import { useSignal } from "@preact/signals";
-import type { ReplayReport } from "#core/api-types/replay-check";
+import {
+  hasPassedAllCalls,
+  REPLAY_SAMPLE_SIZE_MAX,
+  type ReplayReport,
+} from "#core/api-types/replay-check";
 import { startOperation } from "../../api/operations.ts";
 import { runReplayCheck } from "../../api/services.ts";
 import { updateUrlQuery } from "../../frame/router.ts";
@@ -24,7 +28,8 @@ export function MoveRunsToNewestCode({ from, count, successors }: MoveRunsProps)
     const found: ReplayReport[] = [];
     // Check one deployment after another: a node runs only two replay checks at a time.
     for (const [deployment, services] of successors) {
-      found.push(await runReplayCheck({ deployment, services }));
+      const runs = { services, from_deployment: from, sample: REPLAY_SAMPLE_SIZE_MAX };
+      found.push(await runReplayCheck({ deployment, ...runs }));
     }
     reports.value = found;
   };
@@ -36,7 +41,7 @@ export function MoveRunsToNewestCode({ from, count, successors }: MoveRunsProps)
   };
   if (reports.value.length === 0)
     return <ActionButton name="Move to the newest code…" run={check} />;
-  const isSafe = reports.value.every(({ failures, skipped }) => failures + skipped === 0);
+  const isSafe = reports.value.every(hasPassedAllCalls);
   return (
     <div class="notice moving" role="status">
       {reports.value.map((report, index) => (
