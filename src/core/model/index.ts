@@ -257,6 +257,14 @@ export {
 } from "./security/encrypted-form.ts";
 export type { IfHasUserContents } from "./security/has-contents.ts";
 export { hideSignedTokens, SIGNED_TOKEN_PREFIX } from "./security/signed-token.ts";
+export {
+  type BuiltInParserName,
+  builtInRouteOf,
+  isInvocationlessService,
+  LINKS_SERVICE,
+  OBJECTS_SERVICE,
+  STREAMS_SERVICE,
+} from "./services/built-in-services.ts";
 export { DIAL_IN_NAME_RULE, isDialInName } from "./services/dial-in-name.ts";
 export type {
   Manifest,
@@ -280,12 +288,8 @@ export {
   findStreamAddressProblem,
   formatOffset,
   formatStreamAddress,
-  isInvocationlessService,
-  LINKS_SERVICE,
-  OBJECTS_SERVICE,
   parseOffset,
   parseStreamAddress,
-  STREAMS_SERVICE,
   type StreamAddress,
   type StreamOffset,
   streamIdOf,

@@ -1,7 +1,6 @@
 import { join } from "node:path";
 import type { PostToDeployment, SendDiscoveryRequest } from "#api/admin/index";
 import type { EventService } from "#connectors/events/index";
-import { OBJECTS_SERVICE } from "#core/model/index";
 import { outboundOptions } from "#platform/config/outbound-options";
 import type { LocalBucketSource } from "#runtime/calls/call-identity";
 import {
@@ -107,8 +106,10 @@ export class DeploymentClients {
       schema,
       refreshSchema: () => this.refreshSchema(),
       partitions,
-      builtIn: (request, call) =>
-        (request.service === OBJECTS_SERVICE ? this.lists : partitions.builtIn)(request, call),
+      builtIn: {
+        streams: partitions.builtIn,
+        objects: (request, call) => this.lists(request, call),
+      },
       transports: (deployment) => this.#transports.of(deployment),
       slotsMaxOf: (service) => this.builtIn?.concurrencyOf(service),
       identity,

@@ -5,7 +5,7 @@ import type { LocalBucketSource } from "#runtime/calls/call-identity";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { ResolvedDeployment, SchemaView } from "#runtime/schema/index";
 import type { AttemptTracer } from "./execution/attempt-tracer.ts";
-import type { BuiltInCallParser } from "./execution/call-resolver.ts";
+import type { BuiltInCallParsers } from "./execution/call-resolver.ts";
 import type { CrashSuspects } from "./execution/crash-suspects.ts";
 import type { ReleaseTrialTracker } from "./execution/release-trial.ts";
 import type { RequestIdentitySigner } from "./execution/request-identity.ts";
@@ -37,7 +37,7 @@ export interface InvokerOptions {
   /**
    * Parses calls of built-in services. Without it, handlers cannot use streams and signed links.
    */
-  readonly builtIn?: BuiltInCallParser | undefined;
+  readonly builtIn?: BuiltInCallParsers | undefined;
   /**
    * Keeps handlers' calls in partitions that this node leads. If omitted, they go to any partition.
    */

@@ -1,8 +1,7 @@
 import { ServerError } from "#core/errors/index";
 import {
+  builtInRouteOf,
   type HandlerType,
-  isEventService,
-  isInvocationlessService,
   type ManifestHandler,
   type ManifestService,
   type ServiceType,
@@ -44,7 +43,7 @@ export function checkManifestServices(
 
 function checkService(service: ManifestService, revision: number): StoredService {
   const lowerName = service.name.toLowerCase();
-  const isBuiltIn = isEventService(service.name) || isInvocationlessService(service.name);
+  const isBuiltIn = builtInRouteOf(service.name) !== undefined;
   if (lowerName.startsWith("restate") || lowerName === "openapi" || isBuiltIn) {
     throw new ServerError(
       "SERVICE_NAME_RESERVED",

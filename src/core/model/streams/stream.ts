@@ -3,27 +3,10 @@
 import { isSafePathSegment, joinPathSegments } from "#base/url-path";
 import { utf8Length } from "#base/utf8";
 import { sha256 } from "../encoding/sha256.ts";
-import { LIMITS_SERVICE } from "../flow/flow.ts";
 import type { InvocationId } from "../ids/id-types.ts";
 import { mintInvocationId } from "../ids/invocation-id-derivation.ts";
 import { findScopeNameProblem } from "../ids/scope-name.ts";
-
-/** The built-in object whose key is the name of a stream. */
-export const STREAMS_SERVICE = "stet.streams";
-/** The built-in service that makes signed links. */
-export const LINKS_SERVICE = "stet.links";
-/** The built-in service that lists objects. */
-export const OBJECTS_SERVICE = "stet.objects";
-
-const INVOCATIONLESS = [STREAMS_SERVICE, LINKS_SERVICE, LIMITS_SERVICE, OBJECTS_SERVICE];
-
-/**
- * Returns whether calls of a service start no invocation. The callee id that the handler receives
- * for such a call refers to nothing.
- */
-export function isInvocationlessService(service: string | undefined): boolean {
-  return service !== undefined && INVOCATIONLESS.includes(service);
-}
+import { STREAMS_SERVICE } from "../services/built-in-services.ts";
 
 const NAME_BYTES_MAX = 512;
 

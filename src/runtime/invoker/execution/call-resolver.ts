@@ -2,11 +2,12 @@
 
 import { assertNever } from "#base/assert";
 import {
+  type BuiltInParserName,
   type BuiltInRequest,
+  builtInRouteOf,
   failureOf,
   type InvocationId,
   type InvocationTarget,
-  isInvocationlessService,
   type JournalCommand,
   LIMITS_SERVICE,
   mintInvocationId,
@@ -66,8 +67,10 @@ export type BuiltInCallParser = (
   },
 ) => BuiltInCallResult | { lookUp(): Promise<BuiltInCallResult> };
 
+export type BuiltInCallParsers = Readonly<Record<BuiltInParserName, BuiltInCallParser>>;
+
 export interface CallResolverOptions extends CallIdDependencies {
-  readonly builtIn?: BuiltInCallParser | undefined;
+  readonly builtIn?: BuiltInCallParsers | undefined;
   readonly schema: () => SchemaView;
   readonly features: FlowFeatures;
 }
@@ -161,11 +164,13 @@ export class CallResolver {
     const { service, handler } = command.request;
     const { schema, clock, builtIn } = this.#options;
     const isLater = command.kind === "one-way-call" && command.invokeTimeMs > clock.nowMs();
-    if (service !== LIMITS_SERVICE && isInvocationlessService(service) && builtIn !== undefined) {
-      if (!isLater) return this.#builtIn(command, builtIn, caller);
+    const route = builtInRouteOf(service);
+    const parse = route && route !== "permit" && route !== "invocation" && builtIn?.[route];
+    if (parse) {
+      if (!isLater) return this.#builtIn(command, parse, caller);
       return refused(precondition("RT0017", `a call of ${service} cannot be sent with a delay`));
     }
-    if (service !== LIMITS_SERVICE || schema().allowsFlow?.() === false) {
+    if (route !== "permit" || schema().allowsFlow?.() === false) {
       const reason = `the service handler ${service}/${handler} was not found`;
       return refused(precondition("RT0018", reason));
     }

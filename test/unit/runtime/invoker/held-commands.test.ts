@@ -21,7 +21,8 @@ function start(countsAppliedReports = false) {
     asked.push(each);
     return each.promise;
   };
-  const node = new FakeNode({ builtIn: () => ({ lookUp }), countsAppliedReports });
+  const builtIn = { objects: () => ({ lookUp }), streams: () => ({ problem: "not a stream" }) };
+  const node = new FakeNode({ builtIn, countsAppliedReports });
   const id = node.invoke();
   node.stream.head();
   const answer = async (at: number, given = PAGE) => {

@@ -310,7 +310,8 @@ test("an update of another deployment cannot take the place of the old side", ()
       services: [cart({ name: "Other" })],
       nowMs: 3_000,
     });
-    const discovered = { ...deployment, services: [cart({ name: "Other" }), cart()] };
+    const services = [cart({ name: "Other" }), cart()];
+    const discovered = { ...deployment, sdkVersion: undefined, services };
     return updateDeployment(document, { ...deployment, discovered, isOverwriting: true }).document;
   };
   const second = register(old.document, "second", { nowMs: 1_500 });
