@@ -1,3 +1,4 @@
+import { findAnsweringInvocation } from "#core/api-types/answered-calls";
 import type { ErrorCode } from "#core/errors/index";
 import type { InvocationId } from "#core/model/index";
 import type { AdminServices } from "../admin-services.ts";
@@ -8,7 +9,7 @@ import {
   invocationOperationOutcome,
 } from "../invocation-operation.ts";
 import { deploymentChoiceOf } from "../path-parameters.ts";
-import { findAnsweringInvocation } from "./answered-calls.ts";
+import { viewReaderOf } from "../views/inspectors.ts";
 
 /**
  * Builds the partition request for one invocation.
@@ -58,7 +59,8 @@ export async function runInvocationOperation(
   try {
     const isRestart = batch !== undefined && request.kind === "restart-invocation";
     const runId =
-      isRestart && (await findAnsweringInvocation(inspection, request.invocationId, batch));
+      isRestart &&
+      (await findAnsweringInvocation(viewReaderOf(inspection), request.invocationId, batch));
     if (runId)
       return failedOperationOutcome("INVOCATION_CONFLICT", `The restart of '${runId}' runs for it`);
     return invocationOperationOutcome(

@@ -1,10 +1,10 @@
 import { z } from "zod";
+import { findAnsweredCalls } from "#core/api-types/answered-calls";
 import type { BulkOperationBody } from "#core/api-types/bulk";
 import { parseFilter } from "#core/filter-words/index";
 import { type InvocationId, parseInvocationId } from "#core/model/index";
 import { AdminError, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
-import { withoutCallsAnsweredBySelected } from "../bulk/answered-calls.ts";
 import { InvocationFinder } from "../bulk/invocation-finder.ts";
 import { BulkOperationRun } from "../bulk/operation-run.ts";
 import { countSelectedInvocations, previewOperation } from "../bulk/preview.ts";
@@ -17,6 +17,7 @@ import {
 import { deploymentChoiceOf } from "../path-parameters.ts";
 import { route } from "../route.ts";
 import { formatFilterForAudit } from "../route-audit-details.ts";
+import { viewReaderOf } from "../views/inspectors.ts";
 
 const PATH = "/stet/operations";
 const IDS_MAX = 10_000;
@@ -72,10 +73,8 @@ const startOperation = route({
     const onlyRuns = verb === "restart-as-new";
     let selection = await selectionOf(body, services);
     if (onlyRuns && selection.kind === "ids") {
-      selection = {
-        kind: "ids",
-        ids: await withoutCallsAnsweredBySelected(services.inspection, selection.ids),
-      };
+      const answered = await findAnsweredCalls(viewReaderOf(services.inspection), selection.ids);
+      selection = { kind: "ids", ids: selection.ids.filter((id) => !answered.has(id)) };
     }
     const finder = new InvocationFinder(introspection, signal, { onlyRuns });
     if (body.dry_run) {

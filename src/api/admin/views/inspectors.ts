@@ -2,7 +2,11 @@
  * The console's queries to partitions. A partition's leader computes each response from its own
  * state.
  */
+
 import type { Clock } from "#base/clock";
+import { decodeJson } from "#base/json-bytes";
+import type { ViewReader } from "#core/api-types/answered-calls";
+import type { InvocationView } from "#core/api-types/views";
 import type { InvocationId } from "#core/model/index";
 import type { InspectedPartition, Inspector, InspectorClient } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
@@ -146,4 +150,13 @@ export function queryPartition<Name extends keyof InspectorQueries>(
     request: query,
     leaderTimeoutMs: LEADER_TIMEOUT_MS[name],
   });
+}
+
+/** Returns a function that reads an invocation's view from the leader of its partition. */
+export function viewReaderOf(inspection: InspectorClient): ViewReader<InvocationId> {
+  return async (id) => {
+    const request = { partitionId: inspection.partitionOf(id), id };
+    const view = await queryPartition(inspection, "console.invocation", request);
+    return view && decodeJson<InvocationView>(view);
+  };
 }

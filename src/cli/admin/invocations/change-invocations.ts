@@ -3,6 +3,7 @@
 import type { Command } from "commander";
 import { forEachLimited } from "#async/for-each-limited";
 import { urlPath } from "#base/url-path";
+import { findAnsweredCalls } from "#core/api-types/answered-calls";
 import type { InvocationView } from "#core/api-types/views";
 import { type CommandRun, mutatingCommand, withAction } from "../../command.ts";
 import { parseCount } from "../../operator/operator-values.ts";
@@ -107,11 +108,10 @@ async function withoutAnswered(
   run: CommandRun,
   chosen: readonly SelectedInvocation[],
 ): Promise<readonly SelectedInvocation[]> {
-  const [all, answered] = [new Set(chosen.map(({ id }) => id)), new Set<string>()];
-  await forEachLimited(all.size > 1 ? chosen : [], CONCURRENCY, async ({ id }) => {
-    const view = await run.client.find<InvocationView>(urlPath`/stet/invocations/${id}`);
-    if (view?.answered_by && all.has(view.answered_by)) answered.add(id);
-  });
+  const answered = await findAnsweredCalls(
+    (id) => run.client.find<InvocationView>(urlPath`/stet/invocations/${id}`),
+    chosen.map(({ id }) => id),
+  );
   if (answered.size > 0)
     run.note(`Left out, since the run that has answered them is chosen too: ${answered.size}`);
   return chosen.filter(({ id }) => !answered.has(id));
