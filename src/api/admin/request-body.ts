@@ -2,12 +2,16 @@ import { z } from "zod";
 import { decodeText, decodeTextInChunks, TextEncodingError } from "#base/decode-text";
 import { keepJsonTextAtPath } from "#base/json-text";
 import { DEFAULT_REQUEST_BYTES_MAX } from "#base/tool-requests";
+import { hideSignedTokens, shortenText } from "#core/model/index";
 import { AdminError, plainTextError } from "./admin-error.ts";
 import { BODY_SIZE_LIMITS } from "./body-size.ts";
 import { parseBoundedJson, parseJsonWithLongStrings } from "./bounded-json.ts";
 import { findMisspelledMember } from "./misspelled-member.ts";
 import type { Route } from "./route.ts";
 import { describeValidationError, describeValidationIssue } from "./shape-problem.ts";
+
+/** An encoded character takes up to 9 bytes, and proxies accept some 4 kB of response headers. */
+const REASON_LENGTH_MAX = 300;
 
 export interface RawBody {
   readonly contentType: string | undefined;
@@ -70,10 +74,19 @@ async function parse(
     ? isOurs && findMisspelledMember(route.body, json)
     : describeValidationError(parsed.error);
   if (!detail) return parsed.data;
-  throw plainTextError(
+  throw new AdminError(
     "UNPROCESSABLE",
     `Failed to deserialize the JSON body into the target type: ${detail}`,
+    { form: "text", headers: reasonHeaders(parsed.error) },
   );
+}
+
+/** Repeats why a field is invalid in a header, since the body has to stay Restate's plain text. */
+function reasonHeaders(error: z.ZodError | undefined): Record<string, string> {
+  const reason = error?.issues[0]?.message;
+  if (reason === undefined) return {};
+  const shown = hideSignedTokens(shortenText(reason, REASON_LENGTH_MAX));
+  return { "stet-error-details": new URLSearchParams({ reason: shown }).toString() };
 }
 
 /** Parses and validates the query string; parameters that the route does not know are ignored. */

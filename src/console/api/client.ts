@@ -13,11 +13,14 @@ export class AdminApiError extends Error {
   readonly status: number;
   /** The error code, as the manual lists it. */
   readonly code: string | undefined;
+  /** Why a field of the request body is invalid, without the field's path. */
+  readonly reason: string | undefined;
 
-  constructor(status: number, message: string, code?: string) {
+  constructor(status: number, message: string, code?: string, reason?: string) {
     super(message);
     this.status = status;
     this.code = code;
+    this.reason = reason;
   }
 }
 
@@ -120,7 +123,10 @@ async function send(path: readonly string[], options: RequestOptions): Promise<R
   const sentence = sentenceOf(await response.text());
   if (response.status === UNAUTHENTICATED) needsToken.value = true;
   const code = response.headers.get("stet-error") ?? undefined;
-  throw new AdminApiError(response.status, sentence ?? `The node answers ${response.status}`, code);
+  const details = new URLSearchParams(response.headers.get("stet-error-details") ?? "");
+  const reason = details.get("reason") ?? undefined;
+  const message = sentence ?? `The node answers ${response.status}`;
+  throw new AdminApiError(response.status, message, code, reason);
 }
 
 /**

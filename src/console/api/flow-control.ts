@@ -122,7 +122,8 @@ export async function getFlowControlOverview(signal: AbortSignal): Promise<FlowC
   const others = paused.filter((id) => !waiting.some((queue) => queue.id === id));
   const queues = [...waiting, ...others.map((id) => ({ id, waiting: 0 }))].map(
     (queue: Omit<QueueRow, "isPaused">) => {
-      const reason = firsts?.invocations.find(({ id }) => id === queue.first)?.sentence;
+      const oldest = firsts?.invocations.find(({ id }) => id === queue.first);
+      const reason = oldest?.wait_reason ?? oldest?.sentence;
       return { ...queue, reason, isPaused: paused.includes(queue.id) };
     },
   );

@@ -7,7 +7,6 @@ import { currentView, linkTo } from "../frame/router.ts";
 import { escapeInvisible } from "../model/format.ts";
 import { Form } from "./form.tsx";
 
-const CONFLICT = 409;
 /** Query parameters that hold transient state, and are not saved with a view. */
 const PASSING = ["at", "operation"];
 
@@ -81,8 +80,7 @@ function Saving({ changes }: SaveViewProps) {
       replace: name === taken.value,
     };
     await saveView(name, view).catch((error: unknown) => {
-      const isTaken = error instanceof AdminApiError && error.status === CONFLICT;
-      if (isTaken && error.message.includes(name)) taken.value = name;
+      if (error instanceof AdminApiError && error.code === "VIEW_EXISTS") taken.value = name;
       throw error;
     });
     saved.value = name;

@@ -253,7 +253,20 @@ export interface PayloadSummary {
 }
 
 /** One row of a list of invocations. */
-export interface ListedInvocation extends IndexedInvocation, Partial<PayloadSummary> {}
+export interface ListedInvocation
+  extends IndexedInvocation,
+    ListRowSentence,
+    Partial<PayloadSummary> {}
+
+/** The forms of a row's status sentence. Leaders of earlier versions send only `sentence`. */
+export interface ListRowSentence extends Pick<IndexedInvocation, "sentence"> {
+  /** The sentence without its general hint and its final full stop. */
+  readonly short_sentence?: string;
+  /** True if the sentence begins with the error, and not with, say, a removed deployment. */
+  readonly leads_with_error?: boolean;
+  /** For a queued invocation, the sentence up to its waiting time, which would go stale. */
+  readonly wait_reason?: string;
+}
 
 /** The fields of an invocation that the index stores. */
 export interface IndexedInvocation {

@@ -37,11 +37,12 @@ export interface SentencePart {
    * The role of the part:
    * - `strong`: the most important words.
    * - `quoted`: user-supplied text.
+   * - `hint`: a general explanation, which is the same for all invocations in this state.
    * - `invocation`, `stream`: a link to the invocation or stream `id`.
    * - `until`, `since`: a duration such as `3 s`, until or since `at`, which a client can keep
    *   updating.
    */
-  readonly is?: "strong" | "quoted" | "invocation" | "stream" | "until" | "since";
+  readonly is?: "strong" | "quoted" | "hint" | "invocation" | "stream" | "until" | "since";
   readonly id?: string;
   readonly at?: string;
 }

@@ -116,6 +116,10 @@ test("a run whose deployment was removed has lost it, until it is resumed elsewh
     expect(view.missing_code).toMatchObject({ reason: "removed", deployment, elsewhere: null });
     expect(sentence).toContain(said);
     expect(row?.sentence).toContain(said);
+    expect(row).toMatchObject({
+      short_sentence: expect.stringContaining(said),
+      leads_with_error: false,
+    });
     expect(summary.sentence).toBe("1 has lost its deployment.");
     expect(summary.causes).toMatchObject([{ state: "waiting", message: expect.any(String) }]);
     expect(summary.causes[0]?.message).toContain(said);

@@ -59,6 +59,7 @@ An error has a code, a message with details and, in answers to requests, a statu
 - Calls over gRPC get a gRPC status, and the code as \`reason\` in its details.
 - The admin API (port 9070) answers with the status and \`{"message": "…", "restate_code": null}\`;
   some errors have a code of Restate there. The header \`stet-error\` has the code.
+  For a malformed field of the body, \`stet-error-details\` has \`reason=…\`, encoded like a form.
 - Commands of \`stet\` print the message, then the code and what to do.
 - The log has the code in the field \`code\`.
 

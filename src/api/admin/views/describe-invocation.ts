@@ -11,6 +11,7 @@ import { describeMissingHandler } from "./missing-code.ts";
 import {
   formatCountWithNoun,
   formatOrdinal,
+  hint,
   plain,
   quoted,
   strong,
@@ -99,7 +100,7 @@ function describeState(invocation: DescribedInvocation, { nowMs, holder }: Sente
     case "failing":
       return describeFailing(invocation, nowMs);
     case "paused":
-      return [strong("Paused"), ...errorOf(invocation), plain(" It goes on when it is resumed.")];
+      return [strong("Paused"), ...errorOf(invocation), hint(" It goes on when it is resumed.")];
     case "scheduled":
       if (first?.kind !== "start") return [strong("Starts later"), plain(".")];
       return [
@@ -231,7 +232,8 @@ function describeWaits({ waiting_for: waits, needs }: DescribedInvocation, nowMs
     ...(first.since === null || first.kind === "timer"
       ? []
       : [plain(", since "), timeSincePart(timeOf(first.since), nowMs)]),
-    plain(`.${end ?? ""}`),
+    plain("."),
+    hint(end ?? ""),
   ].filter(({ text }) => text !== "");
 }
 

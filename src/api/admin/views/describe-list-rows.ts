@@ -1,20 +1,20 @@
 /** Describes invocations for the rows of a list. Runs on the partition that stores them. */
 
-import type { SentencePart } from "#core/api-types/views";
+import type { ListRowSentence } from "#core/api-types/lists";
 import type { InvocationDisplayState } from "#core/filter-words/index";
 import type { InvocationId } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { type InspectorContext, viewInvocation } from "./invocation-view.ts";
 import { findQueuePositions } from "./limit-waits.ts";
+import { toListRowSentence } from "./list-sentence.ts";
 
 /**
  * The state, status sentence and error of one invocation, as its partition reports them for a list
  * row.
  */
-export interface ListRowDescription {
+export interface ListRowDescription extends ListRowSentence {
   /** Missing in responses from earlier versions. */
   readonly state?: InvocationDisplayState;
-  readonly sentence: string;
   readonly error: string | null;
 }
 
@@ -36,14 +36,13 @@ export async function describeListRows(
     const view = await viewInvocation(partition, id, { ...context, positions });
     if (view === undefined) continue;
     const { state, sentence, failure } = view;
-    lines[id] = { state, sentence: sentenceText(sentence), error: firstLineOf(failure?.message) };
+    lines[id] = {
+      state,
+      ...toListRowSentence(sentence, view),
+      error: firstLineOf(failure?.message),
+    };
   }
   return lines;
-}
-
-/** Returns a sentence as plain text, without its links. */
-export function sentenceText(parts: readonly SentencePart[]): string {
-  return parts.map(({ text }) => text).join("");
 }
 
 function firstLineOf(message: string | undefined): string | null {

@@ -1,9 +1,11 @@
 /** Adds to each row of a list the sentence that the invocation's own page shows. */
+
 import { decodeJson } from "#base/json-bytes";
 import type {
   InvocationList,
   InvocationSummary,
   ListedInvocation,
+  ListRowSentence,
   ProblemCause,
 } from "#core/api-types/lists";
 import type { DecryptedContentCaches, DeploymentId, InvocationId } from "#core/model/index";
@@ -14,11 +16,12 @@ import {
   DESCRIBED_ROWS_MAX,
   type ListRowDescription,
   type ListRowDescriptions,
-  sentenceText,
 } from "./describe-list-rows.ts";
 import { queryPartition } from "./inspectors.ts";
 import type { InspectorContext } from "./invocation-view.ts";
+import { toListRowSentence } from "./list-sentence.ts";
 import { describeMissingHandler, diagnoseMissingHandler } from "./missing-code.ts";
+import { sentenceText } from "./sentence-parts.ts";
 
 /**
  * Maximum invocations of a page that are read from their partitions. The rest are described from
@@ -46,9 +49,8 @@ export async function addStatusSentences(
     ...list,
     invocations: list.invocations.map((row) => {
       const line = lines.get(row.id);
-      if (line === undefined) return { ...row, sentence: describeRow(row, context) };
-      const { state = row.state, sentence, error } = line;
-      return { ...row, state, sentence, error: row.error ?? error };
+      if (line === undefined) return { ...row, ...describeRow(row, context) };
+      return { ...row, ...line, error: row.error ?? line.error };
     }),
   };
 }
@@ -137,7 +139,7 @@ async function inspect(
 function describeRow(
   row: ListedInvocation,
   { nowMs, schema }: Omit<InspectorContext, "queues">,
-): string {
+): ListRowSentence {
   const { error, step, ended_at, state } = row;
   const failure =
     error === null ? null : { code: 0, message: error, stack: null, step_index: null, step };
@@ -146,5 +148,5 @@ function describeRow(
   const missing = ended_at === null ? diagnoseMissingHandler(schema, { target: row, pin }) : null;
   const missing_code = missing && { ...missing, is_running: state === "running" };
   const described = { ...row, failure, missing_code, waiting_for: [], needs: "all" } as const;
-  return sentenceText(describeInvocation(described, { nowMs }));
+  return toListRowSentence(describeInvocation(described, { nowMs }), described);
 }

@@ -24,6 +24,11 @@ export function plain(text: string): SentencePart {
   return { text };
 }
 
+/** Returns a general explanation, which is the same for all invocations in a state. */
+export function hint(text: string): SentencePart {
+  return { text, is: "hint" };
+}
+
 export function strong(text: string): SentencePart {
   return { text, is: "strong" };
 }
@@ -44,4 +49,9 @@ export function timeUntilPart(atMs: number, nowMs: number): SentencePart {
 
 export function timeSincePart(atMs: number, nowMs: number): SentencePart {
   return { text: formatElapsed(nowMs - atMs), is: "since", at: formatRfc3339(atMs) };
+}
+
+/** Returns a sentence as plain text, without its links. */
+export function sentenceText(parts: readonly SentencePart[]): string {
+  return parts.map(({ text }) => text).join("");
 }

@@ -117,12 +117,6 @@ function InvocationRow({ row, searched, isPicked }: RowProps & { readonly isPick
   );
 }
 
-/**
- * Matches the generic explanation that every run in a state has, and the final full stop. Rows omit
- * both.
- */
-const EXPLANATION = /\.? It goes on when [^.]*\.|\.$/g;
-
 function Says({ row, searched }: RowProps) {
   const { state, sentence, step, error, result, found } = row;
   if (state === "succeeded" && result && result !== "null") {
@@ -133,10 +127,8 @@ function Says({ row, searched }: RowProps) {
       />
     );
   }
-  // Show the error only if the server's status sentence begins with the failure. Otherwise the
-  // sentence leads with another problem, such as a removed deployment.
-  const isError = error !== null && /^(?:Try|Fail)/.test(sentence);
-  const text = oneLine(shortenIds(isError ? error : sentence.replace(EXPLANATION, "")));
+  const isError = error !== null && row.leads_with_error === true;
+  const text = oneLine(shortenIds(isError ? error : (row.short_sentence ?? sentence)));
   return (
     <span class={isError || state === "paused" ? "toned" : "soft"}>
       {isError && step && <b>{oneLine(step)}: </b>}

@@ -84,15 +84,12 @@ function Name({ id, service, key, handler, scope, limit_key: limitKey }: QueueRo
   );
 }
 
-/**
- * Shows why a queue's oldest call waits. It cuts the times from the server's text, since they go
- * stale while the server reuses that text.
- */
+/** Shows why a queue's oldest call waits. */
 function Reason({ first, reason }: QueueRow) {
   if (first === undefined || reason === undefined) return null;
   return (
     <a class="soft small users subline" href={linkTo(["invocations", first])}>
-      Oldest call: {oneLine(reason.split(", since ")[0] ?? "")}
+      Oldest call: {oneLine(reason)}
     </a>
   );
 }

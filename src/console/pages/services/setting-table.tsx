@@ -1,6 +1,7 @@
 import { useSignal } from "@preact/signals";
 import { describeExpiryForecast } from "#core/api-types/expiry";
 import type { ServiceSetting } from "#core/api-types/views";
+import { AdminApiError } from "../../api/client.ts";
 import {
   changeServiceSettings,
   completeExpiryForecasts,
@@ -174,8 +175,9 @@ function ValueField({ name, value, save }: ValueFieldProps) {
         try {
           await save(text("value"));
         } catch (error) {
-          // Remove the prefix of the message, which only gives the field's path in the request.
-          throw new Error((error as Error).message.split(`${name}: `).at(-1));
+          // The form has one field, so the field's path in the message would add nothing.
+          const reason = error instanceof AdminApiError ? error.reason : undefined;
+          throw reason === undefined ? error : new Error(reason);
         }
       }}
     >

@@ -49,3 +49,23 @@ test("a query does not wait for all the strangers that came before it", async ()
   expect(outcomes.filter((each) => each === SIGN_IN)).toHaveLength(50);
   expect(outcomes.indexOf("/query")).toBeLessThan(3);
 });
+
+test("a header tells why a field is invalid, within a bound", async () => {
+  const found = ALL_ROUTES.find(
+    (each) => each.method === "PATCH" && each.path === "/services/{service}",
+  );
+  const refusalOf = async (value: string) => {
+    const body = Buffer.from(JSON.stringify({ inactivity_timeout: value }));
+    const headers = { "content-type": "application/json" };
+    const request = Object.assign(Readable.from([body]), { headers }) as unknown as HttpRequest;
+    const options = { search: "", hold: new BodyBudget(0).hold() };
+    const read = readRequest(request, assertPresent(found, "the route exists"), options);
+    const error = (await read.catch((cause) => cause)) as AdminError;
+    return { message: error.message, header: error.headers["stet-error-details"] ?? "" };
+  };
+
+  const { message, header } = await refusalOf("bald €");
+
+  expect(message.split("inactivity_timeout: ")[1]).toBe(new URLSearchParams(header).get("reason"));
+  expect((await refusalOf(`\ud800${"€".repeat(5_000)}`)).header).toMatch(/^[!-~]{1,3000}$/);
+});

@@ -1,8 +1,8 @@
 // Whoever looks at a run whose deployment was removed is told so, and how it can go on.
 import { beforeEach, describe, expect, test } from "vitest";
 import { describeInvocation } from "#api/admin/views/describe-invocation";
-import { sentenceText } from "#api/admin/views/describe-list-rows";
 import { diagnoseMissingHandler, type InvocationTargetAndPin } from "#api/admin/views/missing-code";
+import { sentenceText } from "#api/admin/views/sentence-parts";
 import type { DeploymentId } from "#core/model/index";
 import { STANDARD_SCHEMA_DEFAULTS } from "#fixtures/schema-defaults";
 import { SchemaRegistry } from "#runtime/schema/index";
