@@ -26,7 +26,7 @@ function send(method: string, url: string, body: unknown): Promise<Response> {
   return fetch(url, { method, headers, body: JSON.stringify(body) });
 }
 
-test("rows have the fields that code and operators name", { timeout: TIMEOUT_MS }, async () => {
+test("rows have the fields that code and operators name", async () => {
   const handler = restate.createEndpointHandler({ services: [shop], logger: () => {} });
   const deployment = createServer(handler).listen(0, "127.0.0.1");
   await once(deployment, "listening");

@@ -199,5 +199,5 @@ describe("a body", () => {
     await ended;
     await expect.poll(() => admin.admin.held()["adminBodyBytes"], PATIENT).toBe(0);
     expect(await send("/query", { body: long })).toMatch(/^200/);
-  }, 90_000);
+  });
 });

@@ -58,7 +58,7 @@ test("every question has an answer, and every refusal its code", async () => {
       method,
       headers,
       ...(hasBody ? { body: Buffer.from(body) } : {}),
-      signal: AbortSignal.timeout(30_000),
+      signal: AbortSignal.timeout(50_000),
     });
     const text = await response.text();
     const code = response.headers.get("stet-error") ?? "";

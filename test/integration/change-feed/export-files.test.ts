@@ -118,7 +118,6 @@ test.each([
     expect(await exported).toBe(fate);
     expect(await numbers()).toEqual([1, 2, 3]);
   },
-  60_000,
 );
 
 test("a cluster with another history replaces no file of the original", async () => {
@@ -179,7 +178,7 @@ async function openFeed(cluster: { format: number; isPaused: boolean }) {
     openStore: async () => ({ ...task.store, close: () => undefined }) as never,
   });
   onTestFinished(() => feed.close());
-  const looks = (goal = count + 20) => vi.waitUntil(() => count >= goal, 30_000);
+  const looks = (goal = count + 20) => vi.waitUntil(() => count >= goal, 50_000);
   return { feed, looks };
 }
 

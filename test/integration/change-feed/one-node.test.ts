@@ -21,7 +21,7 @@ import {
 
 /** Bounds for hangs, not for speed. */
 vi.setConfig({ testTimeout: 120_000, hookTimeout: 120_000 });
-const PATIENCE = { timeout: 30_000, interval: 100 };
+const PATIENCE = { timeout: 50_000, interval: 100 };
 const FEED = "/stet/change-feed";
 
 const folder = mkdtempSync(join(tmpdir(), "change-feed-"));

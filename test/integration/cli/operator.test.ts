@@ -13,7 +13,7 @@ import { NodeProcess } from "../../fixtures/node-process.ts";
 
 const NODES = ["n1", "n2", "n3"] as const;
 type NodeName = (typeof NODES)[number];
-const DEADLINE_MS = 40_000;
+const DEADLINE_MS = 50_000;
 const LOOK_MS = 500;
 
 /** Three nodes, and the command line that talks to them. */

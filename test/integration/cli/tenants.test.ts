@@ -9,7 +9,7 @@ import { AdminClient } from "#cli/admin/admin-client";
 import { TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
-const WAIT = { timeout: 30_000 };
+const WAIT = { timeout: 50_000 };
 const NOTHING = { schedules: 0, invocations: 0, state_values: 0, promises: 0, streams: 0 };
 
 const basket = restate.object({

@@ -380,7 +380,7 @@ describe("gradual releases", () => {
       .toMatch(/roll-back dp_.*\n.*gone is missing.*\n.*added is new/);
     expect(await versionsOf("Shelf")).toEqual(["v1", "v3"]);
     await send(`${await urlOfRelease("Shelf")}/promote`);
-    await expect.poll(() => canary.said, { timeout: 20_000 }).toContain("Registered Shelf");
+    await expect.poll(() => canary.said).toContain("Registered Shelf");
     expect(await send(`${node.ingress}/Shelf/added`)).toBe("here");
   });
 });

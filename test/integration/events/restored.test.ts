@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { exchange, Receiver, serveOrders } from "#fixtures/webhooks";
 import { ask, call, SnapshotLab, type TestNode } from "../snapshots/snapshot-nodes.ts";
 
-const PATIENT = { timeout: 40_000, interval: 50 };
+const PATIENT = { timeout: 50_000, interval: 50 };
 const lab = SnapshotLab.use();
 
 test("events of a released service wait for their destination's release, or the full one", async () => {

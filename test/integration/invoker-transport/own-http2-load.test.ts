@@ -97,9 +97,7 @@ describe.each([{ secure: false }, { secure: true }])("node:http2, TLS $secure", 
     expect(transport.stats().connectionsOpenedTotal).toBe(12);
   });
 
-  test("a peer that closes gracefully under load loses no stream", {
-    timeout: 60_000,
-  }, async () => {
+  test("a peer that closes gracefully under load loses no stream", async () => {
     const { peer, transport } = await start(echo, { secure });
     let closed = 0;
     const runOne = async (i: number): Promise<void> => {

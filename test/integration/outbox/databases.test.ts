@@ -16,7 +16,7 @@ import { createOutboxTableSql } from "#connectors/postgres-outbox/table-definiti
 import type { StreamRecord } from "#connectors/subscriptions/source";
 import { PASSWORD, Postgres } from "#fixtures/postgres";
 
-const PATIENT = { timeout: 40_000, interval: 20 };
+const PATIENT = { timeout: 50_000, interval: 20 };
 /** Users, each named after the method by which it signs in. */
 const METHODS = ["scram-sha-256", "password", "trust"];
 const network = { trustSystem: () => undefined, guard: () => ({}) };

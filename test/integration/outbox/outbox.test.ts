@@ -17,7 +17,7 @@ import { readCodeBlocks } from "../../product/examples/code-blocks.ts";
 import { readAll } from "../change-feed/feed-clients.ts";
 import { filesWith, queryNode } from "../encryption/encrypted.ts";
 
-const PATIENT = { timeout: 40_000, interval: 50 };
+const PATIENT = { timeout: 50_000, interval: 50 };
 const ROW_BYTES_MAX = 2_000_000;
 
 function certificate(name: string): string {

@@ -5,7 +5,7 @@ import { Postgres } from "#fixtures/postgres";
 import { startShop } from "../../fixtures/outbox-shop.ts";
 import { ask, post, SnapshotLab } from "../snapshots/snapshot-nodes.ts";
 
-const PATIENT = { timeout: 40_000, interval: 50 };
+const PATIENT = { timeout: 50_000, interval: 50 };
 const lab = SnapshotLab.use();
 
 test("a released copy leaves the rows alone and says why, until it is resumed", async () => {

@@ -66,7 +66,7 @@ beforeAll(async () => {
   const uri = `http://127.0.0.1:${(handlers.address() as AddressInfo).port}/?code=${HEADER}`;
   const body = { uri, additional_headers: { "x-own": HEADER } };
   expect((await ask("POST", "/deployments", { as: "deployer", body })).status).toBe(201);
-}, TIMEOUT_MS);
+});
 
 afterAll(async () => {
   await Promise.all(nodes.map((node) => node.dispose()));
@@ -155,23 +155,15 @@ async function wrongFor(as: string, roles: readonly Role[], refusal: number): Pr
 }
 
 describe("each operation", () => {
-  test.each(["nobody", "expired", "revoked"])(
-    "is refused to %s",
-    async (as) => {
-      expect(await wrongFor(as, [], 401)).toEqual([]);
-      expect(await wrongOverGrpc(as, [], "16")).toEqual([]);
-    },
-    TIMEOUT_MS,
-  );
+  test.each(["nobody", "expired", "revoked"])("is refused to %s", async (as) => {
+    expect(await wrongFor(as, [], 401)).toEqual([]);
+    expect(await wrongOverGrpc(as, [], "16")).toEqual([]);
+  });
 
-  test.each(ROLE_NAMES)(
-    "is there for the role %s, if that may use it",
-    async (role) => {
-      expect(await wrongFor(role, [role], 403)).toEqual([]);
-      expect(await wrongOverGrpc(role, [role], "7")).toEqual([]);
-    },
-    TIMEOUT_MS,
-  );
+  test.each(ROLE_NAMES)("is there for the role %s, if that may use it", async (role) => {
+    expect(await wrongFor(role, [role], 403)).toEqual([]);
+    expect(await wrongOverGrpc(role, [role], "7")).toEqual([]);
+  });
 });
 
 describe("a token for one service", () => {
@@ -195,7 +187,7 @@ describe("a token for one service", () => {
       expect(await sent.json()).toBe("mine");
       ids[service] = sent.headers.get("x-restate-id") ?? "";
     }
-  }, TIMEOUT_MS);
+  });
 
   test("calls that service alone", async () => {
     const call = (service: string) =>
@@ -346,24 +338,20 @@ test.each([
   expect((await ask("GET", "/health", { as, port: "node" })).status).toBe(200);
 });
 
-test(
-  "handlers dial in, and are registered, with the token of a deployer",
-  async () => {
-    const endpoint = `http://127.0.0.1:${(handlers.address() as AddressInfo).port}`;
-    const to = new URL(nodes[1]?.ingress ?? "").host;
-    const where = ["connect", endpoint, "--to", to, "--admin", nodes[2]?.admin ?? ""];
-    const connect = async (as: string, expected: string): Promise<string> => {
-      const process = spawn(STET, [...where, "--name", as, "--secret", secrets.get(as) ?? ""]);
-      let said = "";
-      for await (const chunk of process.stdout) {
-        said += String(chunk);
-        if (said.includes(expected)) break;
-      }
-      process.kill();
-      return said;
-    };
-    expect(await connect("caller", "trying again")).toContain("needs the role deployer or admin");
-    expect(await connect("deployer", "serve as")).toContain("Registered Shop");
-  },
-  TIMEOUT_MS,
-);
+test("handlers dial in, and are registered, with the token of a deployer", async () => {
+  const endpoint = `http://127.0.0.1:${(handlers.address() as AddressInfo).port}`;
+  const to = new URL(nodes[1]?.ingress ?? "").host;
+  const where = ["connect", endpoint, "--to", to, "--admin", nodes[2]?.admin ?? ""];
+  const connect = async (as: string, expected: string): Promise<string> => {
+    const process = spawn(STET, [...where, "--name", as, "--secret", secrets.get(as) ?? ""]);
+    let said = "";
+    for await (const chunk of process.stdout) {
+      said += String(chunk);
+      if (said.includes(expected)) break;
+    }
+    process.kill();
+    return said;
+  };
+  expect(await connect("caller", "trying again")).toContain("needs the role deployer or admin");
+  expect(await connect("deployer", "serve as")).toContain("Registered Shop");
+});

@@ -40,7 +40,7 @@ beforeAll(async () => {
   await Promise.all(nodes.map((node) => node.whenListening()));
   await create("admin", "admin");
   await create("ada", "reader");
-}, TIMEOUT_MS);
+});
 
 afterAll(async () => {
   await Promise.all(nodes.map((node) => node.dispose()));
@@ -145,66 +145,59 @@ async function entriesOf(count: number, requests: () => Promise<unknown>): Promi
   return (await readLog()).slice(length);
 }
 
-test(
-  "a dry run is recorded as one on both ports, and refused where there is none",
-  async () => {
-    const entries = await entriesOf(2, async () => {
-      const body = { scope: "acme", dry_run: true };
-      const refused = await ask(0, "POST", "/stet/cluster/keys.destroy", { body });
-      expect([refused.status, await refused.text()]).toEqual([
-        400,
-        expect.stringContaining("has no dry run"),
-      ]);
-      await ask(0, "POST", "/stet/cluster/config.set", { body: { nodeCopies: 2, isDryRun: true } });
-      await stet([
-        "config",
-        "set",
-        "--replication",
-        "1",
-        "--dry-run",
-        "--address",
-        nodes[1]?.node ?? "",
-      ]);
-    });
-
-    const dryRun = { operation: "config.set", dry_run: true, result: "done" };
-    expect(entries).toMatchObject([
-      { ...dryRun, port: "admin", details: { node_copies: "2" } },
-      { ...dryRun, port: "node", details: { node_copies: "1" } },
+test("a dry run is recorded as one on both ports, and refused where there is none", async () => {
+  const entries = await entriesOf(2, async () => {
+    const body = { scope: "acme", dry_run: true };
+    const refused = await ask(0, "POST", "/stet/cluster/keys.destroy", { body });
+    expect([refused.status, await refused.text()]).toEqual([
+      400,
+      expect.stringContaining("has no dry run"),
     ]);
-  },
-  TIMEOUT_MS,
-);
+    await ask(0, "POST", "/stet/cluster/config.set", { body: { nodeCopies: 2, isDryRun: true } });
+    await stet([
+      "config",
+      "set",
+      "--replication",
+      "1",
+      "--dry-run",
+      "--address",
+      nodes[1]?.node ?? "",
+    ]);
+  });
 
-test(
-  "entries say what was read, where data goes and what a token got, and keep no secret",
-  async () => {
-    const query = "SELECT value FROM state WHERE service_key = 'ada' AND value_utf8 = 'hunter2'";
-    const headers = { "x-key": "hunter2" };
-    // The node port of this cluster is no deployment, so these fail there.
-    const place = `${nodes[2]?.node}/new`;
-    const limits = { services: ["Shop*"], keys: ["a", "b"] };
+  const dryRun = { operation: "config.set", dry_run: true, result: "done" };
+  expect(entries).toMatchObject([
+    { ...dryRun, port: "admin", details: { node_copies: "2" } },
+    { ...dryRun, port: "node", details: { node_copies: "1" } },
+  ]);
+});
 
-    const entries = await entriesOf(7, async () => {
-      await ask(0, "POST", TOKENS, { body: { name: "shop", roles: ["caller"], limits } });
-      await ask(0, "POST", "/query", { body: { query } });
-      await ask(0, "POST", "/query", { body: { query: "SELECT * FROM sys_promise" } });
-      const replay = {
-        uri: `${place}?code=hunter2`,
-        additional_headers: headers,
-        use_http_11: true,
-      };
-      await ask(0, "POST", "/stet/replay", { body: replay });
-      const destination = { url: `${place}/hunter2`, headers };
-      await ask(0, "PUT", "/stet/events/destinations/crm", { body: destination });
-      for (const token of [secrets.get("ada"), "hunter2"]) {
-        await ask(0, "POST", "/stet/access/session", { as: "stranger", body: { token } });
-      }
-    });
+test("entries say what was read, where data goes and what a token got, and keep no secret", async () => {
+  const query = "SELECT value FROM state WHERE service_key = 'ada' AND value_utf8 = 'hunter2'";
+  const headers = { "x-key": "hunter2" };
+  // The node port of this cluster is no deployment, so these fail there.
+  const place = `${nodes[2]?.node}/new`;
+  const limits = { services: ["Shop*"], keys: ["a", "b"] };
 
-    expect(
-      entries.map(({ operation, identity, details }) => [operation, identity, details]),
-    ).toEqual([
+  const entries = await entriesOf(7, async () => {
+    await ask(0, "POST", TOKENS, { body: { name: "shop", roles: ["caller"], limits } });
+    await ask(0, "POST", "/query", { body: { query } });
+    await ask(0, "POST", "/query", { body: { query: "SELECT * FROM sys_promise" } });
+    const replay = {
+      uri: `${place}?code=hunter2`,
+      additional_headers: headers,
+      use_http_11: true,
+    };
+    await ask(0, "POST", "/stet/replay", { body: replay });
+    const destination = { url: `${place}/hunter2`, headers };
+    await ask(0, "PUT", "/stet/events/destinations/crm", { body: destination });
+    for (const token of [secrets.get("ada"), "hunter2"]) {
+      await ask(0, "POST", "/stet/access/session", { as: "stranger", body: { token } });
+    }
+  });
+
+  expect(entries.map(({ operation, identity, details }) => [operation, identity, details])).toEqual(
+    [
       [
         "create_token",
         "admin",
@@ -220,17 +213,16 @@ test(
       ["set_event_destination", "admin", { to: nodes[2]?.node, headers: "x-key" }],
       ["sign_in", "ada", undefined],
       ["sign_in", undefined, undefined],
-    ]);
-    expect(JSON.stringify(entries)).not.toContain("hunter2");
-    const { output } = await stet(["audit", "list"]);
-    expect(output).toMatch(/create_token +shop .*roles: caller; services: Shop\*/);
-    expect(output).toContain("config.set (dry run)");
-    const body = { query: "SELECT details FROM sys_audit WHERE dry_run ORDER BY number LIMIT 1" };
-    const rows = await ask(0, "POST", "/query", { body, headers: { accept: "application/json" } });
-    expect(await rows.json()).toEqual({ rows: [{ details: '{"node_copies":"2"}' }] });
-  },
-  TIMEOUT_MS,
-);
+    ],
+  );
+  expect(JSON.stringify(entries)).not.toContain("hunter2");
+  const { output } = await stet(["audit", "list"]);
+  expect(output).toMatch(/create_token +shop .*roles: caller; services: Shop\*/);
+  expect(output).toContain("config.set (dry run)");
+  const body = { query: "SELECT details FROM sys_audit WHERE dry_run ORDER BY number LIMIT 1" };
+  const rows = await ask(0, "POST", "/query", { body, headers: { accept: "application/json" } });
+  expect(await rows.json()).toEqual({ rows: [{ details: '{"node_copies":"2"}' }] });
+});
 
 test("only admins read the log, also with SQL", async () => {
   await create("op", "operator");
@@ -287,70 +279,56 @@ function findLeader(): Promise<number> {
   });
 }
 
-test(
-  "every answered change is there once, though the leader of the log dies",
-  async () => {
-    const answered: string[] = [];
-    let isOver = false;
-    const change = async (node: number): Promise<void> => {
-      for (let i = 0; !isOver; i++) {
-        const id = `change-${node}-${i}`;
-        const headers = { "x-request-id": id };
-        const asked = ask(node, "DELETE", `${TOKENS}/nobody`, { headers });
-        const isAnswered = await asked.then(
-          () => true,
-          () => false,
-        );
-        if (isAnswered) answered.push(id);
-        else await sleep(50);
-      }
-    };
-    const leader = await findLeader();
-    const changes = nodes.map((_, node) => change(node));
-    await expect.poll(() => answered.length, { timeout: TIMEOUT_MS }).toBeGreaterThan(50);
-    await nodes[leader]?.end("SIGKILL");
-    const before = answered.length;
-    await expect.poll(() => answered.length, { timeout: TIMEOUT_MS }).toBeGreaterThan(before + 50);
-    nodes[leader]?.spawn();
-    await nodes[leader]?.whenReady();
-    isOver = true;
-    await Promise.all(changes);
-
-    const other = (leader + 1) % NODES;
-    // An entry that waits long for a leader is written after its answer.
-    await eventually(async () => {
-      const ids = (await readLog(other)).flatMap(({ request_id: id = "" }) =>
-        id.startsWith("change-") ? id : [],
+test("every answered change is there once, though the leader of the log dies", async () => {
+  const answered: string[] = [];
+  let isOver = false;
+  const change = async (node: number): Promise<void> => {
+    for (let i = 0; !isOver; i++) {
+      const id = `change-${node}-${i}`;
+      const headers = { "x-request-id": id };
+      const asked = ask(node, "DELETE", `${TOKENS}/nobody`, { headers });
+      const isAnswered = await asked.then(
+        () => true,
+        () => false,
       );
-      expect(ids.length).toBe(new Set(ids).size);
-      expect(answered.filter((id) => !ids.includes(id))).toEqual([]);
-    });
-    expect(await stet(["audit", "verify"], other)).toMatchObject({ exitCode: 0 });
-  },
-  TIMEOUT_MS,
-);
+      if (isAnswered) answered.push(id);
+      else await sleep(50);
+    }
+  };
+  const leader = await findLeader();
+  const changes = nodes.map((_, node) => change(node));
+  await expect.poll(() => answered.length, { timeout: TIMEOUT_MS }).toBeGreaterThan(50);
+  await nodes[leader]?.end("SIGKILL");
+  const before = answered.length;
+  await expect.poll(() => answered.length, { timeout: TIMEOUT_MS }).toBeGreaterThan(before + 50);
+  nodes[leader]?.spawn();
+  await nodes[leader]?.whenReady();
+  isOver = true;
+  await Promise.all(changes);
 
-test(
-  "a cluster can be repaired whose log has no leader, and the repair is recorded",
-  async () => {
-    const [first] = nodes as [NodeProcess];
-    await Promise.all(nodes.map((node) => node.end("SIGKILL")));
-    first.spawn({}, ["--unsafe-recover-metadata", "N2,N3"]);
-    await first.whenListening();
+  const other = (leader + 1) % NODES;
+  // An entry that waits long for a leader is written after its answer.
+  await eventually(async () => {
+    const ids = (await readLog(other)).flatMap(({ request_id: id = "" }) =>
+      id.startsWith("change-") ? id : [],
+    );
+    expect(ids.length).toBe(new Set(ids).size);
+    expect(answered.filter((id) => !ids.includes(id))).toEqual([]);
+  });
+  expect(await stet(["audit", "verify"], other)).toMatchObject({ exitCode: 0 });
+});
 
-    const words = [
-      "partitions",
-      "unsafe-recover",
-      "--all-leaderless",
-      "--accept-data-loss",
-      "--yes",
-    ];
-    const repair = await stet([...words, "--lost", "N2", "N3"]);
+test("a cluster can be repaired whose log has no leader, and the repair is recorded", async () => {
+  const [first] = nodes as [NodeProcess];
+  await Promise.all(nodes.map((node) => node.end("SIGKILL")));
+  first.spawn({}, ["--unsafe-recover-metadata", "N2,N3"]);
+  await first.whenListening();
 
-    expect(repair).toMatchObject({ exitCode: 0 });
-    const operations = async () => (await readLog()).map(({ operation }) => operation);
-    await expect.poll(operations, { timeout: TIMEOUT_MS }).toContain("partitions.unsafeRecover");
-    expect(await stet(["audit", "verify"])).toMatchObject({ exitCode: 0 });
-  },
-  TIMEOUT_MS,
-);
+  const words = ["partitions", "unsafe-recover", "--all-leaderless", "--accept-data-loss", "--yes"];
+  const repair = await stet([...words, "--lost", "N2", "N3"]);
+
+  expect(repair).toMatchObject({ exitCode: 0 });
+  const operations = async () => (await readLog()).map(({ operation }) => operation);
+  await expect.poll(operations, { timeout: TIMEOUT_MS }).toContain("partitions.unsafeRecover");
+  expect(await stet(["audit", "verify"])).toMatchObject({ exitCode: 0 });
+});

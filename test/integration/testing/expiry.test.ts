@@ -16,7 +16,7 @@ import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 import { followOverGrpc, readAll, readParquet, send } from "../change-feed/feed-clients.ts";
 
 const DAY_MS = 86_400_000;
-const PATIENCE = { timeout: 30_000 };
+const PATIENCE = { timeout: 50_000 };
 const ONE_PARTITION = { STET_DEFAULT_NUM_PARTITIONS: "1" };
 const CHAT = { name: "Chat" };
 

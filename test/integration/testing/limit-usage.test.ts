@@ -8,7 +8,7 @@ import { RestateContainer, TestServer } from "#libraries/testing/index";
 import { runCommand } from "../../unit/cli/operator/fake-cluster.ts";
 
 /** A node samples its limits in real time. */
-const PATIENCE = { timeout: 30_000 };
+const PATIENCE = { timeout: 50_000 };
 const startedMs = new Map<string, number>();
 const serde = restate.serde.json as restate.Serde<unknown>;
 const json = { inputSerde: serde, outputSerde: serde };

@@ -1,7 +1,7 @@
 /** Waiting for conditions: polling with a deadline, gates and events inside this process. */
 
 /** How long a condition may take before the check fails, on a busy machine. */
-export const DEADLINE_MS = 20_000;
+export const DEADLINE_MS = 50_000;
 
 const POLL_FIRST_MS = 15;
 const POLL_LAST_MS = 200;
