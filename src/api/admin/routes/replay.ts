@@ -1,5 +1,6 @@
 import { z } from "zod";
 import { REPLAY_SAMPLE_SIZE_MAX } from "#core/api-types/replay-check";
+import { parseDeploymentId } from "#core/model/index";
 import { deploymentNotFound, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { additionalHeadersSchema, parseDeploymentConnection } from "../deployment-request.ts";
@@ -67,16 +68,23 @@ export const replayCheckRoute = route({
     if (unknown !== undefined) {
       throw invalidField("services", `the deployment has ${known.join(", ")}, but no ${unknown}`);
     }
-    const from = body.from_deployment;
     const check = {
       ...{ ...target, discovered, count: body.sample, isUnfinished: body.unfinished },
       ...(body.services && { services: body.services }),
-      onlyDeployment: from === undefined ? undefined : deploymentIdOf(from),
+      onlyDeployment: onlyDeploymentOf(body),
       ids: body.invocations?.map((id) => invocationIdOf(id)),
     };
     return { status: 200, json: await checkReplay(services, check, request) };
   },
 });
+
+/** The deployment may have been removed while its calls go on, so it need not be registered. */
+function onlyDeploymentOf({ from_deployment: id }: z.output<typeof bodySchema>) {
+  if (id === undefined) return undefined;
+  const parsed = parseDeploymentId(id);
+  if (!parsed.ok) throw invalidField("from_deployment", parsed.error);
+  return parsed.value;
+}
 
 function targetOf(
   body: z.output<typeof bodySchema>,
