@@ -63,8 +63,8 @@ export function withDeploymentConditions(
     if (deploymentId === undefined) return;
     const subject = { deployment: deploymentId };
     const code = CODES.get(cause?.documentedCode);
-    // An outcome that is not in `CODES`, even a failure, shows that the deployment has responded, unless the node
-    // itself could not start the attempt.
+    // An outcome that is not in `CODES`, even a failure, shows that the deployment has responded,
+    // unless the node itself could not start the attempt.
     if (code === undefined && cause?.documentedCode !== "RT0006") noteAnswer(deploymentId);
     if (cause === undefined) return;
     const removed = isRegistered(deploymentId) ? "" : REMOVED;

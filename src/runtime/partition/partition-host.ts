@@ -98,10 +98,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
   readonly #processors = new Map<number, PartitionProcessor>();
   readonly #flusher: StoreFlusher;
   readonly #flushes: FlushSchedule;
-  /**
-   * Cache capacity that all replicas share, so a busy replica can use memory that others leave
-   * free.
-   */
+  /** All replicas share the caches' capacity, so a busy one can use what others leave free. */
   readonly #cacheBudgets: CacheBudgets;
   readonly #services: LeaderServices;
   readonly #metrics: PartitionMetrics;

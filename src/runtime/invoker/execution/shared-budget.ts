@@ -67,7 +67,8 @@ export class SharedBudget {
 
   /**
    * Requests bytes. If they are not available yet, the share has the promise `granted`.
-   * @param ownerBytesMax the most that the owner may hold with this share, unless it is the only one
+   * @param ownerBytesMax the most that the owner may hold with this share, unless it is the only
+   *   one
    */
   request(name: string, bytes: number, ownerBytesMax = Number.POSITIVE_INFINITY): BudgetShare {
     const owner = this.#ownerOf(name);
@@ -81,7 +82,9 @@ export class SharedBudget {
     return share;
   }
 
-  /** Changes the bytes that a share holds, even beyond the budget. A waiting share stops waiting. */
+  /**
+   * Changes the bytes that a share holds, even beyond the budget. A waiting share stops waiting.
+   */
   resize(share: BudgetShare, bytes: number): void {
     const change = bytes - share.bytes;
     if (change === 0 && share.granted === undefined) return;

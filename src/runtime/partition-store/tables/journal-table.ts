@@ -33,8 +33,8 @@ import type { UndoLog } from "./undo-log.ts";
 
 const ENTRY_WEIGHT = 160;
 /**
- * Fixed cache weight of a journal's written entries. They keep the `CachedJournal` object alive, and hold
- * a copy of the first entry.
+ * Fixed cache weight of a journal's written entries. They keep the `CachedJournal` object alive,
+ * and hold a copy of the first entry.
  */
 const EARLIER_WEIGHT = JOURNAL_WEIGHT + 400;
 /** Maximum of entries in one stored row. It bounds the row's size if entries are small. */
@@ -168,7 +168,8 @@ export class JournalTable {
 
   /**
    * Yields the first `length` entries of a journal in pieces, without caching them. A piece ends
-   * with the entry that fills it. The caller must check that the journal was not replaced meanwhile.
+   * with the entry that fills it. The caller must check that the journal was not replaced
+   * meanwhile.
    */
   async *pieces(id: InvocationId, length: number): AsyncGenerator<readonly JournalEntry[]> {
     const startPiece = (from: number) =>
