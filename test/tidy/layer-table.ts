@@ -9,7 +9,7 @@ const SRC_LAYERS: Readonly<Record<string, string>> = {
     records schedules api-types cluster-status`,
   platform:
     "version.ts v8-flags.ts parse-date.ts outbound config telemetry http2 listener aws " +
-    "object-store documents",
+    "google object-store documents",
   security: "permissions signing auth oidc ca tls audit encryption",
   runtime:
     "schema calls invoker partition-store partition streams objects releases submit replay-check",

@@ -10,6 +10,7 @@ import {
 } from "#runtime/schema/index";
 import { lastReleaseChange } from "#runtime/schema/release";
 import { currentReleaseOf } from "#runtime/schema/release-changes";
+import { authReplyOf } from "./deployment-auth.ts";
 import { formatNanoTimestamp } from "./nano-timestamp.ts";
 import { serviceReplyOf } from "./service-body.ts";
 
@@ -42,6 +43,7 @@ export function deploymentReplyOf<Service>(
     max_protocol_version: deployment.maxProtocolVersion,
     sdk_version: deployment.sdkVersion,
     services,
+    auth: deployment.googleAuth && authReplyOf(deployment.googleAuth),
   };
 }
 

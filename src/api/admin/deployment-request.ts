@@ -8,6 +8,7 @@ import {
   revealUri,
 } from "#runtime/schema/index";
 import { AdminError, invalidField } from "./admin-error.ts";
+import { type DeploymentAuthField, parseGoogleAuth } from "./deployment-auth.ts";
 
 const HEADER_NAME = /^[!#$%&'*+\-.^_`|~0-9a-zA-Z]+$/;
 const ROLE_ARN = /^arn:aws[a-z-]*:iam::\d{12}:role\/[\x21-\x7e]{1,2000}$/;
@@ -48,6 +49,7 @@ export interface DeploymentConnectionFields {
   readonly arn?: string | null | undefined;
   readonly assume_role_arn?: string | null | undefined;
   readonly additional_headers?: DeploymentConnection["additionalHeaders"] | undefined;
+  readonly auth?: DeploymentAuthField;
 }
 
 /**
@@ -69,6 +71,7 @@ export function parseDeploymentConnection(
       : typeof arn === "string"
         ? storedAddress("arn", arn)
         : revealUri(present ?? { uri: "" });
+  const googleAuth = parseGoogleAuth(fields.auth, { uri: address, additionalHeaders }, present);
   if (address.startsWith("arn:")) {
     if (typeof useHttp11 === "boolean" && typeof arn !== "string")
       throw otherType("lambda", "http");
@@ -84,6 +87,7 @@ export function parseDeploymentConnection(
     ...maskUriSecrets(address),
     httpVersion: (useHttp11 ?? wasHttp1) ? "http1" : "h2",
     additionalHeaders,
+    googleAuth,
   };
 }
 

@@ -1,4 +1,6 @@
+import { SECRET_MASK } from "#base/secret";
 import type { ErrorCode } from "#core/errors/index";
+import { CredentialsError } from "#platform/aws/index";
 import { AdminError, restateCodeOf } from "./admin-error.ts";
 import type { DiscoverRequest, DiscoverResponse } from "./discovery.ts";
 
@@ -16,6 +18,9 @@ export type DiscoveryFailureKind =
 
 /** Characters of a response body that an error message shows. */
 const PRINTED_BODY_MAX = 2_000;
+
+/** Matches a JWT, even a truncated one. Some error pages repeat the headers of the request. */
+const JWT = /\beyJ[\w-]+\.[\w.-]*/g;
 
 const UNAVAILABLE_STATUSES = new Set([408, 429, 502, 503, 504]);
 const ABSENT_FAILURES = new Set(["CONNECT_FAILED", "CONNECT_TIMEOUT"]);
@@ -79,6 +84,11 @@ export function discoveryTransportFailure(
   if (transportCode === "ADDRESS_FORBIDDEN" && cause instanceof Error) {
     return { kind: "final", error: discoveryError("DEPLOYMENT_FORBIDDEN", cause.message, cause) };
   }
+  if (isIdTokenFailure(cause)) {
+    const isTemporary = cause.cause instanceof CredentialsError && cause.cause.isTemporary;
+    const error = discoveryError("DEPLOYMENT_AUTH_FAILED", cause.message, cause);
+    return { kind: isTemporary ? "failing" : "final", error };
+  }
   const tlsProblem = describeTlsProblem(cause);
   const reason = isHttp1Peer
     ? "server possibly supports only HTTP1.1, consider discovery with --use-http1.1."
@@ -86,6 +96,11 @@ export function discoveryTransportFailure(
   const message = prefixWithDeploymentUri(uri, reason);
   const kind = tlsProblem === undefined ? kindOf(transportCode, cause) : "final";
   return { kind, error: discoveryError(code, message, cause) };
+}
+
+/** Whether a request failed because it got no ID token, or the deployment refused the token. */
+export function isIdTokenFailure(error: unknown): error is Error {
+  return codeOf(error) === "ID_TOKEN_FAILED";
 }
 
 /** Prefixes a reason with the deployment's URI, unless the transport has already done so. */
@@ -159,7 +174,7 @@ export function describeErrorResponse(
   return (
     `got status code '${printedStatus}'. ${hint}` +
     `Response headers: {${printedHeaders}}. Body: ${printedBody}`
-  );
+  ).replace(JWT, SECRET_MASK);
 }
 
 function codeOf(error: unknown): string {

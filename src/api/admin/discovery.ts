@@ -4,6 +4,7 @@ import { DISCOVERY_ACCEPT, parseManifest } from "#core/service-protocol/index";
 import type {
   DeploymentConnection,
   DiscoveredDeployment,
+  GoogleAuthSettings,
   LambdaSettings,
 } from "#runtime/schema/index";
 import { AdminError } from "./admin-error.ts";
@@ -24,6 +25,7 @@ export interface DiscoverRequest {
   readonly httpVersion: "http1" | "h2";
   /** Present if the address is the ARN of a Lambda function. */
   readonly lambda?: LambdaSettings | undefined;
+  readonly googleAuth?: GoogleAuthSettings | undefined;
   /** `accept`, then the headers registered with the deployment; names in lower case. */
   readonly headers: readonly (readonly [name: string, value: string])[];
 }
@@ -115,12 +117,12 @@ export async function discoverDeployment(
   target: DeploymentConnection,
   client: RegistrationCaller,
 ): Promise<DiscoveredDeployment> {
-  const { uri, secretUri, httpVersion, lambda, additionalHeaders } = target;
+  const { uri, secretUri, httpVersion, lambda, googleAuth, additionalHeaders } = target;
   const headers = [["accept", DISCOVERY_ACCEPT] as const, ...revealHeaders(additionalHeaders)];
   const startedAtMs = clock.monotonicMs();
   let delayMs = FIRST_DELAY_MS;
   for (;;) {
-    const outcome = await ask(discover, { uri, secretUri, httpVersion, lambda, headers });
+    const outcome = await ask(discover, { uri, secretUri, httpVersion, lambda, googleAuth, headers });
     if (!("error" in outcome)) return outcome;
     const elapsedMs = clock.monotonicMs() - startedAtMs;
     const restMs = retryTimeoutOf(outcome.kind, client) - elapsedMs;

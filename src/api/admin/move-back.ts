@@ -111,8 +111,8 @@ export class RollbackInvocationMover {
     const replayed = new Map<InvocationId, ReplayedCall>();
     for (const [to, calls] of Map.groupBy(invocations, (each) => this.#destinationOf(each))) {
       if (to === undefined) continue;
-      const { uri, secretUri, httpVersion, lambda, additionalHeaders } = to;
-      const connection = { uri, secretUri, httpVersion, lambda, additionalHeaders };
+      const { uri, secretUri, httpVersion, lambda, googleAuth, additionalHeaders } = to;
+      const connection = { uri, secretUri, httpVersion, lambda, googleAuth, additionalHeaders };
       const discovered =
         this.#discovered.get(to.id) ??
         (await discoverDeployment(this.#services, connection, this.#client));

@@ -16,6 +16,7 @@ import {
 import { seesPayloads } from "#security/permissions/roles";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices, QueryRunner } from "./admin-services.ts";
+import { isIdTokenFailure } from "./discovery-failure.ts";
 import { createRowQuery } from "./ask-rows.ts";
 import { findDeploymentDependents, type RequestCaller } from "./code-needs.ts";
 
@@ -87,11 +88,12 @@ export async function checkReplay(
     throw new AdminError("TOO_MANY_REQUESTS", text, { headers: { "retry-after": "5" } });
   }
   running.set(clock, others + 1);
-  const { uri, secretUri, httpVersion, lambda, additionalHeaders, discovered, ...choice } = check;
+  const { uri, secretUri, httpVersion, lambda, googleAuth, additionalHeaders, discovered, ...choice } = check;
   const connection = {
     uri,
     secretUri,
     httpVersion,
+    googleAuth,
     lambda: lambdaSettingsOf({ lambda }, discovered),
   };
   const endMs = clock.monotonicMs() + REPLAY_CHECK_MS_MAX;
@@ -118,7 +120,8 @@ export async function checkReplay(
   } catch (cause) {
     if (signal.aborted) throw aborted();
     if (!(cause instanceof ReplayResponseError)) throw cause;
-    throw new AdminError("DEPLOYMENT_UNREACHABLE", cause.message, { cause });
+    const code = isIdTokenFailure(cause.cause) ? "DEPLOYMENT_AUTH_FAILED" : "DEPLOYMENT_UNREACHABLE";
+    throw new AdminError(code, cause.message, { cause });
   } finally {
     ended.abort();
     running.set(clock, (running.get(clock) ?? 1) - 1);

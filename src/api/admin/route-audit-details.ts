@@ -18,6 +18,9 @@ export function connectionAuditDetails(fields: DeploymentConnectionFields): Audi
   return {
     to: read.ok ? addressWithoutQuery(read.address.uri) : undefined,
     assume_role_arn: fields.assume_role_arn?.trim() ? SECRET_MASK : undefined,
+    gcp_id_token: fields.auth ? true : undefined,
+    gcp_audience: fields.auth?.GoogleIdToken.audience ?? undefined,
+    gcp_service_account: fields.auth?.GoogleIdToken.impersonate_service_account ?? undefined,
     headers: fields.additional_headers?.map(([name]) => name),
   };
 }

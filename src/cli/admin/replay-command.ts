@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { adminCommand, withAction } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
+import { authFieldOf, type IdTokenFlags, withIdTokenFlags } from "./deployments/id-token-flags.ts";
 import {
   describeReplay,
   replayLocally,
@@ -8,7 +9,7 @@ import {
   reportReplayOutcome,
 } from "./replay-calls.ts";
 
-interface ReplayOptions {
+interface ReplayOptions extends IdTokenFlags {
   readonly deployment: string;
   readonly service?: readonly string[];
   readonly invocation?: readonly string[];
@@ -39,17 +40,21 @@ export function replayCommand(): Command {
         "\nin ctx.run and without calling anyone. Exits with 1 if one of them takes another step," +
         "\nor if a queued or delayed call, a schedule or a subscription would lose its handler.",
     );
-  return withAction<ReplayOptions>(command, async (run) => {
+  return withAction<ReplayOptions>(withIdTokenFlags(command), async (run) => {
     const count = Number(run.options.sample);
     if (!Number.isInteger(count) || count < 1 || count > SAMPLE_MAX) {
       throw usageError(`--sample takes a number from 1 to ${SAMPLE_MAX}`);
     }
     const { deployment, service: services, invocation: ids, "useHttp1.1": http1 } = run.options;
     const usesHttp1 = http1 === true;
-    const lambda = { arn: deployment, assume_role_arn: run.options.assumeRoleArn };
-    // Replay Lambda functions on a node, since the nodes have the credentials.
-    const report = deployment.startsWith("arn:")
-      ? await replayOnNode(run, { ...lambda, services, invocations: ids, sample: count })
+    const auth = authFieldOf(run.options);
+    const isLambda = deployment.startsWith("arn:");
+    const address = isLambda
+      ? { arn: deployment, assume_role_arn: run.options.assumeRoleArn }
+      : { uri: deployment, use_http_11: usesHttp1 };
+    // Replay on a node if the requests need credentials of a cloud, since the nodes have them.
+    const report = isLambda || auth !== undefined
+      ? await replayOnNode(run, { ...address, auth, services, invocations: ids, sample: count })
       : await replayLocally(run, { deployment, services, ids, usesHttp1, count });
     run.report(report, () => describeReplay(run, report));
     return reportReplayOutcome(run, report) ? 0 : 1;

@@ -17,7 +17,6 @@ import { usageError } from "../operator/operator-error.ts";
 import type { RestateClient } from "./source.ts";
 
 export interface RestateDeployment extends DeploymentReply<ServiceReply> {
-  readonly auth?: unknown;
   /** Whether the deployment takes new calls, or has unfinished invocations pinned to it. */
   readonly isNeeded: boolean;
 }

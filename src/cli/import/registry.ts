@@ -87,7 +87,7 @@ async function planDeployment(
   findings: ImportFindings,
 ) {
   const { id, additional_headers, metadata, isNeeded } = deployment;
-  const address = { ...deploymentAddressFields(deployment), additional_headers };
+  const address = { ...deploymentAddressFields(deployment), additional_headers, auth: deployment.auth };
   const found = await discover(move, deployment, address);
   if (typeof found === "string") {
     if (isNeeded) findings.obstacles.push(`The deployment ${id} is needed, but ${found}`);
@@ -131,7 +131,6 @@ async function planDeployment(
  * imported.
  */
 async function discover({ run }: ImportContext, deployment: RestateDeployment, address: object) {
-  if (deployment.auth) return "Stet cannot call it with a Google ID token";
   let services: ReadonlyMap<string, ServiceReply>;
   try {
     const request = { method: "POST", body: { ...address, force: true, dry_run: true } } as const;

@@ -120,6 +120,21 @@ export interface RegisteredDeployment<Service = ServiceReply, Release = ReleaseR
   readonly release?: Release | undefined;
 }
 
+/** The Google ID tokens that requests to a deployment carry. */
+export interface DeploymentAuthReply {
+  readonly GoogleIdToken: {
+    readonly audience: string;
+    readonly impersonate_service_account?: string | undefined;
+    readonly allow_insecure_transport?: boolean | undefined;
+  };
+}
+
+/** Describes a deployment's ID tokens for people. */
+export function describeIdTokens({ GoogleIdToken: token }: DeploymentAuthReply): string {
+  const account = token.impersonate_service_account ?? "the node's service account";
+  return `Google ID token of ${account}, for the audience ${token.audience}`;
+}
+
 /** A deployment. Lists only name its services; `GET /deployments/{id}` describes them. */
 export interface DeploymentReply<Service = ServiceNameAndRevision>
   extends RegisteredDeployment<Service, ReleaseSummary> {
@@ -128,6 +143,7 @@ export interface DeploymentReply<Service = ServiceNameAndRevision>
   readonly uri?: string;
   readonly arn?: string;
   readonly assume_role_arn?: string | undefined;
+  readonly auth?: DeploymentAuthReply | undefined;
   readonly compression?: string | undefined;
   readonly protocol_type?: string;
   readonly http_version?: string;

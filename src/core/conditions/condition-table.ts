@@ -144,6 +144,17 @@ export const CONDITION_KINDS = {
     holdsMs: 300_000,
     alertAfter: "1m",
   },
+  DEPLOYMENT_AUTH_FAILING: {
+    component: "deployment",
+    severity: "warning",
+    meaning: "The node gets no Google ID token that the deployment accepts, and its calls wait",
+    action:
+      "Give the node credentials for Google Cloud, and their service account roles/run.invoker. " +
+      '"stet invocations describe" shows the whole cause',
+    lastsMs: 10_000,
+    holdsMs: 300_000,
+    alertAfter: "1m",
+  },
   INVOCATIONS_KEEP_FAILING: {
     component: "deployment",
     severity: "warning",

@@ -89,6 +89,11 @@ export const ATTEMPT_CODES = {
     meaning: "The handler waits for a combination of results that is nested too deeply",
     advice: "Wait for fewer things at once, or one after the other",
   },
+  // Restate has no code for this failure.
+  ID_TOKEN_FAILED: {
+    meaning: "The node got no Google ID token for the deployment, or the deployment refused it",
+    advice: "Correct the credentials, IAM role or audience that the message names",
+  },
 } as const satisfies Readonly<Record<string, AttemptCode>>;
 
 /** Returns the advice for a failed attempt's error code, or undefined if the code is unknown. */

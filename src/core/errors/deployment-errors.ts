@@ -42,6 +42,18 @@ export const DEPLOYMENT_ERRORS = defineErrors({
       "Use another address; or change worker.invoker.allowed-addresses and forbidden-addresses " +
       "on all nodes",
   },
+  DEPLOYMENT_AUTH_FAILED: {
+    status: 500,
+    grpc: "FAILED_PRECONDITION",
+    meaning: "The node got no Google ID token for the deployment, or the deployment refused it",
+    advice: "Correct the credentials, IAM role or audience that the message names",
+  },
+  AUDIENCE_FORBIDDEN: {
+    status: 403,
+    meaning: "Only an admin may send ID tokens to an address that is not their audience",
+    advice:
+      "Leave out the audience, or let an admin register the first deployment at this host with it",
+  },
   SERVICE_NAME_RESERVED: {
     status: 400,
     restateCode: "META0005",

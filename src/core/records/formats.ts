@@ -161,6 +161,8 @@ const FIRST_FORMATS = {
   "short-links": 6,
   /** The leader computes the limit, cost and call group separately for each call of a schedule. */
   "read-firings": 6,
+  /** A deployment may need Google ID tokens. The previous version would call it without them. */
+  "google-id-tokens": 6,
 } as const satisfies Record<string, number>;
 
 export type FormatFeature = keyof typeof FIRST_FORMATS;

@@ -87,6 +87,8 @@ function isSameAddress(a: ResolvedDeployment, b: ResolvedDeployment): boolean {
     a.uri === b.uri &&
     a.httpVersion === b.httpVersion &&
     a.lambda?.assumeRoleArn?.reveal() === b.lambda?.assumeRoleArn?.reveal() &&
-    a.lambda?.compression === b.lambda?.compression
+    a.lambda?.compression === b.lambda?.compression &&
+    a.googleAuth?.audience === b.googleAuth?.audience &&
+    a.googleAuth?.serviceAccount === b.googleAuth?.serviceAccount
   );
 }

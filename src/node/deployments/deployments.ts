@@ -20,6 +20,7 @@ import type { NodeOptions, NodeOptionsWithCaches } from "../options.ts";
 import { protocolVersionMax, scopeFeatureFlags } from "../settings.ts";
 import { DeploymentTransports } from "./deployment-transports.ts";
 import { createDiscoverySender, createPostSender, type DeploymentLocation } from "./discover.ts";
+import { IdTokenTransportFactory } from "./id-tokens.ts";
 import { LambdaTransportFactory } from "./lambda.ts";
 
 /**
@@ -68,14 +69,16 @@ export class DeploymentClients {
       metrics: options.metrics.connections,
     };
     const functions = new LambdaTransportFactory(options);
+    const idTokens = new IdTokenTransportFactory(options);
     const connect = (
-      { uri, httpVersion, lambda = {} }: DeploymentLocation,
+      { uri, httpVersion, lambda = {}, googleAuth }: DeploymentLocation,
       overrides: typeof outbound,
     ) => {
       const address = parseDeploymentAddress(uri);
       if (address?.scheme === "dial-in") return this.dialIns.transportTo(address.host);
       if (address?.scheme !== "lambda") {
-        return world.connect({ uri, protocol: httpVersion }, overrides);
+        const transport = world.connect({ uri, protocol: httpVersion }, overrides);
+        return googleAuth === undefined ? transport : idTokens.wrap(transport, googleAuth);
       }
       return functions.transportTo(address, lambda, (endpoint) =>
         world.connect({ uri: endpoint, protocol: "http1" }, overrides),

@@ -11,6 +11,7 @@ const CODES: ReadonlyMap<string | undefined, ConditionCode> = new Map([
   ["RT0014", "DEPLOYMENT_REFUSES"],
   ["RT0015", "DEPLOYMENT_REFUSES"],
   ["RT0016", "DEPLOYMENT_REFUSES"],
+  ["ID_TOKEN_FAILED", "DEPLOYMENT_AUTH_FAILING"],
 ]);
 /**
  * An invocation "keeps failing" from this attempt on: about 15 minutes with default retry
@@ -51,6 +52,7 @@ export function withDeploymentConditions(
     refusing.delete(deployment);
     conditions.clear("DEPLOYMENT_UNREACHABLE", { deployment });
     conditions.clear("DEPLOYMENT_REFUSES", { deployment });
+    conditions.clear("DEPLOYMENT_AUTH_FAILING", { deployment });
   };
   const forget = (invocationId: InvocationId): void => {
     for (const [deployment, ids] of keepFailing) {

@@ -17,7 +17,7 @@ const INTEGER_BYTES_MAX = 4;
 
 /** Forbids intermediaries and the peer to add the value to their tables (section 6.2.3). */
 const NEVER_INDEXED = 0x10;
-const SECRET_NAME = /^(authorization|proxy-authorization|cookie|set-cookie|x-restate-jwt.*)$/;
+const SECRET_NAME = /^((proxy-|x-serverless-)?authorization|cookie|set-cookie|x-restate-jwt.*)$/;
 /**
  * Matches header values without control characters, such as line breaks, that could inject further
  * headers.

@@ -20,7 +20,7 @@ import {
   requireTls,
   type TokenSource,
   withMissingCredentialsAdvice,
-} from "./tokens.ts";
+} from "#platform/aws/tokens";
 
 export interface AzureAccess {
   /** The URL of the blob service. For an emulator, its path has the account name. */

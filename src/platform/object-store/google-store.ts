@@ -21,7 +21,7 @@ import {
   type StoreReply,
   type StoreRequest,
 } from "./store-client.ts";
-import { parseJsonFields } from "./tokens.ts";
+import { parseJsonFields } from "#platform/aws/tokens";
 
 const BOUNDARY_BYTES = 16;
 const ADVICE: Readonly<Record<number, string>> = {

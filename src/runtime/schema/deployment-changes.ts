@@ -28,11 +28,11 @@ export interface DiscoveredDeployment extends Omit<Manifest, "lambdaCompression"
 }
 
 /**
- * The settings for connecting to a deployment: address, HTTP version, headers and Lambda options.
+ * The settings for connecting to a deployment: address, HTTP version, headers and credentials.
  */
 export type DeploymentConnection = Pick<
   StoredDeployment,
-  "uri" | "secretUri" | "httpVersion" | "additionalHeaders" | "lambda"
+  "uri" | "secretUri" | "httpVersion" | "additionalHeaders" | "lambda" | "googleAuth"
 >;
 
 export interface DeploymentRegistration extends DeploymentConnection {
@@ -348,6 +348,7 @@ function storedConnection(
   return {
     ...maskUriSecrets(revealUri(connection)),
     lambda: lambdaSettingsOf(connection, discovered),
+    googleAuth: connection.googleAuth,
     httpVersion: connection.httpVersion,
     additionalHeaders: connection.additionalHeaders,
     protocolMode: discovered.protocolMode,

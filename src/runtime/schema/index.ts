@@ -42,6 +42,7 @@ export {
 export type {
   HandlerOptions,
   InputRule,
+  GoogleAuthSettings,
   LambdaSettings,
   ResolvedDeployment,
   ResolvedHandler,

@@ -243,10 +243,10 @@ export class SchemaRegistry {
    * @throws ServerError if the manifest is invalid
    */
   importDeployment(imported: ImportedDeployment): Promise<void> {
-    return this.#document.change((document) => ({
-      content: importDeployment(document, imported),
-      result: undefined,
-    }));
+    return this.#document.change((document) => {
+      this.#assertReadable(imported);
+      return { content: importDeployment(document, imported), result: undefined };
+    });
   }
 
   /**
@@ -329,10 +329,12 @@ export class SchemaRegistry {
   }
 
   /**
-   * Refuses Lambda deployments until the upgrade is finished, since nodes of the previous version
-   * would mistake the ARN for a URI.
+   * Refuses deployments that nodes of the previous version cannot call, until the upgrade is
+   * finished. They would mistake an ARN for a URI, or send no ID token.
    */
-  #assertReadable({ lambda }: DeploymentConnection): void {
+  #assertReadable({ lambda, googleAuth }: DeploymentConnection): void {
+    if (googleAuth !== undefined)
+      this.#require("google-id-tokens", "Deployments can have Google ID tokens");
     if (lambda !== undefined)
       this.#require("lambda-deployments", "Lambda functions can be registered");
   }

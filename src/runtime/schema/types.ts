@@ -71,6 +71,15 @@ export interface LambdaSettings {
   readonly compression?: "zstd" | undefined;
 }
 
+/** The settings for the Google ID tokens that requests to a deployment carry. None is a secret. */
+export interface GoogleAuthSettings {
+  readonly audience: string;
+  /** The service account to impersonate. If omitted, the tokens name the node's own account. */
+  readonly serviceAccount?: string | undefined;
+  /** Set if tokens may go to a public address without TLS. */
+  readonly allowsPlaintext?: true | undefined;
+}
+
 /** The address and protocol settings of a deployment. */
 export interface ResolvedDeployment {
   readonly id: DeploymentId;
@@ -80,6 +89,8 @@ export interface ResolvedDeployment {
   readonly secretUri?: Secret | undefined;
   /** Set if the deployment is a Lambda function. */
   readonly lambda?: LambdaSettings | undefined;
+  /** Set if requests need a Google ID token, as those to a private Cloud Run service do. */
+  readonly googleAuth?: GoogleAuthSettings | undefined;
   /**
    * Set if the node serves the deployment itself, without connecting to the URI. It is never
    * stored.

@@ -6,6 +6,7 @@ import { IMPORT_PATH, IMPORT_ROWS_MAX, IMPORT_STAGES } from "#core/api-types/imp
 import { TIME_MS_MAX } from "#core/model/index";
 import { invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
+import { deploymentAuthSchema, requireAudienceAllowed } from "../deployment-auth.ts";
 import { additionalHeadersSchema, parseDeploymentConnection } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
@@ -80,6 +81,7 @@ const deployment = route({
       assume_role_arn: z.string().nullish(),
       use_http_11: z.boolean().optional(),
       additional_headers: additionalHeadersSchema,
+      auth: deploymentAuthSchema,
       metadata: z.record(z.string(), z.string()).default({}),
       created_at_ms: z.int().min(0).max(TIME_MS_MAX),
       services: z.array(z.strictObject({ name: z.string(), revision: z.int().min(1) })),
@@ -94,6 +96,7 @@ const deployment = route({
     const id = deploymentIdOf(params["deployment"]);
     await services.imports.requireCopying(importIdOf(params));
     const connection = parseDeploymentConnection(body);
+    requireAudienceAllowed(connection, request.identity, services.registry.view());
     await services.registry.importDeployment({
       ...connection,
       id,

@@ -6,6 +6,7 @@ import { currentReleaseOf } from "#runtime/schema/release-changes";
 import { AdminError } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { awaitObjectExpiryApplied, awaitServiceSettingsApplied } from "../declared-limits.ts";
+import { deploymentAuthSchema, requireAudienceAllowed } from "../deployment-auth.ts";
 import { deploymentServiceReplies } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,
@@ -38,7 +39,7 @@ const bodySchema = z
     dry_run: z.boolean().default(false).describe("Discover and validate, but store nothing"),
     require_replay: requireReplayFlagSchema,
     release: releaseSchema.nullish().describe("Send only a share of new calls there at first"),
-    auth: z.unknown().optional(),
+    auth: deploymentAuthSchema,
   })
   .refine((body) => body.uri !== undefined || body.arn !== undefined, {
     error: "missing field `uri`: the address of the deployment",
@@ -68,12 +69,6 @@ export const registerDeploymentRoute = route({
 
   async handle(request, services) {
     const { body, apiVersion } = request;
-    if (body.auth !== undefined && body.auth !== null) {
-      throw new AdminError(
-        "NOT_SUPPORTED",
-        "The request field 'auth' is not supported by this server yet",
-      );
-    }
     const { registry } = services;
     const connection = parseDeploymentConnection(body);
     // Up to version 2 of the API, a registration replaces an existing deployment by default.
@@ -90,6 +85,7 @@ export const registerDeploymentRoute = route({
         services,
       );
     }
+    requireAudienceAllowed(connection, request.identity, snapshot);
     const discovered = await discoverDeployment(services, connection, request);
     if (body.require_replay)
       await requireReplaySuccess(services, { ...connection, discovered }, request);

@@ -3,6 +3,7 @@ import { REPLAY_SAMPLE_SIZE_MAX } from "#core/api-types/replay-check";
 import { parseDeploymentId } from "#core/model/index";
 import { deploymentNotFound, invalidField } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
+import { deploymentAuthSchema, requireAudienceAllowed } from "../deployment-auth.ts";
 import { additionalHeadersSchema, parseDeploymentConnection } from "../deployment-request.ts";
 import { discoverDeployment } from "../discovery.ts";
 import { deploymentIdOf, invocationIdOf } from "../path-parameters.ts";
@@ -18,6 +19,7 @@ const bodySchema = z.strictObject({
   arn: z.string().optional().describe("In place of `uri`: a Lambda function with the new code"),
   assume_role_arn: z.string().nullish(),
   additional_headers: additionalHeadersSchema,
+  auth: deploymentAuthSchema,
   deployment: z
     .string()
     .optional()
@@ -62,6 +64,7 @@ export const replayCheckRoute = route({
   async handle(request, services) {
     const { body } = request;
     const target = targetOf(body, services);
+    requireAudienceAllowed(target, request.identity, services.registry.view());
     const discovered = await discoverDeployment(services, target, request);
     const known = discovered.services.map(({ name }) => name);
     const unknown = body.services?.find((name) => !known.includes(name));
@@ -97,6 +100,6 @@ function targetOf(
   const id = deploymentIdOf(body.deployment);
   const stored = registry.view().storedDeployment(id);
   if (stored === undefined) throw deploymentNotFound(id);
-  const { uri, secretUri, httpVersion, lambda, additionalHeaders } = stored;
-  return { uri, secretUri, httpVersion, lambda, additionalHeaders, exceptDeployment: id };
+  const { uri, secretUri, httpVersion, lambda, googleAuth, additionalHeaders } = stored;
+  return { uri, secretUri, httpVersion, lambda, googleAuth, additionalHeaders, exceptDeployment: id };
 }

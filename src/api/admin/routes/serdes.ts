@@ -68,7 +68,7 @@ export const serdeRoutes: readonly Route[] = Object.entries(DIRECTIONS).map(
       async handle({ params, query, body }, { registry, post }) {
         const { service = "", serde = "" } = params;
         const deployment = deploymentOf(registry.view(), service, query.deployment);
-        const { uri, secretUri, httpVersion, lambda, additionalHeaders } = deployment;
+        const { uri, secretUri, httpVersion, lambda, googleAuth, additionalHeaders } = deployment;
         // Split at backslashes too: some servers treat a backslash as a slash, even when it is
         // encoded.
         const segments = ["serdes", service, direction, ...serde.split(/[/\\]/)];
@@ -80,6 +80,7 @@ export const serdeRoutes: readonly Route[] = Object.entries(DIRECTIONS).map(
             secretUri,
             httpVersion,
             lambda,
+            googleAuth,
             headers: [...headers, PROTOCOL, ...revealHeaders(additionalHeaders)],
             path,
             body,

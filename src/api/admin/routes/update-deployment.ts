@@ -2,6 +2,7 @@ import { z } from "zod";
 import { AdminError, deploymentNotFound } from "../admin-error.ts";
 import type { AdminServices } from "../admin-services.ts";
 import { awaitObjectExpiryApplied, awaitServiceSettingsApplied } from "../declared-limits.ts";
+import { deploymentAuthSchema, requireAudienceAllowed } from "../deployment-auth.ts";
 import { deploymentDetails } from "../deployment-body.ts";
 import {
   additionalHeadersSchema,
@@ -22,6 +23,7 @@ const bodySchema = z.object({
   arn: z.string().nullish().describe("New Lambda function"),
   assume_role_arn: z.string().nullish().describe("New role; a new `arn` needs it again"),
   additional_headers: additionalHeadersSchema.describe("Replaces all headers"),
+  auth: deploymentAuthSchema,
   overwrite: z.boolean().default(false).describe("Replace the services too, in place"),
   dry_run: z.boolean().default(false),
   require_replay: requireReplayFlagSchema,
@@ -89,7 +91,7 @@ async function update(
   const { rules } = services.rules.view();
   const present = snapshot.storedDeployment(id);
   if (present === undefined) throw deploymentNotFound(id);
-  const fields = [body.uri, body.use_http_11, body.arn, body.assume_role_arn];
+  const fields = [body.uri, body.use_http_11, body.arn, body.assume_role_arn, body.auth];
   const isChange = [...fields, body.additional_headers].some((each) => (each ?? null) !== null);
   // Without new connection settings there is nothing to discover, so `overwrite` has no effect
   // either.
@@ -97,6 +99,7 @@ async function update(
     return { status: 200, json: deploymentDetails(present, snapshot, { rules }) };
   }
   const connection = parseDeploymentConnection(body, present);
+  requireAudienceAllowed(connection, request.identity, snapshot);
   const discovered = await discoverDeployment(services, connection, request);
   if (body.require_replay) {
     // Replay only this deployment's calls, since the update does not affect those of other

@@ -1,3 +1,4 @@
+import { describeIdTokens } from "#core/api-types/registry";
 import type { Command } from "commander";
 import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
 import type { DeploymentDrainStatus } from "#core/api-types/replay-check";
@@ -100,6 +101,7 @@ function fieldsOf(
     "needed by": deployment.needed_by || undefined,
     transport: deployment.arn === undefined ? deployment.http_version : "AWS Lambda",
     role: deployment.assume_role_arn,
+    authentication: deployment.auth && describeIdTokens(deployment.auth),
     compression: deployment.compression,
     streams: deployment.protocol_type === "BidiStream" ? "both ways" : "request, then response",
     SDK: deployment.sdk_version,

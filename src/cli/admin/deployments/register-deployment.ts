@@ -20,8 +20,9 @@ import { describeReleaseState } from "../releases/release-words.ts";
 import { describeReplay, replayOnNode, reportReplayOutcome } from "../replay-calls.ts";
 import { noteOverridingSettings, reportExpiryForecasts } from "../services/service-expiry.ts";
 import { readDeploymentDependents } from "./deployment-states.ts";
+import { authFieldOf, type IdTokenFlags, withIdTokenFlags } from "./id-token-flags.ts";
 
-interface RegisterOptions extends ReleaseFlags {
+interface RegisterOptions extends ReleaseFlags, IdTokenFlags {
   readonly breaking?: true;
   readonly force?: true;
   readonly requireReplay?: true;
@@ -29,9 +30,6 @@ interface RegisterOptions extends ReleaseFlags {
   readonly extraHeader?: readonly string[];
   readonly metadata?: readonly string[];
   readonly "useHttp1.1"?: true;
-  readonly gcpIdToken?: true;
-  readonly gcpImpersonateServiceAccount?: string;
-  readonly gcpAudience?: string;
   readonly tunnelName?: string;
 }
 
@@ -76,14 +74,7 @@ export function registerDeploymentCommand(): Command {
       repeated,
     );
   withReleaseFlags(command);
-  for (const flag of [
-    "--gcp-id-token",
-    "--gcp-impersonate-service-account <email>",
-    "--gcp-audience <audience>",
-    "--tunnel-name <name>",
-  ]) {
-    command.addOption(new Option(flag).hideHelp());
-  }
+  withIdTokenFlags(command).addOption(new Option("--tunnel-name <name>").hideHelp());
   return withAction<RegisterOptions>(command, register);
 }
 
@@ -187,9 +178,9 @@ function isSupersededBy(plan: RegisteredDeployment, { release, services }: Deplo
  */
 async function passesReplay(
   run: CommandRun<RegisterOptions>,
-  { uri, use_http_11, arn, assume_role_arn, additional_headers }: Record<string, unknown>,
+  { uri, use_http_11, arn, assume_role_arn, additional_headers, auth }: Record<string, unknown>,
 ): Promise<boolean> {
-  const code = { uri, use_http_11, arn, assume_role_arn, additional_headers };
+  const code = { uri, use_http_11, arn, assume_role_arn, additional_headers, auth };
   const report = await replayOnNode(run, code);
   if (reportReplayOutcome(run, report)) return true;
   run.show(describeReplay(run, report));
@@ -228,11 +219,6 @@ function bodyOf({ options, parameters }: CommandRun<RegisterOptions>): Record<st
     throw usageError("Tunnels belong to Restate Cloud; `stet connect` reaches what nodes cannot");
   }
   const isLambda = address.startsWith("arn:");
-  const { gcpIdToken, gcpImpersonateServiceAccount, gcpAudience } = options;
-  const usesGoogle = gcpIdToken ?? gcpImpersonateServiceAccount ?? gcpAudience;
-  if (usesGoogle !== undefined) {
-    throw usageError("Stet does not call deployments with tokens of Google");
-  }
   if (!isLambda && options.assumeRoleArn !== undefined) {
     throw usageError("--assume-role-arn is for Lambda functions: give the ARN of one as address");
   }
@@ -243,6 +229,7 @@ function bodyOf({ options, parameters }: CommandRun<RegisterOptions>): Record<st
   const release = newReleaseBodyOf(options);
   return {
     ...endpoint,
+    auth: authFieldOf(options),
     additional_headers: readPairs("--extra-header", options.extraHeader) ?? null,
     breaking: options.breaking === true,
     force: options.force === true,

@@ -1,3 +1,4 @@
+import { describeIdTokens } from "#core/api-types/registry";
 import type { DeploymentReply } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
 import { removeDeployment } from "../../api/services.ts";
@@ -64,7 +65,7 @@ function stateOf({ isReleasing, isRolledBack, isOld }: DeploymentStatus): string
 }
 
 function Details({ deployment, known, hold }: CardProps & { readonly hold: DeploymentStatus }) {
-  const { id, arn, assume_role_arn: role, services, sdk_version, created_at } = deployment;
+  const { id, arn, assume_role_arn: role, auth, services, sdk_version, created_at } = deployment;
   const { counts, isReleasing, isRolledBack } = hold;
   const age = isReleasing ? "new" : isRolledBack ? "rolled-back" : "old";
   return (
@@ -95,6 +96,12 @@ function Details({ deployment, known, hold }: CardProps & { readonly hold: Deplo
         {arn !== undefined && ", AWS Lambda"}
         {role !== undefined && ` with the role ${role}`}
       </dd>
+      {auth !== undefined && (
+        <>
+          <dt>Access</dt>
+          <dd>{describeIdTokens(auth)}</dd>
+        </>
+      )}
       <dt>Id</dt>
       <dd>
         <a class="mono" href={linkTo(["deployments", id])}>

@@ -7,7 +7,7 @@ import type { Future } from "./future.ts";
 /** The stored description of a failed attempt, which introspection and journal events show. */
 export interface AttemptFailure {
   readonly failure: Failure;
-  /** Documented error code, `RT0001` to `RT0025`. */
+  /** Documented error code, such as `RT0010`: a key of `ATTEMPT_CODES`. */
   readonly documentedCode: string | undefined;
   readonly relatedCommandIndex: number | undefined;
   readonly relatedCommandName: string | undefined;

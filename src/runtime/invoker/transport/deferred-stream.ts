@@ -45,7 +45,7 @@ export class DeferredStream implements RequestStream {
   }
 
   /** Opens the request on the chosen transport and replays what was recorded. */
-  attach(transport: Transport): void {
+  attach(transport: Pick<Transport, "open">): void {
     if (this.#isOver) return;
     const inner = transport.open(this.#request, this.#handlers);
     this.#inner = inner;

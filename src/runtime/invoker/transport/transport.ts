@@ -29,6 +29,7 @@ export type TransportErrorCode =
   | "CONNECT_FAILED"
   | "CONNECT_TIMEOUT"
   | "GOAWAY"
+  | "ID_TOKEN_FAILED"
   | "INVALID_REQUEST"
   | "KEEP_ALIVE_TIMEOUT"
   | "LAMBDA_FAILED"
@@ -81,6 +82,7 @@ export function provesHandlerNeverRan({ code, retrySafe }: TransportError): bool
  */
 export function documentedCodeOf({ code }: TransportError): string {
   if (code === "BODY_TOO_LARGE") return "RT0019";
+  if (code === "ID_TOKEN_FAILED") return code;
   return code === "QUEUE_FULL" || code === "SEND_QUEUE_FULL" ? "RT0006" : "RT0010";
 }
 

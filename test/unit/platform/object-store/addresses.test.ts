@@ -2,7 +2,8 @@
 import { expect, test } from "vitest";
 import type { CredentialDependencies } from "#platform/aws/index";
 import { azureIdentityUrl, findAzureAccess } from "#platform/object-store/azure-access";
-import { findGoogleAccess, googleMetadataUrl } from "#platform/object-store/google-access";
+import { googleMetadataUrl } from "#platform/google/access-tokens";
+import { findGoogleAccess } from "#platform/object-store/google-access";
 import { FakeClock, SILENT_LOGGER } from "../../../integration/admin/admin-harness.ts";
 
 function hostOf(

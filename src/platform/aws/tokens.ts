@@ -1,13 +1,14 @@
 /** Requests access tokens from Google and Azure, and parses the responses. */
+import type { AwsEnvironment, CredentialDependencies } from "./aws-host.ts";
 import {
-  type AwsEnvironment,
-  type CredentialDependencies,
   type CredentialServiceRequest,
-  CredentialsError,
   callCredentialService,
   isTemporaryStatus,
-} from "#platform/aws/index";
-import { formatFailureReason } from "./store-client.ts";
+} from "./credential-service.ts";
+import { CredentialsError } from "./credentials.ts";
+
+/** The most characters of a service's error that a message quotes. */
+const QUOTE_LENGTH_MAX = 1_000;
 
 export interface AccessToken {
   readonly value: string;
@@ -85,10 +86,8 @@ export async function fetchCredentialText(
   const said = [status, ...words.filter((each) => typeof each === "string")].join(" ");
   // Azure's metadata service returns 410 while it is being updated.
   const mayPass = isTemporaryStatus(status) || status === 410;
-  throw new CredentialsError(
-    `${request.origin} answered with ${formatFailureReason(said, undefined)}`,
-    mayPass,
-  );
+  const quote = said.replace(/\s+/g, " ").trim().slice(0, QUOTE_LENGTH_MAX);
+  throw new CredentialsError(`${request.origin} answered with ${quote}`, mayPass);
 }
 
 /** @throws CredentialsError */
