@@ -122,7 +122,14 @@ export async function discoverDeployment(
   const startedAtMs = clock.monotonicMs();
   let delayMs = FIRST_DELAY_MS;
   for (;;) {
-    const outcome = await ask(discover, { uri, secretUri, httpVersion, lambda, googleAuth, headers });
+    const outcome = await ask(discover, {
+      uri,
+      secretUri,
+      httpVersion,
+      lambda,
+      googleAuth,
+      headers,
+    });
     if (!("error" in outcome)) return outcome;
     const elapsedMs = clock.monotonicMs() - startedAtMs;
     const restMs = retryTimeoutOf(outcome.kind, client) - elapsedMs;

@@ -16,9 +16,9 @@ import {
 import { seesPayloads } from "#security/permissions/roles";
 import { AdminError } from "./admin-error.ts";
 import type { AdminServices, QueryRunner } from "./admin-services.ts";
-import { isIdTokenFailure } from "./discovery-failure.ts";
 import { createRowQuery } from "./ask-rows.ts";
 import { findDeploymentDependents, type RequestCaller } from "./code-needs.ts";
+import { isIdTokenFailure } from "./discovery-failure.ts";
 
 /** The deployment with the new code, and the selection of calls to replay against it. */
 export interface ReplayCheck extends DeploymentConnection, Partial<ReplayCallSelection> {
@@ -88,7 +88,16 @@ export async function checkReplay(
     throw new AdminError("TOO_MANY_REQUESTS", text, { headers: { "retry-after": "5" } });
   }
   running.set(clock, others + 1);
-  const { uri, secretUri, httpVersion, lambda, googleAuth, additionalHeaders, discovered, ...choice } = check;
+  const {
+    uri,
+    secretUri,
+    httpVersion,
+    lambda,
+    googleAuth,
+    additionalHeaders,
+    discovered,
+    ...choice
+  } = check;
   const connection = {
     uri,
     secretUri,
@@ -120,7 +129,9 @@ export async function checkReplay(
   } catch (cause) {
     if (signal.aborted) throw aborted();
     if (!(cause instanceof ReplayResponseError)) throw cause;
-    const code = isIdTokenFailure(cause.cause) ? "DEPLOYMENT_AUTH_FAILED" : "DEPLOYMENT_UNREACHABLE";
+    const code = isIdTokenFailure(cause.cause)
+      ? "DEPLOYMENT_AUTH_FAILED"
+      : "DEPLOYMENT_UNREACHABLE";
     throw new AdminError(code, cause.message, { cause });
   } finally {
     ended.abort();

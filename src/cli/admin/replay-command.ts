@@ -53,9 +53,10 @@ export function replayCommand(): Command {
       ? { arn: deployment, assume_role_arn: run.options.assumeRoleArn }
       : { uri: deployment, use_http_11: usesHttp1 };
     // Replay on a node if the requests need credentials of a cloud, since the nodes have them.
-    const report = isLambda || auth !== undefined
-      ? await replayOnNode(run, { ...address, auth, services, invocations: ids, sample: count })
-      : await replayLocally(run, { deployment, services, ids, usesHttp1, count });
+    const report =
+      isLambda || auth !== undefined
+        ? await replayOnNode(run, { ...address, auth, services, invocations: ids, sample: count })
+        : await replayLocally(run, { deployment, services, ids, usesHttp1, count });
     run.report(report, () => describeReplay(run, report));
     return reportReplayOutcome(run, report) ? 0 : 1;
   });

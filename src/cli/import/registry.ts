@@ -87,7 +87,11 @@ async function planDeployment(
   findings: ImportFindings,
 ) {
   const { id, additional_headers, metadata, isNeeded } = deployment;
-  const address = { ...deploymentAddressFields(deployment), additional_headers, auth: deployment.auth };
+  const address = {
+    ...deploymentAddressFields(deployment),
+    additional_headers,
+    auth: deployment.auth,
+  };
   const found = await discover(move, deployment, address);
   if (typeof found === "string") {
     if (isNeeded) findings.obstacles.push(`The deployment ${id} is needed, but ${found}`);

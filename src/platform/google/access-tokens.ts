@@ -54,7 +54,10 @@ export function accessTokenSource(
 }
 
 /** Returns a URL of the metadata server, or undefined if the server must not be queried. */
-export function googleMetadataUrl(host: CredentialDependencies, resource = "token"): URL | undefined {
+export function googleMetadataUrl(
+  host: CredentialDependencies,
+  resource = "token",
+): URL | undefined {
   const given = firstSetEnvVariable(
     host,
     "GCE_METADATA_HOST",

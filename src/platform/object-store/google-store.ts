@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import type { Random } from "#base/random";
 import { encodePathSegment } from "#base/url-path";
 import { encodeQuery } from "#platform/aws/index";
+import { parseJsonFields } from "#platform/aws/tokens";
 import {
   type BucketOptions,
   BucketStore,
@@ -21,7 +22,6 @@ import {
   type StoreReply,
   type StoreRequest,
 } from "./store-client.ts";
-import { parseJsonFields } from "#platform/aws/tokens";
 
 const BOUNDARY_BYTES = 16;
 const ADVICE: Readonly<Record<number, string>> = {

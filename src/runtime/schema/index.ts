@@ -40,9 +40,9 @@ export {
   servingRevisions,
 } from "./service-reports.ts";
 export type {
+  GoogleAuthSettings,
   HandlerOptions,
   InputRule,
-  GoogleAuthSettings,
   LambdaSettings,
   ResolvedDeployment,
   ResolvedHandler,

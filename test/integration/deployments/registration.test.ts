@@ -1,5 +1,6 @@
 // Registrations as people make them, with a real node and deployments as they are in practice.
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import {
   createServer,
   type Http2Server,
@@ -10,24 +11,34 @@ import type { AddressInfo } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { gzipSync } from "node:zlib";
 import { type Context, createEndpointHandler, service } from "@restatedev/restate-sdk";
-import { afterAll, afterEach, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
+import { GoogleMock, INVOKER_ACCOUNT, MACHINE_ACCOUNT } from "#fixtures/google-mock";
 import { NodeProcess } from "#fixtures/node-process";
+import { StetProcess } from "#fixtures/stet-process";
 
 type Handler = (request: Http2ServerRequest, response: Http2ServerResponse) => void;
 
 const MANIFEST_TYPE = "application/vnd.restate.endpointmanifest.v1+json";
 const ERROR_PAGE_BYTES = 18 * 1024 * 1024;
 
+const google = await GoogleMock.start();
 let node: NodeProcess;
 const servers: Http2Server[] = [];
 
 beforeAll(async () => {
   node = await NodeProcess.start({
-    settings: { DEFAULT_RETRY_POLICY__INITIAL_INTERVAL: "20ms", LOG_FILTER: "debug" },
+    settings: {
+      ...google.variables,
+      DEFAULT_RETRY_POLICY__INITIAL_INTERVAL: "20ms",
+      LOG_FILTER: "debug",
+    },
   });
 });
-afterAll(() => node.dispose());
+afterAll(async () => {
+  await node.dispose();
+  google.close();
+});
 afterEach(() => {
   for (const server of servers.splice(0)) server.close();
 });
@@ -161,4 +172,78 @@ test("a call whose deployment was overwritten by one without its service says so
     .poll(async () => (await post(`${node.admin}/query`, { query })).text)
     .toContain("no longer has the handler Before/greet: it was overwritten by one without it");
   expect((await post(`${node.ingress}/Before/greet`, {})).text).toContain("Before");
+});
+
+describe("a private Cloud Run service", () => {
+  const auth = { GoogleIdToken: {} };
+
+  /** Serves a service behind Cloud Run's check, and notes the paths that passed it. */
+  async function servePrivately(name: string, invoker: string) {
+    const greet = (context: Context) => context.run("greet", () => "hello");
+    const services = [service({ name, handlers: { greet } })];
+    const handler = createEndpointHandler({ services, logger: () => undefined });
+    const front = { uri: "", invoker, admitted: [] as string[] };
+    front.uri = await serve(async (request, response) => {
+      const caller = await google.callerOf(request.headers, front.uri);
+      if (caller !== front.invoker) return void response.writeHead(caller ? 403 : 401).end();
+      front.admitted.push(request.url);
+      handler(request, response);
+    });
+    return front;
+  }
+
+  test("gets one token for discovery, attempts, the replay check and an update", async () => {
+    const { uri, admitted } = await servePrivately("Private", INVOKER_ACCOUNT);
+    const before = google.issued.length;
+
+    const flags = ["--gcp-impersonate-service-account", INVOKER_ACCOUNT, "--require-replay", "-y"];
+    const environment = { RESTATE_ADMIN_URL: node.admin };
+    const command = new StetProcess(["deployments", "register", uri, ...flags], { environment });
+    expect(await command.whenEnded(), command.output).toBe(0);
+    const calls = [1, 2, 3].map(() => post(`${node.ingress}/Private/greet`, {}));
+    expect((await Promise.all(calls)).map(({ text }) => text)).toEqual(Array(3).fill('"hello"'));
+    const updated = await fetch(`${node.admin}/deployments/${/dp_\w+/.exec(command.output)}`, {
+      method: "PATCH",
+      headers: { "content-type": "application/json" },
+      body: JSON.stringify({ uri: `${uri}/v2`, require_replay: true }),
+    });
+
+    const GoogleIdToken = { audience: uri, impersonate_service_account: INVOKER_ACCOUNT };
+    expect(await updated.json()).toMatchObject({ uri: `${uri}/v2`, auth: { GoogleIdToken } });
+    expect(admitted).toContain("/v2/invoke/Private/greet");
+    expect(google.issued).toHaveLength(before + 1);
+    expect(readFileSync(node.logFile, "utf8")).not.toContain(google.issued.at(-1)?.split(".")[2]);
+  });
+
+  test.each([
+    [{}, `Grant roles/run.invoker on the service to ${MACHINE_ACCOUNT}`],
+    [{ audience: "other" }, "accepts the audience other"],
+    [{ impersonate_service_account: MACHINE_ACCOUNT }, "serviceAccountOpenIdTokenCreator"],
+  ])("is not registered with %j, and the error says what helps", async (GoogleIdToken, advice) => {
+    const { uri } = await servePrivately("Closed", INVOKER_ACCOUNT);
+
+    const { status, text } = await register(uri, { auth: { GoogleIdToken } });
+
+    expect([status, text]).toEqual([500, expect.stringContaining(advice)]);
+    expect(text).not.toContain("META0003");
+  });
+
+  test("that loses its IAM role fails attempts with their own code, until it is back", async () => {
+    const front = await servePrivately("Revoked", MACHINE_ACCOUNT);
+    await register(front.uri, { auth });
+    front.invoker = INVOKER_ACCOUNT;
+
+    const call = post(`${node.ingress}/Revoked/greet`, {});
+    const query =
+      "SELECT last_failure, last_failure_error_code FROM sys_invocation " +
+      "WHERE target_service_name = 'Revoked'";
+    const failure = async () => (await post(`${node.admin}/query`, { query })).text;
+    await vi.waitFor(
+      async () => expect(await failure()).toMatch(/roles\/run.invoker.*"ID_TOKEN_FAILED"/),
+      { timeout: 50_000 },
+    );
+    front.invoker = MACHINE_ACCOUNT;
+
+    expect((await call).text).toBe('"hello"');
+  });
 });

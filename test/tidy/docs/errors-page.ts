@@ -112,7 +112,7 @@ function printGroup(
 const ATTEMPTS = `## Why attempts fail
 
 The console, \`stet invocations\` and \`last_failure_error_code\` of \`sys_invocation\` show why an
-attempt of a handler failed. The codes are those of Restate.`;
+attempt of a handler failed. The codes that begin with RT are those of Restate.`;
 
 function attemptCodes(): string[] {
   return Object.entries(ATTEMPT_CODES).map(([code, { meaning, advice }]) =>

@@ -153,6 +153,7 @@ describe("a deployment", () => {
   test.each([
     ["RT0010", "DEPLOYMENT_UNREACHABLE"],
     ["RT0016", "DEPLOYMENT_REFUSES"],
+    ["ID_TOKEN_FAILED", "DEPLOYMENT_AUTH_FAILING"],
   ])("with failures %s is reported as %s until it answers", (code, condition) => {
     const { conditions, reported } = listen();
     const heard: FinishedAttempt[] = [];

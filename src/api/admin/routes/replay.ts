@@ -101,5 +101,13 @@ function targetOf(
   const stored = registry.view().storedDeployment(id);
   if (stored === undefined) throw deploymentNotFound(id);
   const { uri, secretUri, httpVersion, lambda, googleAuth, additionalHeaders } = stored;
-  return { uri, secretUri, httpVersion, lambda, googleAuth, additionalHeaders, exceptDeployment: id };
+  return {
+    uri,
+    secretUri,
+    httpVersion,
+    lambda,
+    googleAuth,
+    additionalHeaders,
+    exceptDeployment: id,
+  };
 }

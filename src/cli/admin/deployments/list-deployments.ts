@@ -1,6 +1,6 @@
-import { describeIdTokens } from "#core/api-types/registry";
 import type { Command } from "commander";
 import type { DeploymentReply, ServiceReply } from "#core/api-types/registry";
+import { describeIdTokens } from "#core/api-types/registry";
 import type { DeploymentDrainStatus } from "#core/api-types/replay-check";
 import { type CommandRun, watchableCommand, withAction } from "../../command.ts";
 import {

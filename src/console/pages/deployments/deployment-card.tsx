@@ -1,5 +1,5 @@
-import { describeIdTokens } from "#core/api-types/registry";
 import type { DeploymentReply } from "#core/api-types/registry";
+import { describeIdTokens } from "#core/api-types/registry";
 import type { ReleaseReply } from "#core/api-types/releases";
 import { removeDeployment } from "../../api/services.ts";
 import { linkTo } from "../../frame/router.ts";

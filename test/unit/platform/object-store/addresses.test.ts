@@ -1,8 +1,8 @@
 // Which addresses a node would use; nothing is sent.
 import { expect, test } from "vitest";
 import type { CredentialDependencies } from "#platform/aws/index";
-import { azureIdentityUrl, findAzureAccess } from "#platform/object-store/azure-access";
 import { googleMetadataUrl } from "#platform/google/access-tokens";
+import { azureIdentityUrl, findAzureAccess } from "#platform/object-store/azure-access";
 import { findGoogleAccess } from "#platform/object-store/google-access";
 import { FakeClock, SILENT_LOGGER } from "../../../integration/admin/admin-harness.ts";
 

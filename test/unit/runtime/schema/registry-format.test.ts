@@ -163,6 +163,22 @@ test("a release begins only once the upgrade is finished", async () => {
   expect((await open(5)).view().document.releases).toHaveLength(1);
 });
 
+test("a deployment with Google ID tokens is stored only once the upgrade is finished", async () => {
+  const googleAuth = { audience: "https://shop.test", serviceAccount: "a@b" };
+  const old = await open(5);
+  const { id } = (await old.registerDeployment(registration(1), false)).deployment;
+  const change = { ...registration(1), googleAuth, id, isOverwriting: false };
+  const imported = { ...change, createdAtMs: 0, revisions: new Map() };
+
+  const refusal = { code: "UPGRADE_UNFINISHED" };
+  await expect(old.registerDeployment(change, false)).rejects.toMatchObject(refusal);
+  await expect(old.updateDeployment(change, false)).rejects.toMatchObject(refusal);
+  await expect(old.importDeployment(imported)).rejects.toMatchObject(refusal);
+  await (await open(6)).updateDeployment(change, false);
+
+  expect((await open(6)).view().deployment(id)?.googleAuth).toEqual(googleAuth);
+});
+
 test("a Lambda function is stored only once the upgrade is finished", async () => {
   const uri = "arn:aws:lambda:eu-west-1:123456789012:function:shop:1";
   const function1 = { ...registration(1), uri, lambda: { assumeRoleArn: new Secret("role") } };
