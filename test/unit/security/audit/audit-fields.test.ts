@@ -74,3 +74,13 @@ test("a filter keeps its names, and not what it looks for in payloads", () => {
     "failed -service:Shop* since:3600s tries:>=4 contains:? error:? text:?",
   );
 });
+
+test("an entry about a deployment names the audience and the account of its ID tokens", () => {
+  const token = { audience: "https://shop.test", impersonate_service_account: "a@shop.test" };
+  const fields = connectionAuditDetails({ uri: "https://a.test", auth: { GoogleIdToken: token } });
+
+  expect(printAuditFields(fields).details).toMatchObject({
+    gcp_audience: "https://shop.test",
+    gcp_service_account: "a@shop.test",
+  });
+});
