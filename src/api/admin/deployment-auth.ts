@@ -2,8 +2,8 @@
 
 import { z } from "zod";
 import type { DeploymentAuthReply } from "#core/api-types/registry";
+import { ID_TOKEN_HEADER } from "#platform/google/id-tokens";
 import { AddressRules } from "#platform/outbound/index";
-import { ID_TOKEN_HEADER } from "#runtime/invoker/index";
 import {
   type DeploymentConnection,
   type GoogleAuthSettings,

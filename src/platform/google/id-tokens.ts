@@ -35,6 +35,9 @@ export interface IdToken extends AccessToken {
   readonly email?: string | undefined;
 }
 
+/** Cloud Run checks this header, and leaves `authorization` to the service. */
+export const ID_TOKEN_HEADER = "x-serverless-authorization";
+
 /** `gcloud` reads the endpoint of the IAM Credentials API from this variable too. */
 const IAM_VARIABLE = "CLOUDSDK_API_ENDPOINT_OVERRIDES_IAMCREDENTIALS";
 const IAM_ENDPOINT = "https://iamcredentials.googleapis.com";

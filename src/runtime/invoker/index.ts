@@ -63,7 +63,7 @@ export type { ConnectionMetrics } from "./transport/connection-metrics.ts";
 export { createTransport } from "./transport/create-transport.ts";
 export { deploymentPath, deploymentTargetOf } from "./transport/deployment-target.ts";
 export { fetchWholeResponse } from "./transport/fetch-once.ts";
-export { ID_TOKEN_HEADER, IdTokenTransport } from "./transport/id-token-transport.ts";
+export { IdTokenTransport } from "./transport/id-token-transport.ts";
 export { LambdaTransport } from "./transport/lambda/lambda-transport.ts";
 export {
   type RequestStream,

@@ -2,7 +2,7 @@
 
 import { errorMessage } from "#base/error-message";
 import type { CredentialProvider } from "#platform/aws/index";
-import type { IdToken } from "#platform/google/id-tokens";
+import { ID_TOKEN_HEADER, type IdToken } from "#platform/google/id-tokens";
 import { DeferredStream } from "./deferred-stream.ts";
 import {
   type RequestStream,
@@ -13,9 +13,6 @@ import {
   type TransportStats,
 } from "./transport.ts";
 import { TRANSPORT_DEFAULTS } from "./transport-options.ts";
-
-/** Cloud Run checks this header, and leaves `authorization` to the service. */
-export const ID_TOKEN_HEADER = "x-serverless-authorization";
 
 const UNAUTHENTICATED = 401;
 const FORBIDDEN = 403;
