@@ -121,6 +121,13 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: The deployment and the server do not agree, and its calls wait"
           description: "Look at the code in the log. Most often, the code of a handler has changed while calls were running: restore the old version, and register the new one beside it"
+      - alert: StetDeploymentAuthFailing
+        expr: max by (cluster_name, node_name) (stet_condition{code="DEPLOYMENT_AUTH_FAILING"}) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: The node gets no Google ID token that the deployment accepts, and its calls wait"
+          description: 'Give the node credentials for Google Cloud, and their service account roles/run.invoker. "stet invocations describe" shows the whole cause'
       - alert: StetInvocationsKeepFailing
         expr: max by (cluster_name, node_name) (stet_condition{code="INVOCATIONS_KEEP_FAILING"}) > 0
         for: 15m
