@@ -46,6 +46,15 @@ export function revealHeaders(headers: readonly SecretHeader[]): (readonly [stri
   return headers.map(([name, value]) => [name, value.reveal()]);
 }
 
+/** Appends those of `defaults` whose names are not in `headers`. All names are in lower case. */
+export function withDefaultHeaders(
+  headers: readonly (readonly [string, string])[],
+  defaults: readonly SecretHeader[] = [],
+): (readonly [string, string])[] {
+  const missing = defaults.filter(([name]) => !headers.some(([own]) => own === name));
+  return [...headers, ...revealHeaders(missing)];
+}
+
 /** Returns JSON with all secrets revealed, for comparing values. Never print it. */
 export function jsonWithSecretsRevealed(value: unknown): string {
   return JSON.stringify(value, function (this: Record<string, unknown>, name, printed: unknown) {

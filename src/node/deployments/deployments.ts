@@ -91,8 +91,7 @@ export class DeploymentClients {
       world.scheduler,
     );
     this.connectTo = (uri) => world.connect({ uri, protocol: "http1" }, outbound);
-    const { clusterName } = configuration.node;
-    const asking = { identity, clusterName, scheduler: world.scheduler };
+    const asking = { identity, ...configuration.invoker.requests, scheduler: world.scheduler };
     this.discover = createDiscoverySender((address) => connect(address, outbound), asking);
     this.post = createPostSender((address) => connect(address, outbound), asking);
     this.trials = new ReleaseCallCounter(world.clock);
@@ -153,7 +152,7 @@ function invokerSettings({ configuration, world, logger, tuning }: NodeOptions) 
     scheduler: world.scheduler,
     random: world.random,
     logger: logger.child({ component: "invoker" }),
-    clusterName: node.clusterName,
+    ...invoker.requests,
     features: scopeFeatureFlags(configuration),
     protocolVersionMax: protocolVersionMax(configuration),
     limits: {

@@ -2,6 +2,7 @@ import { promisify } from "node:util";
 import { brotliDecompress, gunzip, inflate, zstdDecompress } from "node:zlib";
 import type { DiscoverResponse, PostToDeployment, SendDiscoveryRequest } from "#api/admin/index";
 import type { Scheduler } from "#base/clock";
+import { type SecretHeader, withDefaultHeaders } from "#base/secret";
 import { DISCOVERY_PATH } from "#core/service-protocol/index";
 import {
   deploymentPath,
@@ -20,6 +21,8 @@ const DISCOVERY_TIMEOUT_MS = 60_000;
 export interface DeploymentRequestOptions {
   readonly identity: RequestIdentitySigner | undefined;
   readonly clusterName: string;
+  /** Headers for all deployments. A request's own header of the same name wins. */
+  readonly headers?: readonly SecretHeader[];
   readonly scheduler: Scheduler;
 }
 
@@ -77,14 +80,14 @@ function sendAndClose(...parts: Parameters<typeof sendRequest>): Promise<Discove
 
 async function sendRequest(
   transport: Transport,
-  { identity, clusterName, scheduler }: DeploymentRequestOptions,
+  { identity, clusterName, headers: defaults, scheduler }: DeploymentRequestOptions,
   { headers, method, path, body, series, ...location }: DeploymentRequest,
 ): Promise<DiscoverResponse> {
   const response = await fetchWholeResponse(transport, {
     method,
     path: deploymentPath(revealUri(location), path),
     headers: [
-      ...headers,
+      ...withDefaultHeaders(headers, defaults),
       ["x-restate-cluster-name", clusterName],
       ...(identity?.headersFor(path, undefined) ?? []),
     ],

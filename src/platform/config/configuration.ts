@@ -2,6 +2,7 @@ import type { Secret } from "#base/secret";
 import { encodeFolderName } from "./leaf.ts";
 import { DEFAULT_PORT_NUMBERS, resolveListener } from "./listener.ts";
 import { accessFolderOf } from "./own-certificate.ts";
+import { toRequestHeaders } from "./request-headers.ts";
 import type { FileValues } from "./schema.ts";
 
 /** The whole configuration, parsed and frozen. Numbers have their units in their names. */
@@ -317,6 +318,7 @@ function toInvoker(values: FileValues) {
     idleConnectionTimeoutMs: invoker["http2-idle-connection-timeout"],
     streamWindowBytes: invoker["http2-initial-stream-window-size"],
     connectionWindowBytes: invoker["http2-initial-connection-window-size"],
+    requests: toRequestHeaders(invoker["additional-request-headers"], values["cluster-name"]),
     requestIdentityKeyFile: invoker["request-identity-private-key-pem-file"],
     requestIdentityExpirationMs: invoker["request-identity-expiration"],
     httpProxy: invoker["http-proxy"],

@@ -149,7 +149,11 @@ export const invokerSection = z
       ),
     "additional-request-headers": secretHeaders()
       .optional()
-      .describe("Headers of every request to a deployment."),
+      .describe(
+        "Headers of every request to a deployment, including discovery, such as the key of a " +
+          "gateway. Every deployment gets them, so limit who may register one. A deployment's " +
+          "own header of the same name wins. Webhooks do not get them.",
+      ),
     "request-identity-private-key-pem-file": text()
       .optional()
       .describe(

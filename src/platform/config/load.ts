@@ -12,6 +12,7 @@ import { CLOUD_METADATA_ADDRESSES } from "./metadata-addresses.ts";
 import { type ConfigurationContext, findTlsProblems } from "./own-certificate.ts";
 import { type FormerPresetPrecedence, PRESET_PREFIX, withPresets } from "./presets.ts";
 import { isProxyForOtherPrograms } from "./proxy-leaf.ts";
+import { noticesOfUnsentHeaders } from "./request-headers.ts";
 import type { FileValues } from "./schema.ts";
 import { fileSchema, findKnownKey, KNOWN_KEYS } from "./schema.ts";
 import { suggestKey } from "./suggestion.ts";
@@ -47,6 +48,8 @@ export interface ConfigurationNotice {
   readonly level: "info" | "warn";
   readonly key: string;
   readonly message: string;
+  /** Set if the node gives less durability, security or limits than the setting asks for. */
+  readonly weakens?: true;
 }
 
 export interface LoadedConfiguration {
@@ -103,6 +106,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
     ...noticesOfClampedValues(parsed.data),
     ...noticesOfHidden(sorted.used),
     ...noticesOfRoles(values),
+    ...noticesOfUnsentHeaders(values.worker.invoker["additional-request-headers"]),
     ...noticesWithoutEffect(sorted.used, values, sources),
   ];
   return { configuration: toConfiguration(values, sources.autoThreads), values, notices, omitted };

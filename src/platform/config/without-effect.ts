@@ -26,7 +26,6 @@ export const KEYS_WITHOUT_EFFECT: readonly string[] = [
   "rocksdb-total-memtables-ratio",
   "tracing-filter",
   "tracing-runtime-endpoint",
-  "worker.invoker.additional-request-headers",
   "worker.invoker.http2-keep-alive-jitter",
   "worker.invoker.http2-max-frame-size",
   "worker.invoker.message-size-warning",

@@ -1,6 +1,7 @@
 import type { Clock, Scheduler } from "#base/clock";
 import type { Logger } from "#base/logger";
 import type { Random } from "#base/random";
+import type { SecretHeader } from "#base/secret";
 import type { LocalBucketSource } from "#runtime/calls/call-identity";
 import type { FlowFeatures } from "#runtime/calls/scope-checks";
 import type { ResolvedDeployment, SchemaView } from "#runtime/schema/index";
@@ -25,6 +26,8 @@ export interface InvokerOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly clusterName: string;
+  /** Headers for all deployments. A deployment's own header of the same name wins. */
+  readonly headers?: readonly SecretHeader[];
   /** Signs requests; undefined sends no identity headers. */
   readonly identity?: RequestIdentitySigner | undefined;
   readonly limits?: Partial<InvokerLimits>;

@@ -1,20 +1,28 @@
 // Discovery over real connections: answers as gateways and editors leave them.
 import { once } from "node:events";
-import { createServer, type ServerHttp2Stream } from "node:http2";
+import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { brotliCompressSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { afterEach, expect, test } from "vitest";
 import { systemScheduler } from "#async/timers";
 import { createDiscoverySender } from "#node/deployments/discover";
+import { loadConfiguration } from "#platform/config/index";
 import { createTransport } from "#runtime/invoker/index";
 
-const options = { identity: undefined, clusterName: "test", scheduler: systemScheduler };
+const { requests } = loadConfiguration({
+  environment: { STET_WORKER__INVOKER__ADDITIONAL_REQUEST_HEADERS__X_API_KEY: "key" },
+  hostName: "host",
+  readFile: () => "",
+}).configuration.invoker;
+const options = { identity: undefined, ...requests, scheduler: systemScheduler };
 const closers: (() => void)[] = [];
 afterEach(() => {
   for (const close of closers.splice(0)) close();
 });
 
-async function discoverFrom(answer: (stream: ServerHttp2Stream) => void) {
+async function discoverFrom(
+  answer: (stream: ServerHttp2Stream, headers: IncomingHttpHeaders) => void,
+) {
   const server = createServer();
   server.on("stream", answer);
   server.listen(0, "127.0.0.1");
@@ -24,6 +32,15 @@ async function discoverFrom(answer: (stream: ServerHttp2Stream) => void) {
   const discover = createDiscoverySender(() => createTransport({ uri, protocol: "h2" }), options);
   return await discover({ uri, secretUri: undefined, httpVersion: "h2", headers: [] });
 }
+
+test("a gateway gets the configured headers, and the name of the cluster", async () => {
+  const { body } = await discoverFrom((stream, headers) => {
+    stream.respond({ ":status": 200 });
+    stream.end(`${headers["x-api-key"]} ${headers["x-restate-cluster-name"]}`);
+  });
+
+  expect(Buffer.from(body).toString()).toBe("key localcluster");
+});
 
 test.each([
   ["gzip", gzipSync],

@@ -1,4 +1,4 @@
-import { revealHeaders } from "#base/secret";
+import { revealHeaders, type SecretHeader, withDefaultHeaders } from "#base/secret";
 import { urlPath } from "#base/url-path";
 import {
   type DeploymentId,
@@ -40,9 +40,15 @@ const CACHED_DEPLOYMENTS_MAX = 1000;
 export class AttemptRequestBuilder {
   readonly #clusterName: string;
   readonly #identity: RequestIdentitySigner | undefined;
+  readonly #defaultHeaders: readonly SecretHeader[];
   readonly #cache = new Map<DeploymentId, CachedDeployment>();
 
-  constructor(clusterName: string, identity: RequestIdentitySigner | undefined) {
+  constructor(
+    clusterName: string,
+    identity: RequestIdentitySigner | undefined,
+    defaultHeaders: readonly SecretHeader[] = [],
+  ) {
+    this.#defaultHeaders = defaultHeaders;
     this.#clusterName = clusterName;
     this.#identity = identity;
   }
@@ -84,12 +90,15 @@ export class AttemptRequestBuilder {
     const known = cached.headers.get(version);
     if (known !== undefined) return known;
     const contentType = invocationContentType(version);
-    const headers: readonly HeaderField[] = [
+    const own: readonly HeaderField[] = [
       ["content-type", contentType],
       ["accept", contentType],
       ["x-restate-cluster-name", this.#clusterName],
       ...revealHeaders(cached.deployment.additionalHeaders),
     ];
+    // Built-in deployments deliver events to third parties, who must not see these secrets.
+    const defaults = cached.deployment.isBuiltIn ? [] : this.#defaultHeaders;
+    const headers = withDefaultHeaders(own, defaults);
     cached.headers.set(version, headers);
     return headers;
   }

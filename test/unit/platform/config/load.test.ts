@@ -492,6 +492,20 @@ test("a dump names headers, and not what they prove", () => {
   expect(dumped).toContain('x-team = "***"\nauthorization = "***"');
 });
 
+test.each([
+  ['Host = "hush"', "sets this header itself"],
+  ['content-type = "hush"', "sets this header itself"],
+  ['x-key = "hush\\n"', "line break"],
+  ['"x-key: hush" = "a"', "not valid"],
+])("the request header %s is not sent, and the node says so", (line, reason) => {
+  const file = `[worker.invoker.additional-request-headers]\n${line}`;
+  const { configuration, notices } = load({ file });
+
+  expect(configuration.invoker.requests.headers).toEqual([]);
+  expect(notices).toMatchObject([{ message: expect.stringContaining(reason), weakens: true }]);
+  expect(JSON.stringify(notices)).not.toContain("hush");
+});
+
 test("what is dumped loads to the same configuration", () => {
   const file =
     'roles = ["worker"]\n[default-retry-policy]\nmax-attempts = "unlimited"\ninitial-interval = "1s 250ms"\n[tracing-headers]\na = "b"\n[raft]\nlease-margin = 0.3';

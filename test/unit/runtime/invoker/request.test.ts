@@ -1,6 +1,7 @@
 /** The request that starts an attempt: deployment, version, headers, state. */
 
 import { describe, expect, test } from "vitest";
+import { Secret } from "#base/secret";
 import { COMMAND_TYPES, invocationIdToBytes } from "#core/model/index";
 import { FakeNode, OBJECT } from "./fake-node.ts";
 import { startOf } from "./observations.ts";
@@ -35,6 +36,21 @@ describe("the request", () => {
     expect(new Uint8Array(startOf(node).id)).toEqual(invocationIdToBytes(id));
     expect(node.stream.sent.map(({ type }) => type)).toEqual([0, COMMAND_TYPES.input]);
     expect(node.stream.isEnded).toBe(false);
+  });
+
+  test.each([
+    ["a deployment", {}, [["x-gateway", "key"]]],
+    ["no built-in deployment, which would pass them to webhooks", { isBuiltIn: true }, []],
+  ] as const)("carries the node's headers to %s", (_, deployment, expected) => {
+    const headers = [
+      ["x-extra", new Secret("loses against the deployment's")],
+      ["x-gateway", new Secret("key")],
+    ] as const;
+    const node = new FakeNode({ headers });
+    node.schema.addDeployment(deployment);
+    node.invoke();
+
+    expect(node.stream.request.staticHeaders?.slice(3)).toEqual([["x-extra", "1"], ...expected]);
   });
 
   test("keeps its static headers between calls, so that they are encoded once", () => {
