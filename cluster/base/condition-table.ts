@@ -78,6 +78,16 @@ export const CLUSTER_CONDITIONS = {
     lastsMs: 5_000,
     alertAfter: "1m",
   },
+  REPLICATION_NOT_KEPT: {
+    component: "cluster",
+    severity: "warning",
+    meaning: "A majority of replicas is in fewer regions or zones than the replication asks for",
+    action:
+      "Run nodes in enough regions or zones, each with its location: replicas then move by " +
+      'themselves, unless they are frozen. Or ask for less with "stet config set --replication"',
+    lastsMs: 5_000,
+    alertAfter: "15m",
+  },
   CERTIFICATE_MISSING: {
     component: "cluster",
     severity: "warning",

@@ -2,33 +2,57 @@
 
 const COPIES_MAX = 16;
 
-export const REPLICATION_SYNTAX_HINT = `a count from 1 to ${COPIES_MAX}, or {zone: Z, node: N}`;
+const SCOPES = "{region: R, zone: Z, node: N}";
+
+export const REPLICATION_SYNTAX_HINT = `a count from 1 to ${COPIES_MAX}, or ${SCOPES}`;
 
 export interface ReplicationCopyCounts {
   readonly nodeCopies: number;
   readonly zoneCopies: number;
+  /** Missing if regions do not matter. */
+  readonly regionCopies?: number | undefined;
 }
 
-/** Reads `2`, `{node: 2}`, `{zone: 2, node: 3}` or `zone=2,node=3`; undefined for anything else. */
+/**
+ * Reads `2`, `{node: 2}`, `{region: 2, node: 3}` or `zone=2,node=3`; undefined for anything else. A
+ * count that is left out equals that of the next larger scope.
+ */
 export function parseReplicationSetting(text: string): ReplicationCopyCounts | undefined {
   const copies = readCopies(text.trim());
-  const zoneCopies = copies?.get("zone") ?? copies?.get("region") ?? 1;
-  const nodeCopies = copies?.get("node") ?? zoneCopies;
-  const isValid = zoneCopies >= 1 && nodeCopies >= zoneCopies && nodeCopies <= COPIES_MAX;
-  return copies !== undefined && isValid ? { nodeCopies, zoneCopies } : undefined;
+  if (copies === undefined) return undefined;
+  const regionCopies = copies.get("region") ?? 1;
+  const zoneCopies = copies.get("zone") ?? regionCopies;
+  const nodeCopies = copies.get("node") ?? zoneCopies;
+  const isValid =
+    zoneCopies >= 1 && nodeCopies >= zoneCopies && Math.max(nodeCopies, regionCopies) <= COPIES_MAX;
+  return isValid ? copyCountsOf({ nodeCopies, zoneCopies, regionCopies }) : undefined;
+}
+
+/** Picks the counts from a larger object. It omits a single region, as earlier versions do. */
+export function copyCountsOf(counts: ReplicationCopyCounts): ReplicationCopyCounts {
+  const { nodeCopies, zoneCopies, regionCopies = 1 } = counts;
+  return { nodeCopies, zoneCopies, ...(regionCopies > 1 && { regionCopies }) };
 }
 
 /** Formats a replication setting in a form that `parseReplicationSetting` accepts. */
-export function formatReplication({ nodeCopies, zoneCopies }: ReplicationCopyCounts): string {
-  return zoneCopies === 1 ? `{node: ${nodeCopies}}` : `{zone: ${zoneCopies}, node: ${nodeCopies}}`;
+export function formatReplication(counts: ReplicationCopyCounts): string {
+  const { nodeCopies, zoneCopies, regionCopies = 1 } = counts;
+  const regions = regionCopies === 1 ? "" : `region: ${regionCopies}, `;
+  const zones = zoneCopies === regionCopies ? "" : `zone: ${zoneCopies}, `;
+  return `{${regions}${zones}node: ${nodeCopies}}`;
+}
+
+/** Returns the region of a location, which is `region` or `region.zone`. */
+export function regionOf(location: string): string {
+  return location.split(".", 1)[0] as string;
 }
 
 function readCopies(text: string): ReadonlyMap<string, number> | undefined {
   if (/^\d+$/.test(text)) return new Map([["node", Number(text)]]);
-  const body = text.replace(/^\{(.*)\}$/, "$1");
+  const body = text.replace(/^\{(.*)\}$/s, "$1");
   const copies = new Map<string, number>();
   for (const part of body.split(",")) {
-    const match = /^\s*"?(node|zone|region)"?\s*[:=]\s*(\d+)\s*$/.exec(part);
+    const match = /^\s*"?(node|zone|region)"?\s*[:=]\s*\+?(\d+)(?:\.0*)?\s*$/.exec(part);
     if (match === null) return undefined;
     copies.set(match[1] as string, Number(match[2]));
   }

@@ -36,7 +36,7 @@ const NAME_ONLY = records([]);
  */
 const TABLE: Readonly<Record<ToolRpcServiceName, ToolRequestSpec>> = {
   "cluster.provision": {
-    ...records([], "partitionCount", "nodeCopies", "zoneCopies"),
+    ...records([], "partitionCount", "nodeCopies", "zoneCopies", "regionCopies"),
     hasDryRun: true,
   },
   "cluster.status": NAME_ONLY,
@@ -59,7 +59,10 @@ const TABLE: Readonly<Record<ToolRpcServiceName, ToolRequestSpec>> = {
   "partitions.unsafeRecover": records(["partitionId", "nodeId"], "survivors", "acceptDataLoss"),
   "partitions.rebuild": records(["partitionId", "nodeId"]),
   "config.get": NAME_ONLY,
-  "config.set": { ...records([], "nodeCopies", "zoneCopies", "force"), hasDryRun: true },
+  "config.set": {
+    ...records([], "nodeCopies", "zoneCopies", "regionCopies", "force"),
+    hasDryRun: true,
+  },
   "metadata.get": records(["name"]),
   "metadata.put": { ...records(["name", "version"]), hasDryRun: true, isLarge: true },
   "metadata.list": NAME_ONLY,

@@ -1,3 +1,4 @@
+import { copyCountsOf } from "#base/replication-text";
 import { ClusterError } from "#base/cluster-error";
 import { NOOP_CONDITIONS } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
@@ -40,6 +41,7 @@ export interface ProvisionRequest {
   readonly partitionCount?: number;
   readonly nodeCopies?: number;
   readonly zoneCopies?: number;
+  readonly regionCopies?: number | undefined;
   /** If true, the reply shows the settings that would be used, and nothing is created. */
   readonly isDryRun?: boolean;
 }
@@ -358,18 +360,20 @@ export function settingsOfNewCluster(
   const replication = options.defaultReplication ?? SINGLE_COPY;
   const partitionCount = request.partitionCount ?? options.partitionCount ?? PARTITION_COUNT;
   const nodeCopies = request.nodeCopies ?? replication.nodeCopies;
-  const zoneCopies =
-    request.zoneCopies ?? (request.nodeCopies === undefined ? replication.zoneCopies : 1);
+  const unnamed = request.nodeCopies === undefined ? replication : SINGLE_COPY;
+  const zoneCopies = request.zoneCopies ?? unnamed.zoneCopies;
+  const regionCopies = request.regionCopies ?? unnamed.regionCopies ?? 1;
   const isCountValid = Number.isSafeInteger(partitionCount) && partitionCount >= 1;
   if (!isCountValid || partitionCount > PARTITION_COUNT_MAX) {
     throw new ClusterError("INVALID_REQUEST", "A cluster has 1 to 65,535 partitions");
   }
-  if (!isCopyCount(nodeCopies) || !isCopyCount(zoneCopies) || zoneCopies > nodeCopies) {
+  if (![nodeCopies, zoneCopies, regionCopies].every(isCopyCount) || zoneCopies > nodeCopies) {
     throw new ClusterError("INVALID_REQUEST", "Replicas are whole numbers from 1 to 16");
   }
   const seedCount = otherSeedAddresses(options).length;
   const expectedNodes = seedCount === 0 ? 1 : Math.max(seedCount + 1, 2 * nodeCopies - 1);
-  return { partitionCount, nodeCopies, zoneCopies, expectedNodes };
+  const copies = copyCountsOf({ nodeCopies, zoneCopies, regionCopies });
+  return { partitionCount, ...copies, expectedNodes };
 }
 
 /**

@@ -1,3 +1,4 @@
+import { copyCountsOf } from "#base/replication-text";
 import type { ClusterOptions } from "../cluster-options.ts";
 import { type DataDirectory, FORMAT_VERSION } from "../membership/data-directory.ts";
 import {
@@ -69,8 +70,7 @@ export async function writeInitialMetadata(founder: InitialMetadataOptions): Pro
     buildNodeRegistration(options, directory),
   );
   if (seed !== undefined && placement === undefined) {
-    const { nodeCopies, zoneCopies } = settings;
-    const replication = { nodeCopies, zoneCopies };
+    const replication = copyCountsOf(settings);
     await writeRestoredMetadata(seed, metadata, { founder: record, replication });
   }
   const contents = encodeNodesDocument({

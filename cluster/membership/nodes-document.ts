@@ -45,6 +45,7 @@ export interface ProvisionedSettings {
   readonly partitionCount: number;
   readonly nodeCopies: number;
   readonly zoneCopies: number;
+  readonly regionCopies?: number | undefined;
   /** Number of nodes to wait for, briefly, before creating the first partition table. */
   readonly expectedNodes: number;
 }
@@ -83,6 +84,7 @@ const settings = preservingMessage<ProvisionedSettings>({
   nodeCopies: field(2, uint),
   zoneCopies: field(3, uint),
   expectedNodes: field(4, uint),
+  regionCopies: optional(5, uint),
 });
 
 const documentCodec = preservingMessage<NodesDocument>({

@@ -23,6 +23,15 @@ export interface MetadataMembers {
   readonly learners: readonly number[];
 }
 
+/** Judges sets of voters by their regions and zones. */
+export interface VoterSpread {
+  /** Lower is better. */
+  crowdingOf(nodeIds: readonly number[]): number;
+  isEnough(nodeIds: readonly number[]): boolean;
+}
+
+const ANY_SPREAD: VoterSpread = { crowdingOf: () => 0, isEnough: () => true };
+
 /**
  * The most voters in the metadata group. Five tolerate two failures, and more would slow down
  * writes.
@@ -35,11 +44,13 @@ const METADATA_VOTERS_MAX = 5;
  *
  * A current voter stays unless it is gone and a live node can replace it, or unless the first node
  * of its machine can take over. The first node is preferred because it is the last to be removed
- * from its machine.
+ * from its machine. A better `spread` also replaces a voter, and three nodes vote instead of five
+ * if only they are spread enough.
  */
 export function planMetadataMembers(
   nodes: readonly MetadataVoterCandidate[],
   voters: readonly number[],
+  spread = ANY_SPREAD,
 ): MetadataMembers {
   const machines = Map.groupBy(
     nodes.filter((node) => node.mayVote),
@@ -52,7 +63,16 @@ export function planMetadataMembers(
       lowestId(left) - lowestId(right),
   );
   const count = oddUpTo(Math.min(METADATA_VOTERS_MAX, byWorth.length));
-  const chosen = new Set(byWorth.slice(0, count).map((machine) => voterOf(machine, voters).nodeId));
+  const left = byWorth.map((machine) => voterOf(machine, voters));
+  const picked: number[] = [];
+  while (picked.length < count) {
+    const costs = left.map((node) =>
+      worth(node) < LIVE_WORTH ? Number.MAX_VALUE : spread.crowdingOf([...picked, node.nodeId]),
+    );
+    picked.push(...ids(left.splice(costs.indexOf(Math.min(...costs)), 1)));
+  }
+  const three = picked.slice(0, 3);
+  const chosen = new Set(!spread.isEnough(picked) && spread.isEnough(three) ? three : picked);
   return {
     voters: ids(nodes.filter(({ nodeId }) => chosen.has(nodeId))),
     learners: ids(nodes.filter(({ nodeId }) => !chosen.has(nodeId))),
@@ -71,11 +91,13 @@ function voterOf(
   return nodes.reduce((best, node) => (worth(node) > worth(best) ? node : best));
 }
 
+const LIVE_WORTH = 2;
+
 /** Ranks a node as a voter: current voters highest, then live nodes, and gone nodes lowest. */
 function worthOf(node: MetadataVoterCandidate, voters: readonly number[]): number {
   if (node.isGone) return 0;
   if (voters.includes(node.nodeId)) return 3;
-  return node.isAlive ? 2 : 1;
+  return node.isAlive ? LIVE_WORTH : 1;
 }
 
 function lowestId(nodes: readonly MetadataVoterCandidate[]): number {

@@ -45,7 +45,7 @@ export function targetMembershipVersion(
 }
 
 function metadataTarget(
-  { nodes: document }: ClusterDocuments,
+  { nodes: document, placement }: ClusterDocuments,
   { confState }: ReplicaStatus,
   liveness: NodeLiveness,
 ): TargetMembership | undefined {
@@ -58,6 +58,7 @@ function metadataTarget(
     isAlive: liveness.isAlive(record.nodeId),
     isGone: liveness.isGone(record),
   }));
-  const members = planMetadataMembers(nodes, confState.voters);
+  const spread = placement && voterSpreadOf(placement.replication, document.nodes);
+  const members = planMetadataMembers(nodes, confState.voters, spread);
   return { ...members, version: JSON.stringify(members) };
 }

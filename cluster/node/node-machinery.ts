@@ -142,6 +142,8 @@ export class NodeComponents {
       scheduler,
       logger,
       settings: placementSettingsOf(options.timing),
+      conditions: options.conditions,
+      defaultReplication: options.defaultReplication,
       isLeader: () => this.metadataReplica.isLeader && !host.isStopping(),
     });
   }

@@ -1,3 +1,4 @@
+import { copyCountsOf } from "#base/replication-text";
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { PartitionReplica } from "#partitioning";
@@ -48,6 +49,8 @@ import {
 } from "./table-editor.ts";
 
 const CALL_TIMEOUT_MS = 3_000;
+/** The first format whose partition table may have `regionCopies`. */
+const REGIONS_FORMAT = 6;
 
 /** Handles operators' calls about partitions and cluster-wide settings. */
 export class PartitionOperatorService {
@@ -84,6 +87,24 @@ export class PartitionOperatorService {
         reports,
         wantedCount,
       }),
+    );
+  }
+
+  /**
+   * Returns a warning if every node has a replica, but their majority is smaller than the
+   * replication. With fewer nodes than that, partitions count as under-replicated instead.
+   */
+  async describeSmallQuorum(): Promise<string | undefined> {
+    const document = await this.#options.cluster.metadata.get(PARTITION_TABLE_DOCUMENT);
+    if (document === undefined) return undefined;
+    const { replication } = decodePartitionTable(document.contents, document.version);
+    const { nodeCopies } = replication;
+    const count = oneNodePerMachine(this.#eligible()).length;
+    const quorum = Math.floor(voterCountFor(replication, count) / 2) + 1;
+    if (count < nodeCopies || quorum >= nodeCopies) return undefined;
+    return (
+      `Calls are confirmed once ${quorum} replicas have them: a replication of ${nodeCopies} ` +
+      `needs ${2 * nodeCopies - 1} ${nodesOrMachinesLabel(this.#eligible())}`
     );
   }
 
@@ -180,7 +201,7 @@ export class PartitionOperatorService {
     return {
       version,
       partitionCount: partitions.length,
-      replication,
+      replication: copyCountsOf(replication),
       weakness: weaknessOn(replication, eligible),
     };
   }
@@ -190,9 +211,15 @@ export class PartitionOperatorService {
    */
   async setConfig(request: OperatorRequestBody): Promise<ChangedConfigReply> {
     const nodeCopies = readWholeNumber(request, "nodeCopies");
-    const zoneCopies =
-      request["zoneCopies"] === undefined ? 1 : readWholeNumber(request, "zoneCopies");
-    const replication = { nodeCopies, zoneCopies };
+    const read = (name: string) =>
+      request[name] === undefined ? 1 : readWholeNumber(request, name);
+    const [zoneCopies, regionCopies] = [read("zoneCopies"), read("regionCopies")];
+    const replication = copyCountsOf({ nodeCopies, zoneCopies, regionCopies });
+    const storesRegions = this.#options.cluster.format >= REGIONS_FORMAT;
+    if (regionCopies > 1 && !storesRegions) {
+      const text = 'The replication can name regions after "stet cluster finish-upgrade"';
+      throw new ClusterError("REPLICATION_UNSATISFIABLE", text);
+    }
     const eligible = this.#eligible();
     const zones = oneNodePerMachine(eligible).map(({ location }) => location);
     const refusal = explainImpossibleReplication(
@@ -209,7 +236,9 @@ export class PartitionOperatorService {
       ? (await readPartitionTable(this.#options.cluster.metadata)).version
       : await editPartitionTable(this.#options.cluster.metadata, (table) => ({
           ...table,
-          replication,
+          // An explicit count keeps `withConfiguredRegions` from overriding the operator.
+          replication:
+            storesRegions && zoneCopies > 1 ? { regionCopies: 1, ...replication } : replication,
         }));
     const weakness = weaknessOn(replication, eligible);
     return { version, replication, weakness };

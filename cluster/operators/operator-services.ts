@@ -159,6 +159,7 @@ export class OperatorServices {
         learners: metadataLeader.learners,
       },
       partitions: await this.#partitions.rows(reports),
+      smallQuorum: await this.#partitions.describeSmallQuorum(),
       format: cluster.format,
       ...(await describeProgram?.()),
     };

@@ -153,6 +153,8 @@ export interface StatusReply {
       }
     | undefined;
   readonly partitions: readonly PartitionReply[];
+  /** A warning, if a commit takes fewer nodes than the replication names. */
+  readonly smallQuorum?: string | undefined;
   /**
    * The storage format in which the nodes write. Missing from versions that write only
    * `BASELINE_FORMAT_VERSION`.

@@ -1,4 +1,5 @@
 import type { Clock, ScheduledCall, Scheduler } from "#base/clock";
+import type { Conditions } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Logger } from "#base/logger";
 import { delayAlignedToSecondMs } from "#base/next-second";
@@ -17,6 +18,7 @@ import {
   type PlacementSettings,
   toPlacementNode,
 } from "./decide.ts";
+import { findUnkeptReplication, withConfiguredRegions } from "./failure-domains.ts";
 import { NodeHealthTracker } from "./node-health-log.ts";
 import { NODE_REPORT_SERVICE, type NodeReport } from "./node-report.ts";
 import {
@@ -26,6 +28,7 @@ import {
 } from "./partition-table-codec.ts";
 import { type PlacementTable, routingTableOf } from "./placement-table.ts";
 import type { LeaderTransfer } from "./plan-leaders.ts";
+import type { Replication } from "./replication.ts";
 
 /** The node-to-node service that makes a partition's leader transfer its leadership. */
 export const TRANSFER_LEADER_SERVICE = "cluster.transfer-leader";
@@ -53,6 +56,9 @@ export interface PlacementControllerOptions {
   readonly scheduler: Scheduler;
   readonly logger: Logger;
   readonly settings: PlacementControllerSettings;
+  readonly conditions?: Conditions | undefined;
+  /** The replication in this node's configuration. */
+  readonly defaultReplication?: Replication | undefined;
   /** True while this node leads the metadata group. */
   isLeader(): boolean;
 }
@@ -180,11 +186,12 @@ export class PlacementController {
 
   /** Runs one round, and returns true if it has changed the partition table. */
   async #round(): Promise<boolean> {
-    const { metadata, membership, clock, settings } = this.#options;
+    const { metadata, membership, clock, settings, conditions } = this.#options;
     const nowMs = clock.monotonicMs();
     this.#health.observe(membership.nodes());
     if (!this.#options.isLeader()) {
       this.#ledSinceMs = undefined;
+      conditions?.clear("REPLICATION_NOT_KEPT");
       return false;
     }
     if (this.#ledSinceMs === undefined) {
@@ -195,12 +202,18 @@ export class PlacementController {
     const nodesDocument = await metadata.get(NODES_DOCUMENT);
     if (nodesDocument === undefined) return false;
     const tableDocument = await metadata.get(PARTITION_TABLE_DOCUMENT);
-    const table =
+    const stored =
       tableDocument && decodePartitionTable(tableDocument.contents, tableDocument.version);
+    const table = stored && withConfiguredRegions(stored, this.#options.defaultReplication);
+    const nodes = decodeNodesDocument(nodesDocument.contents);
+    conditions?.replace(
+      "REPLICATION_NOT_KEPT",
+      table ? findUnkeptReplication(table, nodes.nodes) : [],
+    );
     const reports = table === undefined ? [] : await requestLiveNodeReports(this.#options);
     const isBalancing = this.#isBalancingDue(nowMs);
     const decision = decidePlacement({
-      nodes: decodeNodesDocument(nodesDocument.contents),
+      nodes,
       table,
       reports,
       health: (nodeId) => this.#health.of(nodeId),
@@ -209,7 +222,12 @@ export class PlacementController {
       isBalancing,
     });
     if (isBalancing) this.#balancedAtMs = nowMs;
-    return this.#carryOut(decision, nodesDocument.version);
+    // Regions from the configuration are not stored, since the cluster's format may not have them.
+    const next = decision.table && {
+      ...decision.table,
+      ...(stored && { replication: stored.replication }),
+    };
+    return this.#carryOut({ ...decision, table: next }, nodesDocument.version);
   }
 
   #isBalancingDue(nowMs: number): boolean {

@@ -1,3 +1,4 @@
+import { copyCountsOf } from "#base/replication-text";
 import { machineOf } from "../membership/machines.ts";
 import {
   mayHoldReplicas,
@@ -119,7 +120,7 @@ export function toPlacementNode(
  */
 function planFirstTable(input: PlacementRoundInput): PlacementTable | undefined {
   const { nodes: document, settings, ledForMs } = input;
-  const { partitionCount, nodeCopies, zoneCopies, expectedNodes } = document.settings;
+  const { partitionCount, expectedNodes } = document.settings;
   const nodes = document.nodes.map((node) => toPlacementNode(node, input));
   const able = nodes.filter((node) => node.isEligible && node.isAlive);
   if (able.length === 0) return undefined;
@@ -127,7 +128,7 @@ function planFirstTable(input: PlacementRoundInput): PlacementTable | undefined 
   return planInitialTable({
     partitionCount,
     nodes: able,
-    replication: { nodeCopies, zoneCopies },
+    replication: copyCountsOf(document.settings),
   });
 }
 

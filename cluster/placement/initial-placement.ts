@@ -21,7 +21,7 @@ export function planInitialTable(input: InitialPlacementInput): PlacementTable {
   const partitions: PartitionPlacement[] = [];
   for (let partitionId = 0; partitionId < partitionCount; partitionId++) {
     const rotation = partitionId;
-    const nodes = chooseNodes({ count, candidates, taken: [], loads, rotation });
+    const nodes = chooseNodes({ count, replication, candidates, taken: [], loads, rotation });
     for (const node of nodes) loads.add(node, 1);
     // Initial replicas use their node's id as replica id. Later replicas get ids that were never
     // used.

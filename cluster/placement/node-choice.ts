@@ -1,3 +1,6 @@
+import { regionOf } from "#base/replication-text";
+import type { Replication } from "./replication.ts";
+
 export interface PlacementNode {
   readonly nodeId: number;
   /** Failure domain; nodes without one share the empty zone. */
@@ -72,6 +75,7 @@ export function machineCount(nodes: readonly PlacementNode[]): number {
 /** The input of `chooseNodes`, which picks nodes for a partition. */
 export interface NodeSelectionInput {
   readonly count: number;
+  readonly replication: Replication;
   readonly candidates: readonly PlacementNode[];
   /** Nodes that already hold a replica of the partition and keep it. */
   readonly taken: readonly PlacementNode[];
@@ -85,7 +89,8 @@ export interface NodeSelectionInput {
 
 /**
  * Picks nodes one by one, each on a different machine. It prefers the zone with the fewest replicas
- * of the partition, and then the node with the fewest replicas overall.
+ * of the partition, and then the node with the fewest replicas overall. If the replication names
+ * regions, the region with the fewest replicas comes before both.
  */
 export function chooseNodes(choice: NodeSelectionInput): PlacementNode[] {
   const { candidates, loads, rotation, count } = choice;
@@ -94,10 +99,13 @@ export function chooseNodes(choice: NodeSelectionInput): PlacementNode[] {
     node,
     rank: (((index - rotation) % size) + size) % size,
   }));
+  const spansRegions = (choice.replication.regionCopies ?? 1) > 1;
+  const regions = new ReplicaCounts<string>();
   const zones = new ReplicaCounts<string>();
   const machines = new Set<string>();
   const chosen: PlacementNode[] = [];
   const take = ({ zone, machine }: PlacementNode): void => {
+    if (spansRegions) regions.add(regionOf(zone), 1);
     zones.add(zone, 1);
     machines.add(machine);
   };
@@ -112,6 +120,8 @@ export function chooseNodes(choice: NodeSelectionInput): PlacementNode[] {
   return chosen;
 
   function isBetter(left: Candidate, right: Candidate): boolean {
+    const byRegion = regions.of(regionOf(left.node.zone)) - regions.of(regionOf(right.node.zone));
+    if (byRegion !== 0) return byRegion < 0;
     const byZone = zones.of(left.node.zone) - zones.of(right.node.zone);
     if (byZone !== 0) return byZone < 0;
     const byLoad = loads.compare(left.node, right.node);

@@ -51,6 +51,7 @@ const replica = preservingMessage<PartitionReplica>({
 const replication = preservingMessage<Replication>({
   nodeCopies: field(1, uint),
   zoneCopies: field(2, uint),
+  regionCopies: optional(3, uint),
 });
 
 const placement = preservingMessage<PartitionPlacement>({

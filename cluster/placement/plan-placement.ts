@@ -1,4 +1,5 @@
 import { isSameSet } from "#base/same-set";
+import { crowdingOf, isSpreadEnough } from "./failure-domains.ts";
 import {
   chooseNodes,
   machineCount,
@@ -44,8 +45,11 @@ export interface PlacementInput {
  * Plans the next change of the partition table, or returns `undefined` if there is nothing to do.
  *
  * It drops leaving replicas that their group has removed, replaces replicas on dead and drained
- * nodes, adds missing replicas and removes surplus ones. If none of that is needed, it balances
- * replicas across nodes. Only a few partitions change per node at a time. A replica on a dead node
+ * nodes, adds missing replicas and removes surplus ones. If none of that is needed, it spreads
+ * replicas over the regions and zones that the replication asks for, and then balances them across
+ * nodes.
+ *
+ * Only a few partitions change per node at a time. A replica on a dead node
  * is removed only if a live node replaces it, because fewer replicas never help.
  */
 export function planPlacement(input: PlacementInput): PlacementTable | undefined {
@@ -105,6 +109,7 @@ class Planner {
       const pruned = this.#prune(partition, group);
       if (!pruned.isPlacementFrozen && this.#voterCount > 0) this.#improve(pruned, group);
     }
+    if (this.#changed.size === 0) this.#spread();
     if (this.#changed.size === 0) this.#fillEvenly();
     if (this.#changed.size === 0) return undefined;
     const partitions = table.partitions.map(
@@ -158,6 +163,7 @@ class Planner {
     const taken = new Set(allReplicas(partition).map(({ nodeId }) => nodeId));
     const chosen = chooseNodes({
       count,
+      replication: this.#input.table.replication,
       candidates: this.#eligible.filter((node) => node.isAlive && !taken.has(node.nodeId)),
       taken: this.#known(kept),
       loads: this.#loads,
@@ -218,6 +224,35 @@ class Planner {
   }
 
   /**
+   * Moves one replica of each partition whose majority fits into too few regions or zones, such as
+   * after a lost zone has come back. Every move lowers the crowding, and balancing never raises it,
+   * so the moves end.
+   */
+  #spread(): void {
+    const { table, groups } = this.#input;
+    const living = this.#eligible.filter(({ isAlive }) => isAlive);
+    for (const partition of table.partitions) {
+      const nodeIds = partition.replicas.map(({ nodeId }) => nodeId);
+      if (isSpreadEnough(table.replication, this.#zonesOf(nodeIds))) continue;
+      const group = groups.get(partition.partitionId);
+      if (!group || partition.isPlacementFrozen || !isPlacementSettled(partition, group)) continue;
+      const moves = nodeIds.flatMap((from) => {
+        const others = nodeIds.filter((nodeId) => nodeId !== from);
+        const machines = new Set(this.#known(others).map(({ machine }) => machine));
+        return living
+          .filter(({ machine }) => !machines.has(machine))
+          .map((to) => ({ from, to, others, crowding: this.#crowding([...others, to.nodeId]) }));
+      });
+      const [best] = moves.sort(
+        (left, right) => left.crowding - right.crowding || this.#loads.compare(left.to, right.to),
+      );
+      if (best === undefined || best.crowding >= this.#crowding(nodeIds)) continue;
+      const { from, to, others } = best;
+      if (this.#hasCapacity([from, to.nodeId])) this.#change(partition, [...others, to.nodeId]);
+    }
+  }
+
+  /**
    * Moves replicas from the most loaded nodes to the least loaded. Runs only if no other change was
    * planned.
    */
@@ -263,7 +298,9 @@ class Planner {
       if (!nodeIds.includes(from.nodeId) || nodeIds.includes(to.nodeId)) return false;
       const others = nodeIds.filter((nodeId) => nodeId !== from.nodeId);
       if (this.#known(others).some(({ machine }) => machine === to.machine)) return false;
-      return this.#zoneCount([...others, to.nodeId]) >= this.#zoneCount(nodeIds);
+      const moved = [...others, to.nodeId];
+      if (this.#crowding(moved) > this.#crowding(nodeIds)) return false;
+      return this.#zoneCount(moved) >= this.#zoneCount(nodeIds);
     });
     const isLedThere = ({ partitionId }: PartitionPlacement) =>
       groups.get(partitionId)?.leaderNode === from.nodeId;
@@ -319,6 +356,14 @@ class Planner {
   }
 
   #zoneCount(nodeIds: readonly number[]): number {
-    return new Set(nodeIds.map((nodeId) => this.#zoneOf(nodeId))).size;
+    return new Set(this.#zonesOf(nodeIds)).size;
+  }
+
+  #zonesOf(nodeIds: readonly number[]): string[] {
+    return nodeIds.map((nodeId) => this.#zoneOf(nodeId));
+  }
+
+  #crowding(nodeIds: readonly number[]): number {
+    return crowdingOf(this.#input.table.replication, this.#zonesOf(nodeIds));
   }
 }

@@ -1,3 +1,4 @@
+import { regionOf } from "#base/replication-text";
 import type { NodesOrMachinesLabel } from "../membership/machines.ts";
 
 /**
@@ -8,10 +9,12 @@ export interface Replication {
   /** The number of nodes that must store a record before it is committed. It is at least 1. */
   readonly nodeCopies: number;
   /**
-   * The number of zones that the eligible nodes must span when an operator changes the replication.
-   * Placement always spreads replicas over as many zones as it can.
+   * The number of zones that a committed record should be in. `failure-domains.ts` says when that
+   * holds.
    */
   readonly zoneCopies: number;
+  /** The same for regions. If it is missing, regions do not matter. */
+  readonly regionCopies?: number | undefined;
 }
 
 /** A single replica, which tolerates no failure. */
@@ -35,16 +38,20 @@ export function voterCountFor({ nodeCopies }: Replication, eligibleCount: number
 
 /** Returns the reason why the hosts cannot provide this replication, or `undefined` if they can. */
 export function explainImpossibleReplication(
-  { nodeCopies, zoneCopies }: Replication,
+  { nodeCopies, zoneCopies, regionCopies = 1 }: Replication,
   zonesOfEligibleHosts: readonly string[],
   hosts: NodesOrMachinesLabel = "nodes",
 ): string | undefined {
-  if (!isCount(nodeCopies) || !isCount(zoneCopies) || zoneCopies > nodeCopies) {
+  if (![nodeCopies, zoneCopies, regionCopies].every(isCount) || zoneCopies > nodeCopies) {
     return `replicas are whole numbers from 1 to ${COPIES_MAX}, and zones not more than nodes`;
   }
   const count = zonesOfEligibleHosts.length;
   if (count < nodeCopies) {
     return `${nodeCopies} replicas need as many ${hosts} that may hold them; there are ${count}`;
+  }
+  const regions = new Set(zonesOfEligibleHosts.map(regionOf)).size;
+  if (regions < regionCopies) {
+    return `replicas in ${regionCopies} regions need nodes in as many; there are ${regions}`;
   }
   const zoneCount = new Set(zonesOfEligibleHosts).size;
   if (zoneCount >= zoneCopies) return undefined;

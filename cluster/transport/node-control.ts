@@ -5,6 +5,7 @@
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import {
+  copyCountsOf,
   formatReplication,
   parseReplicationSetting,
   REPLICATION_SYNTAX_HINT,
@@ -93,10 +94,11 @@ export async function handleProvisionCluster(
     // Restate configures replication separately for partitions and logs, and the first never lowers
     // the second. Stet has one setting, so use the larger value.
     const ofLogs = copies ?? (await ask({ isDryRun: true }));
-    copies = {
+    copies = copyCountsOf({
       nodeCopies: Math.max(ofLogs.nodeCopies, ofPartitions.nodeCopies),
       zoneCopies: Math.max(ofLogs.zoneCopies, ofPartitions.zoneCopies),
-    };
+      regionCopies: Math.max(ofLogs.regionCopies ?? 1, ofPartitions.regionCopies ?? 1),
+    });
   }
   const created = await ask({ isDryRun, partitionCount, ...copies });
   const replication = { text: formatReplication(created) };

@@ -49,8 +49,8 @@ export function findProblems(status: StatusReply): ClusterProblems {
 }
 
 /** Returns the nodes' notices: conditions that may need action, but leave the cluster healthy. */
-export function findNotices({ nodes }: StatusReply): readonly ClusterProblem[] {
-  return mergeFindings(
+export function findNotices({ nodes, smallQuorum }: StatusReply): readonly ClusterProblem[] {
+  const ofNodes = mergeFindings(
     nodes.flatMap((node) =>
       ((node.isAlive && node.report?.notices) || []).map((notice) => ({
         node,
@@ -59,6 +59,9 @@ export function findNotices({ nodes }: StatusReply): readonly ClusterProblem[] {
       })),
     ),
   );
+  if (smallQuorum === undefined) return ofNodes;
+  const action = 'Add nodes, or ask for less with "stet config set --replication"';
+  return [{ message: smallQuorum, action }, ...ofNodes];
 }
 
 /** Formats problems as indented lines, each followed by its action on a separate line. */

@@ -1,3 +1,8 @@
+import {
+  formatReplication,
+  parseReplicationSetting,
+  REPLICATION_SYNTAX_HINT,
+} from "#base/replication-text";
 import { duration, folderNameSetting, integer, list, settingCodec, text, toggle } from "./leaf.ts";
 import { listenerShape } from "./listener-section.ts";
 import { secret } from "./secret-leaf.ts";
@@ -20,63 +25,19 @@ const nodeId = settingCodec("a node id from 1, such as 3 or N3", (value) => {
   return Number(match[1]);
 });
 
-/** The number of copies that must be durable before a record is committed. */
-export interface ReplicationValue {
-  readonly nodeCopies: number;
-  /** Zones over which the copies are spread; 1 when zones do not matter. */
-  readonly zoneCopies: number;
-}
-
-const COPIES_MAX = 16;
-
-/**
- * The codec for a replication factor: `2`, `{node: 2}` or `{zone: 2, node: 3}`. Regions count as
- * zones.
- */
+/** The codec for a replication: `2`, or `{region: 2, node: 3}` as a text or a table. */
 const replication = settingCodec(
-  `a whole number from 1 to ${COPIES_MAX}, or {zone: Z, node: N}`,
-  (value): ReplicationValue => {
-    const expected = new ValueError(
-      `a count from 1 to ${COPIES_MAX}, or {zone: Z, node: N}`,
-      value,
-    );
-    const copies = readCopies(value);
-    if (copies === undefined) throw expected;
-    const zoneCopies = copies.get("zone") ?? copies.get("region") ?? 1;
-    const nodeCopies = copies.get("node") ?? zoneCopies;
-    const isValid = nodeCopies >= zoneCopies && zoneCopies >= 1 && nodeCopies <= COPIES_MAX;
-    if (!isValid) throw expected;
-    return { nodeCopies, zoneCopies };
+  REPLICATION_SYNTAX_HINT,
+  (value) => {
+    const isTable = typeof value === "object" && value !== null;
+    const parts = isTable ? Object.entries(value).map((entry) => entry.join(":")) : [value];
+    const copies = parseReplicationSetting(parts.join(","));
+    if (copies === undefined) throw new ValueError(REPLICATION_SYNTAX_HINT, value);
+    return copies;
   },
-  ({ nodeCopies, zoneCopies }) =>
-    zoneCopies === 1 ? nodeCopies : `{zone: ${zoneCopies}, node: ${nodeCopies}}`,
+  (copies) =>
+    copies.zoneCopies === 1 && !copies.regionCopies ? copies.nodeCopies : formatReplication(copies),
 );
-
-/**
- * Reads the number of copies per node, zone or region, from a number, a table, or either as a
- * string.
- */
-function readCopies(value: unknown): ReadonlyMap<string, number> | undefined {
-  if (typeof value === "object" && value !== null) return asCounts(Object.entries(value));
-  const text = String(value).trim();
-  if (/^\d+$/.test(text)) return asCounts([["node", text]]);
-  const body = /^\{(.*)\}$/.exec(text)?.[1];
-  return body === undefined
-    ? undefined
-    : asCounts(body.split(",").map((part) => part.split(/[:=]/)));
-}
-
-function asCounts(parts: readonly (readonly unknown[])[]): ReadonlyMap<string, number> | undefined {
-  const counts = new Map<string, number>();
-  for (const [scope, count, ...rest] of parts) {
-    const name = String(scope).trim().replaceAll('"', "");
-    const number = Number(count);
-    const isKnown = ["node", "zone", "region"].includes(name);
-    if (!isKnown || rest.length > 0 || !Number.isSafeInteger(number)) return undefined;
-    counts.set(name, number);
-  }
-  return counts;
-}
 
 /**
  * The root-level keys for this node's identity, data folder, start and stop, and for the cluster
@@ -153,7 +114,9 @@ export const nodeShape = {
     .describe(
       "On how many nodes of a new cluster a record has to be durable before it counts. 2 " +
         "survives the loss of one node and needs three nodes; 3 survives the loss of two and " +
-        'needs five. Change it later with "stet config set --replication".',
+        'needs five. Two regions or zones need nodes in three, each with its location; "stet ' +
+        'cluster health" says if they are not kept. Change it later with "stet config set ' +
+        '--replication".',
     ),
   "initialization-timeout": duration()
     .default(300_000)

@@ -74,7 +74,10 @@ async function reportExisting(
   const isOther =
     (request.partitionCount ?? partitionCount) !== partitionCount ||
     (request.nodeCopies ?? replication.nodeCopies) !== replication.nodeCopies ||
-    (request.zoneCopies ?? replication.zoneCopies) !== replication.zoneCopies;
+    (request.zoneCopies ?? replication.zoneCopies) !== replication.zoneCopies ||
+    // Clusters of 0.4.0 have stored their regions as zones.
+    (request.regionCopies !== undefined &&
+      request.regionCopies !== (replication.regionCopies ?? replication.zoneCopies));
   const present = `${partitionCount} partitions and replication ${formatReplication(replication)}`;
   if (isOther) {
     const text = `The cluster exists already, with ${present}. "stet config set" changes replicas`;

@@ -531,8 +531,13 @@ describe("cluster keys", () => {
     ['"{node: 2}"', { nodeCopies: 2, zoneCopies: 1 }],
     ["{ zone = 2, node = 3 }", { nodeCopies: 3, zoneCopies: 2 }],
     ['"{zone: 2, node: 3}"', { nodeCopies: 3, zoneCopies: 2 }],
+    ["{ region = 2, node = 2 }", { nodeCopies: 2, zoneCopies: 2, regionCopies: 2 }],
+    ['"{region: 2, zone: 3, node: 5}"', { nodeCopies: 5, zoneCopies: 3, regionCopies: 2 }],
   ])("default-replication = %s", (text, expected) => {
-    const { configuration } = load({ file: `default-replication = ${text}\n` });
+    const { configuration, values } = load({ file: `default-replication = ${text}\n` });
+    expect(load({ file: dumpConfiguration(values) }).values["default-replication"]).toEqual(
+      expected,
+    );
     expect(configuration.node.defaultReplication).toEqual(expected);
   });
 

@@ -1,0 +1,88 @@
+// Regions and zones of a replication: placement keeps them where it can, and reports the rest.
+import { expect, test } from "vitest";
+import { parseReplicationSetting } from "#base/replication-text";
+import {
+  findUnkeptReplication,
+  withConfiguredRegions,
+} from "../../../../cluster/placement/failure-domains.ts";
+import { planInitialTable } from "../../../../cluster/placement/initial-placement.ts";
+import {
+  decodePartitionTable,
+  encodePartitionTable,
+} from "../../../../cluster/placement/partition-table-codec.ts";
+import type { Replication } from "../../../../cluster/placement/replication.ts";
+import { PlacementModel, placementNodes } from "./placement-model.ts";
+
+const parse = (text: string) => parseReplicationSetting(text) as Replication;
+
+function clusterOf(replication: string, locations: string): PlacementModel {
+  const zones = locations.split(",");
+  const nodes = placementNodes(zones.length, zones);
+  const table = planInitialTable({ partitionCount: 6, nodes, replication: parse(replication) });
+  return new PlacementModel(decodePartitionTable(encodePartitionTable(table), 1), nodes);
+}
+
+function reportOf({ table, nodes }: PlacementModel): string {
+  const records = nodes.map(({ nodeId, zone }) => ({ nodeId, location: zone }));
+  return findUnkeptReplication(table, records)[0]?.detail ?? "kept";
+}
+
+/** The first two letters of the locations of each partition's replicas, without duplicates. */
+function regionsOf({ table, nodes }: PlacementModel): string[] {
+  const regions = table.partitions.map(({ replicas }) =>
+    replicas.map(({ nodeId }) => nodes[nodeId - 1]?.zone.slice(0, 2)).sort(),
+  );
+  return [...new Set(regions.map(String))];
+}
+
+test("each partition gets a replica in every region, and balancing leaves it there", () => {
+  const cluster = clusterOf("{region: 2, node: 2}", "eu.a,eu.b,eu.c,us.a,us.b,ap.a");
+  expect(regionsOf(cluster)).toEqual(["ap,eu,us"]);
+
+  cluster.converge();
+
+  expect([regionsOf(cluster), reportOf(cluster)]).toEqual([["ap,eu,us"], "kept"]);
+});
+
+test.each([
+  ["{region: 2, node: 2}", "eu.a,eu.b,us.a,us.b", "6 of 6 partitions .* only 1 region; .* in 3"],
+  ["{region: 2, node: 2}", "eu.a,us.a", "kept"],
+  ["{region: 2, node: 3}", "eu.a,eu.b,us.a,us.b,ap.a", "kept"],
+  ["{region: 2, zone: 3}", "eu.a,eu.a,us.a,us.b,ap.a", "only 2 zones; 3 zones need nodes in 5"],
+  ["{zone: 2, node: 2}", "eu.a,eu.b,eu.c", "kept"],
+  ["{zone: 2, node: 2}", "eu.a,eu.a,eu.a", "only 1 zone"],
+  ["{zone: 2, node: 2}", "eu.a,eu.b,", "only 1 zone"],
+  ["{zone: 2, node: 2}", ",,", "only 1 zone"],
+  ["2", ",,", "kept"],
+])("%s on nodes in %j: %s", (replication, locations, expected) => {
+  const cluster = clusterOf(replication, locations);
+  cluster.converge();
+
+  expect(reportOf(cluster)).toMatch(new RegExp(expected));
+});
+
+test.each(["{zone: 2}", "{region: 2}"])("%s is reported while a third is lost", (replication) => {
+  const cluster = clusterOf(replication, "eu,eu,us,us,ap");
+  cluster.change(5, { isAlive: false, isGone: true });
+  cluster.converge();
+  expect(reportOf(cluster)).toContain("6 of 6 partitions");
+
+  cluster.change(5, { isAlive: true, isGone: false });
+  cluster.converge();
+
+  expect([regionsOf(cluster), reportOf(cluster)]).toEqual([["ap,eu,us"], "kept"]);
+  expect(cluster.changesSeen).toBeLessThanOrEqual(2);
+});
+
+test("a cluster of 0.4.0 takes its regions from the configuration, unless overruled", () => {
+  const cluster = clusterOf("{zone: 2, node: 2}", "eu.a,eu.b,us.a");
+  const { table } = cluster;
+  const configured = parse("{region: 2, node: 2}");
+  const decided = { ...table, replication: { ...table.replication, regionCopies: 1 } };
+
+  cluster.table = withConfiguredRegions(table, configured);
+
+  expect(reportOf(cluster)).toContain("only 1 region");
+  expect(withConfiguredRegions(decided, configured)).toBe(decided);
+  expect(withConfiguredRegions(table, parse("{region: 2, node: 3}"))).toBe(table);
+});
