@@ -98,6 +98,11 @@ export async function serve(
   stopOnDefect(logger);
   logWarnings(logger);
   if (former !== undefined) conditions.report("DATA_IN_FORMER_PLACE", { detail: former });
+  // With several nodes on a machine, the first one reports for all.
+  const unkept = (machinePart?.index ?? 1) === 1 ? notices.filter(({ weakens }) => weakens) : [];
+  for (const { key, message } of unkept) {
+    conditions.report("SETTING_NOT_KEPT", { setting: key, detail: message });
+  }
   const link = machinePart && new ParentProcessLink();
   const stopped = link?.stopped ?? stopSignal(logger, companion);
   if (link === undefined) {

@@ -3,6 +3,7 @@ import { mayVoteOnMetadata, type NodeRecord } from "../membership/nodes-document
 import { planMetadataMembers } from "../metadata/plan-voters.ts";
 import type { ReplicaStatus } from "../multiraft/replica-status.ts";
 import type { ClusterDocuments } from "../placement/cluster-documents.ts";
+import { voterSpreadOf } from "../placement/failure-domains.ts";
 import { findPlacement } from "../placement/placement-table.ts";
 import type { TargetMembership } from "../placement/raft-group-controller.ts";
 import { METADATA_GROUP } from "../placement/replica-locations.ts";

@@ -7,8 +7,14 @@
 import type { ConditionFinding } from "#base/conditions";
 import { plural } from "#base/plural";
 import { formatReplication, regionOf } from "#base/replication-text";
+import type { VoterSpread } from "../metadata/plan-voters.ts";
 import type { PlacementTable } from "./placement-table.ts";
 import type { Replication } from "./replication.ts";
+
+interface LocatedNode {
+  readonly nodeId: number;
+  readonly location: string;
+}
 
 interface Scope {
   readonly name: "region" | "zone";
@@ -70,6 +76,19 @@ export function crowdingOf(replication: Replication, locations: readonly string[
   return score;
 }
 
+/** Spreads the voters of the metadata as replicas are, so that it survives the same losses. */
+export function voterSpreadOf(
+  replication: Replication,
+  nodes: readonly LocatedNode[],
+): VoterSpread {
+  const locations = new Map(nodes.map(({ nodeId, location }) => [nodeId, location]));
+  const locate = (nodeIds: readonly number[]) => nodeIds.map((id) => locations.get(id) ?? "");
+  return {
+    crowdingOf: (nodeIds) => crowdingOf(replication, locate(nodeIds)),
+    isEnough: (nodeIds) => isSpreadEnough(replication, locate(nodeIds)),
+  };
+}
+
 /**
  * Adds the regions of the configuration to a table whose replication came from it. Up to 0.4.0, a
  * new cluster stored its regions as zones.
@@ -87,7 +106,7 @@ export function withConfiguredRegions(
 /** Describes the largest scope in which some partitions do not keep the table's replication. */
 export function findUnkeptReplication(
   { replication, partitions }: PlacementTable,
-  nodes: readonly { readonly nodeId: number; readonly location: string }[],
+  nodes: readonly LocatedNode[],
 ): ConditionFinding[] {
   for (const { name, copies, domainOf } of scopesOf(replication)) {
     const domains = new Map(nodes.map(({ nodeId, location }) => [nodeId, domainOf(location)]));

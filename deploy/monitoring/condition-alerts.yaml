@@ -65,6 +65,13 @@ groups:
         annotations:
           summary: "{{ $labels.node_name }}: Two nodes cannot reach each other, and talk through a third one"
           description: "Look at the network between them: each has to reach the other at its advertised-address; until then calls take longer, and need the node between"
+      - alert: StetReplicationNotKept
+        expr: max by (cluster_name, node_name) (stet_condition{code="REPLICATION_NOT_KEPT"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.node_name }}: A majority of replicas is in fewer regions or zones than the replication asks for"
+          description: 'Run nodes in enough regions or zones, each with its location: replicas then move by themselves, unless they are frozen. Or ask for less with "stet config set --replication"'
       - alert: StetReplicaBehind
         expr: max by (cluster_name, node_name) (stet_condition{code="REPLICA_BEHIND"}) > 0
         for: 5m

@@ -1,9 +1,11 @@
 // Every key that is accepted reaches what puts a node together, or is listed as having no effect,
 // so that nobody sets one in vain without being told.
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
 import { expect, test } from "vitest";
+import { hasNoEffect, IGNORED_KEYS } from "#platform/config/foreign-keys";
 import { KNOWN_KEYS } from "#platform/config/schema";
-import { hasNoEffect, KEYS_WITHOUT_EFFECT } from "#platform/config/without-effect";
-import { readSources } from "./source-files.ts";
+import { ROOT, readSources } from "./source-files.ts";
 
 const FIELD = /^ {2}readonly ([a-zA-Z0-9]+)\??:/gm;
 /** These take one value. */
@@ -34,5 +36,18 @@ test("every key becomes a value of the configuration, or is listed as without ef
   const unread = [...KNOWN_KEYS.keys()].filter((key) => !isRead(key));
 
   expect(unread.filter((key) => !hasNoEffect(key))).toEqual(WITHOUT_CHOICE);
-  expect(KEYS_WITHOUT_EFFECT.filter((key) => !KNOWN_KEYS.has(key))).toEqual([]);
+});
+
+test.each([
+  ["refused", "Refused settings"],
+  ["weakens", "Settings that Stet does not keep"],
+  ["differs", "Settings with other behaviour"],
+])("each key of the kind %s has a row under %j in the manual", (impact, heading) => {
+  const page = readFileSync(join(ROOT, "docs/differences.md"), "utf8");
+  const section = page.split(/^#+ /m).find((text) => text.startsWith(`${heading}\n`)) ?? "";
+  const firstCells = section.match(/^\| [^|]+/gm)?.join() ?? "";
+  const keys = IGNORED_KEYS.filter((row) => row.impact === impact).flatMap((row) => row.keys);
+
+  expect(keys).not.toEqual([]);
+  expect(keys.filter((key) => !firstCells.includes(`\`${key}\``))).toEqual([]);
 });

@@ -300,6 +300,13 @@ export const CONDITION_KINDS = {
     lastsMs: 30_000,
     alertAfter: "10m",
   },
+  SETTING_NOT_KEPT: {
+    component: "process",
+    severity: "notice",
+    meaning: "The node does less than a setting asks for",
+    action:
+      'Replace or remove the setting, and restart the node: see "Settings" in docs/differences.md',
+  },
   DATA_IN_FORMER_PLACE: {
     component: "log",
     severity: "warning",

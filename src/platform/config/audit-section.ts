@@ -10,7 +10,8 @@ export const auditSection = z
       .optional()
       .describe(
         "Record changes, refusals and accesses to payloads. When unset, the nodes do so as soon " +
-          "as the cluster has tokens.",
+          "as the admin port requires a sign-in: with tokens, an identity provider, " +
+          "admin.certificate-roles, or --production.",
       ),
     "include-calls": toggle()
       .default(false)

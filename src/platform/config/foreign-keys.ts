@@ -1,162 +1,28 @@
-/**
- * Restate keys that Stet accepts but ignores, with the reason. They never prevent a start, since
- * charts and test harnesses set them. Each is reported once.
- *
- * A name also covers all keys below it, so that a table such as a retry policy needs one entry.
- * `loud` reasons are logged as warnings, because the user expects an effect that does not happen.
- */
-export interface IgnoredKeys {
-  readonly reason: string;
-  readonly loud: boolean;
-  readonly keys: ReadonlySet<string>;
+/** Judges the keys that Stet does not use as written: former spellings and unsupported settings. */
+import { parseByteSize } from "./byte-size.ts";
+import { parseDurationMs } from "./duration.ts";
+import type { Setting } from "./layers.ts";
+import { findKnownKey } from "./schema.ts";
+import {
+  type Impact,
+  UNSUPPORTED_SETTINGS,
+  type UnsupportedSettings,
+} from "./unsupported-settings.ts";
+import { ValueError } from "./value-error.ts";
+
+/** A row of `UNSUPPORTED_SETTINGS`, with its keys parsed. */
+export interface IgnoredKeys extends Omit<UnsupportedSettings, "keys"> {
+  readonly keys: readonly string[];
+  readonly harmlessValues?: ReadonlyMap<string, readonly string[]>;
 }
 
-const MESSAGES = words(`
-  metadata-update-interval metadata-fetch-from-peer-timeout
-  network-error-retry-policy hlc-max-drift
-  gossip-tick-interval gossip-failure-threshold gossip-num-peers gossip-fd-stability-threshold
-  gossip-suspect-interval gossip-loneliness-threshold gossip-extras-exchange-frequency
-  gossip-time-skew-threshold
-  networking.connect-timeout networking.handshake-timeout networking.connect-retry-policy
-  networking.http2-keep-alive-interval networking.http2-keep-alive-timeout
-  networking.http2-adaptive-window networking.disable-compression
-  networking.data-stream-window-size networking.fabric-memory-limit
-  metadata-client.path
-  metadata-client.connect-timeout metadata-client.keep-alive-interval
-  metadata-client.keep-alive-timeout metadata-client.backoff-policy
-  metadata-client.message-size-limit
-  metadata-server.auto-join metadata-server.status-update-interval
-  metadata-server.log-trim-threshold metadata-server.request-queue-length
-  admin.heartbeat-interval worker.data-service-memory-limit
-  worker.shuffle.inflight-memory-budget worker.shuffle.request-batch-size
-  worker.shuffle.connection-retry-policy
-  ingress.ingestion.inflight-memory-budget ingress.ingestion.request-batch-size
-  ingress.ingestion.connection-retry-policy ingress.ingestion-api.max-window-size
-  ingress.ingestion-api.max-concurrent-streams
-`);
-
-const OTHER_DESIGN = words(`
-  bifrost.record-cache-memory-size bifrost.record-size-limit bifrost.append-retry-min-interval
-  bifrost.append-retry-max-interval bifrost.auto-recovery-interval bifrost.seal-retry-interval
-  bifrost.disable-auto-improvement bifrost.read-retry-policy
-  bifrost.replicated-loglet.maximum-inflight-records bifrost.replicated-loglet.rpc-timeout
-  bifrost.replicated-loglet.store-timeout bifrost.replicated-loglet.sequencer-inactivity-timeout
-  bifrost.replicated-loglet.readahead-records bifrost.replicated-loglet.read-batch-size
-  bifrost.replicated-loglet.readahead-trigger-ratio
-  worker.internal-queue-length worker.durability-mode worker.trim-delay-interval
-  worker.invoker.in-memory-queue-length-limit worker.invoker.tmp-dir
-  worker.invoker.http2-initial-max-send-streams worker.use-multi-db-layout
-  worker.cleanup-max-in-flight-purges worker.vqueue-metadata-cache-size
-  ingress.http2-keep-alive-interval ingress.http2-keep-alive-timeout
-  bifrost.local.writer-batch-commit-count bifrost.local.writer-batch-commit-duration
-  storage-high-priority-bg-threads storage-low-priority-bg-threads default-thread-pool-size
-  default-thread-stack-size admin.query-engine.query-parallelism tracing-json-path
-  disable-config-sql-table log-server.write-batch-commit-count
-  log-server.write-batch-commit-bytes
-  experimental-enable-invoker-yield experimental-enable-migrate-scoped-tables
-  experimental-enable-kafka-scope experimental-enable-vqueues-migration-skip-completed
-  experimental-enable-schema-bilrost-encoding experimental-enable-scoped-promise-table-migration
-  experimental-enable-scoped-state-table-migration experimental-enable-vqueue-obsolete-cleanup
-  experimental-enable-vqueues-async-refill experimental-enable-invocation-source-ingestion
-  experimental-enable-inconsistent-state-mutation-cleanup
-`);
-
-/** Keys that Restate has removed in some version, but that old charts and tools still set. */
-const REMOVED = words(`
-  admin.log-trim-check-interval admin.log-trim-threshold
-  worker.experimental-partition-driven-log-trimming worker.invoker.retry-policy
-  metadata-store-client metadata-store-address metadata-server.type
-  bifrost.replicated-loglet.default-log-replication
-  bifrost.replicated-loglet.sequencer-retry-policy
-  bifrost.replicated-loglet.log-server-retry-policy
-  bifrost.replicated-loglet.log-server-rpc-timeout
-  rocksdb-max-background-jobs log-server.rocksdb-max-wal-size
-  log-server.rocksdb-max-background-flushes num-partitions-to-share-memory-budget
-  http-keep-alive-options worker.storage.persist-lsn-interval
-  worker.storage.persist-lsn-threshold
-  tokio-console-bind-address rocksdb-write-stall-threshold rocksdb-enable-stall-on-memory-limit
-  worker.storage.rocksdb-max-background-jobs bifrost.local.rocksdb-max-background-jobs
-  metadata-server.rocksdb-max-background-jobs log-server.rocksdb-max-background-jobs
-  worker.storage.num-partitions-to-share-memory-budget
-  admin.metadata-sync-interval admin.log-tail-update-interval
-  admin.query-engine.pgsql-bind-address ingress.experimental-feature-enable-separate-ingress-role
-  networking.outbound-queue-length networking.num-concurrent-connections
-  log-server.writer-batch-commit-count log-server.incoming-network-queue-length
-  experimental-kafka-batch-ingestion experimental-shuffler-batch-ingestion
-`);
-
-const NOT_YET = words(`
-  worker.invoker.invocation-throttling
-  worker.invoker.action-throttling admin.query-engine.rate-limiting
-  ingress.detailed-request-metrics
-  experimental-enable-preflight-signal-recording
-  experimental-enable-preflight-invocation-termination-retention
-  experimental-enable-gcp-workload-identity-federation
-`);
-
-/**
- * Storage settings that Restate accepts at the root and in the section of each of its databases.
- */
-const SHARED_STORAGE_KNOBS = words(`
-  rocksdb-block-size rocksdb-compaction-readahead-size rocksdb-disable-direct-io-for-reads
-  rocksdb-disable-direct-io-for-flush-and-compactions rocksdb-disable-statistics
-  rocksdb-statistics-level rocksdb-disable-auto-compactions rocksdb-disable-wal-compression
-  rocksdb-disable-l0-l1-compression rocksdb-log-level rocksdb-log-keep-file-num
-  rocksdb-log-max-file-size rocksdb-memory-budget rocksdb-memory-ratio
-  rocksdb-disable-auto-memory-reclaimer rocksdb-disable-compact-on-deletion
-  rocksdb-compact-on-deletions-window rocksdb-compact-on-deletions-count
-  rocksdb-compact-on-deletions-ratio rocksdb-compact-on-deletions-min-sst-file-size
-  rocksdb-max-background-flushes rocksdb-max-background-compactions rocksdb-max-sub-compactions
-  rocksdb-max-file-size rocksdb-writable-file-max-buffer-size rocksdb-l0-num-compaction-trigger
-  rocksdb-max-write-rate-per-second rocksdb-high-priority-threads rocksdb-low-priority-threads
-  rocksdb-high-priority-bg-threads rocksdb-bg-threads rocksdb-perf-level rocksdb-wal-dir
-  rocksdb-write-rate-limiter-mode rocksdb-disable-wal rocksdb-disable-wal-fsync
-  rocksdb-enable-blob-separation rocksdb-partition-sst-by-log rocksdb-partition-sst-by-loglet
-  rocksdb-disable-whole-key-filtering rocksdb-enable-l6-filters
-`);
-
-const STORAGE_SECTIONS = [
-  "",
-  "worker.storage.",
-  "log-server.",
-  "metadata-server.",
-  "bifrost.local.",
-];
-
-export const IGNORED_KEYS: readonly IgnoredKeys[] = [
-  {
-    reason: "messages between parts and nodes go another way here, which needs no tuning",
-    loud: false,
-    keys: new Set(MESSAGES),
-  },
-  {
-    reason: "it tunes a part of Restate that Stet does not have",
-    loud: false,
-    keys: new Set(OTHER_DESIGN),
-  },
-  {
-    reason: "Restate has removed it",
-    loud: true,
-    keys: new Set(REMOVED),
-  },
-  {
-    reason: "the storage of Stet does not expose it",
-    loud: false,
-    keys: new Set(
-      STORAGE_SECTIONS.flatMap((section) => SHARED_STORAGE_KNOBS.map((knob) => section + knob)),
-    ),
-  },
-  {
-    reason: "this version does not support it yet",
-    loud: true,
-    keys: new Set(NOT_YET),
-  },
-  {
-    reason: "no usage data is ever sent",
-    loud: false,
-    keys: new Set(["disable-telemetry"]),
-  },
-];
+export const IGNORED_KEYS: readonly IgnoredKeys[] = UNSUPPORTED_SETTINGS.map((row) => {
+  const entries = words(row.keys).map((word) => {
+    const [key = "", values] = word.split("=");
+    return [key, values?.split("|") ?? []] as const;
+  });
+  return { ...row, keys: entries.map(([key]) => key), harmlessValues: new Map(entries) };
+});
 
 /** Maps former or misplaced spellings of keys to the current keys. */
 export const RENAMED_KEYS: ReadonlyMap<string, string> = new Map([
@@ -179,14 +45,127 @@ export const RENAMED_KEYS: ReadonlyMap<string, string> = new Map([
   `).map((key): [string, string] => [key, `worker.invoker.${key}`]),
 ]);
 
-/** Finds why a key is ignored; `undefined` for keys that are unknown or used. */
+/** Storage settings that the section of each of Restate's databases used to take. */
+const STORAGE_KNOB = new RegExp(
+  "^((worker|worker\\.storage|log-server|metadata-server|bifrost\\.local)\\.)?" +
+    "(always-commit-in-background|rocksdb-(write-buffer-size|max-total-wal-size|" +
+    "batch-wal-flushes|max-open-files|max-successive-merges))$",
+);
+
+/** Names that were spelled with underscores until 0.9, and have dashes today. */
+const RESPELLED = new RegExp(
+  "^(aws_(profile|assume_role_external_id)|" +
+    "worker\\.invoker\\.((abort|inactivity)_timeout|message_size_(limit|warning)))$",
+);
+
+/** The node's reaction to an unsupported setting. */
+export interface Verdict {
+  readonly impact: Impact;
+  /** The setting's key, or that of its table if the whole table is unsupported. */
+  readonly key: string;
+  readonly message: string;
+}
+
+/** The other settings that the user has given. */
+export interface OtherSettings {
+  /** True if the key, or any key below it, is set. */
+  isSet(key: string): boolean;
+  read(key: string): unknown;
+}
+
+/** Finds the row that covers all values of a key; `undefined` for keys that are unknown or used. */
 export function findIgnoredKey(key: string): IgnoredKeys | undefined {
+  return findRow(key)?.row;
+}
+
+/** True for a key that the schema has, but that nothing reads. */
+export function hasNoEffect(key: string): boolean {
+  return findKnownKey(key) !== undefined && findRow(key) !== undefined;
+}
+
+/** Returns the verdict on an unsupported setting; `undefined` if its key is unknown or used. */
+export function judgeSetting(setting: Setting, others: OtherSettings): Verdict | undefined {
+  const match = findMatch(setting);
+  if (match === undefined) return undefined;
+  const { row, name } = match;
+  const { successor, reason, risk, advice } = row;
+  // A table, such as a retry policy, gets one message. It names the key as the user wrote it.
+  const key = row.impact === "refused" ? setting.key : setting.key.slice(0, name.length);
+  const noEffect = `"${key}" has no effect`;
+  if (row.harmlessValues?.get(name)?.some((value) => isSameValue(setting.value, value))) {
+    return { impact: "none", key, message: `${noEffect}: Stet does not read it` };
+  }
+  if (successor !== undefined && others.isSet(successor)) {
+    return { impact: "obsolete", key, message: `${noEffect}: "${successor}" replaces it` };
+  }
+  const fault = successor === undefined ? "is not supported" : "has no effect";
+  const instead = typeof advice === "function" ? advice(others.read) : advice;
+  const parts = [
+    row.impact === "refused" ? `"${key}" (${setting.origin}) ${fault}` : noEffect,
+    reason && `: ${reason}`,
+    risk && `, so ${risk}`,
+    successor && `. Set "${successor}" instead`,
+    instead && `. ${instead}`,
+  ];
+  return { impact: row.impact, key, message: parts.join("") };
+}
+
+interface Match {
+  readonly row: IgnoredKeys;
+  /** The key of the row that matches. */
+  readonly name: string;
+}
+
+function findMatch({ key, value }: Setting): Match | undefined {
+  const row = IGNORED_KEYS.find(
+    ({ keys, only }) => only !== undefined && keys.includes(key) && only(value),
+  );
+  if (row !== undefined) return { row, name: key };
+  return findRow(key) ?? (findKnownKey(key) === undefined ? findFormerSpelling(key) : undefined);
+}
+
+function findRow(key: string): Match | undefined {
   for (let end = key.length; end > 0; end = key.lastIndexOf(".", end - 1)) {
     const name = key.slice(0, end);
-    const ignored = IGNORED_KEYS.find(({ keys }) => keys.has(name));
-    if (ignored !== undefined) return ignored;
+    const row = IGNORED_KEYS.find(({ keys, only }) => only === undefined && keys.includes(name));
+    if (row !== undefined) return { row, name };
   }
   return undefined;
+}
+
+/** Recognizes the spellings and sections of Restate's earlier versions. */
+function findFormerSpelling(written: string): Match | undefined {
+  // Restate versions before 0.9 use underscores, and so do some release notes.
+  const key = written.replaceAll("_", "-");
+  if (RESPELLED.test(written)) {
+    const successor = key.includes(".") ? key : `worker.invoker.${key}`;
+    return { row: { impact: "differs", keys: [], successor }, name: key };
+  }
+  const respelled = findRow(key);
+  if (respelled !== undefined && respelled.row.impact !== "none") return respelled;
+  const moved = key
+    .replace(/^metadata-store\./, "metadata-server.")
+    .replace(/^worker\.(?=rocksdb-)/, "worker.storage.");
+  // The release notes of Restate 1.7 put experimental flags under `common`, which no version reads.
+  const flag = /^common\.(experimental-.*)/.exec(key)?.[1];
+  const isFlag = flag !== undefined && (findKnownKey(flag) ?? findRow(flag)) !== undefined;
+  if (!isFlag && findRow(moved) === undefined && !STORAGE_KNOB.test(moved)) return undefined;
+  const reason = "it is a setting of Restate that Stet does not have";
+  return { row: { impact: "obsolete", keys: [], reason }, name: key };
+}
+
+/** Compares as texts, sizes and durations, so that `32.0 MiB` equals `32MiB`. */
+function isSameValue(value: unknown, text: string): boolean {
+  if (typeof value === "object") return false;
+  if (String(value) === text) return true;
+  return [parseByteSize, parseDurationMs].some((parse) => {
+    try {
+      return parse(value) === parse(text);
+    } catch (error) {
+      if (error instanceof ValueError) return false;
+      throw error;
+    }
+  });
 }
 
 function words(text: string): string[] {

@@ -3,8 +3,14 @@ import type { StetConfiguration } from "./configuration.ts";
 import { toConfiguration } from "./configuration.ts";
 import { ConfigurationError } from "./configuration-error.ts";
 import { NO_CONFIGURATION_FILE, readConfigurationFile } from "./configuration-file.ts";
-import { findIgnoredKey, IGNORED_KEYS, RENAMED_KEYS } from "./foreign-keys.ts";
-import { judgeFormerKey } from "./former-keys.ts";
+import {
+  hasNoEffect,
+  IGNORED_KEYS,
+  judgeSetting,
+  type OtherSettings,
+  RENAMED_KEYS,
+  type Verdict,
+} from "./foreign-keys.ts";
 import { inheritSettings, noticesOfClampedValues } from "./inherit.ts";
 import type { LeafKeyPredicate, Setting } from "./layers.ts";
 import { readEnvironmentLayer, readFileLayer, readFlagLayer } from "./layers.ts";
@@ -16,7 +22,6 @@ import { noticesOfUnsentHeaders } from "./request-headers.ts";
 import type { FileValues } from "./schema.ts";
 import { fileSchema, findKnownKey, KNOWN_KEYS } from "./schema.ts";
 import { suggestKey } from "./suggestion.ts";
-import { hasNoEffect } from "./without-effect.ts";
 
 /** Everything the configuration is read from; nothing else is consulted. */
 export interface ConfigurationSources extends ConfigurationContext {
@@ -107,7 +112,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
     ...noticesOfHidden(sorted.used),
     ...noticesOfRoles(values),
     ...noticesOfUnsentHeaders(values.worker.invoker["additional-request-headers"]),
-    ...noticesWithoutEffect(sorted.used, values, sources),
+    ...noticesWithoutEffect(sorted.unread, values, sources),
   ];
   return { configuration: toConfiguration(values, sources.autoThreads), values, notices, omitted };
 }
@@ -190,20 +195,22 @@ function noticesOfHidden(used: ReadonlyMap<string, Setting>): ConfigurationNotic
     .map(({ key }) => ({ level: "warn", key, message: `"${key}" ${text}` }));
 }
 
-/**
- * Warns about settings that have no effect in this version, unless they have their default value.
- */
+/** Reports the keys of the schema that nothing reads, unless they have their default value. */
 function noticesWithoutEffect(
-  used: ReadonlyMap<string, Setting>,
+  unread: ReadonlyMap<string, Verdict>,
   values: FileValues,
   surroundings: ConfigurationContext,
 ): ConfigurationNotice[] {
-  const keys = [...used.keys()].filter(hasNoEffect);
-  if (keys.length === 0) return [];
+  if (unread.size === 0) return [];
   const defaults = inheritSettings(fileSchema.parse({}), surroundings);
-  return keys
-    .filter((key) => printAt(values, key) !== printAt(defaults, key))
-    .map((key) => ({ level: "warn", key, message: `"${key}" has no effect in this version` }));
+  return [...unread.values()]
+    .filter(({ key }) => printAt(values, key) !== printAt(defaults, key))
+    .map(toNotice);
+}
+
+function toNotice({ impact, key, message }: Verdict): ConfigurationNotice {
+  const level = impact === "none" ? "info" : "warn";
+  return { level, key, message, ...(impact === "weakens" && { weakens: true }) };
 }
 
 function printAt(values: FileValues, key: string): string {
@@ -215,6 +222,8 @@ function printAt(values: FileValues, key: string): string {
 interface SortedKeys {
   /** The last setting of every key that the schema knows. */
   readonly used: ReadonlyMap<string, Setting>;
+  /** The verdicts on those of them that have no effect. */
+  readonly unread: ReadonlyMap<string, Verdict>;
   readonly notices: ConfigurationNotice[];
   readonly problems: string[];
 }
@@ -223,34 +232,39 @@ function sortKeys(settings: readonly Setting[]): SortedKeys {
   const used = new Map<string, Setting>();
   const notices = new Map<string, ConfigurationNotice>();
   const problems: string[] = [];
-  const isSet = (key: string) =>
-    settings.some((each) => {
-      const isPreset = each.variable?.startsWith(PRESET_PREFIX) === true;
-      return !isPreset && `${rename(each, new Map()).key}.`.startsWith(`${key}.`);
-    });
+  const unread = new Map<string, Verdict>();
+  const others: OtherSettings = {
+    isSet: (key) =>
+      settings.some((each) => {
+        const isPreset = each.variable?.startsWith(PRESET_PREFIX) === true;
+        return !isPreset && `${rename(each, new Map()).key}.`.startsWith(`${key}.`);
+      }),
+    read: (key) => settings.findLast((each) => each.key === key)?.value,
+  };
   for (const written of settings) {
     const setting = rename(written, notices);
     const { key } = setting;
-    const ignored = findIgnoredKey(key);
-    const former = judgeFormerKey(setting, isSet);
-    if (former?.level === "refuse") {
-      problems.push(former.message);
-    } else if (former !== undefined) {
-      notices.set(key, { level: former.level, key, message: former.message });
+    const verdict = judgeSetting(setting, others);
+    if (verdict?.impact === "refused") {
+      // A later layer may override the value of a supported key.
+      const isOverridden = findKnownKey(key) !== undefined && others.read(key) !== setting.value;
+      if (!isOverridden) problems.push(verdict.message);
+    } else if (verdict !== undefined && hasNoEffect(key)) {
+      // The schema still checks and prints such a value.
+      used.set(key, setting);
+      unread.set(key, verdict);
+    } else if (verdict !== undefined) {
+      notices.set(verdict.key, toNotice(verdict));
     } else if (isProxyForOtherPrograms(setting)) {
       const message = `${setting.origin} names no HTTP proxy and is ignored`;
       notices.set(key, { level: "warn", key, message });
     } else if (findKnownKey(key) !== undefined || isTableKey(key)) {
       used.set(key, setting);
-    } else if (ignored !== undefined) {
-      const level = ignored.loud ? "warn" : "info";
-      const message = `"${key}" has no effect: ${ignored.reason}`;
-      notices.set(key, { level, key, message });
     } else {
       refuse(setting, notices, problems);
     }
   }
-  return { used, notices: [...notices.values()], problems };
+  return { used, unread, notices: [...notices.values()], problems };
 }
 
 function rename(setting: Setting, notices: Map<string, ConfigurationNotice>): Setting {
@@ -288,7 +302,9 @@ function refuse(
 
 function* suggestions(): Iterable<string> {
   yield* KNOWN_KEYS.keys();
-  for (const { keys } of IGNORED_KEYS) yield* keys;
+  for (const { keys, impact, successor } of IGNORED_KEYS) {
+    if (impact !== "obsolete" && successor === undefined) yield* keys;
+  }
 }
 
 /**

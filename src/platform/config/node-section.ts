@@ -30,8 +30,9 @@ const replication = settingCodec(
   REPLICATION_SYNTAX_HINT,
   (value) => {
     const isTable = typeof value === "object" && value !== null;
-    const parts = isTable ? Object.entries(value).map((entry) => entry.join(":")) : [value];
-    const copies = parseReplicationSetting(parts.join(","));
+    // In a variable, the counts of a table are texts.
+    const written = isTable ? JSON.stringify(value).replaceAll('"', "") : String(value);
+    const copies = parseReplicationSetting(written);
     if (copies === undefined) throw new ValueError(REPLICATION_SYNTAX_HINT, value);
     return copies;
   },

@@ -63,13 +63,6 @@ export interface KnownKey {
 /** The placeholder for section names that operators choose, as in `identity-providers.company`. */
 const EXAMPLE = "company";
 
-const TABLES = new Set([
-  "tracing-headers",
-  "worker.invoker.additional-request-headers",
-  "admin.certificate-roles",
-  `identity-providers.${EXAMPLE}.roles`,
-]);
-
 /** Every key of the schema by its dotted name, in the order of the sections. */
 export const KNOWN_KEYS: ReadonlyMap<string, KnownKey> = new Map(
   collectKeys(fileSchema, "").map((known) => [known.key, known]),
@@ -89,7 +82,7 @@ function collectKeys(schema: z.ZodType, prefix: string): KnownKey[] {
   if (shape === undefined) {
     const description = schema.description ?? "";
     const accepted = describeAcceptedValues(schema);
-    return [{ key: prefix, description, accepted, isTable: TABLES.has(prefix) }];
+    return [{ key: prefix, description, accepted, isTable: accepted.startsWith("a table of") }];
   }
   return Object.entries(shape).flatMap(([name, field]) =>
     collectKeys(field, prefix === "" ? name : `${prefix}.${name}`),

@@ -1,4 +1,5 @@
 import { SERVER_FLAGS } from "#cli/server-flags";
+import { hasNoEffect } from "#platform/config/foreign-keys";
 import { INHERITED_LISTENER_KEYS, inheritSettings } from "#platform/config/inherit";
 import { invocationShape } from "#platform/config/invocation-section";
 import { WELL_KNOWN_VARIABLES } from "#platform/config/layers";
@@ -6,7 +7,6 @@ import { DEFAULT_PORT_NUMBERS, resolveListener } from "#platform/config/listener
 import { nodeShape } from "#platform/config/node-section";
 import { fileSchema, KNOWN_KEYS, type KnownKey } from "#platform/config/schema";
 import { telemetryShape } from "#platform/config/telemetry-section";
-import { hasNoEffect } from "#platform/config/without-effect";
 import { sentence, table, wrap } from "./markdown.ts";
 
 const INTRODUCTION = `# Configuration
@@ -64,7 +64,8 @@ const GROUPS: readonly (readonly [title: string, contains: (key: string) => bool
 
 const WITHOUT_EFFECT = `## Without effect
 
-Stet accepts these keys, so that files for Restate work, but they have no effect in this version.`;
+Stet accepts these keys, so that files for Restate work, but they have no effect in this version.
+[Differences to Restate](differences.md#settings) says what to use instead.`;
 
 const DEFAULTS = fileSchema.encode(
   inheritSettings(fileSchema.parse({}), { hostName: "the host name" }),
@@ -81,7 +82,8 @@ export function configurationPage(): string {
     const members = byGroup.get(index) ?? [];
     return members.length === 0 ? [] : [`## ${title}`, ...members.map(printKey)];
   });
-  const others = keys.filter(({ key }) => hasNoEffect(key));
+  // Restate has no section `raft`, so no user looks for those keys.
+  const others = keys.filter(({ key }) => hasNoEffect(key) && !key.startsWith("raft."));
   return [INTRODUCTION, firstKeys(), ...groups, WITHOUT_EFFECT, ...others.map(printKey)].join(
     "\n\n",
   );

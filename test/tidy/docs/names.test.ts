@@ -2,6 +2,7 @@
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
+import { findIgnoredKey } from "#platform/config/foreign-keys";
 import { KNOWN_KEYS } from "#platform/config/schema";
 import { ROOT } from "../source-files.ts";
 
@@ -33,7 +34,11 @@ test("keys of the configuration", () => {
   };
   const pattern = new RegExp(`^(?:${[...sections].join("|")})\\.[a-z]`);
 
-  expect(findUnknown(pattern, isKnown)).toEqual([]);
+  // Only the page of differences names keys that Stet does not have.
+  const unknown = findUnknown(pattern, isKnown).filter(
+    (line) => findIgnoredKey(line.replace("docs/differences.md: ", "")) === undefined,
+  );
+  expect(unknown).toEqual([]);
 });
 
 test("metrics", () => {

@@ -19,9 +19,12 @@ describe("replication", () => {
     ["{zone: 2, node: 3}", 3, 2],
     ['{"zone": 2, "node": 3}', 3, 2],
     ["zone=2,node=5", 5, 2],
-    ["{region: 2}", 2, 2],
   ])("%s is read", (text, nodeCopies, zoneCopies) => {
     expect(parseReplication(text)).toEqual({ nodeCopies, zoneCopies });
+  });
+
+  test("regions are kept apart from zones", () => {
+    expect(parseReplication("region=2")).toEqual({ nodeCopies: 2, zoneCopies: 2, regionCopies: 2 });
   });
 
   test.each(["", "0", "17", "-1", "{rack: 2}", "{zone: 3, node: 2}", "two", "{node: 2"])(

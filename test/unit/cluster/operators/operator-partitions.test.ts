@@ -12,9 +12,9 @@ import { findPlacement } from "../../../../cluster/placement/placement-table.ts"
 import { placementNodes } from "../placement/placement-model.ts";
 
 /** Operators' calls on a stored table whose partitions have no leader: no node reports one. */
-function leaderless() {
+function leaderless(nodeCount = 2) {
   const replication = { nodeCopies: 2, zoneCopies: 1 };
-  const nodes = placementNodes(2);
+  const nodes = placementNodes(nodeCount);
   let contents = encodePartitionTable(planInitialTable({ partitionCount: 4, nodes, replication }));
   let version = 1;
   const metadata = {
@@ -29,6 +29,7 @@ function leaderless() {
   const members = nodes.map(({ nodeId }) => ({
     nodeId,
     nodeName: `n${nodeId}`,
+    location: "",
     roles: ["worker", "log-server"],
     workerState: "active",
     storageState: "read-write",
@@ -37,6 +38,15 @@ function leaderless() {
   const partitions = new PartitionOperatorService({ cluster } as unknown as OperatorServiceOptions);
   return { partitions, table: () => decodePartitionTable(contents, version) };
 }
+
+test("operators are told when a commit takes fewer nodes than the replication names", async () => {
+  const { partitions } = leaderless(3);
+  expect(await partitions.describeSmallQuorum()).toBeUndefined();
+
+  await partitions.setConfig({ nodeCopies: 3 });
+
+  expect(await partitions.describeSmallQuorum()).toMatch(/once 2 replicas .* needs 5 nodes/);
+});
 
 test("a leader is pinned while its partition has none; only a transfer needs one", async () => {
   const { partitions, table } = leaderless();

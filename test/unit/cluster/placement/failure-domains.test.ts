@@ -1,8 +1,10 @@
 // Regions and zones of a replication: placement keeps them where it can, and reports the rest.
 import { expect, test } from "vitest";
 import { parseReplicationSetting } from "#base/replication-text";
+import { planMetadataMembers } from "../../../../cluster/metadata/plan-voters.ts";
 import {
   findUnkeptReplication,
+  voterSpreadOf,
   withConfiguredRegions,
 } from "../../../../cluster/placement/failure-domains.ts";
 import { planInitialTable } from "../../../../cluster/placement/initial-placement.ts";
@@ -72,6 +74,21 @@ test.each(["{zone: 2}", "{region: 2}"])("%s is reported while a third is lost", 
 
   expect([regionsOf(cluster), reportOf(cluster)]).toEqual([["ap,eu,us"], "kept"]);
   expect(cluster.changesSeen).toBeLessThanOrEqual(2);
+});
+
+test.each([
+  ["{region: 2}", "eu,eu,eu,eu,us,us,ap", [1, 2, 5, 6, 7]],
+  ["{region: 2}", "eu,eu,eu,us,ap", [1, 4, 5]],
+  ["2", "eu,eu,eu,eu,us,us,ap", [1, 2, 3, 4, 5]],
+])("with %s on nodes in %s, the metadata has the voters %j", (replication, text, expected) => {
+  const nodes = text.split(",").map((location, i) => ({
+    ...{ nodeId: i + 1, location, machine: `m${i}` },
+    ...{ isFirst: true, mayVote: true, isAlive: true, isGone: false },
+  }));
+  const spread = voterSpreadOf(parse(replication), nodes);
+
+  expect(planMetadataMembers(nodes, [1, 2, 3, 4, 5], spread).voters).toEqual(expected);
+  expect(planMetadataMembers(nodes, expected, spread).voters).toEqual(expected);
 });
 
 test("a cluster of 0.4.0 takes its regions from the configuration, unless overruled", () => {

@@ -436,9 +436,12 @@ describe("keys of the original", () => {
   });
 
   test("are in one list only", () => {
-    const ignored = IGNORED_KEYS.flatMap(({ keys }) => [...keys]);
+    const ignored = IGNORED_KEYS.flatMap(({ keys }) => keys);
+    const rows = IGNORED_KEYS.filter(({ only, reason }) => !only && !reason?.includes("storage"));
+    const listed = rows.flatMap(({ keys }) => keys);
 
-    expect(ignored.filter((key) => KNOWN_KEYS.has(key) || RENAMED_KEYS.has(key))).toEqual([]);
+    expect(listed.filter((key, index) => listed.indexOf(key) !== index)).toEqual([]);
+    expect(ignored.filter((key) => RENAMED_KEYS.has(key))).toEqual([]);
     expect([...RENAMED_KEYS.keys()].filter((key) => KNOWN_KEYS.has(key))).toEqual([]);
   });
 });
@@ -446,7 +449,7 @@ describe("keys of the original", () => {
 test("every key has a sentence that describes it, and every flag sets a key", () => {
   const silent = [...KNOWN_KEYS.values()].filter(({ description }) => !description.endsWith("."));
   const known = (key: string): boolean =>
-    KNOWN_KEYS.has(key) || IGNORED_KEYS.some(({ keys }) => keys.has(key));
+    KNOWN_KEYS.has(key) || IGNORED_KEYS.some(({ keys }) => keys.includes(key));
 
   expect(silent.map(({ key }) => key)).toEqual([]);
   expect(SERVER_FLAGS.filter(({ key }) => !known(key))).toEqual([]);
@@ -481,7 +484,7 @@ test("a value that has no effect is noticed, unless it is the default", () => {
     {
       level: "warn",
       key: "raft.lease-margin",
-      message: '"raft.lease-margin" has no effect in this version',
+      message: '"raft.lease-margin" has no effect: this version does not read it',
     },
   ]);
 });
@@ -531,6 +534,7 @@ describe("cluster keys", () => {
     ['"{node: 2}"', { nodeCopies: 2, zoneCopies: 1 }],
     ["{ zone = 2, node = 3 }", { nodeCopies: 3, zoneCopies: 2 }],
     ['"{zone: 2, node: 3}"', { nodeCopies: 3, zoneCopies: 2 }],
+    ['{ zone = "2", node = "3" }', { nodeCopies: 3, zoneCopies: 2 }],
     ["{ region = 2, node = 2 }", { nodeCopies: 2, zoneCopies: 2, regionCopies: 2 }],
     ['"{region: 2, zone: 3, node: 5}"', { nodeCopies: 5, zoneCopies: 3, regionCopies: 2 }],
   ])("default-replication = %s", (text, expected) => {
