@@ -1,7 +1,7 @@
-import { copyCountsOf } from "#base/replication-text";
 import { ClusterError } from "#base/cluster-error";
 import { NOOP_CONDITIONS } from "#base/conditions";
 import { decodeJson, encodeJson } from "#base/json-bytes";
+import { copyCountsOf } from "#base/replication-text";
 import type { KeyValueEngine } from "#engine";
 import type { NodeTransport } from "#transport";
 import type { ClusterOptions } from "../cluster-options.ts";

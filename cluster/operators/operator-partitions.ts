@@ -1,6 +1,6 @@
-import { copyCountsOf } from "#base/replication-text";
 import { ClusterError } from "#base/cluster-error";
 import { decodeJson, encodeJson } from "#base/json-bytes";
+import { copyCountsOf } from "#base/replication-text";
 import type { PartitionReplica } from "#partitioning";
 import { nodesOrMachinesLabel, oneNodePerMachine } from "../membership/machines.ts";
 import type { NodeInfo } from "../membership/membership.ts";
