@@ -1,14 +1,13 @@
 import type { ActiveInvocation } from "../active-invocation.ts";
 import { type BudgetShare, SharedBudget } from "./shared-budget.ts";
 
-const MEBIBYTE = 1024 * 1024;
 /** The bytes that a read from the disk counts as, until its real size is known. */
-const READ_BYTES = MEBIBYTE;
+const READ_BYTES = 1024 * 1024;
 /**
  * Bytes of journals that are replayed to one deployment at a time. An SDK keeps a whole journal
  * before it starts the handler, so many interleaved replays would fill its memory.
  */
-const DEPLOYMENT_BYTES_MAX = 64 * MEBIBYTE;
+const DEPLOYMENT_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * Bounds the memory for everything that the invoker sends: journals, state and notifications.
