@@ -59,6 +59,6 @@ export interface NodeTuning {
   readonly invoker?: Partial<InvokerLimits>;
   readonly partitions?: Pick<
     PartitionHostOptions,
-    "compactionBytes" | "journalPieceBytes" | "digestIntervalMs" | "onDigestReport"
+    "compactionBytes" | "journalPieceBytes" | "outbox" | "digestIntervalMs" | "onDigestReport"
   >;
 }

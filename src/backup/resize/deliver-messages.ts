@@ -4,7 +4,7 @@
  * message of the same sender could overtake it.
  */
 
-import { outboxPayloadBytesOf } from "#core/records/command-kinds";
+import { outboxMessageBytesOf } from "#core/records/command-kinds";
 import { NEWEST_FORMAT } from "#core/records/formats";
 import { type LogRecordPosition, receiverIdOf } from "#core/state-machine/index";
 import { applyRecordOffline } from "#runtime/partition/backup/restore-image";
@@ -76,7 +76,7 @@ export async function drainOutboxes(
         { timeMs, command },
         { position, index: receiver.appliedIndex + 1 },
       );
-      bytes += MESSAGE_BYTES + outboxPayloadBytesOf(item.message);
+      bytes += MESSAGE_BYTES + outboxMessageBytesOf(item.message);
       if (bytes < UNWRITTEN_BYTES_MAX) continue;
       await flusher.flush();
       bytes = 0;

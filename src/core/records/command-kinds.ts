@@ -109,6 +109,10 @@ const COMMAND_KINDS: { readonly [Kind in Command["kind"]]: CommandKind<CommandOf
   "check-digest": ABOUT_PARTITION,
 };
 
+/** Approximate memory of an outbox message besides its fields, and of each object in it. */
+const MESSAGE_OVERHEAD_BYTES = 256;
+const OBJECT_BYTES = 48;
+
 /** Bytes of the values that a command carries. */
 export function payloadBytesOf(command: Command): number {
   const { bytes } = COMMAND_KINDS[command.kind];
@@ -122,11 +126,29 @@ export function forEachInvocationToPrefetch(command: Command, visit: Visit): voi
 }
 
 /** Bytes of the value that a message of an outbox carries. */
-export function outboxPayloadBytesOf(message: OutboxMessage): number {
+function outboxPayloadBytesOf(message: OutboxMessage): number {
   if (message.kind === "invoke") return message.request.payload.length;
   if (message.kind === "join-group") return message.member.call?.payload.length ?? 0;
   if (message.kind === "call-stream") return streamBytesOf(message.request.action);
   return "result" in message ? resultBytes(message.result) : 0;
+}
+
+/**
+ * Approximate memory of an outbox message. It counts every field, since headers, keys and the
+ * metadata of a failure can be as large as a payload.
+ */
+export function outboxMessageBytesOf(message: OutboxMessage): number {
+  return MESSAGE_OVERHEAD_BYTES + contentBytesOf(message);
+}
+
+function contentBytesOf(value: unknown): number {
+  if (typeof value === "string") return value.length;
+  if (typeof value !== "object" || value === null) return 0;
+  if (value instanceof Uint8Array) return value.length;
+  let bytes = OBJECT_BYTES;
+  if (Array.isArray(value)) return bytes + sum(value, contentBytesOf);
+  for (const name in value) bytes += contentBytesOf((value as Record<string, unknown>)[name]);
+  return bytes;
 }
 
 /** Bytes of the values and keys of an imported row. */

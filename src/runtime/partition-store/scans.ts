@@ -231,12 +231,8 @@ export class PartitionTables {
     }
   }
 
-  async *#largeRows(
-    start: Uint8Array,
-    end: Uint8Array,
-    rowsMax = SCAN_LIMIT_MAX,
-  ): AsyncIterable<KeyValueRow> {
-    const size = new AdaptivePageSize(rowsMax);
+  async *#largeRows(start: Uint8Array, end: Uint8Array): AsyncIterable<KeyValueRow> {
+    const size = new AdaptivePageSize(SCAN_LIMIT_MAX);
     for await (const rows of readRangeInPages(this.#reader, { start, end }, { size })) yield* rows;
   }
 
@@ -400,8 +396,13 @@ export class PartitionTables {
   async *outbox(from = 0): AsyncIterable<DeliveredMessage> {
     const prefix = prefixOfLayout(OUTBOX_LAYOUT, this.#partitionId);
     const start = OUTBOX_LAYOUT.key(prefix, from);
-    for await (const row of this.#largeRows(start, prefixEnd(prefix), OUTBOX_ROWS_MAX)) {
-      yield { sequence: OUTBOX_LAYOUT.readKey(row.key), message: OUTBOX_LAYOUT.decode(row.value) };
+    // The first page has one row, since a sender may have memory for only one large message.
+    const paging = { size: new AdaptivePageSize(OUTBOX_ROWS_MAX, 1), isUneven: true };
+    const range = { start, end: prefixEnd(prefix) };
+    for await (const rows of readRangeInPages(this.#reader, range, paging)) {
+      for (const { key, value } of rows) {
+        yield { sequence: OUTBOX_LAYOUT.readKey(key), message: OUTBOX_LAYOUT.decode(value) };
+      }
     }
   }
 

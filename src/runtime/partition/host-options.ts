@@ -8,6 +8,7 @@ import type { SchemaView } from "#runtime/schema/index";
 import type { Encryption } from "#security/encryption/index";
 import type { DigestVerdict } from "./digest/compare-digests.ts";
 import type { LeaderServices } from "./leadership/leader-services.ts";
+import type { OutboxMemoryLimits } from "./leadership/outbox-queue.ts";
 import type { PartitionMetrics } from "./partition-metrics.ts";
 import type { PartitionPeers } from "./routing/partition-router.ts";
 
@@ -32,6 +33,7 @@ export interface PartitionHostOptions extends Pick<LeaderServices, "tracer" | "b
   readonly compactionBytes?: number;
   /** Bytes of a journal above which it is replayed in pieces of this size. Default 1 MiB. */
   readonly journalPieceBytes?: number;
+  readonly outbox?: OutboxMemoryLimits;
   /** Replaces this node's replica, which has diverged, with a new one. Retried if it rejects. */
   rebuildReplica?(partitionId: number): Promise<void>;
   /**

@@ -111,6 +111,16 @@ const HANDLERS: readonly Limit[] = [
     "Stet asks it to suspend, and resumes it",
   ],
   [
+    "messages between partitions in memory, on one node, besides one large message",
+    ["src/runtime/partition/leadership/outbox-queue.ts", "NODE_BYTES_MAX"],
+    "they [wait on disk](sizing.md#overload)",
+  ],
+  [
+    "what each pair of partitions may keep on top of that",
+    ["src/runtime/partition/leadership/outbox-queue.ts", "RESERVED_BYTES"],
+    "they wait on disk",
+  ],
+  [
     "time that a handler may run without a message",
     "worker.invoker.inactivity-timeout",
     "Stet asks it to suspend",

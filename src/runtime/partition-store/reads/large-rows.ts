@@ -14,10 +14,11 @@ const FIRST_ROWS = 8;
  * similar rows share one instance, so that a later scan need not start with small pages.
  */
 export class AdaptivePageSize {
-  rows = FIRST_ROWS;
+  rows: number;
   readonly #rowsMax: number;
 
-  constructor(rowsMax: number) {
+  constructor(rowsMax: number, firstRows = FIRST_ROWS) {
+    this.rows = firstRows;
     this.#rowsMax = rowsMax;
   }
 

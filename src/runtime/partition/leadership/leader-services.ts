@@ -14,6 +14,7 @@ import type { PartitionMetrics } from "../partition-metrics.ts";
 import type { PartitionTracer } from "../partition-tracer.ts";
 import type { BackgroundThrottle } from "./background-pace.ts";
 import type { PartitionRuleCache } from "./known-rules.ts";
+import type { OutboxMemory } from "./outbox-queue.ts";
 import type { DeliveryAcceptance, DeliveryCallbacks } from "./outbox-shuffle.ts";
 
 /** Dependencies that all partition leaders on a node share. */
@@ -36,7 +37,7 @@ export interface LeaderServices {
   /** Memory budget for large requests that wait for space in the log. */
   readonly waitingRequests: ByteBudget;
   /** Memory budget for outbox messages to other partitions. */
-  readonly outboxMemory: ByteBudget;
+  readonly outboxMemory: OutboxMemory;
   schema(): SchemaView;
   /** Returns the storage format in which records may be written. */
   format(): number;

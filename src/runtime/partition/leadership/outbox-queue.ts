@@ -1,34 +1,47 @@
-import type { ByteBudget } from "#async/byte-budget";
+import { ByteBudget } from "#async/byte-budget";
 import type { ScheduledCall } from "#base/clock";
-import { outboxPayloadBytesOf } from "#core/records/command-kinds";
+import { outboxMessageBytesOf } from "#core/records/command-kinds";
 import type { DeliveredMessage } from "#core/state-machine/index";
 
 /**
  * Most outbox messages in one delivery, which becomes one log record of the receiving partition.
  */
 export const OUTBOX_BATCH_MESSAGES_MAX = 64;
-/** Most payload bytes in one delivery, unless its only message is larger. */
+/** Most bytes in one delivery, unless its only message is larger. */
 const BATCH_BYTES_MAX = 1024 * 1024;
-/** Limits on the messages that one queue keeps in memory. */
+/** Limits on the messages that one queue keeps in memory. Its first message may be larger. */
 const COUNT_MAX = 4_096;
 const BYTES_MAX = 4 * 1024 * 1024;
-/**
- * Bytes that a queue may keep even if the shared budget is used up. Its first message may have any
- * size.
- */
-const SURE_BYTES = 64 * 1024;
-/** Approximate memory overhead of a message, besides its value. */
-const MESSAGE_BYTES = 512;
+const NODE_BYTES_MAX = 64 * 1024 * 1024;
+const RESERVED_BYTES = 64 * 1024;
 /** The array is compacted only once this many acknowledged messages are at its front. */
 const GAP_MAX = 1_024;
 
-function bytesOf({ message }: DeliveredMessage): number {
-  return MESSAGE_BYTES + outboxPayloadBytesOf(message);
+export interface OutboxMemoryLimits {
+  /** Bytes that all queues of a node share. One large message may exceed them. */
+  readonly bytesMax?: number;
+  /** Bytes that each queue may keep in any case, so that small messages never wait for others. */
+  readonly reservedBytes?: number;
+}
+
+/** The budget for the outbox messages that the leaders of a node keep in memory. */
+export class OutboxMemory extends ByteBudget {
+  readonly reservedBytes: number;
+
+  constructor({ bytesMax = NODE_BYTES_MAX, reservedBytes = RESERVED_BYTES }: OutboxMemoryLimits) {
+    super(bytesMax);
+    this.reservedBytes = reservedBytes;
+  }
+}
+
+interface HeldMessage {
+  readonly item: DeliveredMessage;
+  readonly bytes: number;
 }
 
 /**
  * The ordered queue of outbox messages for one receiving partition. The next messages are in
- * memory, and the rest only in the outbox table.
+ * memory, and the rest only in the outbox table. A stalled queue has none in memory.
  *
  * While the queue is being refilled from the table, new messages are buffered separately. They are
  * appended when the read ends, so a queue that has caught up no longer needs the table.
@@ -41,9 +54,11 @@ export class OutboxQueue {
   retryCount = 0;
   /** Incremented when messages are lost, so that outcomes of earlier sends are ignored. */
   round = 0;
-  readonly #memory: ByteBudget;
+  /** True from `stall` until the receiver has answered a probe. */
+  isStalled = false;
+  readonly #memory: OutboxMemory;
   /** Messages in memory. The first `#inFlightCount` of them from `#start` on are in flight. */
-  #held: DeliveredMessage[] = [];
+  #held: (HeldMessage | undefined)[] = [];
   #start = 0;
   #inFlightCount = 0;
   #bytes = 0;
@@ -55,11 +70,15 @@ export class OutboxQueue {
   /**
    * Messages added while the table is being read. Undefined if one of them did not fit in memory.
    */
-  #recent: DeliveredMessage[] | undefined;
+  #recent: HeldMessage[] | undefined;
   /** True if the next message did not fit in memory, and none has been acknowledged since. */
   #isFull = false;
+  /** Size of the first message that is only in the table, or 0 if it is unknown. */
+  #nextBytes = 0;
+  /** Bytes that the current read has taken from the budget in advance, for its first message. */
+  #advanceBytes = 0;
 
-  constructor(partitionId: number, memory: ByteBudget) {
+  constructor(partitionId: number, memory: OutboxMemory) {
     this.partitionId = partitionId;
     this.#memory = memory;
   }
@@ -81,7 +100,7 @@ export class OutboxQueue {
   /** Sequence number below which all messages are acknowledged; undefined if all messages are. */
   get firstOpen(): number | undefined {
     const first = this.#held[this.#start];
-    if (first !== undefined) return first.sequence;
+    if (first !== undefined) return first.item.sequence;
     return this.waitingCount > 0 ? this.#takenTo + 1 : undefined;
   }
 
@@ -90,10 +109,23 @@ export class OutboxQueue {
    * space for it.
    */
   get readFrom(): number | undefined {
+    if (this.#storedCount === 0 || this.isStalled || this.retry !== undefined) return undefined;
     const count = this.#held.length - this.#start;
-    const hasCapacity = count <= COUNT_MAX / 2 && this.#bytes <= BYTES_MAX / 2;
-    const isWanted = this.#storedCount > 0 && hasCapacity && !this.#isFull;
-    return isWanted && this.retry === undefined ? this.#takenTo + 1 : undefined;
+    const hasCapacity =
+      count === 0
+        ? this.#fitsFirst(this.#nextBytes)
+        : count <= COUNT_MAX / 2 && this.#bytes + this.#nextBytes <= BYTES_MAX / 2 && !this.#isFull;
+    return hasCapacity ? this.#takenTo + 1 : undefined;
+  }
+
+  /** True if all messages are in the table, so that no acknowledgement will trigger a read. */
+  get needsRead(): boolean {
+    return this.#storedCount > 0 && this.#held.length === this.#start && !this.isStalled;
+  }
+
+  /** True while the current read can still find a message that this queue wants. */
+  get wantsMore(): boolean {
+    return this.#isReading && this.#storedCount > 0;
   }
 
   get isReading(): boolean {
@@ -103,23 +135,33 @@ export class OutboxQueue {
   /** Adds a new message, which is also in the table. */
   add(item: DeliveredMessage): void {
     if (!this.#isReading && this.#storedCount === 0) {
-      if (this.#keep(item)) {
-        this.#held.push(item);
+      const bytes = outboxMessageBytesOf(item.message);
+      if (this.#keep(bytes)) {
+        this.#held.push({ item, bytes });
         return;
       }
       this.#takenTo = item.sequence - 1;
+      this.#nextBytes = bytes;
+    } else if (this.#recent !== undefined) {
+      const bytes = outboxMessageBytesOf(item.message);
+      if (this.#keep(bytes)) {
+        this.#recent.push({ item, bytes });
+        return;
+      }
+      this.#dropRecent();
     }
-    if (this.#recent !== undefined && this.#keep(item)) {
-      this.#recent.push(item);
-      return;
-    }
-    this.#dropRecent();
     this.#storedCount++;
   }
 
+  /**
+   * Begins a refill. An empty queue takes the memory for its next message now, so that the node's
+   * queues do not all read a large message that only one of them can keep.
+   */
   startReading(): void {
     this.#isReading = true;
     this.#recent = [];
+    this.#advanceBytes = this.#held.length === this.#start ? this.#nextBytes : 0;
+    this.#memory.hold(this.#advanceBytes);
   }
 
   /**
@@ -130,33 +172,46 @@ export class OutboxQueue {
   read(item: DeliveredMessage, isNew: boolean): void {
     if (isNew) this.#storedCount++;
     if (!this.#isReading || item.sequence <= this.#takenTo) return;
-    if (!this.#keep(item)) {
+    const bytes = outboxMessageBytesOf(item.message);
+    if (this.#advanceBytes > 0) {
+      this.#returnAdvance();
+      this.#hold(bytes);
+    } else if (!this.#keep(bytes)) {
       // Free memory by dropping the messages that were added during the read. This older message
       // has priority.
       this.#dropRecent();
-      if (!this.#keep(item)) {
+      if (!this.#keep(bytes)) {
         this.#isReading = false;
         this.#isFull = true;
+        this.#nextBytes = bytes;
         return;
       }
     }
-    this.#held.push(item);
+    this.#held.push({ item, bytes });
     this.#takenTo = item.sequence;
+    this.#nextBytes = 0;
     this.#storedCount--;
+    // No further message can fit, so the read need not fetch one.
+    if (this.#bytes < BYTES_MAX || this.#storedCount === 0) return;
+    this.#dropRecent();
+    this.#isReading = false;
+    this.#isFull = true;
   }
 
-  /** Called when the table has been read to its end. Appends the messages added meanwhile. */
+  /** Called when a read of the table has ended. Appends the messages added meanwhile. */
   finishReading(): void {
-    for (const item of this.#recent ?? []) this.#held.push(item);
+    for (const held of this.#recent ?? []) this.#held.push(held);
     this.#recent = undefined;
     this.#isReading = false;
+    this.#returnAdvance();
   }
 
   #dropRecent(): void {
-    const dropped = this.#recent ?? [];
+    for (const { bytes } of this.#recent ?? []) {
+      this.#hold(-bytes);
+      this.#storedCount++;
+    }
     this.#recent = undefined;
-    this.#storedCount += dropped.length;
-    this.#release(dropped);
   }
 
   /**
@@ -164,20 +219,26 @@ export class OutboxQueue {
    */
   nextBatch(): readonly DeliveredMessage[] {
     const from = this.#start + this.#inFlightCount;
-    let to = from;
-    for (let bytes = 0; to < this.#held.length && to - from < OUTBOX_BATCH_MESSAGES_MAX; to++) {
-      bytes += outboxPayloadBytesOf((this.#held[to] as DeliveredMessage).message);
-      if (bytes > BATCH_BYTES_MAX && to > from) break;
+    const batch: DeliveredMessage[] = [];
+    for (let bytes = 0; batch.length < OUTBOX_BATCH_MESSAGES_MAX; ) {
+      const next = this.#held[from + batch.length];
+      if (next === undefined) break;
+      bytes += next.bytes;
+      if (bytes > BATCH_BYTES_MAX && batch.length > 0) break;
+      batch.push(next.item);
     }
-    this.#inFlightCount += to - from;
-    return this.#held.slice(from, to);
+    this.#inFlightCount += batch.length;
+    return batch;
   }
 
   /** Removes the messages up to a sequence number, which the receiver has applied. */
   arrived(upTo: number): void {
     let end = this.#start;
-    while ((this.#held[end]?.sequence ?? Number.POSITIVE_INFINITY) <= upTo) end++;
-    this.#release(this.#held.slice(this.#start, end));
+    for (let next = this.#held[end]; next && next.item.sequence <= upTo; next = this.#held[end]) {
+      this.#hold(-next.bytes);
+      // The slot stays until the array is compacted, and must not keep the message alive.
+      this.#held[end++] = undefined;
+    }
     this.#inFlightCount -= end - this.#start;
     this.#start = end;
     this.#isFull = false;
@@ -186,53 +247,58 @@ export class OutboxQueue {
     this.#start = 0;
   }
 
-  /**
-   * Marks the messages in flight as unsent. If memory is short, the stalled queue also drops all
-   * but its first few messages from memory; they remain in the table.
-   */
+  /** Marks the messages in flight as unsent. */
   takeBack(): void {
     this.#inFlightCount = 0;
-    if (!this.#memory.isTight || this.#isReading) return;
-    let bytes = 0;
-    const kept = this.#held
-      .slice(this.#start, this.#start + OUTBOX_BATCH_MESSAGES_MAX)
-      .filter((item, i) => {
-        bytes += bytesOf(item);
-        return i === 0 || bytes <= SURE_BYTES;
-      });
-    const dropped = this.#held.slice(this.#start + kept.length);
-    this.#held = kept;
+  }
+
+  /** Drops all messages from memory; they remain in the table. None may be in flight. */
+  stall(): void {
+    const first = this.#held[this.#start];
+    if (first === undefined) return;
+    this.isStalled = true;
+    this.#dropRecent();
+    this.#isReading = false;
+    this.#storedCount += this.#held.length - this.#start;
+    this.#takenTo = first.item.sequence - 1;
+    this.#nextBytes = first.bytes;
+    this.#held = [];
     this.#start = 0;
-    if (dropped.length === 0) return;
-    this.#release(dropped);
-    this.#storedCount += dropped.length;
-    this.#takenTo = kept.at(-1)?.sequence ?? this.#takenTo;
+    this.#hold(-this.#bytes);
   }
 
   close(): void {
     this.retry?.cancel();
-    this.#memory.release(this.#bytes);
-    this.#bytes = 0;
+    this.#returnAdvance();
+    this.#hold(-this.#bytes);
   }
 
-  #keep(item: DeliveredMessage): boolean {
-    const bytes = bytesOf(item);
+  /** Counts a message as being in memory if it fits, and returns whether it did. */
+  #keep(bytes: number): boolean {
     const count = this.#held.length - this.#start + (this.#recent?.length ?? 0);
+    const total = this.#bytes + bytes;
     const isSure =
-      count === 0 || (count < OUTBOX_BATCH_MESSAGES_MAX && this.#bytes + bytes <= SURE_BYTES);
+      count === 0
+        ? this.#fitsFirst(bytes)
+        : count < OUTBOX_BATCH_MESSAGES_MAX && total <= this.#memory.reservedBytes;
     if (isSure) this.#memory.hold(bytes);
-    else {
-      const hasCapacity = count < COUNT_MAX && this.#bytes + bytes <= BYTES_MAX;
-      if (!hasCapacity || !this.#memory.takeEvenIfOversized(bytes)) return false;
-    }
-    this.#bytes += bytes;
+    else if (count >= COUNT_MAX || total > BYTES_MAX || !this.#memory.take(bytes)) return false;
+    this.#bytes = total;
     return true;
   }
 
-  #release(items: readonly DeliveredMessage[]): void {
-    let bytes = 0;
-    for (const item of items) bytes += bytesOf(item);
-    this.#bytes -= bytes;
-    this.#memory.release(bytes);
+  /** A queue's first message may have any size, but only one at a time may exceed the budget. */
+  #fitsFirst(bytes: number): boolean {
+    return bytes <= this.#memory.reservedBytes || !this.#memory.isExceeded;
+  }
+
+  #hold(bytes: number): void {
+    this.#bytes += bytes;
+    this.#memory.hold(bytes);
+  }
+
+  #returnAdvance(): void {
+    this.#memory.release(this.#advanceBytes);
+    this.#advanceBytes = 0;
   }
 }

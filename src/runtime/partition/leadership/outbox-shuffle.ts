@@ -1,14 +1,13 @@
 import { backoffMs } from "#async/backoff";
-import type { ByteBudget } from "#async/byte-budget";
 import type { ScheduledCall, Scheduler } from "#base/clock";
 import type { InvocationId } from "#core/model/index";
 import { type DeliveredMessage, type OutboxMessage, receiverIdOf } from "#core/state-machine/index";
-import { OUTBOX_BATCH_MESSAGES_MAX, OutboxQueue } from "./outbox-queue.ts";
+import { OUTBOX_BATCH_MESSAGES_MAX, type OutboxMemory, OutboxQueue } from "./outbox-queue.ts";
 
 export interface OutboxShuffleOptions {
   readonly scheduler: Scheduler;
   /** Memory budget for messages, shared by all leaders of the node. */
-  readonly memory: ByteBudget;
+  readonly memory: OutboxMemory;
   partitionOf(id: InvocationId): number;
   /** Flushes applied records to the store. */
   flush(): Promise<void>;
@@ -51,6 +50,10 @@ export interface DeliveryCallbacks {
 export type DeliveryAcceptance = "ordered" | "alone" | "refused";
 
 const BACKOFF = { firstMs: 20, maxMs: 500 };
+/** A queue stalls after this many retries. A change of leader usually takes fewer. */
+const STALL_RETRIES = 3;
+/** Time after which a queue tries again to read a message that did not fit in memory. */
+const READ_DELAY_MS = 10;
 /** Acknowledged messages are deleted in batches of this many, or after `TRUNCATE_DELAY_MS`. */
 const TRUNCATE_COUNT = 512;
 const TRUNCATE_DELAY_MS = 1_000;
@@ -60,8 +63,9 @@ const TRUNCATE_DELAY_MS = 1_000;
  * loses its leader. Receivers drop duplicates by sequence number. The numbers may have gaps.
  *
  * Each receiver has an `OutboxQueue` with its next messages. Further messages are read from the
- * table when there is space, so a stalled receiver costs little memory and delays no other
- * receiver.
+ * table when there is space. If deliveries keep failing, the queue stalls: it leaves all messages
+ * in the table, and probes the receiver with empty deliveries until one is applied. So a receiver
+ * without a leader costs no memory, no reads and no encoding, and delays no other receiver.
  */
 export class OutboxShuffle {
   readonly #options: OutboxShuffleOptions;
@@ -72,6 +76,7 @@ export class OutboxShuffle {
   /** The highest backup cut number that any receiver has reported in an acknowledgement. */
   #cut: number | undefined;
   #truncation: ScheduledCall | undefined;
+  #delayedRead: ScheduledCall | undefined;
   /**
    * True until the messages left by a former leader have been read, and their receivers are known.
    */
@@ -100,13 +105,16 @@ export class OutboxShuffle {
   close(): void {
     this.#isClosed = true;
     this.#truncation?.cancel();
+    this.#delayedRead?.cancel();
     for (const queue of this.#queues.values()) queue.close();
   }
 
   /** Queues a message that was just stored. `flush` sends it. */
   add(sequence: number, message: OutboxMessage): void {
     this.#last = sequence;
-    this.#queueOf(message).add({ sequence, message });
+    const queue = this.#queueOf(message);
+    queue.add({ sequence, message });
+    if (queue.needsRead) this.#readLater();
   }
 
   /** Sends the queued messages to their receiving partitions. */
@@ -159,11 +167,22 @@ export class OutboxShuffle {
     let from = Number.POSITIVE_INFINITY;
     for (const queue of this.#queues.values()) {
       const { readFrom } = queue;
-      if (readFrom === undefined) continue;
+      if (readFrom === undefined) {
+        if (queue.needsRead) this.#readLater();
+        continue;
+      }
       queue.startReading();
       from = Math.min(from, readFrom);
     }
     if (from <= this.#last) this.#read(from, this.#options.flush());
+  }
+
+  /** Polls, since the memory that a queue waits for may be held by other leaders of the node. */
+  #readLater(): void {
+    this.#delayedRead ??= this.#options.scheduler.after(READ_DELAY_MS, () => {
+      this.#delayedRead = undefined;
+      this.#readMore();
+    });
   }
 
   #read(from: number, written: Promise<void>): void {
@@ -186,12 +205,12 @@ export class OutboxShuffle {
       queue.read(item, this.#isStarting);
       const isFull = wasReading && !queue.isReading;
       if (isFull || queue.readyCount >= OUTBOX_BATCH_MESSAGES_MAX) this.#pump(queue);
-      if (isFull && !this.#isStarting && !this.#isAnyReading()) return;
+      if (!this.#isStarting && !queue.wantsMore && !this.#isMoreWanted()) return;
     }
   }
 
-  #isAnyReading(): boolean {
-    for (const { isReading } of this.#queues.values()) if (isReading) return true;
+  #isMoreWanted(): boolean {
+    for (const { wantsMore } of this.#queues.values()) if (wantsMore) return true;
     return false;
   }
 
@@ -210,12 +229,14 @@ export class OutboxShuffle {
   // --- sending --------------------------------------------------------------------------------
 
   #pump(queue: OutboxQueue): void {
-    while (queue.readyCount > 0) {
+    while (queue.readyCount > 0 || queue.isStalled) {
       if (queue.retry !== undefined || queue.isAlone || this.#isClosed) return;
       // Mark the batch as in flight before delivering it, since the outcome may be reported
       // synchronously.
       const items = queue.nextBatch();
       const { round } = queue;
+      // A stalled queue's batch is empty, and serves as the probe. One probe at a time is enough.
+      queue.isAlone = queue.isStalled;
       this.#options.onSent(items.length);
       const handover = this.#options.deliver(queue.partitionId, items, {
         onApplied: (cut) => {
@@ -237,6 +258,7 @@ export class OutboxShuffle {
     queue.round++;
     queue.takeBack();
     queue.isAlone = false;
+    if (queue.retryCount >= STALL_RETRIES || this.#options.memory.isTight) queue.stall();
     if (queue.retry === undefined) this.#retryLater(queue);
   }
 
@@ -251,7 +273,9 @@ export class OutboxShuffle {
   #acknowledge(queue: OutboxQueue, items: readonly DeliveredMessage[], round: number): void {
     if (this.#isClosed || queue.round !== round) return;
     queue.arrived(items.at(-1)?.sequence ?? 0);
-    queue.retryCount = 0;
+    // A probe does not reset the backoff, since the receiver may still refuse real messages.
+    if (!queue.isStalled) queue.retryCount = 0;
+    queue.isStalled = false;
     const arrived = this.#arrivedTo() - this.#truncatedTo;
     if (arrived >= TRUNCATE_COUNT) this.#truncate();
     else if (arrived > 0) this.#truncateLater();

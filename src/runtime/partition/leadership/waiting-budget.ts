@@ -1,20 +1,21 @@
 import { ByteBudget } from "#async/byte-budget";
 import { BackgroundThrottle } from "./background-pace.ts";
+import { OutboxMemory, type OutboxMemoryLimits } from "./outbox-queue.ts";
 
 /**
  * Bounds the large requests that wait for space in the log. The leader refuses further requests.
  */
 const REQUEST_BYTES_MAX = 256 * 1024 * 1024;
-/** Bounds the outbox messages in memory. The leader reads the rest from the table when needed. */
-const OUTBOX_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The budgets that all leaders of a node share. */
 export function createSharedLeaderBudgets(
-  time: ConstructorParameters<typeof BackgroundThrottle>[0],
+  options: ConstructorParameters<typeof BackgroundThrottle>[0] & {
+    readonly outbox?: OutboxMemoryLimits;
+  },
 ) {
   return {
-    pace: new BackgroundThrottle(time),
+    pace: new BackgroundThrottle(options),
     waitingRequests: new ByteBudget(REQUEST_BYTES_MAX),
-    outboxMemory: new ByteBudget(OUTBOX_BYTES_MAX),
+    outboxMemory: new OutboxMemory(options.outbox ?? {}),
   };
 }

@@ -1,10 +1,14 @@
 // Order and completeness of an outbox, whatever the receivers do, and what it keeps in memory.
 import { expect, test } from "vitest";
-import { ByteBudget } from "#async/byte-budget";
 import type { Scheduler } from "#base/clock";
-import { type InvocationId, invocationIdFromBytes } from "#core/model/index";
-import type { DeliveredMessage } from "#core/state-machine/index";
+import {
+  type InvocationId,
+  type InvocationRequest,
+  invocationIdFromBytes,
+} from "#core/model/index";
+import { type DeliveredMessage, receiverIdOf } from "#core/state-machine/index";
 import { request } from "#fixtures/partition-commands";
+import { OutboxMemory } from "#runtime/partition/leadership/outbox-queue";
 import {
   type DeliveryAcceptance,
   type DeliveryCallbacks,
@@ -32,6 +36,11 @@ function kill(sequence: number, to = 1): DeliveredMessage {
   return { sequence, message: { kind: "kill", targetId: ids[to] as InvocationId } };
 }
 
+function invoke(sequence: number, to: number, fields: Partial<InvocationRequest>) {
+  const message = { kind: "invoke", request: request(idOf(to), fields), sink: undefined } as const;
+  return { sequence, message };
+}
+
 function messages(from: number, to: number): DeliveredMessage[] {
   return Array.from({ length: to - from + 1 }, (_, i) => kill(from + i));
 }
@@ -41,7 +50,7 @@ class Lab {
   readonly sent: Sent[] = [];
   readonly delays: number[] = [];
   readonly truncated: number[] = [];
-  readonly memory: ByteBudget;
+  readonly memory: OutboxMemory;
   /** Everything that was sent to anybody and not forgotten. */
   readonly table: DeliveredMessage[];
   /** Rows that were read from the table. */
@@ -55,7 +64,7 @@ class Lab {
 
   constructor(stored: readonly DeliveredMessage[] = [], memoryBytes = 16 * MIB) {
     this.table = [...stored];
-    this.memory = new ByteBudget(memoryBytes);
+    this.memory = new OutboxMemory({ bytesMax: memoryBytes });
     const scheduler: Scheduler = {
       after: (delayMs, run) => {
         const timer = { run, isCancelled: false };
@@ -197,9 +206,75 @@ test("a receiver without a leader is asked less often, and at once when it has o
   expect(lab.delays).toEqual([20, 40, 80, 160, 320, 500, 500]);
   lab.handovers.delete(1);
   lab.shuffle.retryNow(1);
-  expect(lab.sequencesTo(1)).toEqual([1, 2, 3]);
+  lab.sent[0]?.outcome.onApplied();
+  await lab.settled();
   lab.runTimers();
-  expect(lab.sent).toHaveLength(1);
+  expect(lab.sent.map(({ sequences }) => sequences)).toEqual([[], [1, 2, 3]]);
+});
+
+test("a receiver that stays away costs no memory, no reads and only empty probes", async () => {
+  const lab = new Lab();
+  await lab.start();
+  const payload = new Uint8Array(100_000);
+  for (let i = 1; i <= 10; i++) {
+    lab.send([invoke(i, 1, { payload })]);
+    lab.sent.at(-1)?.outcome.onLost();
+    lab.runTimers();
+  }
+  lab.sent.splice(0, lab.sent.length - 1);
+  for (let i = 11; i <= 100; i++) {
+    lab.send([invoke(i, 1, { payload })]);
+    lab.sent.at(-1)?.outcome.onLost();
+    lab.runTimers();
+    await lab.settled();
+  }
+  expect([lab.memory.heldBytes, lab.readCount, lab.sequencesTo(1)]).toEqual([0, 0, []]);
+  expect([lab.sent.length, lab.shuffle.waitingCount, lab.truncated]).toEqual([91, 100, []]);
+  lab.quick.add(1);
+  lab.sent.at(-1)?.outcome.onApplied();
+  await lab.settled();
+  expect(lab.sequencesTo(1)).toEqual(lab.table.map(({ sequence }) => sequence));
+});
+
+test("large messages for several receivers share one budget, and small ones pass", async () => {
+  const lab = new Lab([], 16 * MIB);
+  await lab.start();
+  const payload = new Uint8Array(20 * MIB);
+  lab.send([0, 1, 2, 0, 1, 2].map((to, i) => invoke(i + 1, to, { payload })));
+  lab.quick.add(3);
+  lab.send([kill(7, 3)]);
+  expect(lab.sequencesTo(3)).toEqual([7]);
+  // No receiver answers until the test lets it, as if it were frozen.
+  for (let next = 0; next < 7; next++) {
+    lab.runTimers();
+    await lab.settled();
+    expect(lab.memory.heldBytes).toBeLessThan(21 * MIB);
+    if (lab.sent[next]?.to !== 3) lab.sent[next]?.outcome.onApplied();
+  }
+  expect([0, 1, 2].map((to) => lab.sequencesTo(to).join())).toEqual(["1,4", "2,5", "3,6"]);
+  expect(lab.memory.heldBytes).toBe(0);
+});
+
+test("a message that waits for the memory of another leader is sent when that is free", async () => {
+  const lab = new Lab([], MIB);
+  await lab.start();
+  lab.memory.hold(2 * MIB);
+  lab.send([invoke(1, 1, { payload: new Uint8Array(MIB) })]);
+  lab.runTimers();
+  await lab.settled();
+  expect([lab.sent.length, lab.readCount]).toEqual([0, 0]);
+  lab.memory.release(2 * MIB);
+  lab.runTimers();
+  await lab.settled();
+  expect(lab.sequencesTo(1)).toEqual([1]);
+});
+
+test("headers count like payloads, in memory and in a batch", async () => {
+  const lab = new Lab();
+  await lab.start();
+  const headers = [{ name: "large", value: "x".repeat(MIB) }];
+  lab.send(Array.from({ length: 100 }, (_, i) => invoke(i + 1, 1, { headers })));
+  expect(lab.sent.map(({ sequences }) => sequences)).toEqual([[1], [2], [3]]);
 });
 
 test("what all receivers have applied is forgotten, up to the first that is missing", async () => {
@@ -233,11 +308,7 @@ test("a receiver that takes nothing has a few messages in memory, and gets all i
   lab.quick.add(1).add(2);
   await lab.start();
   const payload = new Uint8Array(100_000);
-  const invoke = (sequence: number): DeliveredMessage => {
-    const message = { kind: "invoke", request: request(idOf(1), { payload }), sink: undefined };
-    return { sequence, message } as DeliveredMessage;
-  };
-  for (let i = 1; i <= 1_000; i++) lab.send([invoke(2 * i), kill(2 * i + 1, 2)]);
+  for (let i = 1; i <= 1_000; i++) lab.send([invoke(2 * i, 1, { payload }), kill(2 * i + 1, 2)]);
   expect(lab.memory.heldBytes).toBeLessThan(5 * MIB);
   expect(lab.shuffle.waitingCount).toBe(1_000);
   expect(lab.sequencesTo(2)).toEqual(Array.from({ length: 1_000 }, (_, i) => 2 * i + 3));
@@ -305,12 +376,18 @@ class Receiver {
 }
 
 test("each receiver gets all messages in order, whatever is lost, refused and read", async () => {
+  const large = [new Uint8Array(100_000), new Uint8Array(5 * MIB)];
   for (let seed = 1; seed <= SEEDS; seed++) {
     const random = new SimRandom(seed);
     const pick = <T>(...values: readonly T[]) => random.pick(values);
     let last = 0;
     const some = (count: number) =>
-      Array.from({ length: count }, () => kill(++last, pick(1, 1, 2, 3)));
+      Array.from({ length: count }, () => {
+        const to = pick(1, 1, 2, 3);
+        return random.oneIn(300)
+          ? invoke(++last, to, { payload: pick(...large) })
+          : kill(++last, to);
+      });
     const lab = new Lab(some(pick(0, 500, 9_000)), pick(1, 100_000, 16 * MIB));
     const receivers = new Map([1, 2, 3].map((to) => [to, new Receiver()]));
     void lab.start();
@@ -328,9 +405,7 @@ test("each receiver gets all messages in order, whatever is lost, refused and re
       await new Promise((resolve) => setImmediate(resolve));
     }
     for (const [to, { applied }] of receivers) {
-      const wanted = lab.table.filter(
-        ({ message }) => "targetId" in message && message.targetId === ids[to],
-      );
+      const wanted = lab.table.filter(({ message }) => receiverIdOf(message) === ids[to]);
       expect(applied, `seed ${seed}, receiver ${to}`).toEqual(
         wanted.map(({ sequence }) => sequence),
       );
