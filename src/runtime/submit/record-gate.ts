@@ -8,7 +8,6 @@ import {
   type CallGroup,
   type InvocationId,
   type InvocationRequest,
-  SOURCE_ORDER_LIMITS,
   type SourceRecordPosition,
 } from "#core/model/index";
 import {
@@ -21,6 +20,7 @@ import {
 import type { Inspector, InspectorClient } from "#runtime/partition/index";
 import { queryInspector } from "#runtime/partition/inspection/inspectors";
 import { IngressError, invalidArgument } from "./ingress-error.ts";
+import { RecentRecords } from "./recent-records.ts";
 
 /** The access to partitions that the gate needs. `PartitionHost` implements it. */
 export interface RecordGatePartitions extends Pick<InspectorClient, "inspect" | "partitionOf"> {
@@ -41,20 +41,7 @@ interface IdStatus {
   readonly unfinishedId?: InvocationId | undefined;
 }
 
-interface Admitted {
-  readonly id: InvocationId;
-  readonly offset: number;
-  readonly chainMs: number;
-  readonly atMs: number;
-}
-
 const INSPECTOR = "records.id-status";
-/**
- * Most call groups whose last ingested record the gate remembers. It keeps each record for half the
- * time that a group's coordinator partition waits for a preceding record.
- */
-const RECENT_MAX = 20_000;
-const RECENT_MS = SOURCE_ORDER_LIMITS.waitMs / 2;
 
 export const RECORD_GATE_INSPECTORS: Readonly<Record<string, Inspector>> = {
   [INSPECTOR]: async ({ readStored }, request) =>
@@ -81,8 +68,8 @@ export class RecordGate {
   readonly #partitions: RecordGatePartitions;
   readonly #clock: Clock;
   readonly #mayReuseOffsets: boolean;
-  /** The last admitted record for each call group and record source, oldest first. */
-  readonly #recent = new Map<string, Admitted>();
+  /** The last admitted record for each call group and record source. */
+  readonly #recent: RecentRecords;
   #source: { readonly name: string; readonly hash: string } | undefined;
 
   /** @param mayReuseOffsets whether a source may give a new record an offset that it has used */
@@ -94,6 +81,7 @@ export class RecordGate {
     this.#mayReuseOffsets = mayReuseOffsets;
     this.#partitions = partitions;
     this.#clock = clock;
+    this.#recent = new RecentRecords(partitions, clock);
   }
 
   /**
@@ -110,7 +98,7 @@ export class RecordGate {
    * `findRefusal` then depends.
    */
   followsRecent(request: InvocationRequest): boolean {
-    return this.#recentOf(refusingSingletonIdOf(request)) !== undefined;
+    return this.#recent.get(refusingSingletonIdOf(request)) !== undefined;
   }
 
   /**
@@ -138,8 +126,8 @@ export class RecordGate {
     // A call group of a single object key needs no positions: its calls go to the group's own
     // partition, and so keep their order.
     if (group === undefined || (isOrdered && group.isOfKey === true)) return undefined;
-    const key = isOrdered ? `${group.id}/${source}` : group.id;
-    const recent = this.#recentOf(key);
+    const key = isOrdered ? `${group.id}/${this.#hashOf(source)}` : group.id;
+    const recent = this.#recent.get(key);
     // If the source is read again from an earlier offset, the record has no predecessor to wait
     // for.
     const last = recent !== undefined && recent.offset < offset ? recent : undefined;
@@ -147,7 +135,7 @@ export class RecordGate {
     // newer one has joined then does not count as the newer of the two.
     const sentMs = this.#mayReuseOffsets ? Math.floor(this.#clock.nowMs()) : 0;
     const chainMs = last?.chainMs ?? sentMs;
-    this.#remember(key, { id: request.id, offset, chainMs, atMs: this.#clock.monotonicMs() });
+    this.#recent.set(key, { id: request.id, offset, chainMs });
     if (!isOrdered) return undefined;
     return { source: this.#hashOf(source), offset, sentMs, chainMs, previous: last?.offset };
   }
@@ -168,7 +156,7 @@ export class RecordGate {
     if (groupId === undefined) return undefined;
     // Also check the last admitted record: it may be durable, but not have reached its singleton
     // group yet.
-    for (const id of [this.#recentOf(groupId)?.id, groupId]) {
+    for (const id of [this.#recent.get(groupId)?.id, groupId]) {
       const unfinishedId = id && (await this.#statusOf(id)).unfinishedId;
       if (unfinishedId)
         return new IngressError("INVOCATION_CONFLICT", describeBusySingleton(unfinishedId));
@@ -179,19 +167,6 @@ export class RecordGate {
   async #statusOf(id: InvocationId): Promise<IdStatus> {
     const partitionId = this.#partitions.partitionOf(id);
     return await queryInspector(this.#partitions, { partitionId, name: INSPECTOR, request: id });
-  }
-
-  #recentOf(key: string | undefined): Admitted | undefined {
-    const found = key === undefined ? undefined : this.#recent.get(key);
-    return found && this.#clock.monotonicMs() < found.atMs + RECENT_MS ? found : undefined;
-  }
-
-  #remember(key: string, admitted: Admitted): void {
-    this.#recent.delete(key);
-    this.#recent.set(key, admitted);
-    if (this.#recent.size <= RECENT_MAX) return;
-    // Evict a tenth at a time, which keeps the search for the oldest entry short.
-    for (const oldest of this.#recent.keys().take(RECENT_MAX / 10)) this.#recent.delete(oldest);
   }
 
   /**

@@ -219,6 +219,11 @@ const SUBSCRIPTIONS: readonly Limit[] = [
     "it cannot become a call",
   ],
   [
+    "call groups whose last record a node remembers, over all sources",
+    ["src/runtime/submit/recent-records.ts", "RECENT_MAX"],
+    "the next record of the oldest group does not wait for that one",
+  ],
+  [
     "rows of an outbox that count as its lag",
     ["src/connectors/postgres-outbox/outbox-table.ts", "COUNTED_MAX"],
     "the lag shows no more",

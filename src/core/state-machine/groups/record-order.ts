@@ -54,16 +54,19 @@ export function joinGroupInSourceOrder(turn: Turn, message: GroupJoinRequest): v
   if (row === undefined) setGroupTimer(turn, rowId, turn.nowMs + SOURCE_ORDER_LIMITS.waitMs);
   const others = (row?.sources ?? []).filter(({ name }) => name !== position.source);
   const known = row?.sources?.find(({ name }) => name === position.source);
-  const { chainMs = 0, held = [] } = known ?? {};
+  const { chainMs = 0, sinceMs = 0, held = [] } = known ?? {};
   const index = held.findLastIndex((each) => positionOf(each).offset <= position.offset) + 1;
   const source: SourceOrderState = {
     name: position.source,
     chainMs: Math.max(chainMs, position.chainMs),
     last: position.chainMs > chainMs ? undefined : known?.last,
-    sinceMs: turn.nowMs,
+    sinceMs: Math.min(turn.nowMs, held.length > 0 ? sinceMs : turn.nowMs),
     held: held.toSpliced(index, 0, { ...message, heldAtMs: turn.nowMs }),
   };
-  const sources = [...others, advance(turn, source, isOverfull(others, source))];
+  const isForced = isOverfull([source, ...others], message);
+  // A record that has to wait lets no other join, so the held records need no walk.
+  const isWaiting = !isForced && awaitsPredecessor(position, source.last);
+  const sources = [...others, isWaiting ? source : advance(turn, source, isForced)];
   if (sources.length > SOURCES_MAX) advance(turn, sources.shift() as SourceOrderState, true);
   turn.state.groups.put(rowId, { ...emptyGroup(message.service), sources });
 }
@@ -112,11 +115,10 @@ export function dropHeldBackCall(
 function advance(turn: Turn, source: SourceOrderState, isForced: boolean): SourceOrderState {
   let { last } = source;
   let count = 0;
-  for (const [index, message] of source.held.entries()) {
-    const position = positionOf(message);
-    const offset = last?.offset ?? -1;
-    if (!isForced && (position.previous ?? -1) > offset) continue;
-    if (position.offset > offset) last = position;
+  for (let index = 0; index < source.held.length; index++) {
+    const position = positionOf(source.held[index] as GroupJoinRequest);
+    if (!isForced && awaitsPredecessor(position, last)) continue;
+    if (position.offset > (last?.offset ?? -1)) last = position;
     count = index + 1;
   }
   for (const message of source.held.slice(0, count)) {
@@ -126,8 +128,16 @@ function advance(turn: Turn, source: SourceOrderState, isForced: boolean): Sourc
     else joinGroup(turn, message);
   }
   const held = source.held.slice(count);
-  const sinceMs = Math.min(turn.nowMs, ...held.map(({ heldAtMs = 0 }) => heldAtMs));
+  let sinceMs = turn.nowMs;
+  for (const { heldAtMs = 0 } of held) sinceMs = Math.min(sinceMs, heldAtMs);
   return { ...source, last, sinceMs, held };
+}
+
+function awaitsPredecessor(
+  { previous = -1 }: SourceRecordPosition,
+  last: SourceRecordPosition | undefined,
+): boolean {
+  return previous > (last?.offset ?? -1);
 }
 
 /**
@@ -141,10 +151,13 @@ function isOutdated(message: GroupJoinRequest, { last }: SourceOrderState): bool
   return isOlder && NEWEST_WINS.includes(message.group.mode);
 }
 
-function isOverfull(others: readonly SourceOrderState[], source: SourceOrderState): boolean {
+/** Returns whether `added`, the newest of the held records, takes them beyond their bounds. */
+function isOverfull(sources: readonly SourceOrderState[], added: GroupJoinRequest): boolean {
   let [count, bytes] = [0, 0];
-  for (const { held } of [source, ...others]) {
+  for (const { held } of sources) {
     count += held.length;
+    // Only the records of a batch carry their input.
+    if (added.member.call === undefined) continue;
     for (const { member } of held) bytes += member.call?.payload.length ?? 0;
   }
   return count > HELD_MAX || bytes > HELD_BYTES_MAX;
