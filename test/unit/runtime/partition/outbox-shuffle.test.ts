@@ -272,7 +272,7 @@ test("a message that waits for the memory of another leader is sent when that is
 test("headers count like payloads, in memory and in a batch", async () => {
   const lab = new Lab();
   await lab.start();
-  const headers = [{ name: "large", value: "x".repeat(MIB) }];
+  const headers = [["large", "x".repeat(MIB)] as const];
   lab.send(Array.from({ length: 100 }, (_, i) => invoke(i + 1, 1, { headers })));
   expect(lab.sent.map(({ sequences }) => sequences)).toEqual([[1], [2], [3]]);
 });
