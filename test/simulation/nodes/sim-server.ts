@@ -292,8 +292,8 @@ export class SimServer {
           // Where the log is compacted early, most journals are replayed in pieces.
           ...(compactionBytes < 2 ** 20 && { journalPieceBytes: 100 }),
           digestIntervalMs,
-          // In a third of the seeds, all but the first two messages of a queue wait in the store.
-          outbox: compactionBytes <= 2 * 1024 ? { bytesMax: 2_048, reservedBytes: 1_024 } : {},
+          // Where log segments are smallest, a queue has memory for one message at a time.
+          outbox: settings.segmentBytes <= 16 * 1024 ? { bytesMax: 1, reservedBytes: 512 } : {},
           onDigestReport: (report) => onDigestReport(this, report),
         },
       },
