@@ -4,11 +4,11 @@
  */
 import type { Clock } from "#base/clock";
 import { shortHexHashOf } from "#core/model/flow/call-template";
-import {
-  type CallGroup,
-  type InvocationId,
-  type InvocationRequest,
-  type SourceRecordPosition,
+import type {
+  CallGroup,
+  InvocationId,
+  InvocationRequest,
+  SourceRecordPosition,
 } from "#core/model/index";
 import {
   describeBusySingleton,
