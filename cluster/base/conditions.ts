@@ -13,6 +13,8 @@ export interface ConditionSubject {
   readonly service?: string;
   /** The setting's full name, such as `worker.snapshots.destination`. */
   readonly setting?: string;
+  /** An invocation's id. `/health` leaves it out, since that page needs no token. */
+  readonly invocation?: string;
 }
 
 /**
@@ -90,12 +92,13 @@ export function splitNoticeConditions(all: readonly Condition[]): {
  * node.
  */
 export function describeConditionSubject(subject: ConditionSubject): string {
-  const { partition, node, deployment, service, setting } = subject;
+  const { partition, node, deployment, service, setting, invocation } = subject;
   const parts: string[] = [];
   if (partition !== undefined) parts.push(partition < 0 ? "metadata" : `partition ${partition}`);
   if (node !== undefined) parts.push(`node N${node}`);
   if (deployment !== undefined) parts.push(`deployment ${deployment}`);
   if (service !== undefined) parts.push(`service ${service}`);
   if (setting !== undefined) parts.push(`setting ${setting}`);
+  if (invocation !== undefined) parts.push(`invocation ${invocation}`);
   return parts.join(", ");
 }

@@ -28,6 +28,7 @@ import { openImport } from "./features/import.ts";
 import { openKafka } from "./features/kafka.ts";
 import { openEncryption } from "./features/keys.ts";
 import { openLimitUsage } from "./features/limit-usage.ts";
+import { openLongJournalNotices } from "./features/long-journals.ts";
 import { openSignedLinks } from "./features/links.ts";
 import { openObjectLists } from "./features/objects.ts";
 import { openRegistrySync } from "./features/registry.ts";
@@ -117,6 +118,7 @@ async function openFeatures(parts: NodeParts, onOpen: (feature: Feature) => void
     .open({
       rules: openRules,
       limits: openLimitUsage,
+      longJournals: openLongJournalNotices,
       streams: openStreams,
       objects: openObjectLists,
     })

@@ -295,6 +295,10 @@ export interface IndexedInvocation {
   readonly took_ms: number | null;
   /** The number of recorded steps. */
   readonly step_count: number;
+  /** The number of entries in the journal, or 0 if it is not retained. */
+  readonly journal_length: number;
+  /** Their size as stored. Null if the journal began before format 6. */
+  readonly journal_bytes: number | null;
   /** The number of attempts so far, while the invocation is running or waiting for a retry. */
   readonly tries: number | null;
   readonly next_try_at: string | null;

@@ -92,6 +92,10 @@ export interface InvocationView extends TargetView {
   readonly failure: FailureView | null;
   /** The number of recorded steps, or 0 if the journal is not retained. */
   readonly step_count: number;
+  /** The number of entries in the journal. A leader of an earlier version leaves it out. */
+  readonly journal_length?: number;
+  /** Their size as stored. Null if the journal began before format 6. */
+  readonly journal_bytes?: number | null;
   readonly deployment: string | null;
   /** The invocation was cancelled, and its handler may still be running compensations. */
   readonly is_being_cancelled?: boolean;

@@ -35,6 +35,14 @@ export const SERVICE_NOTICES = {
     meaning: "Calls wait for the next period of a budget",
     action: 'They continue by themselves then. To let them go now, raise it with "stet rules set"',
   },
+  JOURNAL_LONG: {
+    component: "invoker",
+    severity: "notice",
+    meaning: "An unfinished invocation has a long journal, which each of its attempts replays",
+    action:
+      "It keeps running. Split the handler's loop over several invocations, or record the " +
+      "addresses of large results instead of the results: see long-loops.md",
+  },
   VALUE_UNREADABLE: {
     component: "invoker",
     severity: "notice",

@@ -82,5 +82,12 @@ export type FilterCondition =
 export type FilterTerm = FilterCondition & { readonly isNot: boolean };
 
 /** The sort orders of a list of invocations. The first is the default. */
-export const INVOCATION_SORT_ORDERS = ["newest", "oldest", "changed", "longest", "tries"] as const;
+export const INVOCATION_SORT_ORDERS = [
+  "newest",
+  "oldest",
+  "changed",
+  "longest",
+  "tries",
+  "journal",
+] as const;
 export type InvocationSortOrder = (typeof INVOCATION_SORT_ORDERS)[number];

@@ -130,13 +130,14 @@ export type {
   InvocationStatus,
   InvokedStatus,
   JournalPosition,
+  JournalSize,
   PausedStatus,
   ResponseSink,
   ScheduledStatus,
   StartedInvocationFields,
   SuspendedStatus,
 } from "./invocation-status.ts";
-export { resultExpiresAtMs, TIME_MS_MAX } from "./invocation-status.ts";
+export { journalSizeOf, resultExpiresAtMs, TIME_MS_MAX } from "./invocation-status.ts";
 export type { HandlerType, InvocationTarget, ServiceType } from "./invocation-target.ts";
 export {
   formatTarget,

@@ -92,6 +92,11 @@ export interface InvocationMetadata {
   readonly isExpiry?: boolean | undefined;
   /** The streams to notify when the invocation ends. */
   readonly streams?: readonly AttachedStream[] | undefined;
+  /**
+   * Size of the Input entry, so that a start need not read the journal to count its bytes.
+   * Undefined before format 6, and after a restart, whose journal position has the size.
+   */
+  readonly inputBytes?: number | undefined;
 }
 
 /** A caller that waits for the result of an invocation. */
@@ -138,6 +143,11 @@ export interface DeploymentPin {
 /** The counters of a journal. Entry indexes count commands and notifications from 0. */
 export interface JournalPosition {
   readonly length: number;
+  /**
+   * Total size of the entries' bodies as they are stored, which includes the overhead of
+   * encryption. Undefined if the journal began before format 6.
+   */
+  readonly bytes?: number | undefined;
   readonly commandCount: number;
   /** Entry index of the last Output command; undefined before there is one. */
   readonly outputIndex: number | undefined;
@@ -221,6 +231,8 @@ export interface CompletedStatus {
   readonly pin: DeploymentPin | undefined;
   /** Journal entries that are kept; 0 when none are. */
   readonly journalLength: number;
+  /** The journal's last `JournalPosition.bytes`. Undefined if no entries are kept. */
+  readonly journalBytes?: number | undefined;
   readonly commandCount: number;
   readonly eventCount: number;
   readonly inboxedAtMs: number | undefined;
@@ -240,4 +252,18 @@ export const TIME_MS_MAX = 253_402_300_799_999;
  */
 export function resultExpiresAtMs({ completedAtMs, metadata }: CompletedStatus): number {
   return Math.min(completedAtMs + metadata.retention.completionMs, TIME_MS_MAX);
+}
+
+/** The size of a journal. `bytes` is undefined if the journal began before format 6. */
+export type JournalSize = Pick<JournalPosition, "length" | "bytes">;
+
+/** Returns the size of an invocation's journal, in any status. */
+export function journalSizeOf(status: InvocationStatus): JournalSize {
+  if (status.kind === "completed") {
+    const { journalLength: length, journalBytes } = status;
+    return { length, bytes: length === 0 ? 0 : journalBytes };
+  }
+  if (status.kind !== "scheduled" && status.kind !== "inboxed") return status.journal;
+  const resumed = status.kind === "inboxed" ? status.resumed : undefined;
+  return resumed?.journal ?? { length: 1, bytes: status.metadata.inputBytes };
 }

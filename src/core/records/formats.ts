@@ -148,6 +148,8 @@ const FIRST_FORMATS = {
    *   order, and always store a result.
    * - An ingested record is never refused once it was acknowledged, and the records of one source
    *   join a call group in order.
+   *
+   * The partition rule that turns this on also makes new journals count their bytes.
    */
   waits: 6,
   /**

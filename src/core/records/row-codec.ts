@@ -94,6 +94,7 @@ const metadataCodec: Codec<InvocationMetadata> = message<InvocationMetadata>({
   seat: optional(20, membershipCodec),
   streams: optionalList(21, attachedStreamCodec),
   isExpiry: optional(22, bool),
+  inputBytes: optional(23, uint),
 });
 
 const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({
@@ -102,6 +103,7 @@ const journalPositionCodec: Codec<JournalPosition> = message<JournalPosition>({
   outputIndex: optional(3, uint),
   eventCount: field(4, uint),
   lastEvent: optional(5, string),
+  bytes: optional(6, uint),
 });
 
 const queueCodec: Codec<InboxedPosition> = message<InboxedPosition>({
@@ -160,6 +162,7 @@ export const statusCodec: Codec<InvocationStatus> = union<InvocationStatus>({
     inboxedAtMs: optional(9, uint),
     runningAtMs: field(10, uint),
     wasCancelled: optional(11, bool),
+    journalBytes: optional(12, uint),
   }),
 });
 

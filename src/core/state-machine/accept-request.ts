@@ -20,6 +20,7 @@ import { reply, sendResultToSink } from "./messages.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import { rememberJoinedRequest } from "./repeated-request.ts";
 import { addSink, type DirectSink } from "./sinks.ts";
+import { countsJournalBytes } from "./journal-draft.ts";
 import type { Turn } from "./turn.ts";
 
 /** Says whether a request created a new invocation or found an existing one. */
@@ -66,14 +67,12 @@ export function acceptRequest(
   }
 
   const { id, executionTimeMs } = request;
-  const metadata = metadataOf(turn, request, { submission, isExpiry });
+  const body = encodeInput(request.headers, request.payload);
+  const inputBytes = countsJournalBytes(turn) ? body.length : undefined;
+  const metadata = metadataOf(turn, request, { submission, isExpiry, inputBytes });
   const sinks = sink === undefined ? [] : [sink];
   turn.state.journals.create(id);
-  turn.state.journals.append(id, 0, {
-    type: COMMAND_TYPES.input,
-    body: encodeInput(request.headers, request.payload),
-    appendedAtMs: turn.nowMs,
-  });
+  turn.state.journals.append(id, 0, { type: COMMAND_TYPES.input, body, appendedAtMs: turn.nowMs });
   if (executionTimeMs !== undefined && executionTimeMs > turn.nowMs) {
     const modifiedAtMs = turn.nowMs;
     turn.state.invocations.put(id, { kind: "scheduled", metadata, sinks, modifiedAtMs });
@@ -89,7 +88,11 @@ export function acceptRequest(
 function metadataOf(
   turn: Turn,
   request: InvocationRequest,
-  { submission, isExpiry }: Omit<Requester, "sink">,
+  {
+    submission,
+    isExpiry,
+    inputBytes,
+  }: Omit<Requester, "sink"> & Pick<InvocationMetadata, "inputBytes">,
 ): InvocationMetadata {
   return {
     target: request.target,
@@ -107,6 +110,7 @@ function metadataOf(
     submission,
     lineage: lineageOfRequest(turn, request),
     senderScope: senderScopeOf(turn, request),
+    inputBytes,
     flow: request.flow,
     hasClaims: undefined,
     seat: undefined,

@@ -20,7 +20,6 @@ import { compareCodePoints } from "./entries/state.ts";
 import { type EndedInvocation, sendEndEvents } from "./event-rules.ts";
 import {
   hasRunBefore,
-  INITIAL_JOURNAL_POSITION,
   leaveLimitQueue,
   releaseLimits,
   releaseLock,
@@ -35,6 +34,7 @@ import { afterStateChange, beforeStateChange } from "./objects/state-changes.ts"
 import { REPLY_RETENTION_MS, rememberEndedRequest } from "./repeated-request.ts";
 import { dropSinkPageLater, respondToAllSinks } from "./sinks.ts";
 import { detachFromStreams } from "./streams/callers.ts";
+import { initialJournalPosition } from "./journal-draft.ts";
 import type { Turn } from "./turn.ts";
 
 /** An invocation that has run and has not ended. */
@@ -105,7 +105,8 @@ function endingWithoutRun(
     waiting.metadata,
     hasWaitsFeature(turn.state) ? { isRefused } : {},
   );
-  const progress = { journal: resumed?.journal ?? INITIAL_JOURNAL_POSITION, pin: resumed?.pin };
+  const journal = resumed?.journal ?? initialJournalPosition(metadata);
+  const progress = { journal, pin: resumed?.pin };
   const status = { metadata, sinks, modifiedAtMs, inboxedAtMs, runningAtMs: 0, ...progress };
   return { id, status: { kind: "paused", ...status }, result, isRefused, ...progress };
 }
@@ -190,6 +191,7 @@ export function retainCompleted(turn: Turn, ending: InvocationEnding): void {
     result,
     pin,
     journalLength: keepsJournal ? journal.length : 0,
+    journalBytes: keepsJournal ? journal.bytes : undefined,
     commandCount: keepsJournal ? journal.commandCount : 0,
     eventCount: keepsJournal ? journal.eventCount : 0,
     inboxedAtMs: status.inboxedAtMs,
@@ -315,7 +317,8 @@ export function purgeJournal(turn: Turn, id: InvocationId, status: CompletedStat
   deleteStoredJournal(turn, id, status);
   const timeMs = status.completedAtMs + status.metadata.retention.journalMs;
   turn.state.timers.remove({ kind: "journal", timeMs, invocationId: id });
-  turn.state.invocations.put(id, { ...status, journalLength: 0, commandCount: 0, eventCount: 0 });
+  const noJournal = { journalLength: 0, journalBytes: undefined, commandCount: 0, eventCount: 0 };
+  turn.state.invocations.put(id, { ...status, ...noJournal });
 }
 
 function deleteStoredJournal(

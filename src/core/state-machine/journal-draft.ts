@@ -6,6 +6,7 @@ import {
   encodeSignal,
   errorFingerprint,
   type InvocationId,
+  type InvocationMetadata,
   isNotificationType,
   type JournalEntry,
   type JournalPosition,
@@ -15,6 +16,7 @@ import {
   type StartedInvocationFields,
 } from "#core/model/index";
 import type { JournalEvent } from "./effect.ts";
+import { hasWaitsFeature } from "./flow-control/wait-rule.ts";
 import type { NotificationKey } from "./partition-state.ts";
 import type { Turn } from "./turn.ts";
 
@@ -32,6 +34,7 @@ export class JournalDraft {
    */
   readonly #token: number | undefined;
   #length: number;
+  #bytes: number | undefined;
   #commandCount: number;
   #outputIndex: number | undefined;
   #eventCount: number;
@@ -46,6 +49,7 @@ export class JournalDraft {
     this.id = owner.id;
     this.#token = owner.token;
     this.#length = started.journal.length;
+    this.#bytes = started.journal.bytes;
     this.#commandCount = started.journal.commandCount;
     this.#outputIndex = started.journal.outputIndex;
     this.#eventCount = started.journal.eventCount;
@@ -56,6 +60,7 @@ export class JournalDraft {
   position(): JournalPosition {
     return {
       length: this.#length,
+      bytes: this.#bytes,
       commandCount: this.#commandCount,
       outputIndex: this.#outputIndex,
       eventCount: this.#eventCount,
@@ -135,6 +140,7 @@ export class JournalDraft {
   #append(entry: JournalEntry): void {
     this.#turn.state.journals.append(this.id, this.#length, entry);
     this.#length++;
+    if (this.#bytes !== undefined) this.#bytes += entry.body.length;
   }
 
   #notify(entryIndex: number, entry: JournalEntry): void {
@@ -159,18 +165,41 @@ export class JournalDraft {
 }
 
 /**
+ * Returns whether a journal that begins now counts its bytes. Partitions learn of format 6 from a
+ * rule in their log, so all replicas begin to count at the same record.
+ */
+export function countsJournalBytes({ state }: Turn): boolean {
+  return hasWaitsFeature(state);
+}
+
+/** Returns the position of a journal that holds only its Input. */
+export function initialJournalPosition({ inputBytes: bytes }: InvocationMetadata): JournalPosition {
+  return {
+    length: 1,
+    bytes,
+    commandCount: 1,
+    outputIndex: undefined,
+    eventCount: 0,
+    lastEvent: undefined,
+  };
+}
+
+/**
  * Returns the position of a journal after these entries. Without `before`, the journal starts
  * empty.
  */
 export function journalPositionAfter(
+  turn: Turn,
   entries: readonly JournalEntry[],
   before?: JournalPosition,
 ): JournalPosition {
-  let { length = 0, commandCount = 0, outputIndex, eventCount = 0 } = before ?? {};
-  for (const { type } of entries) {
+  let { length = 0, bytes, commandCount = 0, outputIndex, eventCount = 0 } = before ?? {};
+  if (before === undefined && countsJournalBytes(turn)) bytes = 0;
+  for (const { type, body } of entries) {
     if (!isNotificationType(type)) commandCount++;
     if (type === COMMAND_TYPES.output) outputIndex = length;
+    if (bytes !== undefined) bytes += body.length;
     length++;
   }
-  return { length, commandCount, outputIndex, eventCount, lastEvent: undefined };
+  return { length, bytes, commandCount, outputIndex, eventCount, lastEvent: undefined };
 }

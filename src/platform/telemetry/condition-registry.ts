@@ -294,6 +294,7 @@ function aboutOf(cases: readonly TrackedCondition[]): {
   };
 }
 
-function keyOf({ partition, node, deployment, service, setting }: ConditionSubject): string {
-  return [partition, node, deployment, service, setting].join("\0");
+function keyOf(subject: ConditionSubject): string {
+  const { partition, node, deployment, service, setting, invocation } = subject;
+  return [partition, node, deployment, service, setting, invocation].join("\0");
 }

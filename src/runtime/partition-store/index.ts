@@ -37,6 +37,7 @@ export { isJournalRetained } from "./reads/payload-rows.ts";
 export { countPausedInvocations, countRetainedInvocations } from "./reads/retained-count.ts";
 export type { ChangeFeedRows } from "./rows/change-rows.ts";
 export { encodeStatusWithJournal, journalEntriesInRow, rowHasJournal } from "./rows/ended-rows.ts";
+export type { LongJournal } from "./rows/long-journals.ts";
 export { compareTimers, timerName } from "./rows/timer-keys.ts";
 export type { InstanceRow, StoredInvocation } from "./scans.ts";
 export { type ContentDecryptor, PartitionTables } from "./scans.ts";

@@ -228,6 +228,8 @@ export interface InvocationRow {
   readonly pinnedDeploymentId: DeploymentId | undefined;
   readonly pinnedProtocolVersion: number | undefined;
   readonly journalSize: number;
+  /** Undefined if the journal began before format 6. */
+  readonly journalBytes?: number | undefined;
   readonly journalCommandsSize: number;
   readonly awaiting: import("#core/model/index").Future | undefined;
   /**

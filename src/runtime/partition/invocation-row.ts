@@ -1,5 +1,10 @@
 import { displayStateOf, restateStatusOf } from "#core/journal/index";
-import type { InvocationId, InvocationMetadata, InvocationStatus } from "#core/model/index";
+import {
+  type InvocationId,
+  type InvocationMetadata,
+  type InvocationStatus,
+  journalSizeOf,
+} from "#core/model/index";
 import { queueKindOf } from "#core/state-machine/index";
 import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import type { InvocationRow } from "./client.ts";
@@ -56,6 +61,7 @@ export function invocationRow(
     pinnedDeploymentId: details.pin?.deploymentId,
     pinnedProtocolVersion: details.pin?.protocolVersion,
     journalSize: details.journalSize,
+    journalBytes: journalSizeOf(status).bytes,
     journalCommandsSize: details.commandCount,
     awaiting: status.kind === "suspended" ? status.awaiting : undefined,
     waitsFor: visible === "pending" ? CAUSES[queue ?? "invoker"] : undefined,

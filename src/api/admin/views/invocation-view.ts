@@ -22,6 +22,7 @@ import {
   type InvocationId,
   type InvocationMetadata,
   type InvocationStatus,
+  journalSizeOf,
   resultExpiresAtMs,
   serviceInstanceKeyOf,
 } from "#core/model/index";
@@ -164,6 +165,7 @@ function viewFieldsOf(
   const { serviceType: service_type } = metadata.target;
   const holds = findHeldResources(state, id, metadata);
   const trace = traceOf?.(id, metadata);
+  const { length, bytes = null } = journalSizeOf(status);
   return {
     as_of: formatRfc3339(nowMs),
     id,
@@ -180,6 +182,8 @@ function viewFieldsOf(
       cachedStepReaderOf(id, state.journals.view(id).entries),
     ),
     step_count: stepCountOf(status),
+    journal_length: length,
+    journal_bytes: bytes,
     deployment: pinOf(status)?.deploymentId ?? attempt?.lastAttemptDeploymentId ?? null,
     is_being_cancelled: isBeingCancelled(state, id, status),
     missing_code: missingHandlerViewOf(status, attempt, schema),

@@ -33,6 +33,11 @@ const FIELDS: {
   ended_at: ["epoch_ms(completed_at)", formatTimeOrNull],
   took_ms: [DURATION_MS_SQL, numberOrNull],
   step_count: ["coalesce(journal_commands_size, 0)", Number],
+  journal_length: [
+    "coalesce(journal_size, CASE WHEN completed_at IS NULL THEN 1 ELSE 0 END)",
+    Number,
+  ],
+  journal_bytes: ["journal_bytes", numberOrNull],
   tries: ["retry_count", numberOrNull],
   next_try_at: ["epoch_ms(next_retry_at)", formatTimeOrNull],
   error: ["error", textOrNull],

@@ -22,6 +22,11 @@ const ORDERS: Readonly<Record<Exclude<InvocationSortOrder, "longest">, Order>> =
   oldest: ["epoch_us(created_at)", "ASC"],
   changed: ["epoch_us(modified_at)", "DESC"],
   tries: ["coalesce(retry_count, 0)::BIGINT", "DESC"],
+  // Journals of unknown size come last, the one with the most entries first.
+  journal: [
+    "coalesce(journal_bytes::BIGINT, coalesce(journal_size, 0)::BIGINT - 4294967296)",
+    "DESC",
+  ],
 };
 /**
  * The timestamp column behind each sort order by time. A condition on the plain column lets DuckDB

@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { urlPath } from "#base/url-path";
 import type { HeldResourceView, InvocationView } from "#core/api-types/views";
+import { describeJournalSize } from "#core/journal/journal-size";
 import { type CommandRun, watchableCommand, withAction } from "../../command.ts";
 import { notFound, usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
@@ -48,7 +49,7 @@ export function describeInvocationCommand(): Command {
       // For a handler that runs because its object expires, SQL reports `ingress` as the caller.
       // Show `expiry` instead.
       const row = view?.came_by === "expiry" ? { ...found, invoked_by: "expiry" } : found;
-      const { holds = [], waiting_for = [] } = view ?? {};
+      const { holds = [], waiting_for = [], journal_length, journal_bytes } = view ?? {};
       const holders = waiting_for.flatMap((wait) =>
         wait.kind === "limit" ? (wait.holders ?? []).map((each) => [wait.path, each] as const) : [],
       );
@@ -58,7 +59,16 @@ export function describeInvocationCommand(): Command {
       const payloads = run.options.payloads ? await readPayloads(run.client, row.id) : [];
       const fields = payloads.map(([name, bytes]) => payloadJsonFields(name, bytes));
       const described = Object.assign(
-        { ...row, state, reason, holds, waiting_for, journal: steps },
+        {
+          ...row,
+          state,
+          reason,
+          holds,
+          waiting_for,
+          journal_length,
+          journal_bytes,
+          journal: steps,
+        },
         ...fields,
       );
       const [json] = run.options.payloads ? [described] : await withPayloads(run, [described]);
@@ -66,7 +76,7 @@ export function describeInvocationCommand(): Command {
         [
           `${appendScopeToName(row.target, row.scope)} ${VERBS[state] ?? "is"} ${state}. ${reason}`,
           "",
-          run.table(["FIELD", "VALUE"], fieldsOf(row, holds, run)),
+          run.table(["FIELD", "VALUE"], fieldsOf(row, view, run)),
           ...renderSlotHolders(holders, run),
           "",
           printSteps(steps, run),
@@ -163,7 +173,7 @@ function printSteps(steps: readonly JournalRow[], { table, times }: CommandRun):
 
 function fieldsOf(
   row: InvocationRow,
-  holds: readonly HeldResourceView[],
+  view: InvocationView | undefined,
   { times }: CommandRun,
 ): [string, string | number][] {
   const caller = row.invoked_by_target ?? row.invoked_by;
@@ -175,7 +185,10 @@ function fieldsOf(
     "idempotency key": row.idempotency_key,
     scope: row.scope,
     "limit key": row.limit_key,
-    holds: holds.map(describeHold).join(", ") || undefined,
+    holds: view?.holds?.map(describeHold).join(", ") || undefined,
+    journal: view?.journal_length
+      ? describeJournalSize(view.journal_length, view.journal_bytes)
+      : undefined,
     deployment: row.pinned_deployment_id === undefined ? deployment : `${deployment}, to its end`,
     SDK: row.last_attempt_server,
     tries: row.retry_count,

@@ -99,6 +99,7 @@ const SORT_NAMES: Readonly<Record<InvocationSortOrder, string>> = {
   changed: "changed last",
   longest: "longest first",
   tries: "most attempts",
+  journal: "largest journal",
 };
 
 export function SortSelect({ sort }: { readonly sort: string | undefined }) {

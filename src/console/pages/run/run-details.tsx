@@ -1,5 +1,6 @@
 import type { ComponentChildren } from "preact";
 import type { InvocationView, TraceView } from "#core/api-types/views";
+import { describeJournalSize } from "#core/journal/journal-size";
 import type { Journal } from "../../api/run.ts";
 import { currentView, linkTo, linkToObject, updateUrlQuery } from "../../frame/router.ts";
 import { escapeInvisible, formatDuration, oneLine, shortId } from "../../model/format.ts";
@@ -73,6 +74,11 @@ export function RunDetails({ run, journal: { steps, attempts } }: RunDetailsProp
           </Detail>
         )}
         {run.usual && <Detail name="Usually takes">{formatDuration(run.usual.median_ms)}</Detail>}
+        {run.journal_length !== undefined && run.journal_length > 0 && (
+          <Detail name="Journal">
+            {describeJournalSize(run.journal_length, run.journal_bytes)}
+          </Detail>
+        )}
         {run.came_by !== null && <Detail name="Came by">{escapeInvisible(run.came_by)}</Detail>}
         {run.expires_at !== null && (
           <Detail name="Kept until">

@@ -96,19 +96,16 @@ function create(turn: Turn, row: ImportedInvocation): void {
   }
   journals.create(id);
   for (const [index, entry] of entries.entries()) journals.append(id, index, entry);
+  const journal = journalPositionAfter(turn, entries);
   const metadata: InvocationMetadata = {
     ...row.metadata,
     ...NOT_IMPORTED,
     restartedFrom: invokedBy.kind === "restart-as-new" ? invokedBy.invocationId : undefined,
     incarnation: turn.logIndex,
+    inputBytes: journal.length === 1 ? journal.bytes : undefined,
   };
   const live = { metadata, sinks: [], modifiedAtMs: turn.nowMs };
-  const started = {
-    journal: journalPositionAfter(entries),
-    pin,
-    inboxedAtMs: undefined,
-    runningAtMs,
-  };
+  const started = { journal, pin, inboxedAtMs: undefined, runningAtMs };
   switch (stage.kind) {
     case "delayed":
       invocations.put(id, { kind: "scheduled", ...live });
@@ -146,7 +143,7 @@ function extend(turn: Turn, id: InvocationId, from: number, given: readonly Jour
   for (const [at, entry] of entries.entries()) {
     turn.state.journals.append(id, before.length + at, entry);
   }
-  const journal = journalPositionAfter(entries, before);
+  const journal = journalPositionAfter(turn, entries, before);
   const changed = "resumed" in status ? { resumed: { ...status.resumed, journal } } : { journal };
   turn.state.invocations.put(id, { ...status, ...changed });
 }

@@ -80,7 +80,7 @@ function restartCompleted(
   for (const [index, { type, body }] of prefix.entries()) {
     turn.state.journals.append(id, index, { type, body, appendedAtMs: turn.nowMs });
   }
-  const journal = journalPositionAfter(prefix);
+  const journal = journalPositionAfter(turn, prefix);
   // Only note that the object's state must be checked. The leader compares it later, since the
   // values may be encrypted here.
   const isChecked = command.checksState === true && isExclusive(metadata.target);
@@ -118,6 +118,7 @@ function restartedMetadata(
     submission: undefined,
     hasClaims: undefined,
     streams: undefined,
+    inputBytes: undefined,
     // Restarting a `stet.on-expiry` call does not expire the object: the steps kept from the old
     // journal may have seen another state, or renewed the object with a write.
     isExpiry: undefined,

@@ -4,7 +4,6 @@ import {
   type InvocationId,
   type InvocationMetadata,
   isExclusive,
-  type JournalPosition,
   type LimitGrant,
   type ResponseSink,
   type StartedInvocationFields,
@@ -35,16 +34,8 @@ import {
   releaseSlots,
 } from "./slots-and-rules.ts";
 import { TICKET_WAIT_SEQUENCE } from "./tickets.ts";
+import { initialJournalPosition } from "../journal-draft.ts";
 import { hasWaitsFeature, heldServicePathOf, isServiceHeld } from "./wait-rule.ts";
-
-/** Position of a journal that holds only its Input. */
-export const INITIAL_JOURNAL_POSITION: JournalPosition = {
-  length: 1,
-  commandCount: 1,
-  outputIndex: undefined,
-  eventCount: 0,
-  lastEvent: undefined,
-};
 
 /** An inboxed invocation that has run before. */
 export type ResumedInboxedStatus = InboxedStatus & { readonly resumed: StartedInvocationFields };
@@ -234,7 +225,7 @@ function start(turn: Turn, candidate: AdmissionCandidate, grant?: LimitGrant): v
     metadata,
     sinks,
     modifiedAtMs: turn.nowMs,
-    journal: resumed?.journal ?? INITIAL_JOURNAL_POSITION,
+    journal: resumed?.journal ?? initialJournalPosition(metadata),
     pin: resumed?.pin,
     inboxedAtMs: resumed?.inboxedAtMs ?? candidate.inboxedAtMs,
     runningAtMs: resumed === undefined ? turn.nowMs : resumed.runningAtMs || turn.nowMs,

@@ -7,6 +7,7 @@ import type { PartitionStoreOptions } from "../store-options.ts";
 import type { RecordObservers } from "../table-watcher.ts";
 import { RowTable } from "../tables/row-table.ts";
 import type { TableContext } from "../tables/table-registry.ts";
+import { LongJournals } from "./long-journals.ts";
 import { JournalRows } from "./journal-rows.ts";
 import { invocationFormat } from "./row-formats.ts";
 
@@ -21,6 +22,7 @@ export class InvocationRows implements InvocationTable {
   readonly journals: JournalRows;
   readonly retained = new InvocationStatusCounter("completed");
   readonly paused = new InvocationStatusCounter("paused");
+  readonly longJournals = new LongJournals();
   readonly #statuses: RowTable<InvocationStatus>;
   readonly #metadata: CurrentMetadata;
   readonly #observers: RecordObservers;
@@ -57,6 +59,7 @@ export class InvocationRows implements InvocationTable {
     const before = this.#statuses.get(id);
     this.retained.note(before?.kind, status.kind);
     this.paused.note(before?.kind, status.kind);
+    this.longJournals.noteStatus(id, status);
     this.#observers.watcher?.onPut(id, before, status);
     this.#statuses.put(id, status);
     this.#observers.changedIds?.add(id);
@@ -69,6 +72,7 @@ export class InvocationRows implements InvocationTable {
     const before = this.#statuses.get(id);
     this.retained.note(before?.kind, undefined);
     this.paused.note(before?.kind, undefined);
+    this.longJournals.noteStatus(id, undefined);
     this.#observers.watcher?.onDelete(id, before, result);
     this.#statuses.delete(id);
     this.#observers.changedIds?.add(id);
