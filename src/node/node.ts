@@ -28,7 +28,7 @@ import { openImport } from "./features/import.ts";
 import { openKafka } from "./features/kafka.ts";
 import { openEncryption } from "./features/keys.ts";
 import { openLimitUsage } from "./features/limit-usage.ts";
-import { openLongJournalNotices } from "./features/long-journals.ts";
+import { noteJournalReplay, openLongJournalNotices } from "./features/long-journals.ts";
 import { openSignedLinks } from "./features/links.ts";
 import { openObjectLists } from "./features/objects.ts";
 import { openRegistrySync } from "./features/registry.ts";
@@ -172,6 +172,8 @@ class StetNode {
     this.#deployments = new DeploymentClients(options, () => this.#partitions.schema(), {
       localBuckets: (service) => this.#partitions.host?.localBuckets(service),
       builtIn: (request, call) => this.#partitions.builtIn(request, call),
+      onReplay: (replay) =>
+        this.#partitions.host && noteJournalReplay(this.#partitions.host, replay),
     });
     const { invoker } = this.#deployments;
     this.#partitions = new NodePartitions(options, {

@@ -48,7 +48,7 @@ export function readImportedRow(
   const status = state.invocations.get(id);
   if (status === undefined) return undefined;
   const { metadata } = status;
-  const entries = count === 0 ? [] : state.journals.view(id).entries.slice(from, from + count);
+  const entries = count === 0 ? [] : state.journals.select(id, { from, end: from + count });
   if (kind === "entries") return { kind, id, scope: metadata.target.scope, from, entries };
   const started = status.kind === "inboxed" ? status.resumed : status;
   const pin = started !== undefined && "pin" in started ? started.pin : undefined;

@@ -17,6 +17,7 @@ import { queueKindOf } from "#core/state-machine/index";
 import type { RecordTrace } from "#runtime/partition/partition-tracer";
 import { deriveSpanId } from "./ids.ts";
 import { type SpanRecorder, spanFailureMessage } from "./recorder.ts";
+import { entriesOfTypes, type PartitionState } from "#core/state-machine/index";
 import { buildInvocationSpan, clipUserText, type Span, type TracedInvocation } from "./span.ts";
 
 /** Maps a notification type to the command that waits for it, and to the name of its span. */
@@ -27,6 +28,8 @@ const WAITS: ReadonlyMap<number, { readonly type: number; readonly name: string 
 ]);
 /** Maximum number of journal entries to search backwards for a notification's command. */
 const SEARCHED_ENTRIES_MAX = 1_024;
+/** The command is nearly always among this many entries, so they are searched first. */
+const NEAR_ENTRIES = 8;
 
 type Store = Parameters<RecordTrace["commit"]>[0];
 
@@ -103,7 +106,7 @@ export class LogRecordTracer implements RecordTrace {
         const { id } = notified;
         const status = state.invocations.get(id);
         const traced = status && this.#recorder.sampler.find(id, status.metadata);
-        return traced && commandSpan(traced, notified, state.journals.view(id).entries);
+        return traced && commandSpan(traced, notified, state.journals);
       });
       if (span !== undefined) this.#recorder.record(span);
     } catch {
@@ -176,18 +179,21 @@ function endSpan(
 function commandSpan(
   traced: TracedInvocation,
   { id, index, entry }: Notified,
-  entries: readonly JournalEntry[],
+  journals: PartitionState["journals"],
 ): Span | undefined {
   const wait = WAITS.get(entry.type);
+  if (wait === undefined) return undefined;
   const [completionId = 0] = decodeEntryDetails(id, entry).completionIds;
-  const command = entries
-    .slice(Math.max(0, index - SEARCHED_ENTRIES_MAX), index)
-    .findLast(
-      (each) =>
-        each.type === wait?.type &&
-        decodeEntryDetails(id, each).completionIds.includes(completionId),
-    );
-  if (wait === undefined || command === undefined) return undefined;
+  const findAmongLast = (count: number) =>
+    journals
+      .select(id, {
+        from: Math.max(0, index - count),
+        end: index,
+        filter: entriesOfTypes(wait.type),
+      })
+      .findLast((each) => decodeEntryDetails(id, each).completionIds.includes(completionId));
+  const command = findAmongLast(NEAR_ENTRIES) ?? findAmongLast(SEARCHED_ENTRIES_MAX);
+  if (command === undefined) return undefined;
   const { name } = decodeEntryDetails(id, command);
   return buildInvocationSpan(traced, {
     scope: "stet",

@@ -10,5 +10,5 @@ export { displayStateOf, restateStatusOf } from "./invocation-state.ts";
 export { nameOfSignal } from "./outcome.ts";
 export { findStaleState, type StaleStateValue } from "./stale-state.ts";
 export { type StepKind, traitsOfStepKind } from "./step-kinds.ts";
-export { cachedStepReaderOf, type Step, StepReader, toTargetView } from "./step-reader.ts";
+export { type Step, StepReader, toTargetView } from "./step-reader.ts";
 export { criticalPath, stepGroupKeyOf, stepNamePatternOf, type TimeSpan } from "./step-times.ts";

@@ -33,37 +33,12 @@ export interface Step {
   readonly previousMs: number;
   /** Undefined while there is no result. */
   endMs: number | undefined;
-  readonly input: Uint8Array | undefined;
+  input: Uint8Array | undefined;
   result: Uint8Array | undefined;
   failure: Failure | undefined;
   called: CalledLink | undefined;
   /** The time at which a sleep ends or a delayed call starts. */
   readonly untilMs: number | undefined;
-}
-
-/**
- * Cached readers, keyed by the journal's first entry, since each read of a journal may return a new
- * array of the same entries.
- */
-const readers = new WeakMap<JournalEntry, StepReader>();
-
-/**
- * Returns a reader with the steps of an in-memory journal. Journals only grow, so the reader is
- * cached and reads only the entries that are new.
- *
- * @param countMax the most entries to read in this call
- */
-export function cachedStepReaderOf(
-  id: InvocationId,
-  entries: readonly JournalEntry[],
-  countMax = entries.length,
-): StepReader {
-  const [first] = entries;
-  const known = first && readers.get(first);
-  const reader = known?.hasBegun(id, entries) ? known : new StepReader(id);
-  if (first !== undefined) readers.set(first, reader);
-  reader.readOn(entries, countMax);
-  return reader;
 }
 
 /** Builds steps from the entries of one journal, which must be added in order. */
@@ -72,11 +47,18 @@ export class StepReader {
   readonly #open = new Map<number, Step>();
   /** The entry index of each command. */
   readonly #commands: number[] = [];
-  #length = 0;
-  #last: JournalEntry | undefined;
+  #length: number;
+  #lastMs = 0;
 
-  constructor(id: InvocationId) {
+  /** @param from the index of the first entry to be added. `entryIndexOf` needs it to be 0. */
+  constructor(id: InvocationId, from = 0) {
     this.#id = id;
+    this.#length = from;
+  }
+
+  /** The time at which the last entry was recorded, or 0 before the first. */
+  get lastMs(): number {
+    return this.#lastMs;
   }
 
   get length(): number {
@@ -98,15 +80,9 @@ export class StepReader {
     return this.#commands[commandIndex ?? -1] ?? null;
   }
 
-  /** Returns true if the entries read so far are a prefix of this journal. */
-  hasBegun(id: InvocationId, entries: readonly JournalEntry[]): boolean {
-    return id === this.#id && entries[this.#length - 1] === this.#last;
-  }
-
-  /** Reads up to `countMax` more entries of the journal. */
-  readOn(entries: readonly JournalEntry[], countMax: number): void {
-    const end = Math.min(entries.length, this.#length + countMax);
-    while (this.#length < end) this.add(entries[this.#length] as JournalEntry);
+  /** Returns whether an open step has a completion for which `isRecorded` is true. */
+  awaitsAny(isRecorded: (completionId: number, step: Step) => boolean): boolean {
+    return this.#open.entries().some(([id, step]) => isRecorded(id, step));
   }
 
   /** Reads the next entry. Returns the step that the entry created or changed, if any. */
@@ -115,8 +91,8 @@ export class StepReader {
     if (!isNotificationType(entry.type)) this.#commands.push(index);
     const details = decodeEntryDetails(this.#id, entry);
     const { kind, completionIds, name, input, result, failure, untilMs } = details;
-    const [startMs, previousMs] = [entry.appendedAtMs, this.#last?.appendedAtMs ?? 0];
-    this.#last = entry;
+    const [startMs, previousMs] = [entry.appendedAtMs, this.#lastMs];
+    this.#lastMs = startMs;
     if (kind === "completion") return this.#complete(details, startMs);
     const step: Step = {
       index,

@@ -58,7 +58,10 @@ export class DeploymentClients {
   constructor(
     options: NodeOptionsWithCaches,
     schema: () => SchemaView,
-    partitions: LocalBucketSource & { readonly builtIn: BuiltInCallParser },
+    partitions: LocalBucketSource & {
+      readonly builtIn: BuiltInCallParser;
+      readonly onReplay: (replay: StartedReplay) => void;
+    },
   ) {
     const { configuration, world, environment = {} } = options;
     const outbound = outboundOptions(configuration, environment);
@@ -99,7 +102,7 @@ export class DeploymentClients {
       ...invokerSettings(options),
       observer: withDeploymentConditions(
         options.conditions,
-        invokerObserver(options.metrics),
+        { ...invokerObserver(options.metrics), onReplay: partitions.onReplay },
         (id) => schema().deployment(id) !== undefined,
         options.caches,
       ),

@@ -1,11 +1,15 @@
 import type { ConditionFinding } from "#base/conditions";
 import { formatSize } from "#base/format-size";
 import { describeJournalSize } from "#core/journal/journal-size";
+import { LAMBDA_PAYLOAD_BYTES_MAX, type StartedReplay } from "#runtime/invoker/index";
+import type { PartitionHost } from "#runtime/partition/index";
 import type { LongJournal } from "#runtime/partition-store/index";
 import type { NodeParts } from "../feature.ts";
 
 /** The most handlers for which a node reports a long journal. */
 const HANDLERS_MAX = 10;
+/** A request to Lambda has the journal in base64. */
+const LAMBDA_JOURNAL_BYTES_MAX = (LAMBDA_PAYLOAD_BYTES_MAX / 4) * 3;
 
 /** Reports the notice `JOURNAL_LONG` for the partitions that this node leads. */
 export function openLongJournalNotices({
@@ -20,6 +24,20 @@ export function openLongJournalNotices({
       conditions.replace("JOURNAL_LONG", findingsOf(journals));
     },
   };
+}
+
+/** Counts a replay towards the notice, in the partition that has started it. */
+export function noteJournalReplay(host: PartitionHost, replay: StartedReplay): void {
+  const { invocationId: id, bytes, isLambda } = replay;
+  const { store } = host.view(host.partitionOf(id));
+  const bytesMax = isLambda ? LAMBDA_JOURNAL_BYTES_MAX : undefined;
+  const note = async () =>
+    store?.readStored(({ invocations }) => {
+      const status = invocations.get(id);
+      if (status) store.invocations.longJournals.noteReplay(id, status, { bytes, bytesMax });
+    });
+  // The read fails only if the replica has closed, and then there is nothing to report.
+  note().catch(() => undefined);
 }
 
 /**

@@ -4,6 +4,11 @@
  * It has no HTTP code and does not contact deployments itself; it is given an invoker for that.
  */
 
+export {
+  journalOutlineOf,
+  readJournalOutline,
+  readJournalPages,
+} from "./inspection/journal-steps.ts";
 export { type InvocationWait, type PartitionState, waitOf } from "#core/state-machine/index";
 export { AdmissionControl } from "./admission.ts";
 export { type AuditStore, openAuditStore } from "./audit-store.ts";

@@ -1,6 +1,6 @@
 // The examples of `docs/examples` do what they show, on a real node and in a test server.
 // Needs the built server.
-import { globSync, mkdtempSync, rmSync } from "node:fs";
+import { globSync, mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import process from "node:process";
@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { findFreePorts } from "#fixtures/free-ports";
 import { NodeProcess } from "#fixtures/node-process";
 import { TestServer, type TestServerOptions } from "#libraries/testing/index";
+import { readCodeBlocks } from "../../product/examples/code-blocks.ts";
 import { withExample } from "../../product/examples/example-process.ts";
 import { startModel } from "../../product/examples/scripted-model.ts";
 import { runShownCommands, type ShownNode } from "../../product/examples/shown-commands.ts";
@@ -78,6 +79,17 @@ describe.each([
   test("a payment that is cancelled after the charge is refunded", async () => {
     await expect(serve("payment.ts", expectRefund)).resolves.toBeUndefined();
   });
+});
+
+test("the page on long loops shows the code of its example", () => {
+  const unindent = (text: string) => text.replaceAll(/^ +/gm, "");
+  const example = unindent(readFileSync(join(FOLDER, "long-loop.ts"), "utf8"));
+  const blocks = readCodeBlocks().filter(
+    ({ page, language }) => page.endsWith("long-loops.md") && language === "ts",
+  );
+
+  expect(blocks).toHaveLength(3);
+  for (const { text } of blocks) expect(example).toContain(unindent(text));
 });
 
 test("the chat keeps two customers apart, lists their open conversations, and forgets idle ones", async () => {

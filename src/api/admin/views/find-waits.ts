@@ -2,7 +2,7 @@
 
 import type { WaitingFor } from "#core/api-types/views";
 import { streamNameOfTarget } from "#core/journal/called-stream";
-import { cachedStepReaderOf, flattenFuture, nameOfSignal, type Step } from "#core/journal/index";
+import { flattenFuture, nameOfSignal, type Step } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
   type Future,
@@ -14,7 +14,12 @@ import {
   streamIdOf,
 } from "#core/model/index";
 import { stripStreamScopePrefix } from "#runtime/calls/inherited-scope";
-import { type InvocationWait, type PartitionState, waitOf } from "#runtime/partition/index";
+import {
+  type InvocationWait,
+  journalOutlineOf,
+  type PartitionState,
+  waitOf,
+} from "#runtime/partition/index";
 import { type AttemptInfo, type AttemptInfoLookup, linkToInvocation } from "./invocation-link.ts";
 import { type KeyQueue, positionInKeyQueue } from "./key-queue.ts";
 import { limitWaitOf, type QueuePositions } from "./limit-waits.ts";
@@ -105,9 +110,7 @@ function duringAttempt(
   const { nextRetryAtMs, lastFailure } = attempt;
   const until = formatRfc3339(Math.floor(nextRetryAtMs ?? inspected.status.modifiedAtMs));
   const { id, state } = inspected;
-  const step_index = cachedStepReaderOf(id, state.journals.view(id).entries).entryIndexOf(
-    lastFailure?.relatedCommandIndex,
-  );
+  const step_index = journalOutlineOf(state, id).entryIndexOf(lastFailure?.relatedCommandIndex);
   return { waitingFor: [{ kind: "retry", until, since: null, step_index }], needs: "all" };
 }
 
@@ -122,8 +125,8 @@ function awaited(
   future: Future | undefined,
 ): InvocationWaits {
   const { id, status, state, positions } = inspected;
-  const { entries, notifications } = state.journals.view(id);
-  const reader = cachedStepReaderOf(id, entries);
+  const { notifications } = state.journals.index(id);
+  const reader = journalOutlineOf(state, id);
   const steps: Step[] = [];
   const waitingFor: WaitingFor[] = [];
   if (future === undefined) {

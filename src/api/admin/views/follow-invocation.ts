@@ -1,7 +1,7 @@
 /** Streams the changes of one invocation as server-sent events, until the invocation ends. */
 
 import type { InvocationView } from "#core/api-types/views";
-import { type Step, StepReader } from "#core/journal/index";
+import { StepReader } from "#core/journal/index";
 import type { InvocationId } from "#core/model/index";
 import {
   type InspectorClient,
@@ -13,7 +13,7 @@ import {
 import { invalidField } from "../admin-error.ts";
 import { encodeServerSentEvent, SSE_KEEP_ALIVE_COMMENT } from "./event-stream.ts";
 import { queryPartition } from "./inspectors.ts";
-import { stepColumnsOf } from "./step-columns.ts";
+import { type StepPreview, StepPreviewer, stepColumnsOf } from "./step-columns.ts";
 import { throttleEvents, waitForUpdate } from "./wait-for-update.ts";
 
 /** The position from which a client resumes following an invocation. */
@@ -85,6 +85,7 @@ class PageEvents {
   readonly #from: InvocationEventCursor;
   readonly #follower: ProgressFollower;
   readonly #reader: StepReader;
+  readonly #previewer = new StepPreviewer(PREVIEW_BYTES);
   #epochMs: number | undefined;
   #pendingUpdate: Promise<ProgressUpdate> | undefined;
   #lastSentView = "";
@@ -113,7 +114,7 @@ class PageEvents {
       return;
     }
     this.#pendingUpdate = undefined;
-    const steps = new Map<number, Step>();
+    const steps = new Map<number, StepPreview>();
     let update = received.value;
     while (update.kind === "progress") {
       this.#addSteps(update.progress, steps);
@@ -132,21 +133,19 @@ class PageEvents {
   }
 
   /** Adds steps that are new to the client, or have changed. */
-  #addSteps({ entries }: InvocationProgress, steps: Map<number, Step>): void {
+  #addSteps({ entries }: InvocationProgress, steps: Map<number, StepPreview>): void {
     for (const entry of entries) {
       this.#epochMs ??= entry.appendedAtMs;
       const isKnown = this.#reader.length < this.#from.length;
       const step = this.#reader.add(entry);
-      if (step !== undefined && !isKnown) steps.set(step.index, step);
+      const preview = step && this.#previewer.take(step);
+      if (preview !== undefined && !isKnown) steps.set(preview.index, preview);
     }
   }
 
-  #stepsEvent(steps: readonly Step[]): Uint8Array {
+  #stepsEvent(steps: readonly StepPreview[]): Uint8Array {
     const { length } = this.#reader;
-    const columns = stepColumnsOf(steps, {
-      epochMs: this.#epochMs ?? 0,
-      previewBytes: PREVIEW_BYTES,
-    });
+    const columns = stepColumnsOf(steps, this.#epochMs ?? 0);
     return encodeServerSentEvent("steps", { length, steps: columns }, this.#eventId);
   }
 

@@ -3,16 +3,9 @@
  * not delayed.
  */
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { cachedStepReaderOf, type StepReader } from "#core/journal/index";
-import type { InvocationId, JournalEntry } from "#core/model/index";
 
 /** Entries or steps per chunk. A chunk takes a few milliseconds. */
 const CHUNK_ITEMS = 1_000;
-/**
- * Entries that are read before the first yield. The number is small, since a list reads up to a
- * hundred journals.
- */
-const FREE_ENTRIES = 50;
 
 /**
  * Yields the items in chunks, and lets the event loop run between chunks.
@@ -32,21 +25,4 @@ export async function* inChunks<T>(
     await nextTurn();
   }
   yield items.slice(start);
-}
-
-/**
- * Reads a journal's steps in chunks. A later call of `cachedStepReaderOf` then has to read only the
- * entries that were added since.
- */
-export async function readStepsInChunks(
-  id: InvocationId,
-  entries: readonly JournalEntry[],
-): Promise<StepReader> {
-  const reader = cachedStepReaderOf(id, entries, FREE_ENTRIES);
-  // Other queries may advance the same reader while this loop yields.
-  while (reader.length < entries.length) {
-    await nextTurn();
-    reader.readOn(entries, CHUNK_ITEMS);
-  }
-  return reader;
 }

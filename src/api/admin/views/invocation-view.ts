@@ -1,5 +1,6 @@
 /** Builds the full view of one invocation from one read of its partition. */
 
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type {
   FailureView,
   InvocationView,
@@ -7,12 +8,7 @@ import type {
   TraceView,
 } from "#core/api-types/views";
 import { adviceUnlessHandlerError } from "#core/errors/index";
-import {
-  cachedStepReaderOf,
-  displayStateOf,
-  type StepReader,
-  toTargetView,
-} from "#core/journal/index";
+import { displayStateOf, type StepReader, toTargetView } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
   type DeploymentPin,
@@ -29,7 +25,9 @@ import {
 import {
   type InspectedPartition,
   type InspectorClient,
+  journalOutlineOf,
   type PartitionState,
+  readJournalOutline,
   waitOf,
 } from "#runtime/partition/index";
 import type { SchemaSnapshot } from "#runtime/schema/index";
@@ -37,7 +35,6 @@ import type { TokenRestrictions } from "#security/permissions/token-restrictions
 import { findHeldResources } from "./describe-holds.ts";
 import { describeInvocation } from "./describe-invocation.ts";
 import { findInvocationWaits, type InspectedInvocation } from "./find-waits.ts";
-import { readStepsInChunks } from "./in-chunks.ts";
 import { type AttemptInfo, type AttemptInfoLookup, linkToInvocation } from "./invocation-link.ts";
 import { EMPTY_KEY_QUEUE, type KeyQueueCache } from "./key-queue.ts";
 import { findQueuePositions, type QueuePositions, withSlotHolders } from "./limit-waits.ts";
@@ -121,14 +118,13 @@ export async function viewInvocation(
  * of the invocation that holds the object lock for which it waits.
  */
 async function readAhead(partition: InspectedPartition, id: InvocationId): Promise<void> {
-  const journal = await partition.read((state) => {
+  const workingId = await partition.read((state) => {
     const reason = waitOf(state, id)?.reason;
     const atWork = reason?.kind === "key" ? reason.holder : id;
     const kind = atWork && state.invocations.get(atWork)?.kind;
-    if (atWork === undefined || (kind !== "invoked" && kind !== "suspended")) return undefined;
-    return { id: atWork, entries: state.journals.view(atWork).entries };
+    return kind === "invoked" || kind === "suspended" ? atWork : undefined;
   });
-  if (journal !== undefined) await readStepsInChunks(journal.id, journal.entries);
+  if (workingId !== undefined) await readJournalOutline(partition, workingId, nextTurn);
 }
 
 const PAUSING = plain(" It pauses when the step that is running has ended.");
@@ -178,9 +174,7 @@ function viewFieldsOf(
     holds,
     ...timesOf(status),
     ...attemptFields(attempt),
-    failure: failureIn(status, attempt, () =>
-      cachedStepReaderOf(id, state.journals.view(id).entries),
-    ),
+    failure: failureIn(status, attempt, () => journalOutlineOf(state, id)),
     step_count: stepCountOf(status),
     journal_length: length,
     journal_bytes: bytes,
@@ -285,7 +279,7 @@ function pinOf(status: InvocationStatus): DeploymentPin | undefined {
 
 function isBeingCancelled(state: PartitionState, id: InvocationId, { kind }: InvocationStatus) {
   const hasBegun = kind === "invoked" || kind === "suspended" || kind === "paused";
-  return hasBegun && state.journals.view(id).notifications.has(-CANCEL_SIGNAL);
+  return hasBegun && state.journals.index(id).notifications.has(-CANCEL_SIGNAL);
 }
 
 /**
@@ -314,6 +308,5 @@ async function reasonOfPause(
     if (event.kind !== "suspended") reason = event.cause ?? reason;
   }
   if (reason === undefined) return undefined;
-  const { entries } = await partition.read((state) => state.journals.view(id));
-  return attemptFailureView(reason, await readStepsInChunks(id, entries));
+  return attemptFailureView(reason, await readJournalOutline(partition, id, nextTurn));
 }

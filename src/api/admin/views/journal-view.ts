@@ -1,18 +1,22 @@
 /** Reads the journal of an invocation, or single payloads from it. */
 
 import { hash } from "node:crypto";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type { FailedAttempt, JournalView } from "#core/api-types/views";
 import { type Step, StepReader } from "#core/journal/index";
 import {
   formatRfc3339,
   type InvocationId,
   type InvocationStatus,
-  type JournalEntry,
+  journalSizeOf,
 } from "#core/model/index";
-import type { InspectedPartition, PartitionState } from "#runtime/partition/index";
-import { readStepsInChunks } from "./in-chunks.ts";
+import {
+  type InspectedPartition,
+  readJournalOutline,
+  readJournalPages,
+} from "#runtime/partition/index";
 import { attemptFailureView, type InspectorContext } from "./invocation-view.ts";
-import { stepColumnsOf } from "./step-columns.ts";
+import { type StepPreview, StepPreviewer, stepColumnsOf } from "./step-columns.ts";
 
 export interface JournalQuery {
   readonly id: InvocationId;
@@ -40,25 +44,59 @@ export async function viewJournal(
   { nowMs }: InspectorContext,
 ): Promise<JournalView | undefined> {
   const stepsMax = Math.min(limit, Math.ceil(PREVIEW_BYTES_MAX / Math.max(1, 2 * previewBytes)));
-  const view = await partition.read((state) => {
-    const status = state.invocations.get(id);
-    if (status === undefined) return undefined;
-    const { entries } = hasNoJournal(status) ? { entries: [] } : state.journals.view(id);
-    const steps = readSteps(id, entries).filter(({ index }) => index >= from);
-    const epochMs = entries[0]?.appendedAtMs ?? status.metadata.createdAtMs;
-    const shown = steps.slice(0, stepsMax);
-    return {
-      as_of: formatRfc3339(nowMs),
-      length: entries.length,
-      next: steps[stepsMax]?.index ?? null,
-      steps: stepColumnsOf(shown, { epochMs, previewBytes }),
-      status,
-    };
+  const status = await partition.read((state) => state.invocations.get(id));
+  if (status === undefined) return undefined;
+  const previewer = new StepPreviewer(previewBytes);
+  const shown = new Map<number, StepPreview>();
+  let next: number | null = null;
+  await visitSteps(partition, { id, status, from }, (step) => {
+    const isShown = shown.has(step.index) || shown.size < stepsMax;
+    if (isShown) shown.set(step.index, previewer.take(step));
+    else next ??= step.index;
+    return isShown;
   });
-  if (view === undefined) return undefined;
-  const { status, ...answer } = view;
+  const steps = [...shown.values()];
+  const epochMs = steps[0]?.index === 0 ? steps[0].startMs : status.metadata.createdAtMs;
   const attempts = await readFailedAttempts(partition, id, { status });
-  return { ...answer, attempts: attempts.slice(-ATTEMPTS_MAX) };
+  return {
+    as_of: formatRfc3339(nowMs),
+    length: journalSizeOf(status).length,
+    next,
+    steps: stepColumnsOf(steps, epochMs),
+    attempts: attempts.slice(-ATTEMPTS_MAX),
+  };
+}
+
+/**
+ * Calls `visit` for each step from the index `from` on, and again when the step gets a result. Only
+ * the first call has the step's input.
+ *
+ * @param visit returns false if it needs no further steps. The journal is then read on only for the
+ *   recorded results of earlier steps.
+ */
+export async function visitSteps(
+  partition: InspectedPartition,
+  journal: { readonly id: InvocationId; readonly status: InvocationStatus; readonly from: number },
+  visit: (step: Step) => boolean,
+): Promise<void> {
+  const { id, status, from } = journal;
+  if (!Number.isSafeInteger(from) || from < 0) return;
+  const range = { id, incarnation: status.metadata.incarnation, from };
+  const end = journalSizeOf(status).length;
+  const reader = new StepReader(id, from);
+  let unwantedFrom = end;
+  for await (const page of readJournalPages(partition, { ...range, end }, nextTurn)) {
+    for (const entry of page) {
+      const step = reader.add(entry);
+      if (step === undefined) continue;
+      if (step.index < unwantedFrom && !visit(step)) unwantedFrom = step.index;
+      step.input = undefined;
+    }
+    if (unwantedFrom === end || reader.length === end) continue;
+    const { notifications } = await partition.read((state) => state.journals.index(id));
+    if (!reader.awaitsAny((key, step) => step.index < unwantedFrom && notifications.has(key)))
+      return;
+  }
 }
 
 function hasEvents(status: InvocationStatus): boolean {
@@ -71,36 +109,19 @@ function hasEvents(status: InvocationStatus): boolean {
  * Returns the input or result of a step. Returns undefined if the step does not exist or has no
  * such payload.
  */
-export function readStepPayload(
+export async function readStepPayload(
   partition: InspectedPartition,
   { id, index, part }: StepPayloadQuery,
 ): Promise<Uint8Array | undefined> {
-  return partition.read((state) => {
-    const status = state.invocations.get(id);
-    if (status === undefined || hasNoJournal(status)) return undefined;
-    const steps = readSteps(id, state.journals.view(id).entries);
-    return steps.find((step) => step.index === index)?.[part];
+  const status = await partition.read((state) => state.invocations.get(id));
+  if (status === undefined) return undefined;
+  let payload: Uint8Array | undefined;
+  await visitSteps(partition, { id, status, from: index }, (step) => {
+    if (step.index !== index) return false;
+    payload ??= step[part];
+    return part === "result";
   });
-}
-
-function readSteps(id: InvocationId, entries: readonly JournalEntry[]): readonly Step[] {
-  const reader = new StepReader(id);
-  // The set removes duplicates: for a result entry, the reader returns a step that is already in
-  // the list.
-  return [...new Set(entries.flatMap((entry) => reader.add(entry) ?? []))];
-}
-
-/**
- * Returns the steps that an invocation took itself, without those that a restart copied. Returns
- * undefined if the invocation is unknown or its journal is not retained.
- */
-export function stepsExcludingCopied(state: PartitionState, id: InvocationId) {
-  const status = state.invocations.get(id);
-  if (status === undefined || hasNoJournal(status)) return undefined;
-  const { restartedFrom, createdAtMs } = status.metadata;
-  const steps = readSteps(id, state.journals.view(id).entries);
-  const isOwn = ({ startMs }: Step) => startMs > createdAtMs;
-  return { status, steps: restartedFrom === undefined ? steps : steps.filter(isOwn) };
+  return payload;
 }
 
 export function hasNoJournal(status: InvocationStatus): boolean {
@@ -129,25 +150,27 @@ export function stepResultDigestOf({
 }
 
 /** Returns the last few steps that match the index or name. */
-export function findSteps(
+export async function findSteps(
   partition: InspectedPartition,
   { id, step: wanted }: StepsQuery,
 ): Promise<readonly FoundStep[]> {
-  return partition.read((state) => {
-    const status = state.invocations.get(id);
-    if (status === undefined || hasNoJournal(status)) return [];
-    return readSteps(id, state.journals.view(id).entries)
-      .filter(({ index, name, called }) => {
-        const target = called?.target && `${called.target.service}/${called.target.handler}`;
-        return index === wanted || name === wanted || target === wanted;
-      })
-      .slice(-FOUND_MAX)
-      .map((step) => {
-        const { index, kind, name, endMs } = step;
-        const digest = kind === "signal" ? stepResultDigestOf(step) : undefined;
-        return { index, kind, name, isOpen: endMs === undefined, digest };
-      });
+  const status = await partition.read((state) => state.invocations.get(id));
+  if (status === undefined) return [];
+  const from = typeof wanted === "number" ? wanted : 0;
+  const found = new Map<number, FoundStep>();
+  let lastIndex = -1;
+  await visitSteps(partition, { id, status, from }, (step) => {
+    const { index, kind, name, called, endMs } = step;
+    const target = called?.target && `${called.target.service}/${called.target.handler}`;
+    if (index !== wanted && name !== wanted && target !== wanted) return typeof wanted === "string";
+    if (index <= lastIndex && !found.has(index)) return true;
+    lastIndex = Math.max(lastIndex, index);
+    const digest = kind === "signal" ? stepResultDigestOf(step) : undefined;
+    found.set(index, { index, kind, name, isOpen: endMs === undefined, digest });
+    if (found.size > FOUND_MAX) found.delete(Math.min(...found.keys()));
+    return true;
   });
+  return [...found.values()];
 }
 
 /**
@@ -160,13 +183,12 @@ export async function readFailedAttempts(
   { status, reader }: { readonly status: InvocationStatus; readonly reader?: StepReader },
 ): Promise<readonly FailedAttempt[]> {
   if (!hasEvents(status)) return [];
-  const steps =
-    reader ??
-    (await readStepsInChunks(id, await partition.read((state) => state.journals.view(id).entries)));
+  let steps = reader;
   const attempts: FailedAttempt[] = [];
   const tables = await partition.tables();
   for await (const [, { event, appendedAtMs }] of tables.events(id)) {
     if (event.kind !== "transient-error") continue;
+    steps ??= await readJournalOutline(partition, id, nextTurn);
     attempts.push({ at: formatRfc3339(appendedAtMs), ...attemptFailureView(event.cause, steps) });
     if (attempts.length > COUNTED_ATTEMPTS_MAX) attempts.shift();
   }

@@ -4,6 +4,7 @@
  */
 import { findStaleState, type StaleStateValue } from "#core/journal/index";
 import { type InvocationId, serviceInstanceKeyOf, shortenText } from "#core/model/index";
+import { selectJournalPrefix } from "#core/state-machine/journal-prefix";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { payloadPreviewOf } from "./payload-preview.ts";
 
@@ -39,7 +40,8 @@ export function compareRerunState(
       return { differences: [], mayChange };
     }
     const instance = serviceInstanceKeyOf(status.metadata.target);
-    const stale = findStaleState({ id, entries: state.journals.view(id).entries }, from, () => {
+    const entries = selectJournalPrefix(state.journals, id, from);
+    const stale = findStaleState({ id, entries }, from, () => {
       mayChange = state.objects.lock(instance) !== undefined;
       return state.objects.stateValues(instance);
     });

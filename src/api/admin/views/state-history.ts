@@ -4,7 +4,6 @@
  */
 
 import type { PastStateValue, StateChange, StateHistory } from "#core/api-types/views";
-import { type Step, traitsOfStepKind } from "#core/journal/index";
 import {
   formatRfc3339,
   type InvocationId,
@@ -13,8 +12,13 @@ import {
 } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { type InspectorContext, startedAtOf } from "./invocation-view.ts";
-import { stepsExcludingCopied } from "./journal-view.ts";
 import { payloadPreviewOf } from "./payload-preview.ts";
+import {
+  type HeldValue,
+  LITTLE_BYTES,
+  readStateAccesses,
+  type StateAccess,
+} from "./state-accesses.ts";
 
 export interface StateHistoryQuery {
   readonly id: InvocationId;
@@ -23,19 +27,6 @@ export interface StateHistoryQuery {
   /** True if `others` contains every later invocation. */
   readonly hasAllLater: boolean;
   readonly previewBytes: number;
-}
-
-/**
- * One read or write of a state value, as a journal records it. An undefined name means that all
- * state was cleared.
- */
-export interface StateAccess {
-  readonly invocation: string;
-  readonly index: number;
-  readonly atMs: number;
-  readonly name: string | undefined;
-  readonly value: Uint8Array | undefined;
-  readonly isWrite: boolean;
 }
 
 /**
@@ -65,7 +56,6 @@ const READ_BYTES_MAX = 16 * 1024 * 1024;
  * only a short preview.
  */
 const SHOWN_BYTES_MAX = 2 * 1024 * 1024;
-const LITTLE_BYTES = 120;
 const NEVER = Number.MAX_SAFE_INTEGER;
 
 /**
@@ -82,10 +72,11 @@ export async function viewStateHistory(
     const status = state.invocations.get(id);
     if (status === undefined) return undefined;
     const values = new Map(state.objects.stateValues(serviceInstanceKeyOf(status.metadata.target)));
-    return { status, values, steps: stepsExcludingCopied(state, id)?.steps };
+    return { status, values };
   });
   if (own === undefined) return undefined;
-  const { status, values, steps } = own;
+  const { status, values } = own;
+  const ownAccesses = (await readStateAccesses(partition, id, { status, previewBytes }))?.accesses;
   const [startMs, endMs] = [startedAtOf(status) ?? NEVER, endOf(status) ?? NEVER];
   const { before, after, isWhole } = await readOthers(partition, query, { startMs, endMs });
   // An access in the invocation's start millisecond counts as earlier, since the object's lock can
@@ -96,8 +87,8 @@ export async function viewStateHistory(
   const earlier = before.filter(isEarlier);
   const since = [...before.filter((each) => !isEarlier(each)), ...after];
   const later = since.filter((each) => !isDuring(each));
-  const seen = [...accessesIn(id, steps ?? []), ...since.filter(isDuring)].sort(byTime);
-  const isKnown = query.hasAllLater && isWhole && steps !== undefined;
+  const seen = [...(ownAccesses ?? []), ...since.filter(isDuring)].sort(byTime);
+  const isKnown = query.hasAllLater && isWhole && ownAccesses !== undefined;
   const accesses = { earlier, during: seen, later, now: isKnown ? values : undefined };
   const names = new Set(
     [...seen, ...earlier.toReversed(), ...later].flatMap(({ name }) => name ?? []),
@@ -108,8 +99,9 @@ export async function viewStateHistory(
   // Process the latest writes first, since values are truncated once the response is full.
   const latestFirst = shownWrites(writes, shown).toReversed();
   const show = showing(previewBytes);
-  const changes = latestFirst.map(({ invocation, index, atMs, name, value }): StateChange => {
-    return { invocation, index, at: formatRfc3339(atMs), name: name ?? null, value: show(value) };
+  const changes = latestFirst.map((write): StateChange => {
+    const { invocation, index, atMs, name } = write;
+    return { invocation, index, at: formatRfc3339(atMs), name: name ?? null, value: show(write) };
   });
   return {
     as_of: formatRfc3339(nowMs),
@@ -133,7 +125,7 @@ interface Holder {
  */
 async function readOthers(
   partition: InspectedPartition,
-  { id, others: ids }: StateHistoryQuery,
+  { id, others: ids, previewBytes }: StateHistoryQuery,
   own: Omit<Holder, "id">,
 ) {
   const holders = await findHolders(partition, new Set(ids.filter((other) => other !== id)));
@@ -142,11 +134,13 @@ async function readOthers(
     let [stepCount, byteCount] = [0, 0];
     for (const holder of nearestFirst) {
       if (stepCount >= STEPS_MAX || byteCount >= READ_BYTES_MAX) return { seen, gap: holder };
-      const steps = await partition.read((state) => stepsExcludingCopied(state, holder.id)?.steps);
-      if (steps === undefined) return { seen, gap: holder };
-      stepCount += steps.length;
-      for (const step of steps) byteCount += bytesOf(step);
-      seen.push(accessesIn(holder.id, steps));
+      const status = await partition.read((state) => state.invocations.get(holder.id));
+      const found =
+        status && (await readStateAccesses(partition, holder.id, { status, previewBytes }));
+      if (found === undefined) return { seen, gap: holder };
+      stepCount += found.stepCount;
+      byteCount += found.byteCount;
+      seen.push(found.accesses);
     }
     return { seen, gap: undefined };
   };
@@ -169,10 +163,6 @@ async function findHolders(partition: InspectedPartition, ids: ReadonlySet<Invoc
     if (startMs !== undefined) holders.push({ id, startMs, endMs: endOf(status) ?? NEVER });
   }
   return holders.sort((left, right) => left.startMs - right.startMs || left.endMs - right.endMs);
-}
-
-function bytesOf({ name, input, result }: Step): number {
-  return name.length + (input?.length ?? 0) + (result?.length ?? 0);
 }
 
 /**
@@ -214,26 +204,17 @@ function endOf(status: InvocationStatus): number | undefined {
   return status.kind === "completed" ? status.completedAtMs : undefined;
 }
 
-function accessesIn(invocation: string, steps: readonly Step[]): StateAccess[] {
-  return steps.flatMap(({ index, kind, name, startMs: atMs, input, result }) => {
-    const { state } = traitsOfStepKind(kind);
-    if (state === undefined) return [];
-    const isWrite = state === "writes";
-    const named = kind === "clear-all-state" ? undefined : name;
-    return { invocation, index, atMs, name: named, value: isWrite ? input : result, isWrite };
-  });
-}
-
-type Show = (value: Uint8Array | undefined) => PastStateValue["value"];
+type Show = (held: HeldValue) => PastStateValue["value"];
 
 function showing(previewBytes: number): Show {
   let left = SHOWN_BYTES_MAX;
-  return (value) => {
+  return ({ value, bytes = value?.length ?? 0 }) => {
     if (value === undefined) return null;
-    const bytesMax = Math.min(previewBytes, Math.max(LITTLE_BYTES, left));
+    const heldMax = bytes > value.length ? value.length - 1 : previewBytes;
+    const bytesMax = Math.min(previewBytes, heldMax, Math.max(LITTLE_BYTES, left));
     const { text, isText, isWhole } = payloadPreviewOf(value, bytesMax);
     left -= text.length;
-    return { text, bytes: value.length, is_text: isText, is_whole: isWhole };
+    return { text, bytes, is_text: isText, is_whole: isWhole };
   };
 }
 
@@ -250,17 +231,14 @@ export function stateValuesBefore(
   const [lastBefore, firstAfter] = [firstOf(earlier.toReversed()), firstOf([...during, ...later])];
   return names.map((name) => {
     const [before, after] = [lastBefore(name), firstAfter(name)];
-    const from = (
-      source: PastStateValue["source"],
-      { invocation, value }: StateAccess,
-    ): PastStateValue => {
-      return { name, source, invocation, value: show(value) };
+    const from = (source: PastStateValue["source"], access: StateAccess): PastStateValue => {
+      return { name, source, invocation: access.invocation, value: show(access) };
     };
     if (after?.isWrite === false && after.invocation === id) return from("read", after);
     if (before !== undefined) return from("earlier", before);
     if (after?.isWrite === false && now !== undefined) return from("later", after);
     const isAsNow = after === undefined && now !== undefined;
-    const value = isAsNow ? show(now.get(name)) : null;
+    const value = isAsNow ? show({ value: now.get(name) }) : null;
     return { name, source: isAsNow ? "now" : "unknown", invocation: null, value };
   });
 }

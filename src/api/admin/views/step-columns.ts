@@ -9,16 +9,41 @@ import { payloadPreviewOf } from "./payload-preview.ts";
 const MESSAGE_LENGTH_MAX = 2_000;
 const NOTHING = { text: null, bytes: 0 };
 
-/**
- * Converts journal steps to one array per field, with start times relative to `epochMs`.
- * @param previewBytes bytes of each payload that are shown
- */
-export function stepColumnsOf(
-  steps: readonly Step[],
-  { epochMs, previewBytes }: { readonly epochMs: number; readonly previewBytes: number },
-): StepColumns {
-  const inputs = steps.map(({ input }) => cellOf(input, previewBytes));
-  const results = steps.map(({ result }) => cellOf(result, previewBytes));
+type Cell = ReturnType<typeof cellOf>;
+
+/** A step with the beginnings of its payloads, which does not keep the journal in memory. */
+export interface StepPreview extends Omit<Step, "input" | "result" | "failure"> {
+  readonly failure: { readonly code: number; readonly message: string } | undefined;
+  readonly input: Cell;
+  readonly result: Cell;
+}
+
+/** Makes the previews of the steps that one `StepReader` returns. */
+export class StepPreviewer {
+  readonly #previewBytes: number;
+  /** The inputs of the steps that the reader may return again, with their results. */
+  readonly #inputs = new WeakMap<Step, Cell>();
+
+  /** @param previewBytes bytes of each payload that are shown */
+  constructor(previewBytes: number) {
+    this.#previewBytes = previewBytes;
+  }
+
+  /** Returns a step's preview, and takes its input away, since the reader keeps open steps. */
+  take(step: Step): StepPreview {
+    const input = this.#inputs.get(step) ?? cellOf(step.input, this.#previewBytes);
+    this.#inputs.set(step, input);
+    step.input = undefined;
+    const failure = step.failure && {
+      code: step.failure.code,
+      message: shortenText(hideSignedTokens(step.failure.message), MESSAGE_LENGTH_MAX),
+    };
+    return { ...step, input, result: cellOf(step.result, this.#previewBytes), failure };
+  }
+}
+
+/** Converts steps to one array per field, with start times relative to `epochMs`. */
+export function stepColumnsOf(steps: readonly StepPreview[], epochMs: number): StepColumns {
   return {
     index: steps.map(({ index }) => index),
     kind: steps.map(({ kind }) => kind),
@@ -26,17 +51,11 @@ export function stepColumnsOf(
     epoch: formatRfc3339(epochMs),
     start_ms: steps.map(({ startMs }) => startMs - epochMs),
     took_ms: steps.map(({ startMs, endMs }) => (endMs === undefined ? null : endMs - startMs)),
-    input: inputs.map(({ text }) => text),
-    input_bytes: inputs.map(({ bytes }) => bytes),
-    result: results.map(({ text }) => text),
-    result_bytes: results.map(({ bytes }) => bytes),
-    failures: rowsWith(steps, ({ failure }) => {
-      if (failure === undefined) return undefined;
-      return {
-        code: failure.code,
-        message: shortenText(hideSignedTokens(failure.message), MESSAGE_LENGTH_MAX),
-      };
-    }),
+    input: steps.map(({ input }) => input.text),
+    input_bytes: steps.map(({ input }) => input.bytes),
+    result: steps.map(({ result }) => result.text),
+    result_bytes: steps.map(({ result }) => result.bytes),
+    failures: rowsWith(steps, ({ failure }) => failure),
     called: rowsWith(steps, ({ called }) => called),
     until: rowsWith(steps, ({ untilMs }) => {
       return untilMs === undefined ? undefined : { at: formatRfc3339(untilMs) };
@@ -54,8 +73,8 @@ function cellOf(
 }
 
 function rowsWith<T extends object>(
-  steps: readonly Step[],
-  fieldsOf: (step: Step) => T | undefined,
+  steps: readonly StepPreview[],
+  fieldsOf: (step: StepPreview) => T | undefined,
 ): readonly ({ readonly row: number } & T)[] {
   return steps.flatMap((step, row) => {
     const fields = fieldsOf(step);

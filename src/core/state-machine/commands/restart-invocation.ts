@@ -1,15 +1,12 @@
 import { assertNever } from "#base/assert";
 import {
   type CompletedStatus,
-  completionIdsOfCommand,
   type InvocationId,
   type InvocationMetadata,
   invocationIdToBytes,
   isEventService,
   isExclusive,
-  isNotificationType,
   type JournalEntry,
-  NOTIFICATION_TYPES,
   randomSeedOf,
   type Uint64Halves,
 } from "#core/model/index";
@@ -18,8 +15,8 @@ import { withClaims } from "../flow-control/claims.ts";
 import { journalWithInput, journalWithStepResult } from "../given-results.ts";
 import { admitOrJoinGroup, groupMetadataForRestart } from "../groups/member.ts";
 import { journalPositionAfter } from "../journal-draft.ts";
+import { completionIdOf, missingCompletionIds, selectJournalPrefix } from "../journal-prefix.ts";
 import { reply } from "../messages.ts";
-import { readNotificationHead } from "../notification-head.ts";
 import type { PartitionReply } from "../partition-reply.ts";
 import { reopenWriters } from "../streams/callers.ts";
 import type { Turn } from "../turn.ts";
@@ -67,7 +64,9 @@ function restartCompleted(
   if (from > 0 && (pin === undefined || pin.protocolVersion < PREFIX_PROTOCOL_VERSION_MIN)) {
     return { kind: "refused", reason: { kind: "unsupported-restart" } };
   }
-  const recorded = journalWithInput(turn.state.journals.view(invocationId).entries, command);
+  const lastIndex = Math.max(from, given?.index ?? 0);
+  const stored = selectJournalPrefix(turn.state.journals, invocationId, lastIndex);
+  const recorded = journalWithInput(stored, command);
   const entries = given === undefined ? recorded : journalWithStepResult(recorded, given);
   if (entries === undefined) return { kind: "refused", reason: { kind: "index-out-of-range" } };
   const prefix = cutJournal(entries, from);
@@ -144,21 +143,10 @@ function cutJournal(
 ): readonly JournalEntry[] | undefined {
   if (from >= entries.length) return undefined;
   const prefix = entries.slice(0, from + 1);
-  const missing = new Set<number>();
-  for (const { type, body } of prefix) {
-    if (!isNotificationType(type))
-      for (const id of completionIdsOfCommand(type, body)) missing.add(id);
-  }
-  for (const entry of prefix) removeKey(missing, entry);
+  const missing = missingCompletionIds(prefix);
   for (const entry of entries.slice(from + 1)) {
     if (missing.size === 0) break;
-    if (removeKey(missing, entry)) prefix.push(entry);
+    if (missing.delete(completionIdOf(entry) ?? -1)) prefix.push(entry);
   }
   return missing.size === 0 ? prefix : undefined;
-}
-
-function removeKey(missing: Set<number>, { type, body }: JournalEntry): boolean {
-  if (!isNotificationType(type) || type === NOTIFICATION_TYPES.signal) return false;
-  const { key } = readNotificationHead(body);
-  return typeof key === "number" && missing.delete(key);
 }

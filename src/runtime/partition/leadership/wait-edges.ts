@@ -1,5 +1,9 @@
 /** One step of the search in `wait-graph.ts`: what some invocations of a partition wait for. */
+import { traitsOfCommand } from "#core/journal/index";
 import {
+  completionIdsOfCommand,
+  type JournalEntry,
+  NOTIFICATION_TYPES,
   type Future,
   type InboxedStatus,
   type InvocationId,
@@ -166,10 +170,24 @@ function openCallsOf(
 ): readonly OpenCall[] {
   const known = openCalls.get(status);
   if (known !== undefined || budget.entries <= 0) return known ?? [];
-  const { entries } = state.journals.view(id);
-  budget.entries -= entries.length;
+  const { notifications } = state.journals.index(id);
+  // The store caches the selection, so it may still have calls that were answered since.
+  const filter = { name: "open calls", keep: keepOpenCalls(notifications) };
+  const entries = state.journals.select(id, { filter });
+  budget.entries -= status.journal.length;
   const search = new OpenCallSearch();
   for (const entry of entries.toReversed()) search.add(entry);
-  openCalls.set(status, search.found);
-  return search.found;
+  const found = search.found.filter(({ completionId }) => !notifications.has(completionId));
+  openCalls.set(status, found);
+  return found;
+}
+
+/** Keeps the calls that have no result, and the ids of callees. It leaves out all results. */
+function keepOpenCalls(answered: Pick<ReadonlySet<number>, "has">) {
+  return (entry: JournalEntry): JournalEntry | undefined => {
+    const { type, body } = entry;
+    if (type === NOTIFICATION_TYPES.callInvocationId) return entry;
+    if (traitsOfCommand(type)?.awaits !== "call") return undefined;
+    return completionIdsOfCommand(type, body).every((id) => answered.has(id)) ? undefined : entry;
+  };
 }

@@ -1,6 +1,6 @@
 /** Describes what a call is doing, for the stall search and for lists of slot holders. */
 import { streamNameOfTarget } from "#core/journal/called-stream";
-import { cachedStepReaderOf, flattenFuture, type Step, type StepReader } from "#core/journal/index";
+import { flattenFuture, type Step, type StepReader } from "#core/journal/index";
 import {
   CANCEL_SIGNAL,
   type Future,
@@ -14,6 +14,7 @@ import type { Ticket } from "#core/state-machine/flow-control/tickets";
 import { type HeldSlots, type InvocationWait, waitOf } from "#core/state-machine/index";
 import type { InvocationAttemptStatus } from "#runtime/invoker/index";
 import type { InspectedPartition } from "../inspection/inspectors.ts";
+import { readJournalOutline } from "../inspection/journal-steps.ts";
 
 /** Something in the cluster that a call needs in order to continue. */
 export type CallDependency =
@@ -66,8 +67,6 @@ export interface CallStatusContext {
  */
 const FAILING_ATTEMPTS = 3;
 const NEEDS_MAX = 20;
-/** Number of journal entries read per event loop iteration. */
-const TURN_ENTRIES = 1_000;
 
 /** Reads the status of calls. Omits calls that have ended. */
 export async function readCallStatuses(
@@ -89,28 +88,12 @@ export async function readCallStatuses(
     } else if (context.isHeld(target.service)) {
       calls.push({ ...brief, ...HELD });
     } else {
-      const { steps, progressMs } = await readSteps(partition, id, context);
+      const steps = await readJournalOutline(partition, id, () => context.pause());
       const call = { id, status, wait, steps, attempt: partition.attemptOf(id) };
-      calls.push({ ...brief, progressMs, ...activityOf(call) });
+      calls.push({ ...brief, progressMs: steps.lastMs, ...activityOf(call) });
     }
   }
   return calls;
-}
-
-async function readSteps(
-  partition: InspectedPartition,
-  id: InvocationId,
-  context: CallStatusContext,
-) {
-  const entries = await partition.read((state) =>
-    waitOf(state, id) === undefined ? [] : state.journals.view(id).entries,
-  );
-  const steps = cachedStepReaderOf(id, entries, TURN_ENTRIES);
-  while (steps.length < entries.length) {
-    await context.pause();
-    steps.readOn(entries, TURN_ENTRIES);
-  }
-  return { steps, progressMs: entries.at(-1)?.appendedAtMs ?? 0 };
 }
 
 interface Call {

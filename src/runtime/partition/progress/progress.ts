@@ -1,13 +1,14 @@
 /** The progress of an invocation, as reported to clients that follow it. */
 
 import { type RestateStatus, restateStatusOf } from "#core/journal/index";
-import type {
-  Failure,
-  InvocationId,
-  InvocationResult,
-  InvocationStatus,
-  InvocationTarget,
-  JournalEntry,
+import {
+  type Failure,
+  type InvocationId,
+  type InvocationResult,
+  type InvocationStatus,
+  type InvocationTarget,
+  type JournalEntry,
+  journalSizeOf,
 } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
 import type { InvocationAttemptStatus } from "#runtime/invoker/index";
@@ -94,8 +95,12 @@ export function readProgress(
   const isEnded = status.kind === "completed";
   const isJournalKept = !isEnded || status.journalLength > 0;
   const from = known?.incarnation === incarnation ? known.entryCount : 0;
-  const isRead = known !== undefined && isJournalKept;
-  const page = isRead ? pageOf(state.journals.view(invocationId).entries, from) : NO_ENTRIES;
+  const { length } = journalSizeOf(status);
+  // A caller that only waits for news has all entries, so its polls do not touch the journal.
+  const isRead = known !== undefined && from < length;
+  const query = { from, end: from + ENTRIES_MAX, bytesMax: ENTRY_BYTES_MAX };
+  const entries = isRead ? state.journals.select(invocationId, query) : [];
+  const hasMore = isRead && from + entries.length < length;
   return {
     target,
     incarnation,
@@ -108,8 +113,9 @@ export function readProgress(
     failureCode: isEnded ? undefined : attempt?.lastFailure?.documentedCode,
     isResultKept: retention.completionMs > 0,
     isJournalKept,
-    ...page,
-    result: isEnded && !page.hasMore ? status.result : undefined,
+    entries,
+    hasMore,
+    result: isEnded && !hasMore ? status.result : undefined,
   };
 }
 
@@ -121,21 +127,6 @@ export function hasNewProgress(
   if (progress === undefined || known === undefined) return true;
   const isOther = known.incarnation !== progress.incarnation;
   return isOther || progress.entries.length > 0 || known.mark !== progressTokenOf(progress);
-}
-
-const NO_ENTRIES = { entries: [], hasMore: false } as const;
-
-function pageOf(
-  journal: readonly JournalEntry[],
-  from: number,
-): Pick<InvocationProgress, "entries" | "hasMore"> {
-  let end = from;
-  let bytes = 0;
-  while (end < journal.length && end - from < ENTRIES_MAX && bytes < ENTRY_BYTES_MAX) {
-    bytes += (journal[end] as JournalEntry).body.length;
-    end++;
-  }
-  return { entries: journal.slice(from, end), hasMore: end < journal.length };
 }
 
 function stateOf(

@@ -96,7 +96,7 @@ export function encryptOperatorValues(
     const status = stored.invocations.get(invocationId);
     const isKept = input !== undefined && status?.kind === "completed" && status.journalLength > 0;
     const first = isKept
-      ? encryption.decrypt(stored).journals.view(invocationId).entries[0]
+      ? encryption.decrypt(stored).journals.select(invocationId, { end: 1 })[0]
       : undefined;
     const headers = first === undefined ? [] : decodeInput(first.body).headers;
     const problem = findEventDecryptionError(stored, invocationId, encryption);

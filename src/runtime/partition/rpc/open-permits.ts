@@ -8,6 +8,7 @@ import {
 } from "#core/model/index";
 import type { Permit } from "#core/state-machine/flow-control/tickets";
 import type { PartitionState } from "#core/state-machine/index";
+import { selectJournalPrefix } from "#core/state-machine/journal-prefix";
 import { readPermitRequest } from "#runtime/invoker/index";
 import type { PartitionRequest } from "../client.ts";
 import { decodeCallEntry } from "./decode-call.ts";
@@ -26,7 +27,7 @@ export function findOpenPermits(
 ): readonly Permit[] {
   const status = state.invocations.get(invocationId);
   if (status?.kind !== "completed" || status.journalLength === 0) return [];
-  const { entries } = state.journals.view(invocationId);
+  const entries = selectJournalPrefix(state.journals, invocationId, from);
   const results = callResultsOf(entries);
   const open = new Map<string, Permit>();
   for (const [index, entry] of entries.slice(0, from + 1).entries()) {
@@ -55,10 +56,7 @@ function readPermitCall(entry: JournalEntry) {
   return { request: readPermitRequest(command.request, mode).request, completionId: undefined };
 }
 
-/**
- * Returns the results of successful calls by completion id. It reads the whole journal, since the
- * result of a call in the kept prefix may come after that prefix.
- */
+/** Returns the results of successful calls by completion id. */
 function callResultsOf(entries: readonly JournalEntry[]): ReadonlyMap<number, Uint8Array> {
   const results = new Map<number, Uint8Array>();
   for (const { type, body } of entries) {

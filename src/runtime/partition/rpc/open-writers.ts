@@ -9,6 +9,7 @@ import {
   type StreamRequest,
 } from "#core/model/index";
 import type { PartitionState } from "#core/state-machine/index";
+import { selectJournalPrefix } from "#core/state-machine/journal-prefix";
 import type { BuiltInCallParser } from "#runtime/invoker/index";
 import type { SchemaView } from "#runtime/schema/index";
 import type { PartitionRequest } from "../client.ts";
@@ -29,7 +30,7 @@ export function findOpenStreamWriters(
 ): readonly StreamRequest[] {
   const status = state.invocations.get(invocationId);
   if (status?.kind !== "completed" || status.journalLength === 0) return [];
-  const { entries } = state.journals.view(invocationId);
+  const entries = selectJournalPrefix(state.journals, invocationId, from);
   const { calleeIds, failed } = readCompletions(entries);
   const { target } = status.metadata;
   const deploymentId = status.pin?.deploymentId;

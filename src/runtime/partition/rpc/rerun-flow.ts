@@ -38,7 +38,10 @@ export function findRerunFlowControl(
   const { target, limitKey, flow: before } = status.metadata;
   if (request.input === undefined && before?.group === undefined) return undefined;
   const entry = findHandler(schema, target);
-  const [input] = journalWithInput(state.journals.view(request.invocationId).entries, request);
+  const [input] = journalWithInput(
+    state.journals.select(request.invocationId, { end: 1 }),
+    request,
+  );
   if (entry === undefined || input === undefined) return undefined;
   const contents = decodeInput((encryption?.decryptor.entry(input) ?? input).body);
   const call = { wayIn: "rerun", target, limitKey, tokenLimits, ...contents } as const;

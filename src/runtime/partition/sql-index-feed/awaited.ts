@@ -110,3 +110,13 @@ export function findAwaitKindBits(future: Future, entries: readonly JournalEntry
   if (search.isFar) found.set(future, search.bits);
   return search.bits;
 }
+
+/** Returns whether `findAwaitKindBits` needs no entries for this future. */
+export function areAwaitKindsKnown(future: Future): boolean {
+  return found.has(future) || new AwaitKindSearch(future).isOver;
+}
+
+/** Caches the bits that a search of the stored journal has found. */
+export function rememberAwaitKindBits(future: Future, bits: number): void {
+  found.set(future, bits);
+}

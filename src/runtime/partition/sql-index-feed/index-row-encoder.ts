@@ -5,6 +5,7 @@ import {
   type InvocationStatus,
   invocationIdToBytes,
   type JournalEntry,
+  type SuspendedStatus,
 } from "#core/model/index";
 import { statusCodec } from "#core/records/row-codec";
 import type { InvocationAttemptStatus } from "#runtime/invoker/index";
@@ -19,7 +20,7 @@ import {
 import { attemptStatusCodec } from "../attempt-codec.ts";
 import type { PartitionProcessor } from "../processor.ts";
 import { type AttemptChange, type AttemptSource, AttemptWatch } from "./attempt-watch.ts";
-import { findAwaitKindBits } from "./awaited.ts";
+import { areAwaitKindsKnown, findAwaitKindBits, rememberAwaitKindBits } from "./awaited.ts";
 import { RowChangeWriter } from "./change-buffer.ts";
 import { encodeIndexRow, WHOLE_ROW_BYTES_MAX } from "./index-rows.ts";
 import { readAwaitKindBits } from "./stored-rows.ts";
@@ -41,6 +42,11 @@ const EMPTY = new Uint8Array(0);
 export class IndexRowEncoder {
   readonly #options: IndexRowEncoderOptions;
   readonly #watch: AttemptWatch;
+  /**
+   * The suspended invocations whose rows lack what they wait for, since their journals were not in
+   * memory. `addUnreadWaits` empties it every few seconds.
+   */
+  readonly #unread = new Map<InvocationId, readonly [partitionId: number, SuspendedStatus]>();
   readonly writer = new RowChangeWriter();
 
   constructor(options: IndexRowEncoderOptions) {
@@ -57,6 +63,8 @@ export class IndexRowEncoder {
     }
     const partitionId = (key[0] as number) * 256 + (key[1] as number);
     const future = value?.kind === "suspended" ? value.awaiting : undefined;
+    if (this.#unread.size > 0) this.#unread.delete(name as InvocationId);
+    if (value?.kind === "suspended") this.#noteIfUnread(name as InvocationId, partitionId, value);
     this.writer.add({
       kind: value === undefined ? "removed" : isNew ? "new" : "written",
       partitionId,
@@ -66,6 +74,45 @@ export class IndexRowEncoder {
       status: this.#encodeStatus(row, partitionId),
       attempt: EMPTY,
     });
+  }
+
+  #noteIfUnread(id: InvocationId, partitionId: number, status: SuspendedStatus): void {
+    const isLoaded = this.#options.processor(partitionId)?.store.journals.isLoaded(id);
+    if (isLoaded !== false || areAwaitKindsKnown(status.awaiting)) return;
+    this.#unread.set(id, [partitionId, status]);
+  }
+
+  /**
+   * Adds the rows again that lacked what their invocations wait for. It reads that from the ends of
+   * their stored journals.
+   *
+   * @param flush writes all applied records to the engine
+   */
+  async addUnreadWaits(flush: () => Promise<void>): Promise<void> {
+    const all = [...this.#unread];
+    if (all.length > 0) await flush();
+    for (const [name, unread] of all) {
+      if (this.#unread.get(name) !== unread) continue;
+      const [partitionId, status] = unread;
+      const id = invocationIdToBytes(name);
+      const awaits = await readAwaitKindBits(
+        this.#options.tables(partitionId),
+        id,
+        status.awaiting,
+      );
+      // A later row may have replaced this one meanwhile.
+      if (this.#unread.get(name) !== unread) continue;
+      this.#unread.delete(name);
+      rememberAwaitKindBits(status.awaiting, awaits);
+      const row = { id, awaits, status: encodeIndexRow(status, undefined), attempt: EMPTY };
+      this.writer.add({
+        kind: "written",
+        partitionId,
+        beforeMs: status.metadata.createdAtMs,
+        ...row,
+      });
+      this.#options.onAdded();
+    }
   }
 
   /**
@@ -96,6 +143,7 @@ export class IndexRowEncoder {
   /** Marks all rows reported earlier for the partition as invalid. */
   reset(partitionId: number): void {
     this.#watch.forgetAll(partitionId);
+    for (const [id, [each]] of this.#unread) if (each === partitionId) this.#unread.delete(id);
     const nothing = { id: EMPTY, beforeMs: 0, awaits: 0, status: EMPTY, attempt: EMPTY };
     this.writer.add({ kind: "reset", partitionId, ...nothing });
   }
@@ -160,8 +208,8 @@ export class IndexRowEncoder {
   }
 
   /**
-   * Returns the bits for what an invocation waits for. It reads only journals in memory, which
-   * includes that of an invocation that has just been suspended.
+   * Returns the bits for what an invocation waits for. It reads only journals in memory, which a
+   * long journal never is.
    */
   #awaitedBy(id: InvocationId, partitionId: number, future: Future | undefined): number {
     if (future === undefined) return 0;

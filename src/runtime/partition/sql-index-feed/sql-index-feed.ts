@@ -219,6 +219,7 @@ export class SqlIndexFeed implements InvocationWriteListener {
       throw error;
     }
     await flush();
+    await this.#encoder.addUnreadWaits(flush);
     const mayGoOn = async (): Promise<boolean> => {
       while (this.#isBehind(listener)) await sleep(LISTENER_CHECK_MS);
       return isListening();
@@ -305,6 +306,7 @@ export class SqlIndexFeed implements InvocationWriteListener {
     const elsewhere = partitionIds.filter((partitionId) => processor(partitionId) === undefined);
     // A failed poll is retried at the next interval.
     if (elsewhere.length > 0) await this.#learn(elsewhere).catch(() => undefined);
+    await this.#encoder.addUnreadWaits(this.#options.flush).catch(() => undefined);
     if (this.#listener === listener) this.#handOver();
   }
 

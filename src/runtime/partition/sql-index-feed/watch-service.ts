@@ -116,6 +116,7 @@ export class IndexWatchService implements RowWriteListener<InvocationStatus> {
       for await (const page of session.watch.changes()) session.attempts.push(...page);
     } else {
       await this.#options.flush();
+      await session.rows.addUnreadWaits(this.#options.flush);
       await session.rows.addChangedAttempts();
     }
   }
