@@ -10,6 +10,7 @@ import {
   MESSAGE_OVERHEAD_BYTES,
   type NodeInvoker,
   RequestIdentitySigner,
+  type StartedReplay,
   type Transport,
 } from "#runtime/invoker/index";
 import { ReleaseCallCounter } from "#runtime/releases/trial-counts";

@@ -109,7 +109,7 @@ describe("lists of invocations", () => {
     expect(found.count).toBe(wanted.length);
   });
 
-  test.each<InvocationSortOrder>(["newest", "oldest", "changed", "longest", "tries"])(
+  test.each<InvocationSortOrder>(["newest", "oldest", "changed", "longest", "tries", "journal"])(
     "pages in the order of %s have each invocation once",
     async (sort) => {
       const found: ListedInvocation[] = [];

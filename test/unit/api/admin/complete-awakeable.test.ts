@@ -10,6 +10,7 @@ import {
   type JournalEntry,
   NOTIFICATION_TYPES,
 } from "#core/model/index";
+import type { JournalQuery } from "#core/state-machine/index";
 import { idIn } from "#fixtures/partition-cluster";
 import type { InspectedPartition, PartitionRequest } from "#runtime/partition/index";
 
@@ -20,8 +21,8 @@ const AWAKEABLE = formatAwakeableId(ID, 17);
 function start(format: number) {
   const entries: JournalEntry[] = [];
   const state = {
-    invocations: { get: () => ({ kind: "suspended" }) },
-    journals: { view: () => ({ entries }) },
+    invocations: { get: () => ({ kind: "suspended", metadata: {}, journal: entries }) },
+    journals: { select: (_: string, { from, end }: JournalQuery) => entries.slice(from, end) },
   };
   const read = async (question: (of: typeof state) => unknown) => question(state);
   const inspect = async ({ name, request }: { name: string; request: StepsQuery }) => {

@@ -2,6 +2,7 @@
 import { expect, test } from "vitest";
 import { findInvocationWaits, type InspectedInvocation } from "#api/admin/views/find-waits";
 import { COMMAND_TYPES, type InvocationId, type JournalEntry } from "#core/model/index";
+import type { JournalQuery } from "#core/state-machine/index";
 
 const ID = "inv_1" as InvocationId;
 
@@ -21,10 +22,14 @@ test("what an invocation waits for is told without reading its journal again", (
     modifiedAtMs: 1,
     awaiting: undefined,
     metadata: { target: {} },
+    journal: entries,
   };
   const state = {
     invocations: { get: () => status },
-    journals: { view: () => ({ entries, notifications: new Map() }) },
+    journals: {
+      index: () => ({ notifications: new Map() }),
+      select: (_: string, { from, end }: JournalQuery) => entries.slice(from, end),
+    },
   };
   const inspected = {
     id: ID,
@@ -53,10 +58,16 @@ test.each([
   (combinator, needs) => {
     const node = { combinator, completions: [], signals: [17, 18], namedSignals: [], nested: [] };
     const awaiting = { ...node, combinator: "first-completed", signals: [1], nested: [node] };
-    const status = { kind: "suspended", modifiedAtMs: 1, awaiting, metadata: { target: {} } };
+    const status = {
+      kind: "suspended",
+      modifiedAtMs: 1,
+      awaiting,
+      metadata: { target: {} },
+      journal: [],
+    };
     const state = {
       invocations: { get: () => status },
-      journals: { view: () => ({ entries: [], notifications: new Map() }) },
+      journals: { index: () => ({ notifications: new Map() }) },
     };
     const inspected = {
       id: ID,

@@ -1,17 +1,14 @@
 // Where the time of an invocation goes, and what is said of it.
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { describe, expect, test } from "vitest";
 import { describeTiming } from "#api/admin/views/describe-timing";
-import { readStepsInChunks } from "#api/admin/views/in-chunks";
 import { computeInvocationTiming, type InvocationTiming } from "#api/admin/views/time-spent";
 import { typicalStepTimings } from "#api/admin/views/usual-steps";
-import {
-  cachedStepReaderOf,
-  criticalPath,
-  type Step,
-  stepNamePatternOf,
-} from "#core/journal/index";
+import { criticalPath, type Step, stepNamePatternOf } from "#core/journal/index";
 import type { InvocationStatus } from "#core/model/index";
-import { local } from "#fixtures/partition-commands";
+import { TestPartition } from "#fixtures/partition";
+import { END, invoke, local, output, PIN, run as runCommand } from "#fixtures/partition-commands";
+import { journalOutlineOf, readJournalOutline } from "#runtime/partition/index";
 
 type Timed = readonly [kind: Step["kind"], name: string, startMs: number, endMs?: number];
 
@@ -144,13 +141,22 @@ describe("a long journal", () => {
 
   test("is read in many turns, and only once", async () => {
     const id = local("run");
-    // It clears all state.
-    const entry = () => ({ type: 0x0405, body: new Uint8Array(), appendedAtMs: 1 });
-    const entries = Array.from({ length: COUNT }, entry);
-    const reader = readStepsInChunks(id, entries);
+    const partition = await TestPartition.open();
+    await partition.apply(invoke(id));
+    await partition.attempt(
+      id,
+      PIN,
+      ...Array.from({ length: COUNT }, (_, at) => runCommand(at + 1)),
+    );
+    const outline = () => partition.read((state) => journalOutlineOf(state, id));
+    const reader = readJournalOutline(partition, id, nextTurn);
 
     expect(await turnsOf(reader)).toBeGreaterThan(10);
-    expect(cachedStepReaderOf(id, [...entries])).toBe(await reader);
-    expect(cachedStepReaderOf(id, entries.with(-1, entry()))).not.toBe(await reader);
+    expect(await outline()).toBe(await reader);
+
+    await partition.attempt(id, output(), END);
+    await partition.apply({ kind: "purge-invocation", invocationId: id, requestId: undefined });
+    await partition.apply(invoke(id));
+    expect((await outline()).length).toBe(1);
   });
 });
