@@ -123,6 +123,12 @@ describe("lists of invocations", () => {
 
       const ended = all.invocations.filter(({ ended_at }) => ended_at !== null);
       expect(idsOf(found)).toEqual(idsOf(ended));
+      if (sort === "journal") {
+        // This cluster has no rule of format 6, so the sizes are unknown, and the lengths decide.
+        const lengths = found.map(({ journal_length }) => journal_length);
+        expect(lengths).toEqual(lengths.toSorted((left, right) => right - left));
+        for (const each of found) expect(each.journal_bytes).toBe(each.journal_length ? null : 0);
+      }
       if (sort === "newest" || sort === "oldest") {
         const times = found.map(({ created_at }) => created_at);
         expect(times).toEqual(sort === "oldest" ? times.toSorted() : times.toSorted().reverse());

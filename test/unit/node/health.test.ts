@@ -53,6 +53,13 @@ describe("the health of a node", () => {
     expect(isNodeFit(health)).toBe(false);
   });
 
+  test("names no invocation, since it needs no token", () => {
+    const health = healthOf([{ code: "JOURNAL_LONG", severity: "notice", invocation: "inv_1a" }]);
+
+    expect(health.notices).toMatchObject([{ code: "JOURNAL_LONG" }]);
+    expect(JSON.stringify(health)).not.toContain("inv_1a");
+  });
+
   test("names the partition that a defect has stopped, and what to do", () => {
     const health = healthOf([{ partition: 3 }]);
 
