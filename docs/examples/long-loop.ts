@@ -53,7 +53,7 @@ const poller = restate.object({
       await context.run("fetch", () => fetchPage(round));
       context.set("rounds", round);
       if (left <= 1) return;
-      const later = restate.rpc.sendOpts({ delay: { milliseconds: 100 } });
+      const later = restate.rpc.sendOpts<number>({ delay: { milliseconds: 100 } });
       context.objectSendClient(poller, context.key).poll(left - 1, later);
     },
     rounds: restate.handlers.object.shared(

@@ -13,11 +13,10 @@ import {
   type JournalEntry,
   NOTIFICATION_TYPES,
 } from "#core/model/index";
-import { queueKindOf } from "#core/state-machine/index";
+import { entriesOfTypes, type PartitionState, queueKindOf } from "#core/state-machine/index";
 import type { RecordTrace } from "#runtime/partition/partition-tracer";
 import { deriveSpanId } from "./ids.ts";
 import { type SpanRecorder, spanFailureMessage } from "./recorder.ts";
-import { entriesOfTypes, type PartitionState } from "#core/state-machine/index";
 import { buildInvocationSpan, clipUserText, type Span, type TracedInvocation } from "./span.ts";
 
 /** Maps a notification type to the command that waits for it, and to the name of its span. */

@@ -15,12 +15,12 @@ import { purgeResult, wasRefused } from "./completion.ts";
 import { senderScopeOf } from "./event-rules.ts";
 import { admitOrJoinGroup } from "./groups/member.ts";
 import { skipDuplicateRecord } from "./groups/record-order.ts";
+import { countsJournalBytes } from "./journal-draft.ts";
 import { lineageOfRequest } from "./lineage.ts";
 import { reply, sendResultToSink } from "./messages.ts";
 import type { PartitionReply } from "./partition-reply.ts";
 import { rememberJoinedRequest } from "./repeated-request.ts";
 import { addSink, type DirectSink } from "./sinks.ts";
-import { countsJournalBytes } from "./journal-draft.ts";
 import type { Turn } from "./turn.ts";
 
 /** Says whether a request created a new invocation or found an existing one. */

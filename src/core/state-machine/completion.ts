@@ -28,13 +28,13 @@ import { hasWaitsFeature } from "./flow-control/wait-rule.ts";
 import { checkBatchResult } from "./groups/batch.ts";
 import { uncountGroupedCall } from "./groups/grouped-calls.ts";
 import { reportEndToGroup, withGroupFields } from "./groups/member.ts";
+import { initialJournalPosition } from "./journal-draft.ts";
 import { appendCompletionToFeed, appendFeedChange } from "./note-change.ts";
 import { expireAfterHandler, succeededWithoutCancel } from "./objects/expiry.ts";
 import { afterStateChange, beforeStateChange } from "./objects/state-changes.ts";
 import { REPLY_RETENTION_MS, rememberEndedRequest } from "./repeated-request.ts";
 import { dropSinkPageLater, respondToAllSinks } from "./sinks.ts";
 import { detachFromStreams } from "./streams/callers.ts";
-import { initialJournalPosition } from "./journal-draft.ts";
 import type { Turn } from "./turn.ts";
 
 /** An invocation that has run and has not ended. */

@@ -50,6 +50,7 @@ export type {
   AttemptResult,
   FinishedAttempt,
   InvokerObserver,
+  StartedReplay,
 } from "./invoker-observer.ts";
 export type { InvokerOptions } from "./invoker-options.ts";
 export { readPermitRequest } from "./limits/permit-request.ts";

@@ -4,11 +4,6 @@
  * It has no HTTP code and does not contact deployments itself; it is given an invoker for that.
  */
 
-export {
-  journalOutlineOf,
-  readJournalOutline,
-  readJournalPages,
-} from "./inspection/journal-steps.ts";
 export { type InvocationWait, type PartitionState, waitOf } from "#core/state-machine/index";
 export { AdmissionControl } from "./admission.ts";
 export { type AuditStore, openAuditStore } from "./audit-store.ts";
@@ -48,6 +43,11 @@ export type {
   Inspector,
   InspectorClient,
 } from "./inspection/inspectors.ts";
+export {
+  journalOutlineOf,
+  readJournalOutline,
+  readJournalPages,
+} from "./inspection/journal-steps.ts";
 export type { GroupWaitStatus } from "./limit-usage/group-wait.ts";
 export {
   holderInspectors,

@@ -8,6 +8,7 @@ import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import type { InvocationList } from "#core/api-types/lists";
 import type { CriticalPathStep, HandlerStepStats, StateHistory } from "#core/api-types/views";
 import { chat } from "#fixtures/chat-service";
 import { NodeProcess } from "#fixtures/node-process";
@@ -122,6 +123,22 @@ describe("rerun", () => {
   let id: string;
   beforeAll(async () => {
     ({ id } = await json("call Shop/price 2 -H x-user:ada"));
+  });
+
+  test("describe and the list show the size of the journal", async () => {
+    const { printed } = await stet(`invocations describe ${id}`);
+    const [stored] = (await sql(
+      `SELECT count(*) AS length FROM sys_journal WHERE id = '${id}'`,
+    )) as { length: number }[];
+    const described = await json<{ journal_bytes: number }>(`invocations describe ${id}`);
+    const answer = await fetch(`${node.admin}/stet/invocations?sort=journal`);
+    const { invocations } = (await answer.json()) as InvocationList;
+
+    expect(printed).toMatch(new RegExp(`journal +${stored?.length} entries, \\d+ B`));
+    expect(invocations.find((each) => each.id === id)).toMatchObject({
+      journal_length: stored?.length,
+      journal_bytes: described.journal_bytes,
+    });
   });
 
   test.each([

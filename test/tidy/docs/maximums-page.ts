@@ -11,6 +11,17 @@ These maximums keep one caller, handler or query from using up a node. Stet refu
 at once, with a [code](errors.md). Those with a link are defaults that you can change. To set limits
 of your own on concurrency, rates and budgets, see [flow control](flow-control.md).`;
 
+const JOURNALS = `## Journals
+
+A journal has no maximum; see [long loops](long-loops.md). The console, the admin API, tracing and the
+searches for stalls read a long journal in pages of 1 MiB. A node holds more of it only in these cases:
+
+| what | holds |
+|---|---|
+| a restart or rerun from a step, and the check of its state | all steps that it keeps, since it copies them |
+| the search for deadlocks | the calls that have no result yet, and the ids of all callees |
+| the history of an object's state | 16 MiB of values, and 120 bytes of each further read or write |`;
+
 /** A setting by its key, or a constant by its file and name. */
 type Source = string | readonly [file: string, name: string];
 type Limit = readonly [what: string, source: Source, beyond: string];
@@ -549,6 +560,7 @@ export function maximumsPage(): string {
     INTRODUCTION,
     print("Calls", CALLS),
     print("Handlers", HANDLERS),
+    JOURNALS,
     print("Flow control", FLOW_CONTROL),
     print("Subscriptions", SUBSCRIPTIONS),
     print("Outgoing events", EVENTS),

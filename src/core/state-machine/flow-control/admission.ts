@@ -9,6 +9,7 @@ import {
   type StartedInvocationFields,
   serviceInstanceKeyOf,
 } from "#core/model/index";
+import { initialJournalPosition } from "../journal-draft.ts";
 import { sendThroughOutbox } from "../messages.ts";
 import { cancelWaitingExpiryCall } from "../objects/expiry.ts";
 import type { LimitWaiter, QueuedInboxItem } from "../partition-state.ts";
@@ -34,7 +35,6 @@ import {
   releaseSlots,
 } from "./slots-and-rules.ts";
 import { TICKET_WAIT_SEQUENCE } from "./tickets.ts";
-import { initialJournalPosition } from "../journal-draft.ts";
 import { hasWaitsFeature, heldServicePathOf, isServiceHeld } from "./wait-rule.ts";
 
 /** An inboxed invocation that has run before. */

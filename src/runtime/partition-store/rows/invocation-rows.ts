@@ -7,8 +7,8 @@ import type { PartitionStoreOptions } from "../store-options.ts";
 import type { RecordObservers } from "../table-watcher.ts";
 import { RowTable } from "../tables/row-table.ts";
 import type { TableContext } from "../tables/table-registry.ts";
-import { LongJournals } from "./long-journals.ts";
 import { JournalRows } from "./journal-rows.ts";
+import { LongJournals } from "./long-journals.ts";
 import { invocationFormat } from "./row-formats.ts";
 
 /**

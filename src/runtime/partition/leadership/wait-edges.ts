@@ -2,13 +2,13 @@
 import { traitsOfCommand } from "#core/journal/index";
 import {
   completionIdsOfCommand,
-  type JournalEntry,
-  NOTIFICATION_TYPES,
   type Future,
   type InboxedStatus,
   type InvocationId,
   type InvocationStatus,
   type InvokedStatus,
+  type JournalEntry,
+  NOTIFICATION_TYPES,
   type SuspendedStatus,
   serviceInstanceKeyOf,
 } from "#core/model/index";

@@ -21,8 +21,10 @@ import {
 const [id, other] = [local("one"), local("other")];
 const FORMAT_6 = { kind: "update-rules", rules: [WAIT_RULE] } as const;
 const RESTART = {
-  ...{ kind: "restart-invocation", invocationId: id, newInvocationId: other, retention: KEPT },
-  ...{ pinChange: { kind: "keep" }, requestId: undefined, deduplicationId: undefined },
+  kind: "restart-invocation",
+  ...{ invocationId: id, newInvocationId: other, retention: KEPT },
+  pinChange: { kind: "keep" },
+  ...{ requestId: undefined, deduplicationId: undefined },
 } as const;
 
 /** Reads the size from the stored row. */

@@ -6,18 +6,18 @@ import { KeyQueueCache } from "#api/admin/views/key-queue";
 import { viewStateHistory } from "#api/admin/views/state-history";
 import { readImportedRow } from "#backup/import/row-digest";
 import { encode } from "#base/wire-codec";
-import { statusCodec } from "#core/records/row-codec";
 import { LogRecordTracer } from "#connectors/tracing/record-spans";
 import { encodeCompletion, type JournalEntry, NOTIFICATION_TYPES } from "#core/model/index";
+import { statusCodec } from "#core/records/row-codec";
 import { PARTITION_ID, ROOMY, TestPartition } from "#fixtures/partition";
 import {
   command,
   END,
   invoke,
-  output,
   KEPT,
   local,
   objectTarget,
+  output,
   PIN,
   run,
   runResult,
@@ -117,7 +117,11 @@ test.each<Reader>([
   [
     "the search for stalls",
     ({ inspected }) =>
-      readCallStatuses(inspected, { ids: [id] }, { isHeld: () => false, pause: async () => {} }),
+      readCallStatuses(
+        inspected,
+        { ids: [id], isBrief: false },
+        { isHeld: () => false, pause: async () => {} },
+      ),
     [{ wakesAtMs: 2_000_000 }],
   ],
   [

@@ -1,8 +1,10 @@
 // Where journals are missing or too large to read, the history says less, and nothing wrong.
 import { expect, test } from "vitest";
 import type { InspectorContext } from "#api/admin/views/invocation-view";
+import { readStateAccesses } from "#api/admin/views/state-accesses";
 import { viewStateHistory } from "#api/admin/views/state-history";
 import { readWholePayloads } from "#api/admin/views/whole-payloads";
+import { assertPresent } from "#base/assert";
 import { type AttemptEvent, COMMAND_TYPES, type InvocationId } from "#core/model/index";
 import { TestPartition } from "#fixtures/partition";
 import { bytes, END, invoke, local, objectTarget, output, PIN } from "#fixtures/partition-commands";
@@ -51,6 +53,18 @@ test("an earlier value does not count if a journal after it is gone", async () =
   await partition.apply({ kind: "purge-journal", invocationId, requestId: undefined });
 
   expect((await history()).before).toEqual([["size", "unknown", undefined]]);
+});
+
+test("of many large writes, only the first and the last are held beyond a short preview", async () => {
+  const writes = Array.from({ length: 20 }, () => set("history", "h".repeat(MIB)));
+  const { partition, inspected } = await afterRuns(writes);
+  const status = assertPresent(await partition.invocation(own), "it has run");
+
+  const found = await readStateAccesses(inspected, own, { status, previewBytes: MIB });
+
+  const held = found?.accesses.map(({ value }) => value?.length);
+  expect(held).toEqual([...Array(8).fill(MIB), ...Array(4).fill(121), ...Array(8).fill(MIB)]);
+  expect(new Set(found?.accesses.map(({ bytes }) => bytes))).toEqual(new Set([MIB]));
 });
 
 test("of large journals, only the nearest ones are read", async () => {

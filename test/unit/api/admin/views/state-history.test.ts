@@ -1,10 +1,7 @@
 // What a value was before an invocation, and how that is known.
 import { expect, test } from "vitest";
-import {
-  type StateAccess,
-  type StateAccesses,
-  stateValuesBefore,
-} from "#api/admin/views/state-history";
+import type { HeldValue, StateAccess } from "#api/admin/views/state-accesses";
+import { type StateAccesses, stateValuesBefore } from "#api/admin/views/state-history";
 import { bytes } from "#fixtures/partition-commands";
 
 const seen = (invocation: string, isWrite: boolean, text?: string): StateAccess => {
@@ -32,7 +29,7 @@ test.each<[string, Partial<StateAccesses>, string]>([
   ["later ones may be missing", { now: undefined, later: [read("z", "3")] }, "unknown none"],
 ])("%s", (_, known, expected) => {
   const sightings = { earlier: [], during: [], later: [], now: NOW, ...known };
-  const show = (value: Uint8Array | undefined) =>
+  const show = ({ value }: HeldValue) =>
     value ? { text: Buffer.from(value).toString(), bytes: 1, is_text: true, is_whole: true } : null;
 
   const [found] = stateValuesBefore("own", ["size"], sightings, show);
