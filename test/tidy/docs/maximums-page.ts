@@ -13,14 +13,14 @@ of your own on concurrency, rates and budgets, see [flow control](flow-control.m
 
 const JOURNALS = `## Journals
 
-A journal has no maximum; see [long loops](long-loops.md). The console, the admin API, tracing and the
-searches for stalls read a long journal in pages of 1 MiB. A node holds more of it only in these cases:
+A journal has no maximum; see [long loops](long-loops.md). The console, the admin API, tracing and
+the search for stalls read a long journal in pages of 1 MiB. These hold more of it at once:
 
 | what | holds |
 |---|---|
-| a restart or rerun from a step, and the check of its state | all steps that it keeps, since it copies them |
+| a restart or rerun from a step, and the check of its state | all the steps that it keeps |
 | the search for deadlocks | the calls that have no result yet, and the ids of all callees |
-| the history of an object's state | 16 MiB of values, and 120 bytes of each further read or write |`;
+| the history of an object's state | 16 MiB of a journal's values, and 120 bytes of each other |`;
 
 /** A setting by its key, or a constant by its file and name. */
 type Source = string | readonly [file: string, name: string];
