@@ -7,6 +7,7 @@ const ELSEWHERE: Readonly<Record<string, string>> = {
   "views/cause-trends.ts #peaks": "counts",
   "views/key-queue.ts #kept": "sequence numbers",
   "views/live-responses.ts #topics": "emptied by `onDrop`",
+  "views/step-columns.ts #inputs": "goes with its request",
   "exchange.ts compressed": "goes with the answer that it compresses",
   "bulk/refusal-counts.ts #byReason": "the node's own sentences",
   "move-back.ts #checkedLengths": "counts",
