@@ -290,6 +290,7 @@ async function load(
   request: ServerArguments,
   companion?: EmbeddingHost,
 ): Promise<LocatedConfiguration | undefined> {
+  const machineSize = readMachineSize();
   const sources: ConfigurationSources = {
     defaults: companion?.defaults ?? {},
     omits: companion?.omits,
@@ -297,7 +298,8 @@ async function load(
     flags: request.flags,
     environment: process.env,
     hostName: hostname(),
-    autoThreads: autoNodeCount(readMachineSize()),
+    autoThreads: autoNodeCount(machineSize),
+    memoryBytes: machineSize.memoryBytes,
     production: request.production,
     hasFile: fileMayExist,
     readFile: (path) => readFileSync(path),

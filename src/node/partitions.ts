@@ -88,6 +88,7 @@ export class NodePartitions {
       clock: world.clock,
       scheduler: world.scheduler,
       defer: world.cluster.platform?.defer ?? deferToNextLoopTurn,
+      memoryScale: node.configuration.worker.memoryScale,
       unappliedCount: () => this.#host?.backlog.count ?? 0,
       onLogBehind: () => this.#host?.backlog.findStuck(),
       onRefused: () => {
@@ -263,6 +264,7 @@ export class NodePartitions {
       random: world.random,
       logger: logger.child({ component: "partition" }),
       cleanupIntervalMs: configuration.worker.cleanupIntervalMs,
+      memoryScale: configuration.worker.memoryScale,
       metrics: partitionMetrics(metrics, createLimitRefusalRecorder(metrics, logger, world.clock)),
       tracer: this.#node.tracer,
       builtIn: this.builtIn,

@@ -12,6 +12,7 @@ import type { SharedListOptions } from "./board/shared-list.ts";
 import {
   BodyBudget,
   type BodyReservation,
+  LARGE_BODY_BYTES_MAX,
   READ_BODY_BUDGET_BYTES,
   WRITE_BODY_BUDGET_BYTES,
 } from "./body-size.ts";
@@ -64,6 +65,8 @@ export type AdminOptions = Omit<
     readonly callInventory?: InvocationScanDependencies;
     /** The maximum number of concurrent requests. Further requests get status 429. */
     readonly concurrentRequestsMax?: number | undefined;
+    /** The factor by which memory bounds shrink on a small node. The default is 1. */
+    readonly memoryScale?: number;
     /** Enforces the rate limits of tokens. Without it, the admin API does not limit rates. */
     readonly rates?: RateLimitOptions | undefined;
     /** Reaches the admin APIs of the other nodes. Without it, the node acts as a single node. */
@@ -164,15 +167,19 @@ class AdminServer {
   readonly #webUi: WebUi;
   readonly #authorizer: Authorizer;
   readonly #requestsMax: number;
-  readonly #readBodyBudget = new BodyBudget(READ_BODY_BUDGET_BYTES);
-  readonly #changeBodyBudget = new BodyBudget(WRITE_BODY_BUDGET_BYTES);
+  readonly #readBodyBudget: BodyBudget;
+  readonly #changeBodyBudget: BodyBudget;
   #requestCount = 0;
 
   constructor(
     services: AllAdminServices,
     webUi: WebUi,
-    { concurrentRequestsMax = Infinity, rates }: AdminOptions,
+    { concurrentRequestsMax = Infinity, rates, memoryScale = 1 }: AdminOptions,
   ) {
+    const budgetOf = (bytes: number) =>
+      new BodyBudget(Math.max(bytes * memoryScale, LARGE_BODY_BYTES_MAX));
+    this.#readBodyBudget = budgetOf(READ_BODY_BUDGET_BYTES);
+    this.#changeBodyBudget = budgetOf(WRITE_BODY_BUDGET_BYTES);
     this.#services = services;
     this.#webUi = webUi;
     const { tokens, authenticators, logger, clock } = services;

@@ -3,7 +3,7 @@ import { ByteBudget } from "#async/byte-budget";
 import { DEFAULT_REQUEST_BYTES_MAX } from "#base/tool-requests";
 import { AdminError } from "./admin-error.ts";
 
-const LARGE_BODY_BYTES_MAX = 32 * 1024 * 1024;
+export const LARGE_BODY_BYTES_MAX = 32 * 1024 * 1024;
 /**
  * JSON values are limited too, because the cost of parsing and validation depends far more on their
  * number than on bytes.

@@ -51,6 +51,8 @@ export interface IngressLimits {
   readonly bodiesBytesMax?: number;
   /** Maximum total bytes of responses that clients have not read. Beyond it, requests get 429. */
   readonly answersBytesMax?: number;
+  /** The factor by which memory bounds shrink on a small node. The default is 1. */
+  readonly memoryScale?: number;
   /**
    * Maximum requests in flight, including long polls. Further requests get 429. Unlimited if
    * undefined.
@@ -176,10 +178,12 @@ export class Ingress {
 
   #serve(port: IngressPort): Serving {
     const { limits, clock, logger, openStreams } = this.#options;
-    const { answersBytesMax = ANSWERS_BYTES_MAX } = limits;
+    const { memoryScale = 1, requestBytesMax } = limits;
+    const scaled = (bytes: number) => Math.max(bytes * memoryScale, 2 * requestBytesMax);
+    const { answersBytesMax = scaled(ANSWERS_BYTES_MAX) } = limits;
     const { connectionsMax = connectionsMaxOf(port, operatingSystem.openFilesMax()) } = limits;
     const answers = new ByteBudget(answersBytesMax);
-    const budget = new ByteBudget(limits.bodiesBytesMax ?? BODIES_BYTES_MAX);
+    const budget = new ByteBudget(limits.bodiesBytesMax ?? scaled(BODIES_BYTES_MAX));
     const handler = requestHandlerOf(this.#options, {
       answers,
       readerShares: new PortReaderQuotas({ connectionsMax, answers, answersBytesMax }),

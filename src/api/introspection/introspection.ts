@@ -145,6 +145,8 @@ export interface IntrospectionOptions {
   readonly environment?: ProcessEnvironment | undefined;
   /** Memory of the engine, in bytes; all queries share it. */
   readonly memoryBytesMax?: number;
+  /** The number of nodes that share the memory limit of the container. */
+  readonly nodeCount?: number;
   /**
    * Maximum number of rows that one query may read from one table. A query that reads more fails.
    */
@@ -265,6 +267,7 @@ class WorkerIntrospection implements Introspection {
       indexBytes: sqlIndex?.bytesMax,
       isSecret,
       limitBytes,
+      nodeCount: this.#options.nodeCount,
     });
     const { memoryBytesMax } = budget;
     const settings = {

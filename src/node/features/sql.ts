@@ -62,6 +62,7 @@ export async function openSql(parts: NodeParts & { rules: NodeRules }): Promise<
     serverVersion: RESTATE_VERSION,
     logger: logger.child({ component: "introspection" }),
     memoryBytesMax: configuration.admin.queryMemoryBytesMax,
+    nodeCount: configuration.worker.threadCount,
     queryTimeoutMs: configuration.admin.queryTimeoutMs,
     environment: parts.environment,
     isSecret,

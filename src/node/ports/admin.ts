@@ -116,6 +116,7 @@ export async function openAdmin(
     random: world.random,
     logger: logger.child({ component: "admin" }),
     concurrentRequestsMax: admin.concurrentRequestsMax,
+    memoryScale: configuration.worker.memoryScale,
     rates: identityRateLimitsOf(parts, "admin"),
     webUiFolder: admin.webUiEnabled ? WEB_UI_FOLDER : undefined,
     peers: peersOf(cluster),

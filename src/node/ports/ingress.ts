@@ -26,6 +26,7 @@ export function openIngress(parts: NodeWithFeatures): Ingress {
     logger: logger.child({ component: "ingress" }),
     limits: {
       requestBytesMax: ingress.requestBytesMax,
+      memoryScale: configuration.worker.memoryScale,
       concurrentRequestsMax: ingress.concurrentRequestsMax,
       connectionsPerClientMax: ingress.connectionsPerClientMax,
       requestsPerSecondPerClientMax: ingress.requestsPerSecondPerClientMax,

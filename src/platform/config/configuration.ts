@@ -1,6 +1,8 @@
 import type { Secret } from "#base/secret";
+import { INVOKER_MEMORY_BYTES } from "./invoker-section.ts";
 import { encodeFolderName } from "./leaf.ts";
 import { DEFAULT_PORT_NUMBERS, resolveListener } from "./listener.ts";
+import { memoryScaleOf } from "./memory-scale.ts";
 import { accessFolderOf } from "./own-certificate.ts";
 import { toRequestHeaders } from "./request-headers.ts";
 import type { FileValues } from "./schema.ts";
@@ -10,8 +12,9 @@ export type StetConfiguration = ReturnType<typeof toConfiguration>;
 export type FeatureConfiguration = StetConfiguration["features"];
 
 /** Gives parsed and inherited file values the names and shape that components use. */
-export function toConfiguration(values: FileValues, autoThreads = 1) {
+export function toConfiguration(values: FileValues, autoThreads = 1, memoryBytes = Infinity) {
   const { threads } = values.worker;
+  const threadCount = Math.max(1, threads === "auto" ? autoThreads : threads);
   return freeze({
     node: toNode(values),
     invocation: toInvocation(values),
@@ -55,12 +58,14 @@ export function toConfiguration(values: FileValues, autoThreads = 1) {
     },
     worker: {
       // The number of nodes that this machine runs, each in a separate process.
-      threadCount: Math.max(1, threads === "auto" ? autoThreads : threads),
+      threadCount,
+      // The factor for the memory bounds of each of these nodes.
+      memoryScale: memoryScaleOf(memoryBytes / threadCount),
       cleanupIntervalMs: values.worker["cleanup-interval"],
     },
     snapshots: toSnapshots(values),
     backup: toBackup(values),
-    invoker: toInvoker(values),
+    invoker: toInvoker(values, memoryScaleOf(memoryBytes)),
     raft: toRaft(values),
     telemetry: toTelemetry(values),
     tracing: toTracing(values),
@@ -299,15 +304,16 @@ function toRequestRetry(policy: FileValues["worker"]["snapshots"]["object-store-
   };
 }
 
-function toInvoker(values: FileValues) {
+function toInvoker(values: FileValues, memoryScale: number) {
   const { invoker } = values.worker;
+  const isDefaultMemory = invoker["memory-limit"] === INVOKER_MEMORY_BYTES;
   const messageLimit = invoker["message-size-limit"] ?? messageBytesMax(values);
   return {
     transport: invoker.transport,
     concurrentAttemptsMax: invoker["concurrent-invocations-limit"],
     messageBytesMax: messageLimit,
     eagerStateBytesMax: invoker["eager-state-size-limit"] ?? messageLimit,
-    memoryBytesMax: invoker["memory-limit"],
+    memoryBytesMax: Math.floor(invoker["memory-limit"] * (isDefaultMemory ? memoryScale : 1)),
     awaitedFutureDepthMax: invoker["max-awaited-future-depth"],
     connectTimeoutMs: invoker["connect-timeout"],
     // 0 disables pings.

@@ -3,6 +3,9 @@ import { byteSize, choice, decimal, duration, integer, text } from "./leaf.ts";
 import { hostPatterns, proxyAddress, proxyExemptions } from "./proxy-leaf.ts";
 import { secret, secretHeaders } from "./secret-leaf.ts";
 
+/** The default of `memory-limit`. */
+export const INVOKER_MEMORY_BYTES = 1536 * 1024 * 1024;
+
 /** The `[worker.invoker]` section: connections and requests to deployments. */
 export const invokerSection = z
   .strictObject({
@@ -48,10 +51,12 @@ export const invokerSection = z
           "handlers read little of a large state; 0 sends none. The message limit when unset.",
       ),
     "memory-limit": byteSize()
-      .default(1_610_612_736)
+      .default(INVOKER_MEMORY_BYTES)
       .describe(
         "Memory for messages from and to all deployments. When it is used up, attempts fail and " +
-          "Stet retries them; raise it if /health reports that.",
+          "Stet retries them; raise it if /health reports that. On a machine or in a " +
+          "container with less than 8 GiB, the default value shrinks in proportion. Any other " +
+          "value applies as it is.",
       ),
     "per-invocation-memory-limit": byteSize()
       .optional()

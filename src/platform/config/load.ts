@@ -44,6 +44,8 @@ export interface ConfigurationSources extends ConfigurationContext {
   readonly formerRank?: FormerPresetPrecedence | undefined;
   /** The number of nodes for `worker.threads = "auto"`. The default is 1. */
   readonly autoThreads?: number;
+  /** The memory of the machine or container, to which defaults shrink. Unlimited if absent. */
+  readonly memoryBytes?: number;
   /** Reads the configuration file, as raw bytes or as text. Called at most once. */
   readFile(path: string): Uint8Array | string;
 }
@@ -114,7 +116,8 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
     ...noticesOfUnsentHeaders(values.worker.invoker["additional-request-headers"]),
     ...noticesWithoutEffect(sorted.unread, values, sources),
   ];
-  return { configuration: toConfiguration(values, sources.autoThreads), values, notices, omitted };
+  const configuration = toConfiguration(values, sources.autoThreads, sources.memoryBytes);
+  return { configuration, values, notices, omitted };
 }
 
 function findFile({ configFile, environment, formerRank }: ConfigurationSources) {

@@ -33,6 +33,7 @@ export {
   JournalScanPageSizes,
   type StoredJournalRun,
 } from "./reads/journal-runs.ts";
+export { AdaptivePageSize } from "./reads/large-rows.ts";
 export { isJournalRetained } from "./reads/payload-rows.ts";
 export { countPausedInvocations, countRetainedInvocations } from "./reads/retained-count.ts";
 export type { ChangeFeedRows } from "./rows/change-rows.ts";

@@ -10,6 +10,8 @@ export interface AdmissionControlOptions {
   /** Called in each event loop iteration in which unapplied records delay new invocations. */
   onLogBehind?(): void;
   onRefused(): void;
+  /** The factor by which memory bounds shrink on a small node. The default is 1. */
+  readonly memoryScale?: number;
 }
 
 /**
@@ -164,7 +166,8 @@ export class AdmissionControl {
     if (waiters.length === 0) return false;
     const factor = from === "node" ? FORWARDED_FACTOR : 1;
     const countMax = this.#overload.waitingMax * factor;
-    if (waiters.length < countMax && bytes < WAITING_BYTES_MAX * factor) return false;
+    const bytesMax = WAITING_BYTES_MAX * (this.#options.memoryScale ?? 1) * factor;
+    if (waiters.length < countMax && bytes < bytesMax) return false;
     this.#options.onRefused();
     return true;
   }

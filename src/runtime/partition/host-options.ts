@@ -25,6 +25,8 @@ export interface PartitionHostOptions extends Pick<LeaderServices, "tracer" | "b
   readonly table: PartitionTable;
   readonly peers: PartitionPeers;
   readonly metrics: PartitionMetrics;
+  /** The factor by which memory bounds shrink on a small node. The default is 1. */
+  readonly memoryScale?: number;
   /** Time that a leader still gets to accept a request after its caller has left. */
   readonly acceptMs?: number;
   /** Interval at which leaders compare replicas; 0 means only on request. Default ten minutes. */

@@ -121,7 +121,7 @@ export class PartitionHost implements PartitionClient, InspectorClient {
 
   constructor(options: PartitionHostOptions) {
     this.#options = options;
-    this.#cacheBudgets = createCacheBudgets(options.journalPieceBytes);
+    this.#cacheBudgets = createCacheBudgets(options.journalPieceBytes, options.memoryScale);
     const { metrics } = options;
     this.#metrics = metrics;
     const { engine, scheduler, clock, invoker, onFatal } = options;

@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import {
@@ -14,6 +15,7 @@ import { findFreePorts } from "#fixtures/free-ports";
 import { COUNT_KEY, SERVICES } from "../deployment/services.ts";
 import { Deployment, Generator } from "../helpers.ts";
 import type { JobResult } from "../load/jobs.ts";
+import { peakBytes } from "../process-usage.ts";
 import { Server } from "../servers.ts";
 import { measureLists } from "./measure-lists.ts";
 import { storeObjects, TENANT_OBJECTS } from "./stored-objects.ts";
@@ -25,11 +27,27 @@ const { values: options } = parseArgs({
     rounds: { type: "string", default: "5" },
     "write-rounds": { type: "string", default: "3" },
     "port-base": { type: "string", default: "24600" },
+    "expire-all": { type: "boolean", default: false },
+    help: { type: "boolean", default: false },
   },
 });
+if (options.help) {
+  console.log(`Usage: make objects-bench ARGS="…"
+  --objects N       objects in the store (1000000)
+  --rounds N        rounds with expiry (5)
+  --write-rounds N  rounds that measure a write (3)
+  --expire-all      only let all objects expire; fail if the node's memory keeps growing
+  --port-base N     the first of three ports (24600)`);
+  process.exit(0);
+}
 const COUNT = Number(options.objects);
 const IDLE_MS = 60 * 24 * 60 * 60_000;
 const ROUND_MS = 4_000;
+/** After this many expired objects, the caches and write buffers of the store are full. */
+const WARM_OBJECTS = 150_000;
+const GROWTH_MIB_MAX = 100;
+/** Expiry counts as stuck after this many rounds without an expired object. */
+const IDLE_ROUNDS_MAX = 30;
 const EXPIRY = `stet/services/${SERVICES.counter}/expiry`;
 const SETTINGS = {
   plain: { expires_after: "", index: "" },
@@ -142,23 +160,46 @@ async function measureAlone(): Promise<void> {
   }
 }
 
+/** @throws Error if the peak of the node's memory keeps rising, or if expiry stops */
+async function expireAll(): Promise<void> {
+  await admin(`services/${SERVICES.counter}`, { expires_after: "30d" });
+  const peakMib = () => Math.round(peakBytes(server.pid) / 2 ** 20);
+  let warmMib = 0;
+  for (let count = 0, idleRounds = 0; count < COUNT; ) {
+    await sleep(ROUND_MS);
+    const before = count;
+    count = await expiredCount();
+    idleRounds = count === before ? idleRounds + 1 : 0;
+    if (idleRounds > IDLE_ROUNDS_MAX) throw new Error(`Expiry has stopped at ${count} objects`);
+    if (before < WARM_OBJECTS) warmMib = peakMib();
+    console.log(`${count} of ${COUNT} have expired: ${memory()}, at most ${peakMib()} MiB`);
+  }
+  const growthMib = peakMib() - warmMib;
+  if (growthMib <= GROWTH_MIB_MAX) return;
+  throw new Error(`The node has grown by ${growthMib} MiB after the first ${WARM_OBJECTS} objects`);
+}
+
 function memory(): string {
   return `${Math.round(server.residentBytes / 2 ** 20)} MiB`;
 }
 
 try {
   await server.register(deploymentPort);
-  await measureWrites();
+  const expiresAll = options["expire-all"];
+  if (!expiresAll) await measureWrites();
   await configure({ expires_after: "100d", index: COUNT_KEY });
   await server.stop();
   console.log(`Writing ${COUNT} objects into the store, ${TENANT_OBJECTS} for each tenant`);
   const engine = await openRocksDbEngine(join(directory, "data", "bench", "db"));
   await storeObjects(engine, COUNT, Date.now() - IDLE_MS);
-  await measureLists(engine, Math.floor(COUNT / TENANT_OBJECTS));
+  if (!expiresAll) await measureLists(engine, Math.floor(COUNT / TENANT_OBJECTS));
   await engine.close();
   server = await Server.start({ ...place, keepsData: true });
-  await measureExpiry();
-  await measureAlone();
+  if (expiresAll) await expireAll();
+  else {
+    await measureExpiry();
+    await measureAlone();
+  }
 } finally {
   await server.stop();
   generator.stop();

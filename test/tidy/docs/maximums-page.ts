@@ -9,7 +9,8 @@ const INTRODUCTION = `# Maximum sizes and counts
 
 These maximums keep one caller, handler or query from using up a node. Stet refuses what exceeds one
 at once, with a [code](errors.md). Those with a link are defaults that you can change. To set limits
-of your own on concurrency, rates and budgets, see [flow control](flow-control.md).`;
+of your own on concurrency, rates and budgets, see [flow control](flow-control.md). A node with
+less than 8 GiB has [lower bounds for its memory](sizing.md#memory).`;
 
 const JOURNALS = `## Journals
 
@@ -59,8 +60,18 @@ const CALLS: readonly Limit[] = [
     "TOO_MANY_REQUESTS",
   ],
   [
-    "their bodies",
+    "their bodies; twice as much with calls that other nodes forward",
     ["src/runtime/partition/admission.ts", "WAITING_BYTES_MAX"],
+    "TOO_MANY_REQUESTS",
+  ],
+  [
+    "bodies that are still arriving at one port",
+    ["src/api/ingress/ingress.ts", "BODIES_BYTES_MAX"],
+    "TOO_MANY_REQUESTS",
+  ],
+  [
+    "responses that clients have not read yet, at one port",
+    ["src/api/ingress/ingress.ts", "ANSWERS_BYTES_MAX"],
     "TOO_MANY_REQUESTS",
   ],
   [
@@ -110,7 +121,11 @@ const HANDLERS: readonly Limit[] = [
     ["src/runtime/invoker/transport/lambda/lambda-event.ts", "LAMBDA_BODY_BYTES_MAX"],
     "the attempt fails",
   ],
-  ["memory of all running invocations", "worker.invoker.memory-limit", "they wait"],
+  [
+    "messages of all running invocations",
+    "worker.invoker.memory-limit",
+    "they wait, or are retried",
+  ],
   [
     "journals over 1 MiB that one node replays to a deployment at a time; a larger one runs alone",
     ["src/runtime/invoker/execution/replay-memory.ts", "DEPLOYMENT_BYTES_MAX"],
@@ -334,7 +349,7 @@ const ADMIN: readonly Limit[] = [
   ],
   ["memory of all queries", "admin.query-engine.memory-size", "QUERY_FAILED"],
   [
-    "what the query process takes on top of that",
+    "what the query process takes on top of that, while it runs a query",
     ["src/api/introspection/process/memory-budget.ts", "OVERHEAD_BYTES_MAX"],
     "QUERY_FAILED",
   ],

@@ -44,7 +44,7 @@ Once the index is ready, a query may take
 works on it, unless you set \`--request-timeout\`. A query ends when its client leaves.
 
 Queries, lists and searches run in a child process of the node, which \`ps\` shows as
-\`stet query\`. It takes at most 512 MiB more than the
+\`stet query\`. During a query, it takes at most 512 MiB more than the
 [memory for queries](configuration.md#adminquery-enginememory-size), and the metric
 \`stet_query_memory_bytes\` shows what it has. If a query exceeds that or cannot be interrupted,
 the query fails and the node restarts the process. Calls go on meanwhile. The node repeats the
@@ -53,9 +53,12 @@ minutes has to wait before its next query, or gets status 429.
 
 Between queries, the index keeps no more than
 [its own budget](configuration.md#adminquery-engineindex-memory-size) in memory, and the rest on
-disk. After 30 seconds without use, it keeps a third of the budget. The budget does not cover
-the process itself, nor what it needs while it builds the index or writes its file; see
-[the figures](performance.md#cpu-memory-and-disk).
+disk. After 30 seconds without use, it keeps a third of the budget. That budget bounds only the
+cached part of the index. On top come 140 MiB for the process itself, and up to 300 MiB while it
+builds or updates the index: with the default of 96 MiB, expect
+[peaks of 500 MiB](performance.md#cpu-memory-and-disk) without any query.
+In a container, the process also ends whenever it takes more than the nodes leave of the memory
+limit. The next query starts it again.
 
 The dialect is that of Restate, which is Apache DataFusion's, with the same functions, types and
 column names. Stet refuses features that it lacks, such as structures and maps, and names them. Days

@@ -23,6 +23,8 @@ export interface QueryMemorySettings {
   readonly indexBytes?: number | undefined;
   /** The memory limit of the container. It applies regardless of the other settings. */
   readonly limitBytes?: number | undefined;
+  /** The number of nodes in the container. The default is 1. */
+  readonly nodeCount?: number | undefined;
   /** True if stored data is encrypted, in which case the SQL index is kept in memory. */
   readonly isSecret: boolean;
 }
@@ -34,6 +36,8 @@ export interface QueryMemorySettings {
 export interface QueryMemoryBudget {
   /** The watchdog kills the process when it uses more than this. */
   readonly processBytesMax: number;
+  /** The limit that the process shares with the nodes. Undefined outside a container. */
+  readonly container: { readonly limitBytes: number; readonly nodeCount: number } | undefined;
   /** The engine's limit for all statements and tables together. */
   readonly memoryBytesMax: number;
   /** The engine's limit while no statement runs. */
@@ -44,7 +48,7 @@ export interface QueryMemoryBudget {
 
 /** Fills in the defaults, and leaves at least half of the engine's memory to statements. */
 export function queryMemoryBudgetOf(settings: QueryMemorySettings): QueryMemoryBudget {
-  const { isSecret, limitBytes = Number.POSITIVE_INFINITY } = settings;
+  const { isSecret, nodeCount = 1, limitBytes = Number.POSITIVE_INFINITY } = settings;
   const engineBytes = Math.min(
     settings.engineBytes ?? ENGINE_BYTES,
     engineBytesMaxInContainer(limitBytes),
@@ -54,6 +58,7 @@ export function queryMemoryBudgetOf(settings: QueryMemorySettings): QueryMemoryB
   const indexBytesMax = Math.min(indexBytes, Math.floor(engineBytes / 2));
   return {
     processBytesMax: Math.min(engineBytes + OVERHEAD_BYTES_MAX - MARGIN_BYTES, fitting),
+    container: Number.isFinite(limitBytes) ? { limitBytes, nodeCount } : undefined,
     memoryBytesMax: engineBytes,
     indexBytesMax,
     memoryRowsMax: Math.floor(indexBytesMax / ROW_BYTES),

@@ -5,11 +5,15 @@
 import { writeSync } from "node:fs";
 import process from "node:process";
 import { Worker } from "node:worker_threads";
+import { operatingSystem } from "#async/operating-system";
+import type { QueryMemoryBudget } from "./memory-budget.ts";
 
 const CHECK_MS = 10;
 /** While no request runs, the interval between checks that the node is still alive. */
 const IDLE_CHECK_MS = 1_000;
 const BEAT_MS = 250;
+/** The interval between checks that the process and the nodes fit into their container. */
+const CONTAINER_CHECK_MS = 100;
 /**
  * A main thread that computes this long without yielding counts as stalled, since it blocks all
  * requests.
@@ -18,13 +22,15 @@ const STALL_MS = 5_000;
 /** Indexes into the array that the two threads share. */
 const WATCHED = 0;
 const BEATS = 1;
+const LIMIT_MIB = 2;
+const MIB = 1024 * 1024;
 
 /**
  * The source code of the watchdog thread. It reports a stall only after both enough checks and
  * enough CPU time, since a freeze of the whole machine is no stall.
  */
 const THREAD = `
-const { shared, bytesMax, nodeId } = require("node:worker_threads").workerData;
+const { shared, nodeId } = require("node:worker_threads").workerData;
 const cpuMs = ({ user, system } = process.cpuUsage()) => (user + system) / 1000;
 function end(cause) {
   try {
@@ -37,19 +43,33 @@ for (let beats, looks, sinceMs; ; ) {
   // Throws once the node has gone.
   try { process.kill(nodeId, 0); } catch { end("orphaned"); }
   if (Atomics.wait(shared, ${WATCHED}, 0, ${IDLE_CHECK_MS}) === "timed-out") continue;
-  if (process.memoryUsage.rss() > bytesMax) end("memory");
+  if (process.memoryUsage.rss() > shared[${LIMIT_MIB}] * ${MIB}) end("memory");
   if (beats !== shared[${BEATS}]) [beats, looks, sinceMs] = [shared[${BEATS}], 0, cpuMs()];
   if (++looks > ${STALL_MS / CHECK_MS} && cpuMs() - sinceMs > ${STALL_MS}) end("stalled");
   Atomics.wait(shared, ${BEATS}, beats, ${CHECK_MS});
 }`;
 
 export class Watchdog {
-  readonly #shared = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT));
+  readonly #shared = new Int32Array(new SharedArrayBuffer(3 * Int32Array.BYTES_PER_ELEMENT));
   #beatTimer: NodeJS.Timeout | undefined;
 
-  constructor(bytesMax: number) {
-    const workerData = { shared: this.#shared, bytesMax, nodeId: process.ppid };
+  constructor({ processBytesMax, container }: QueryMemoryBudget) {
+    this.#setLimit(processBytesMax);
+    const workerData = { shared: this.#shared, nodeId: process.ppid };
     new Worker(THREAD, { eval: true, workerData, name: "watchdog" }).unref();
+    if (container === undefined) return;
+    // The process may take only what the nodes leave, also while it builds the index. Otherwise the
+    // kernel would kill it, and Kubernetes would kill the nodes with it.
+    setInterval(() => {
+      const nodeBytes = operatingSystem.residentBytesOf(process.ppid) ?? 0;
+      const leftBytes = container.limitBytes - container.nodeCount * nodeBytes;
+      if (process.memoryUsage.rss() > leftBytes) this.endForMemory();
+      this.#setLimit(Math.min(processBytesMax, leftBytes));
+    }, CONTAINER_CHECK_MS).unref();
+  }
+
+  #setLimit(bytes: number): void {
+    Atomics.store(this.#shared, LIMIT_MIB, Math.floor(bytes / MIB));
   }
 
   /** True while a request runs that is not just waiting for the index. */

@@ -31,7 +31,7 @@ const SOCKET_DESCRIPTOR = 3;
 // The cast is safe: the node passes exactly these settings as the process's argument.
 const settings = JSON.parse(process.argv[2] ?? "") as QueryProcessSettings;
 const { folder, serverVersion, isSecret, memoryBytesMax } = settings;
-const watchdog = new Watchdog(settings.processBytesMax);
+const watchdog = new Watchdog(settings);
 const sessions = new Map<number, QuerySession>();
 const listQueries = new Map<number, AbortController>();
 const databases = new QueryDatabasePool(openEngine);

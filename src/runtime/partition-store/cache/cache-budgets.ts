@@ -5,7 +5,7 @@ const JOURNAL_PIECE_BYTES = MEBIBYTE;
 
 /** The budgets of the partitions' caches. Each applies to each of a cache's two generations. */
 export interface CacheBudgets {
-  /** Number of invocation statuses. */
+  /** Number of invocation statuses. Here and in the next two, a large row counts as several. */
   readonly invocations: CacheBudget;
   /** Number of keyed instances. */
   readonly instances: CacheBudget;
@@ -21,15 +21,24 @@ export interface CacheBudgets {
   readonly journalPieceBytes: number;
 }
 
-/** Creates the budgets that all partitions of a node share. */
-export function createCacheBudgets(journalPieceBytes = JOURNAL_PIECE_BYTES): CacheBudgets {
+/**
+ * Creates the budgets that all partitions of a node share.
+ *
+ * @param memoryScale the factor for the bounds of a small node. Caches shrink only below a quarter,
+ *   since every miss costs a read.
+ */
+export function createCacheBudgets(
+  journalPieceBytes = JOURNAL_PIECE_BYTES,
+  memoryScale = 1,
+): CacheBudgets {
+  const budgetOf = (weight: number) => new CacheBudget(weight * Math.min(1, 4 * memoryScale));
   return {
-    invocations: new CacheBudget(24 * 1024),
-    instances: new CacheBudget(24 * 1024),
-    streams: new CacheBudget(12 * 1024),
-    groups: new CacheBudget(64 * MEBIBYTE),
-    journals: new CacheBudget(16 * MEBIBYTE),
-    entries: new CacheBudget(32 * MEBIBYTE),
+    invocations: budgetOf(24 * 1024),
+    instances: budgetOf(24 * 1024),
+    streams: budgetOf(12 * 1024),
+    groups: budgetOf(64 * MEBIBYTE),
+    journals: budgetOf(16 * MEBIBYTE),
+    entries: budgetOf(32 * MEBIBYTE),
     journalPieceBytes,
   };
 }

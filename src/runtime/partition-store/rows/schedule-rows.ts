@@ -43,6 +43,8 @@ export class ScheduleRows implements ScheduleTable {
       follower: this.sets,
       assert: rowAssertion(partitionId, "schedule"),
       budget: new CacheBudget(CACHED_MAX),
+      // The callers of `preload` expect all schedules of a batch to stay in memory.
+      ignoresSize: true,
       key: (name) => SCHEDULE_LAYOUT.key(prefix, name as InvocationId),
       encode: SCHEDULE_LAYOUT.encode,
       decode: SCHEDULE_LAYOUT.decode,

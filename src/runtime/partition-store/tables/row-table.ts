@@ -5,6 +5,11 @@ import type { RowAssertion } from "./row-assertion.ts";
 import type { UndoLog } from "./undo-log.ts";
 
 const EMPTY = new Uint8Array(0);
+/**
+ * A row counts once more in the cache budget for each this many bytes. Otherwise large results and
+ * long keys would fill the memory.
+ */
+const ROW_BYTES = 1024;
 
 /** A row that a flush is writing to the engine. */
 export interface WrittenRow<V> {
@@ -37,8 +42,10 @@ interface RowIndex<V> {
 export interface RowFormat<V> {
   readonly follower?: RowWriteListener<V> | undefined;
   readonly assert: RowAssertion;
-  /** The cache budget, counted in rows. */
+  /** The cache budget, counted in rows of up to `ROW_BYTES`. */
   readonly budget: CacheBudget;
+  /** If true, a row counts once whatever its size. */
+  readonly ignoresSize?: boolean;
   key(name: string): Uint8Array;
   encode(value: V, name: string): Uint8Array;
   /**
@@ -63,6 +70,8 @@ interface Row<V> {
   isDirty: boolean;
   /** The row may leave memory as soon as it is written. */
   isReleased: boolean;
+  /** The weight in the cache budget, by the size of the row when it was last read or written. */
+  weight: number;
 }
 
 /**
@@ -84,7 +93,7 @@ export class RowTable<V extends object> {
     this.#format = format;
     this.#reader = reader;
     this.#undo = undo;
-    this.#cache = new GenerationalCache(format.budget, () => 1);
+    this.#cache = new GenerationalCache(format.budget, ({ weight }) => weight);
   }
 
   /** Evicts rows that were not used lately. Call it only between records. */
@@ -171,7 +180,7 @@ export class RowTable<V extends object> {
       if (this.#cache.get(name) !== undefined) continue;
       const bytes = rows[i];
       const value = bytes === undefined ? undefined : this.#format.decode(bytes);
-      this.#insert(name, value, value !== undefined);
+      this.#insert(name, value, value !== undefined, bytes?.length);
     }
   }
 
@@ -215,10 +224,26 @@ export class RowTable<V extends object> {
     const bytes = this.#format.encode(value, name);
     batch.put(key, bytes);
     row.isStored = true;
+    const weight = this.#weightOf(name, bytes.length);
+    // A released row leaves the cache after this write, and should not push others out.
+    if (weight !== row.weight && !row.isReleased) {
+      this.#cache.grow(weight - row.weight);
+      row.weight = weight;
+    }
     if (isFollowed) follower.onWritten({ name, key, value, bytes, before, isNew });
   }
 
-  #insert(name: string, value: V | undefined, isStored: boolean | undefined): Row<V> {
+  #weightOf(name: string, byteCount: number): number {
+    if (this.#format.ignoresSize === true) return 1;
+    return 1 + Math.floor((name.length + byteCount) / ROW_BYTES);
+  }
+
+  #insert(
+    name: string,
+    value: V | undefined,
+    isStored: boolean | undefined,
+    byteCount = 0,
+  ): Row<V> {
     const row = {
       name,
       value,
@@ -226,6 +251,7 @@ export class RowTable<V extends object> {
       storedBefore: undefined,
       isDirty: false,
       isReleased: false,
+      weight: this.#weightOf(name, byteCount),
     };
     this.#cache.set(name, row);
     return row;

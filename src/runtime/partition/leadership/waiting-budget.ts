@@ -11,11 +11,12 @@ const REQUEST_BYTES_MAX = 256 * 1024 * 1024;
 export function createSharedLeaderBudgets(
   options: ConstructorParameters<typeof BackgroundThrottle>[0] & {
     readonly outbox?: OutboxMemoryLimits;
+    readonly memoryScale?: number;
   },
 ) {
   return {
     pace: new BackgroundThrottle(options),
-    waitingRequests: new ByteBudget(REQUEST_BYTES_MAX),
+    waitingRequests: new ByteBudget(REQUEST_BYTES_MAX * (options.memoryScale ?? 1)),
     outboxMemory: new OutboxMemory(options.outbox ?? {}),
   };
 }

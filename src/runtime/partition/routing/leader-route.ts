@@ -47,6 +47,8 @@ export interface LeaderRouteOptions {
   readonly calls: NodeCalls;
   readonly directory: LeaderDirectory;
   readonly observer: RoutingObserver;
+  /** The factor by which memory bounds shrink on a small node. The default is 1. */
+  readonly memoryScale?: number;
   processor(partitionId: number): PartitionProcessor | undefined;
   /** True once the node is stopping, which ends all retries. */
   isClosed(): boolean;
@@ -88,7 +90,7 @@ export class LeaderRoute {
 
   constructor(options: LeaderRouteOptions) {
     this.#options = options;
-    this.#waits = new LeaderWaitBudget(options.clock);
+    this.#waits = new LeaderWaitBudget(options.clock, options.memoryScale);
   }
 
   /**

@@ -25,9 +25,11 @@ interface Waiting {
 export class LeaderWaitBudget {
   readonly #clock: Clock;
   readonly #byPartition = new Map<number, Waiting>();
+  readonly #bytesMax: number;
   #bytes = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, memoryScale = 1) {
+    this.#bytesMax = NODE_BYTES_MAX * memoryScale;
     this.#clock = clock;
   }
 
@@ -35,7 +37,7 @@ export class LeaderWaitBudget {
   hasCapacity(partitionId: number): boolean {
     const { bytes, firstAtMs, lastAtMs } = this.#waitingFor(partitionId);
     const isFull = lastAtMs - firstAtMs > ELECTION_MS && bytes >= PARTITION_BYTES_MAX;
-    return !isFull && this.#bytes < NODE_BYTES_MAX;
+    return !isFull && this.#bytes < this.#bytesMax;
   }
 
   /**

@@ -68,6 +68,8 @@ export interface PartitionRouterOptions extends Pick<LocalBucketsOptions, "table
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly metrics: PartitionMetrics;
+  /** The factor by which memory bounds shrink on a small node. The default is 1. */
+  readonly memoryScale?: number;
   /** The parts of this node that query handlers use. */
   readonly node: LeaderQueryNode;
   processor(partitionId: number): PartitionProcessor | undefined;

@@ -1,9 +1,13 @@
+import type { InvocationStatus } from "#core/model/index";
+import { AdaptivePageSize } from "#runtime/partition-store/index";
 import { RetentionCleaner } from "../cleaner.ts";
 import type { LeaderTask, LeaderTaskContext } from "../leader-task.ts";
 
 /** Removes invocations whose retention has ended, unless their service is paused. */
 export function retentionCleanerTask(context: LeaderTaskContext): LeaderTask {
-  const { partitionId, services, onError } = context;
+  const { partitionId, services, store, onError } = context;
+  // A purge loads the results that it removes, on every replica. So large results get short pages.
+  const size = new AdaptivePageSize(Number.POSITIVE_INFINITY);
   const cleaner = new RetentionCleaner({
     clock: services.clock,
     scheduler: services.scheduler,
@@ -12,9 +16,16 @@ export function retentionCleanerTask(context: LeaderTaskContext): LeaderTask {
     onError,
     pages: async (range, limit) => {
       await services.flush();
-      return services.tables(partitionId).expiries(range, limit);
+      return services.tables(partitionId).expiries(range, Math.min(limit, size.rows));
     },
     purge: async (expiries) => {
+      const ids = expiries.map(({ invocationId }) => invocationId);
+      await store.invocations.preload(ids);
+      const sizes = ids.map((id) => resultBytesOf(store.invocations.getIfStored(id)));
+      size.note(
+        ids.length,
+        sizes.reduce((sum, bytes) => sum + bytes, 0),
+      );
       const paused = context.paused();
       const due = paused === undefined ? expiries : await paused.select(expiries);
       return due.length === 0 || context.apply({ kind: "purge-expired", expiries: due });
@@ -27,4 +38,10 @@ export function retentionCleanerTask(context: LeaderTaskContext): LeaderTask {
     cleaner.start();
   };
   return { start, onResume: start, close: () => cleaner.close() };
+}
+
+function resultBytesOf(status: InvocationStatus | undefined): number {
+  if (status?.kind !== "completed") return 0;
+  const { result } = status;
+  return result.kind === "success" ? result.value.length : result.failure.message.length;
 }

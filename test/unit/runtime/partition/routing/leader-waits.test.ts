@@ -20,6 +20,14 @@ test("during an election, only the bound of the node counts", () => {
   expect([waits.hasCapacity(0), waits.hasCapacity(2)]).toEqual([false, false]);
 });
 
+test("the bound of a small node shrinks with its memory", () => {
+  const waits = new LeaderWaitBudget({ nowMs: () => 0, monotonicMs: () => 0 }, 1 / 16);
+
+  void waits.hold(0, 16 * MIB, Promise.withResolvers<void>().promise);
+
+  expect(waits.hasCapacity(1)).toBe(false);
+});
+
 test("a partition that stays without a leader has less room, until it has had one", async () => {
   const { time, waits } = create();
   const step = Promise.withResolvers<void>();
