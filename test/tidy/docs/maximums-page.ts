@@ -1,9 +1,5 @@
-import { readFileSync } from "node:fs";
-import { join } from "node:path";
-import { inheritSettings } from "#platform/config/inherit";
-import { fileSchema } from "#platform/config/schema";
-import { ROOT } from "../source-files.ts";
 import { table } from "./markdown.ts";
+import { printSource, type Source } from "./maximum-values.ts";
 
 const INTRODUCTION = `# Maximum sizes and counts
 
@@ -23,8 +19,6 @@ the search for stalls read a long journal in pages of 1 MiB. These hold more of 
 | the search for deadlocks | the calls that have no result yet, and the ids of all callees |
 | the history of an object's state | 16 MiB of a journal's values, and 120 bytes of each other |`;
 
-/** A setting by its key, or a constant by its file and name. */
-type Source = string | readonly [file: string, name: string];
 type Limit = readonly [what: string, source: Source, beyond: string];
 
 const CALLS: readonly Limit[] = [
@@ -557,10 +551,6 @@ const OBJECT_LISTS: readonly Limit[] = [
   ],
 ];
 
-const DEFAULTS = fileSchema.encode(
-  inheritSettings(fileSchema.parse({}), { hostName: "the host name" }),
-);
-
 /** What there may be at most, with what happens beyond. */
 export function maximumsPage(): string {
   const print = (title: string, limits: readonly Limit[]): string => {
@@ -589,26 +579,4 @@ export function maximumsPage(): string {
 
 function linked(beyond: string): string {
   return /^[A-Z_]+$/.test(beyond) ? `[${beyond}](errors.md#${beyond.toLowerCase()})` : beyond;
-}
-
-function printSource(source: Source): string {
-  if (typeof source === "string") {
-    const value = source.split(".").reduce<unknown>((part, name) => {
-      return (part as Record<string, unknown> | undefined)?.[name];
-    }, DEFAULTS);
-    if (value === undefined) throw new Error(`There is no default of ${source}`);
-    return `[${value}](configuration.md#${source.replaceAll(".", "").toLowerCase()})`;
-  }
-  const [file, name] = source;
-  const text = readFileSync(join(ROOT, file), "utf8");
-  const factors = new RegExp(`const ${name} = ([\\d_ *]+);`).exec(text)?.[1]?.split("*");
-  if (factors === undefined) throw new Error(`There is no ${name} in ${file}`);
-  const value = factors.reduce((product, each) => product * Number(each.replaceAll("_", "")), 1);
-  if (/_MS(_|$)/.test(name)) return `${value / 1_000} s`;
-  return name.includes("BYTES") && value >= 1_024 ? bytes(value) : value.toLocaleString("en");
-}
-
-function bytes(value: number): string {
-  const isLarge = value >= 1_024 ** 2;
-  return `${Math.round(value / (isLarge ? 1_024 ** 2 : 1_024))} ${isLarge ? "MiB" : "KiB"}`;
 }

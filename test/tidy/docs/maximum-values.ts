@@ -1,0 +1,35 @@
+/** Reads the values of the page of maximums from the settings and the source code. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { inheritSettings } from "#platform/config/inherit";
+import { fileSchema } from "#platform/config/schema";
+import { ROOT } from "../source-files.ts";
+
+/** A setting by its key, or a constant by its file and name. */
+export type Source = string | readonly [file: string, name: string];
+
+const DEFAULTS = fileSchema.encode(
+  inheritSettings(fileSchema.parse({}), { hostName: "the host name" }),
+);
+
+export function printSource(source: Source): string {
+  if (typeof source === "string") {
+    const value = source.split(".").reduce<unknown>((part, name) => {
+      return (part as Record<string, unknown> | undefined)?.[name];
+    }, DEFAULTS);
+    if (value === undefined) throw new Error(`There is no default of ${source}`);
+    return `[${value}](configuration.md#${source.replaceAll(".", "").toLowerCase()})`;
+  }
+  const [file, name] = source;
+  const text = readFileSync(join(ROOT, file), "utf8");
+  const factors = new RegExp(`const ${name} = ([\\d_ *]+);`).exec(text)?.[1]?.split("*");
+  if (factors === undefined) throw new Error(`There is no ${name} in ${file}`);
+  const value = factors.reduce((product, each) => product * Number(each.replaceAll("_", "")), 1);
+  if (/_MS(_|$)/.test(name)) return `${value / 1_000} s`;
+  return name.includes("BYTES") && value >= 1_024 ? bytes(value) : value.toLocaleString("en");
+}
+
+function bytes(value: number): string {
+  const isLarge = value >= 1_024 ** 2;
+  return `${Math.round(value / (isLarge ? 1_024 ** 2 : 1_024))} ${isLarge ? "MiB" : "KiB"}`;
+}
