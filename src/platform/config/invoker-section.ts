@@ -55,7 +55,7 @@ export const invokerSection = z
       .describe(
         "Memory for messages from and to all deployments. When it is used up, attempts fail and " +
           "Stet retries them; raise it if /health reports that. On a machine or in a " +
-          "container with less than 8 GiB, the default value shrinks in proportion. Any other " +
+          "container with less than 2 GiB, the default value shrinks. Any other " +
           "value applies as it is.",
       ),
     "per-invocation-memory-limit": byteSize()

@@ -24,14 +24,14 @@ export interface CacheBudgets {
 /**
  * Creates the budgets that all partitions of a node share.
  *
- * @param memoryScale the factor for the bounds of a small node. Caches shrink only below a quarter,
- *   since every miss costs a read.
+ * @param memoryScale the factor for the bounds of a small node. Caches shrink only by its square
+ *   root, since every miss costs a read.
  */
 export function createCacheBudgets(
   journalPieceBytes = JOURNAL_PIECE_BYTES,
   memoryScale = 1,
 ): CacheBudgets {
-  const budgetOf = (weight: number) => new CacheBudget(weight * Math.min(1, 4 * memoryScale));
+  const budgetOf = (weight: number) => new CacheBudget(weight * Math.sqrt(memoryScale));
   return {
     invocations: budgetOf(24 * 1024),
     instances: budgetOf(24 * 1024),
