@@ -52,7 +52,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   readonly invocationId: InvocationId;
   readonly token: HandoverToken;
   readonly target: InvocationTarget;
-  readonly pinnedId: DeploymentId | undefined;
+  pinnedId: DeploymentId | undefined;
   owner: EncryptionContext;
   phase: "following" | "ready" | "starting" | "running" | "recording" | "backing-off" | "over" =
     "following";
@@ -82,6 +82,17 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   unreachableAtMs: number | undefined;
   /** The due time of the retry, if the current attempt was started before that time. */
   skippedRetryAtMs: number | undefined;
+  /**
+   * The monotonic time of the deployment's first message that was no failure. Only set while
+   * invocations are parked, for `RetryWindow`.
+   */
+  answeredAtMs: number | undefined;
+  /** True if the invocation has failed before, and has waited for this retry in the store. */
+  isStoredRetry = false;
+
+  // Written by `RetryQuota`.
+  hasRetryPlace = false;
+  isReturning = false;
 
   /** Flow control state. Undefined unless the invocation is under a limit. */
   limits: InvocationLimits | undefined;
@@ -204,10 +215,12 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   }
 
   /**
-   * Passes the handler's events to the attempt's trace, and to the gradual release that counts the
-   * attempt.
+   * Notes the pinned deployment. Passes the handler's events to the attempt's trace, and to the
+   * gradual release that counts the attempt.
    */
   noteEvents(events: AttemptEvent[]): void {
+    const first = events[0];
+    if (first?.kind === "pin") this.pinnedId = first.deploymentId;
     this.trace?.note(events);
     this.trial?.note(events);
   }

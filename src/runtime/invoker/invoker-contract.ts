@@ -38,6 +38,13 @@ export interface InvocationHandover {
    * store hands it over again.
    */
   readonly isFromPass?: boolean;
+  /** Set if the invocation was read from the store ahead of the scan; see `StoredQueues.wake`. */
+  readonly wokenBy?: "grant" | "operator";
+  /**
+   * Set if the store shows that the invocation is between two attempts: the last one has failed and
+   * holds no slot of a limit, or its limits have yet to admit the next.
+   */
+  readonly waitsFor?: "retry" | "limits" | undefined;
 }
 
 /** A journal that is too long to hold in memory, as it was when its attempt started. */

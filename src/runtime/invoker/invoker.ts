@@ -23,8 +23,6 @@ import {
   crashPauseMessage,
   failureActionOf,
   finalEventOf,
-  limitRefundEvent,
-  retriesExhaustedEvent,
 } from "./execution/last-events.ts";
 import { PendingFinalReports } from "./execution/last-reports.ts";
 import { MemoryBudget } from "./execution/memory-budget.ts";
@@ -39,7 +37,7 @@ import type {
 } from "./invoker-contract.ts";
 import type { InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerOptions } from "./invoker-options.ts";
-import { failureReportForLimits, InvocationLimits } from "./limits/invocation-limits.ts";
+import { InvocationLimits } from "./limits/invocation-limits.ts";
 import { holdLatePermit } from "./limits/late-grants.ts";
 import { LimitPreemption } from "./limits/limit-preemption.ts";
 import type { InvokerStatistics, NodeInvoker, TrackedInvocation } from "./node-invoker.ts";
@@ -49,7 +47,7 @@ import { SlotPreemption } from "./queues/slot-preemption.ts";
 import { SlotQuota } from "./queues/slot-quota.ts";
 import { StoredQueues } from "./queues/stored-queues.ts";
 import { INVOKER_LIMITS, type InvokerLimits } from "./resource-limits.ts";
-import { type FailedAttempt, recordFailureAndDecideRetry } from "./retries/after-failure.ts";
+import { concludeFailedAttempt, type FailedAttempt } from "./retries/after-failure.ts";
 import { FailureLog } from "./retries/failure-log.ts";
 import { DeploymentOutages } from "./retries/outages.ts";
 import { RepeatedSuspensions } from "./retries/repeated-suspensions.ts";
@@ -103,10 +101,12 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       unparkedMax: this.#limits.unparkedMax,
       retry: (active) => this.#retry(active),
     });
-    this.stored = new StoredQueues(
-      this.#limits.waitingMax,
-      (to) => quota.waitingOf(to.target.service) + this.#outages.parkedFor(to),
-    );
+    this.stored = new StoredQueues({
+      limits: this.#limits,
+      clock: options.clock,
+      countReady: (service) => quota.waitingOf(service),
+      countParked: (destination) => this.#outages.parkedFor(destination),
+    });
     this.#failures = new FailureLog(options.logger, options.clock, options.scheduler);
     const { schema, clock, random, features = ALL_FLOW_FEATURES, suspects } = options;
     const { partitions } = options;
@@ -164,6 +164,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     if (this.stored.keeps(host, handover)) return;
     const active = new ActiveInvocation(this, host, handover);
     this.#invocations.set(invocationId, active);
+    this.stored.noteAccepted(active, handover);
     this.#observer.onEnqueued?.(host.partitionId);
     if (handover.grant !== undefined) this.#limitsOf(active).take(handover.grant);
     const delayMs = this.#repeated.delayMs(invocationId, this.#options.clock.monotonicMs());
@@ -262,7 +263,13 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     }
     active.unappliedReports--;
     active.stream?.onReportApplied(active.unappliedReports);
-    if (active.phase === "backing-off") this.#outages.offerToPark(active);
+    if (active.phase === "backing-off") this.#shrink(active);
+  }
+
+  /** Leaves an invocation that backs off in the store, or parks it, if too many others wait. */
+  #shrink(active: ActiveInvocation): void {
+    if (this.stored.evicts(active)) this.#deactivate(active);
+    else this.#outages.offerToPark(active);
   }
 
   holdReports(bytes: number): void {
@@ -280,7 +287,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     if (active.unreachableAtMs !== undefined) this.#outages.add(active, active.unreachableAtMs);
     const dueMs = active.nextRetryAtMs ?? 0;
     this.#deadlines.schedule(active, Math.max(0, dueMs - this.#options.clock.nowMs()));
-    this.#outages.offerToPark(active);
+    this.#shrink(active);
   }
 
   isInStep(invocationId: InvocationId): boolean {
@@ -441,6 +448,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   /** Starts an attempt on its new slot, or pauses an invocation that caused crashes. */
   startAttempt(active: ActiveInvocation): void {
     this.#observer.onSlotAcquired?.();
+    this.stored.retries.endReturn(active);
     const ends = this.#environment.suspects?.takeGuilty(active.invocationId);
     if (ends !== undefined) {
       this.#report(
@@ -505,30 +513,13 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   }
 
   #fail(active: ActiveInvocation, events: AttemptEvent[], failed: FailedAttempt): void {
-    const { cause } = failed;
-    const { decision, rejection } = recordFailureAndDecideRetry(
-      active,
-      failed,
-      this.#options,
-      this.#failures,
-    );
-    const next = decision.kind === "retry" ? "retry" : decision.onMaxAttempts;
-    observeAttemptEnd(this.#options, active, "failed", next);
-    if (decision.kind === "exhausted") {
-      if (failed.neverStarted && active.limits?.isMetered) events.push(limitRefundEvent(cause));
-      events.push(retriesExhaustedEvent(decision.onMaxAttempts, cause));
-      this.#report(active, events, "over");
-      return;
-    }
-    if (decision.usesBudget) active.budgetUsed++;
-    const skippedMs = decision.usesBudget ? active.skippedRetryAtMs : undefined;
-    active.skippedRetryAtMs = undefined;
-    active.nextRetryAtMs = skippedMs ?? this.#options.clock.nowMs() + Math.ceil(decision.delayMs);
-    const waitMs = active.nextRetryAtMs - this.#options.clock.nowMs();
-    const limits = this.#isLimited(active) && failureReportForLimits(failed, waitMs, rejection);
-    active.keepsLimitSlots = limits !== false && !limits.freesSlots;
-    events.push({ kind: "fail-attempt", cause, ...(limits && { limits }) });
-    this.#report(active, events, "recording");
+    const phase = concludeFailedAttempt(active, events, failed, {
+      options: this.#options,
+      log: this.#failures,
+      retries: this.stored.retries,
+      isLimited: this.#isLimited(active),
+    });
+    this.#report(active, events, phase);
   }
 
   /** Reports the end of an attempt, and frees its slot without waiting for the host. */
@@ -575,6 +566,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   #forget(active: ActiveInvocation): void {
     if (this.#invocations.get(active.invocationId) !== active) return;
     this.#invocations.delete(active.invocationId);
+    this.stored.retries.release(active);
     this.#observer.onLeft?.(active.invocationId);
   }
 

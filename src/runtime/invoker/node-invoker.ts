@@ -10,7 +10,10 @@ import type { StoredQueues } from "./queues/stored-queues.ts";
 
 /** The invoker's full interface, for the node that owns it. */
 export interface NodeInvoker extends Invoker {
-  readonly stored: Pick<StoredQueues, "beginPass" | "wantsMore" | "endPass">;
+  readonly stored: Pick<
+    StoredQueues,
+    "beginPass" | "wantsMore" | "endPass" | "hasNewQueue" | "setReader" | "wake" | "isOwnGrant"
+  >;
   /**
    * Whether the invoker has the invocation in memory, or waits for its last report to be applied.
    */

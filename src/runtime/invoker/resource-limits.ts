@@ -35,7 +35,8 @@ export interface InvokerLimits {
   readonly unparkedMax: number;
   /**
    * Invocations of a service that wait in memory, for a slot or an unreachable deployment. Further
-   * ones stay in the partition's store.
+   * ones stay in the partition's store. Invocations that a limit has admitted get twice as much,
+   * and this many plus `unparkedMax` may wait for a retry.
    */
   readonly waitingMax: number;
 }

@@ -103,7 +103,12 @@ const HANDLERS: readonly Limit[] = [
   [
     "waiting invocations of a service in memory, on one node",
     ["src/runtime/invoker/resource-limits.ts", "WAITING_MAX"],
-    "they [wait on disk](sizing.md#long-queues)",
+    "they [wait on disk](sizing.md#long-queues); calls that a limit has admitted get twice as many",
+  ],
+  [
+    "retries of a service in memory, on one node, beside the first 1,000",
+    ["src/runtime/invoker/resource-limits.ts", "WAITING_MAX"],
+    "they [wait on disk](sizing.md#long-queues), and are retried in rounds",
   ],
   [
     "a request to a [Lambda function](lambda.md#payload-limits), compressed and in base64",

@@ -135,7 +135,7 @@ export function requestTicket(
  * @param askNumber the number of the invoker's retry request, if this grant responds to one
  */
 export function limitGrantOf(
-  turn: Turn,
+  turn: Pick<Turn, "state" | "logIndex" | "nowMs">,
   id: InvocationId,
   askNumber: number | undefined,
 ): LimitGrant {

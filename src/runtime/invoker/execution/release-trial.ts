@@ -81,6 +81,7 @@ interface TrialInvocation {
   readonly attemptCount: number;
   readonly lastDeploymentId: DeploymentId | undefined;
   readonly lastFailure: unknown;
+  readonly isStoredRetry?: boolean;
   trial: ReleaseTrial | undefined;
 }
 
@@ -129,8 +130,8 @@ export function assignReleaseSide(
     ...placement,
     release,
     handler,
-    isFirst: active.attemptCount === 1 && entries.length === 1,
-    isRetry: active.lastFailure !== undefined,
+    isFirst: active.attemptCount === 1 && entries.length === 1 && active.isStoredRetry !== true,
+    isRetry: active.lastFailure !== undefined || active.isStoredRetry === true,
     output: output && decodeOutput(output.body),
     parts: input.group?.parts,
     blocker,

@@ -49,7 +49,10 @@ export async function countWorkByDeployment(
     if (state === undefined) continue;
     countsOf(active.lastDeploymentId ?? active.pinnedId, active.target)[state]++;
   }
-  for (const { pinnedId, target, count } of stored.all()) countsOf(pinnedId, target).ready += count;
+  for (const { kind, pinnedId, failedAtId, target, count } of stored.all()) {
+    if (kind === "limits") continue;
+    countsOf(pinnedId ?? failedAtId, target)[kind === "retry" ? "backing-off" : "ready"] += count;
+  }
   for (const [id, count] of parked.counts()) countsIn(work, id)["backing-off"] += count;
   for (const [service, handlers] of unplanned) {
     for (const [handler, counts] of handlers) {

@@ -1,6 +1,10 @@
-import type { AttemptFailure } from "#core/model/index";
+import type { AttemptEvent, AttemptFailure } from "#core/model/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
+import { limitRefundEvent, retriesExhaustedEvent } from "../execution/last-events.ts";
+import { observeAttemptEnd } from "../execution/observe-end.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
+import { failureReportForLimits } from "../limits/invocation-limits.ts";
+import type { RetryQuota } from "../queues/retry-quota.ts";
 import type { FailureLog } from "./failure-log.ts";
 import { decideRetry } from "./retry-policy.ts";
 
@@ -12,8 +16,47 @@ export interface FailedAttempt {
   readonly neverStarted: boolean;
 }
 
+interface FailureContext {
+  readonly options: InvokerOptions;
+  readonly log: FailureLog;
+  readonly retries: RetryQuota;
+  readonly isLimited: boolean;
+}
+
+/**
+ * Plans the retry of a failed attempt, if there is one, and appends the attempt's last events.
+ * @returns the invocation's next phase
+ */
+export function concludeFailedAttempt(
+  active: ActiveInvocation,
+  events: AttemptEvent[],
+  failed: FailedAttempt,
+  { options, log, retries, isLimited }: FailureContext,
+): "recording" | "over" {
+  const { cause } = failed;
+  const { decision, rejection } = recordFailureAndDecideRetry(active, failed, options, log);
+  const next = decision.kind === "retry" ? "retry" : decision.onMaxAttempts;
+  observeAttemptEnd(options, active, "failed", next);
+  if (decision.kind === "exhausted") {
+    if (failed.neverStarted && active.limits?.isMetered) events.push(limitRefundEvent(cause));
+    events.push(retriesExhaustedEvent(decision.onMaxAttempts, cause));
+    return "over";
+  }
+  if (decision.usesBudget) active.budgetUsed++;
+  const skippedMs = decision.usesBudget ? active.skippedRetryAtMs : undefined;
+  active.skippedRetryAtMs = undefined;
+  const nowMs = options.clock.nowMs();
+  active.nextRetryAtMs = skippedMs ?? nowMs + Math.ceil(decision.delayMs);
+  // Without a place in memory, the retry waits in the store, too long to keep the slots of a limit.
+  const waitMs = retries.acquire(active) ? active.nextRetryAtMs - nowMs : Number.POSITIVE_INFINITY;
+  const limits = isLimited && failureReportForLimits(failed, waitMs, rejection);
+  active.keepsLimitSlots = limits !== false && !limits.freesSlots;
+  events.push({ kind: "fail-attempt", cause, ...(limits && { limits }) });
+  return "recording";
+}
+
 /** Records a failure in the invocation and the log, and applies the retry policy. */
-export function recordFailureAndDecideRetry(
+function recordFailureAndDecideRetry(
   active: ActiveInvocation,
   failed: FailedAttempt,
   { random, clock }: Pick<InvokerOptions, "random" | "clock">,

@@ -116,6 +116,8 @@ export class DeploymentOutages {
     const { options, deadlines, invocations, unparkedMax } = this.#parts;
     const waiting = this.#outages.get(active.lastDeploymentId)?.waiting;
     if (waiting === undefined || active.line !== waiting || waiting.count <= unparkedMax) return;
+    // An invocation without a place in `RetryQuota` is about to leave memory.
+    if (!active.hasRetryPlace) return;
     // Do not park yet: a parked row cannot track unapplied reports. This method is called again
     // when they are applied.
     if (options.countsAppliedReports === true && active.unappliedReports > 0) return;
@@ -136,7 +138,7 @@ export class DeploymentOutages {
     if (this.parked.size === 0) return 0;
     const schema = this.#parts.options.schema();
     // During a gradual release, an unpinned invocation may go to the other deployment, which is
-    // healthy.
+    // healthy. So it gets an attempt, and `RetryQuota` bounds those that fail.
     if (pinnedId === undefined && schema.splitOf?.(service, handler) !== undefined) return 0;
     return this.parked.countOf(pinnedId ?? latestDeploymentOf(schema, service, handler), service);
   }
@@ -287,6 +289,7 @@ export class DeploymentOutages {
    * waiting invocations early.
    */
   noteAnswer(active: ActiveInvocation): void {
+    if (this.parked.size > 0) active.answeredAtMs ??= this.#parts.options.clock.monotonicMs();
     this.remove(active);
     if (this.#gatewayErrors.size > 0) this.#gatewayErrors.delete(active.lastDeploymentId);
     if (this.#outages.size === 0) return;

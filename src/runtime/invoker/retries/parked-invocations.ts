@@ -225,6 +225,7 @@ export class ParkedInvocations {
     // the other fields of `owner` from the store.
     if (ownerScope !== scope) active.owner = { scope: ownerScope };
     active.phase = "backing-off";
+    active.hasRetryPlace = true;
     active.isFailing = true;
     active.failingSinceMs = this.#rows.number(row, PARKED_FLOAT_COLUMNS.failingSinceMs);
     if (kind.isLimited) active.limits = new InvocationLimits(active, this.#parts.deadlines);

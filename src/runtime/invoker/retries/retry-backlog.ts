@@ -2,27 +2,13 @@ import type { Clock } from "#base/clock";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
 import type { ParkedRow, ParkedRows } from "./parked-rows.ts";
+import { RetryWindow, WINDOW_CHECK_INTERVAL_MS } from "./retry-window.ts";
 
 /**
  * Maximum by which a retry is delayed so that retries can share a timer. The extra delay is also at
  * most a 16th of the backoff.
  */
 export const RETRY_ROUNDING_MS_MAX = 64;
-/** Maximum of started retries that the deployment may not have received yet (see `isTaken`). */
-const UNTAKEN_MAX = 512;
-/** Interval between two checks of which retries the deployment has received. */
-const CHECK_INTERVAL_MS = 50;
-/**
- * A request without a response counts as received after this time, since some deployments respond
- * only when the handler ends.
- */
-const TAKEN_MS = 250;
-/** Maximum of retries without a response. More would only slow a deployment that is behind. */
-const UNANSWERED_MAX = 1_024;
-/**
- * After this time a request no longer counts against `UNANSWERED_MAX`: its handler is just slow.
- */
-const LONG_MS = 60_000;
 /** The backlog yields to the event loop after processing this many due retries. */
 const RETRIES_PER_TICK_MAX = 10_000;
 
@@ -53,13 +39,7 @@ export class RetryBacklog implements Deadline {
   readonly #parts: RetryBacklogOptions;
   readonly #batches = new Map<number, Batch>();
   readonly #due: ParkedRow;
-  #unanswered: ActiveInvocation[] = [];
-  /**
-   * The number of retries without a response at which `#unanswered` must be checked again, before
-   * more retries start.
-   */
-  #capacity = UNTAKEN_MAX;
-  #checkedAtMs = Number.NEGATIVE_INFINITY;
+  readonly #window = new RetryWindow();
   /** Number of rows. The owner maintains it, and closes the backlog when it reaches 0. */
   count = 0;
 
@@ -108,16 +88,16 @@ export class RetryBacklog implements Deadline {
 
   /** Processes the due retries in order. */
   fire(): void {
-    const { rows, deadlines } = this.#parts;
+    const { rows, clock, deadlines } = this.#parts;
     for (let left = RETRIES_PER_TICK_MAX; this.count > 0; left--) {
       const row = this.firstDue;
       if (row === undefined) return;
-      if (left === 0 || !this.#hasCapacity()) {
-        deadlines.schedule(this, left === 0 ? 0 : CHECK_INTERVAL_MS);
+      if (left === 0 || !this.#window.hasCapacity(clock.monotonicMs())) {
+        deadlines.schedule(this, left === 0 ? 0 : WINDOW_CHECK_INTERVAL_MS);
         return;
       }
       const delayMs = this.#parts.shareFailure(row);
-      if (delayMs === undefined) this.#unanswered.push(this.#parts.retry(row));
+      if (delayMs === undefined) this.#window.add(this.#parts.retry(row));
       else rows.move(row, this.listAfter(delayMs));
     }
   }
@@ -142,24 +122,4 @@ export class RetryBacklog implements Deadline {
     this.#parts.deadlines.cancel(batch);
     this.#parts.rows.remove(batch.list);
   }
-
-  #hasCapacity(): boolean {
-    if (this.#unanswered.length < this.#capacity) return true;
-    const nowMs = this.#parts.clock.monotonicMs();
-    if (nowMs - this.#checkedAtMs < CHECK_INTERVAL_MS) return false;
-    this.#checkedAtMs = nowMs;
-    this.#unanswered = this.#unanswered.filter((active) => !isTaken(active, nowMs - LONG_MS));
-    const taken = this.#unanswered.filter((active) => isTaken(active, nowMs - TAKEN_MS));
-    this.#capacity = Math.min(UNANSWERED_MAX, taken.length + UNTAKEN_MAX);
-    return this.#unanswered.length < this.#capacity;
-  }
-}
-
-/**
- * Whether the deployment can be assumed to have a retry: its response has begun, or its stream was
- * opened for an attempt that started by `sentByMs`. Also true once the attempt has ended.
- */
-function isTaken({ phase, stream, startedAtMs }: ActiveInvocation, sentByMs: number): boolean {
-  if (stream !== undefined) return stream.hasHead || startedAtMs <= sentByMs;
-  return phase === "over" || phase === "backing-off";
 }

@@ -17,7 +17,8 @@ export function dispatchToInvoker(
       invoker.invoke(leader, effect);
       return;
     case "limits-granted":
-      invoker.grantLimits(id, effect.token, effect.grant);
+      if (invoker.has(id)) invoker.grantLimits(id, effect.token, effect.grant);
+      else if (effect.grant.askNumber !== undefined) invoker.stored.wake(leader, id, effect.grant);
       return;
     case "notify":
       invoker.notify(id, effect.token, effect.entryIndex, effect.entry);
@@ -38,7 +39,8 @@ export function dispatchToInvoker(
       invoker.endAfterStep(id, effect.token);
       return;
     case "retry-now":
-      invoker.retryNow(id);
+      if (invoker.has(id)) invoker.retryNow(id);
+      else invoker.stored.wake(leader, id);
       return;
     default:
       assertNever(effect);

@@ -1,9 +1,10 @@
 import { sleep } from "#async/sleep";
 import type { InvocationId } from "#core/model/index";
-import type { InvokerHost } from "#runtime/invoker/index";
+import type { InvocationHandover, InvokerHost } from "#runtime/invoker/index";
 import type { PartitionStore } from "#runtime/partition-store/index";
 import type { LeaderServices } from "./leader-services.ts";
 import type { UnusedLimitGrants } from "./paused-services.ts";
+import { readStoredAttempt } from "./stored-attempt.ts";
 
 /**
  * Poll interval for handlers that an earlier leader left running. They get five seconds to end; the
@@ -19,7 +20,8 @@ const PAGE_ROWS = 256;
 const CAPACITY_POLL_MS = 100;
 /**
  * A scan of the store also reads invocations for which the invoker has no capacity yet. To limit
- * that waste, the next scan is delayed by 1 ms for every this many of them.
+ * that waste, the next scan is delayed by 1 ms for every this many of them, unless a new queue
+ * waits for it.
  */
 const PUT_BACK_PER_MS = 2;
 
@@ -58,14 +60,22 @@ export async function recoverAttempts(recovery: AttemptRecoveryContext): Promise
  */
 export async function startAttemptsLeftInStore(recovery: AttemptRecoveryContext): Promise<void> {
   const { services, store, leader, isClosed } = recovery;
-  const { invoker, scheduler, random } = services;
+  const { invoker, clock, scheduler, random } = services;
   // Add jitter. Otherwise the same partition would always come first and take all the capacity.
   const pause = () => sleep(scheduler, CAPACITY_POLL_MS + random.nextBelow(CAPACITY_POLL_MS));
+  invoker.stored.setReader(leader, (id, wokenBy) => {
+    recoverAttempt(recovery, id, { wokenBy }).catch((error: unknown) => {
+      if (!isClosed()) services.onLeaderFailed(leader.partitionId, error);
+    });
+  });
   let putBack = 0;
   do {
-    await pause();
-    await sleep(scheduler, Math.floor(putBack / PUT_BACK_PER_MS));
+    const nextPassMs = clock.monotonicMs() + putBack / PUT_BACK_PER_MS;
+    do await pause();
+    while (clock.monotonicMs() < nextPassMs && !isClosed() && !invoker.stored.hasNewQueue(leader));
     putBack = 0;
+    // Begin only when there is capacity, so that the scan includes all that were stored until then.
+    while (!isClosed() && !invoker.stored.wantsMore(leader)) await pause();
     if (isClosed()) return;
     invoker.stored.beginPass(leader);
     await services.flush();
@@ -80,7 +90,7 @@ export async function startAttemptsLeftInStore(recovery: AttemptRecoveryContext)
       for (const id of stored) {
         while (!isClosed() && !invoker.stored.wantsMore(leader)) await pause();
         if (isClosed()) return;
-        await recoverAttempt(recovery, id, true);
+        await recoverAttempt(recovery, id, { isFromPass: true });
         if (!invoker.has(id)) putBack++;
       }
     } while (ids.length > 0);
@@ -105,19 +115,20 @@ async function recoverWhenIdle(
 async function recoverAttempt(
   recovery: AttemptRecoveryContext,
   id: InvocationId,
-  isFromPass = false,
+  origin: Pick<InvocationHandover, "isFromPass" | "wokenBy"> = {},
 ): Promise<void> {
   const { services, store, leader } = recovery;
-  const read = () => store.readStored((state) => state.invocations.get(id));
+  const isOwnGrant = (index: number) => services.invoker.stored.isOwnGrant(leader, index);
+  const read = () => store.readStored((state) => readStoredAttempt(state, id, isOwnGrant));
   // No log record may be applied between reading the status and passing the invocation to the
   // invoker.
-  let status = read();
-  for (; status instanceof Promise; status = read()) await status;
+  let stored = read();
+  for (; stored instanceof Promise; stored = read()) await stored;
   // An attempt that has just ended is still stored as running, until its report is applied.
-  if (services.invoker.has(id)) return;
-  if (status?.kind !== "invoked" || recovery.isClosed()) return;
-  const { token, metadata, isPausing } = status;
+  if (services.invoker.has(id) || stored === undefined || recovery.isClosed()) return;
+  const { token, metadata, isPausing, pin } = stored.status;
   if (!recovery.includes(metadata.target.service)) return;
+  if (origin.wokenBy === "operator" && stored.waitsFor !== "retry") return;
   if (isPausing === true) {
     // The invocation was to pause after its current step, and that step ended with the old leader.
     const pause = { kind: "pause", cause: undefined, isAskedFor: true } as const;
@@ -126,9 +137,15 @@ async function recoverAttempt(
   }
   const { target, hasClaims } = metadata;
   const mustAsk = hasClaims === true || leader.isLimited(target);
-  const grant = recovery.unusedGrants.take(id, token);
-  const limits = grant === undefined ? mustAsk && { mustAsk } : { grant };
-  const pinnedId = status.pin?.deploymentId;
-  const handover = { invocationId: id, token, target, pinnedId, isFromPass, ...limits };
-  services.invoker.invoke(leader, handover);
+  const grant = recovery.unusedGrants.take(id, token) ?? stored.grant;
+  const wait = grant === undefined ? { mustAsk, waitsFor: stored.waitsFor } : { grant };
+  const pinnedId = pin?.deploymentId;
+  services.invoker.invoke(leader, {
+    invocationId: id,
+    token,
+    target,
+    pinnedId,
+    ...origin,
+    ...wait,
+  });
 }

@@ -73,13 +73,17 @@ test("parked invocations fill the room of their own deployment only", () => {
   expect(node.invoker.has(invocationId)).toBe(true);
 });
 
-test("an invocation that may hold the slots of a limit is always taken", () => {
-  const { node, invoker, stored } = overfill();
-  const invocationId = stored[0] as InvocationId;
+test("invocations that hold the slots of a limit get further room, which has a bound too", () => {
+  const { node, invoker } = overfill();
+  const ids = Array.from({ length: 6 }, () => node.invoke());
 
-  invoker.invoke(node, { invocationId, token: 2, target: SERVICE, mustAsk: true });
+  for (const [index, invocationId] of ids.entries()) {
+    const grant = { index, atMs: 0, askNumber: undefined, owesReport: false, backOffOn: [] };
+    invoker.invoke(node, { invocationId, token: 2, target: SERVICE, grant });
+  }
 
-  expect(invoker.has(invocationId)).toBe(true);
+  expect(ids.filter((id) => invoker.has(id))).toEqual(ids.slice(0, 4));
+  expect([3, 4].map((index) => invoker.stored.isOwnGrant(node, index))).toEqual([false, true]);
 });
 
 test("the outage of one side of a gradual release holds up no new invocation", () => {

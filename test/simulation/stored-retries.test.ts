@@ -1,0 +1,117 @@
+// Method: whole nodes under virtual time, which keep only two retries of a service in memory.
+// Handlers keep the ledger.
+import { expect, test } from "vitest";
+import { BackedUpBank } from "./nodes/backed-up-bank.ts";
+import type { Handler } from "./nodes/sim-attempt.ts";
+
+const CALLS = 20;
+const RETRYING_MAX = 2;
+
+async function start(rule?: object, concurrentAttemptsMax = 1_000) {
+  const ledger = { isBroken: true, starts: [] as number[], ends: [] as number[], runningMax: 0 };
+  let running = 0;
+  const transfer: Handler = async (attempt, input) => {
+    const number = input as number;
+    ledger.starts.push(number);
+    ledger.runningMax = Math.max(ledger.runningMax, ++running);
+    await attempt.deployment.pause(200);
+    running--;
+    if (ledger.isBroken && number < CALLS) attempt.fail();
+    ledger.ends.push(number);
+  };
+  const invoker = { waitingMax: 1, unparkedMax: 1 };
+  const bank = await BackedUpBank.start({
+    ...{ seed: 1, machines: 1, handlers: new Map([["Bank/transfer", transfer]]) },
+    settings: { partitionCount: 2, digestIntervalMs: 0, concurrentAttemptsMax, invoker },
+  });
+  const setRule = async (limits: object) => {
+    const rules = [{ pattern: "m", ...limits }];
+    expect((await bank.manage("PUT", "/stet/rule-sets/test", { rules })).status).toBe(200);
+  };
+  if (rule !== undefined) {
+    await setRule(rule);
+    expect((await bank.manage("PATCH", "/services/Bank", { limit: "m" })).status).toBe(200);
+  }
+  await bank.world.runFor(1_000);
+  const send = async (input: number) => {
+    const call = { name: "Bank/transfer", input, idempotencyKey: `${input}` };
+    return (await bank.world.settle(bank.caller().invoke(call, "send"), 60_000)).id;
+  };
+  const sendAll = async () => {
+    const ids = [];
+    for (let number = 0; number < CALLS; number++) ids.push(await send(number));
+    return ids;
+  };
+  const invokerOf = () => bank.cluster.servers[0]?.run?.node?.invoker;
+  const held = () => [...(invokerOf()?.attempts() ?? [])].length;
+  const counted = () => invokerOf()?.statistics().invocations;
+  const expectEachEndedOnce = (count: number) => {
+    expect(ledger.ends.toSorted((a, b) => a - b)).toEqual([...Array(count).keys()]);
+    expect(counted()).toBe(0);
+  };
+  return { bank, ledger, setRule, send, sendAll, held, counted, expectEachEndedOnce };
+}
+
+test.for([undefined, { concurrency: 3 }])(
+  "failing calls wait in the store, block no healthy call, and end once: limit %o",
+  async (rule) => {
+    const { bank, ledger, send, sendAll, held, counted, expectEachEndedOnce } = await start(rule);
+    const ids = await sendAll();
+    await bank.world.runFor(5_000);
+    expect([held(), counted()]).toEqual([RETRYING_MAX, CALLS]);
+
+    await send(CALLS);
+    await bank.world.runFor(1_000);
+    expect(ledger.ends).toEqual([CALLS]);
+
+    const startsOf = (number: number) => ledger.starts.filter((each) => each === number).length;
+    expect(startsOf(CALLS - 1)).toBe(1);
+    await bank.world.settle(bank.caller().operate(ids[CALLS - 1] as never, "resume"));
+    await bank.world.runFor(1_000);
+    expect(startsOf(CALLS - 1)).toBe(2);
+
+    // No call starves while those in memory keep failing.
+    await bank.world.runFor(60_000);
+    expect(ids.filter((_, number) => startsOf(number) < 2)).toEqual([]);
+
+    ledger.isBroken = false;
+    await bank.world.runFor(20_000);
+    expectEachEndedOnce(CALLS + 1);
+    if (rule !== undefined) expect(ledger.runningMax).toBe(rule.concurrency);
+  },
+);
+
+test("retries wait for a spent budget in the store, also after a restart, and cost one unit", async () => {
+  const { bank, ledger, setRule, sendAll, held, counted, expectEachEndedOnce } = await start({
+    budgets: [`${CALLS}/1d`],
+  });
+  await setRule({ budgets: [`${2 * CALLS}/1d`] });
+  await sendAll();
+  await bank.world.runFor(70_000);
+  expect([ledger.starts.length, held(), counted()]).toEqual([2 * CALLS, RETRYING_MAX, CALLS]);
+
+  bank.cluster.servers[0]?.crash();
+  await bank.cluster.recover();
+  await bank.world.runFor(70_000);
+  expect([ledger.starts.length, held(), counted()]).toEqual([2 * CALLS, RETRYING_MAX, CALLS]);
+
+  ledger.isBroken = false;
+  await setRule({ budgets: [`${3 * CALLS}/1d`] });
+  await bank.world.runFor(5_000);
+  expectEachEndedOnce(CALLS);
+});
+
+test("admitted calls wait for a slot in the store, and keep their grants", async () => {
+  const { bank, ledger, sendAll, held, expectEachEndedOnce } = await start(
+    { budgets: [`${CALLS}/1d`] },
+    1,
+  );
+  ledger.isBroken = false;
+  await sendAll();
+  expect(ledger.ends.length).toBeLessThan(CALLS / 2);
+  // One runs, two wait, and the end of one may not be applied yet.
+  expect(held()).toBeLessThanOrEqual(4);
+
+  await bank.world.runFor(20_000);
+  expectEachEndedOnce(CALLS);
+});
