@@ -51,7 +51,8 @@ export interface InvocationHandover {
 export interface LongJournal {
   readonly length: number;
   readonly commandCount: number;
-  readonly hasOutput: boolean;
+  /** The Output command, if an earlier attempt has recorded one. */
+  readonly output: JournalEntry | undefined;
   /** The stored size of all entries' bodies. */
   readonly bytes: number;
   readonly lastEntryAtMs: number | undefined;

@@ -188,7 +188,7 @@ export function attemptContextOf(
   shared: { readonly limits: InvokerLimits; readonly resolveCommand: ResolveCommand },
 ): AttemptContext {
   let commandCount = input.long?.commandCount ?? 0;
-  let hasOutput = input.long?.hasOutput ?? false;
+  let hasOutput = input.long?.output !== undefined;
   for (const { type } of input.entries) {
     if (!isNotificationType(type)) commandCount++;
     if (type === COMMAND_TYPES.output) hasOutput = true;

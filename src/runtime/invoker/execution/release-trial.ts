@@ -125,7 +125,8 @@ export function assignReleaseSide(
   const handler = `${target.service}/${target.handler}`;
   const blocks = blockedBy(input);
   const blocker = blocks === undefined ? given?.blocker : { handler, blocks };
-  const output = entries.findLast(({ type }) => type === COMMAND_TYPES.output);
+  const output =
+    input.long?.output ?? entries.findLast(({ type }) => type === COMMAND_TYPES.output);
   active.trial = trials?.begin({
     ...placement,
     release,

@@ -65,7 +65,7 @@ export function readAttemptInput(
       ...info,
       length: journal.length,
       commandCount: journal.commandCount,
-      hasOutput: journal.outputIndex !== undefined,
+      output: outputOf(state, id, journal.outputIndex),
       pieces: () => source.pieces(id, status.token, journal.length),
     },
     traceParent: metadata.traceParent,
@@ -150,4 +150,8 @@ function findRerunProblem(
   const names = stale.map(({ name }) => JSON.stringify(name)).join(", ");
   const message = `The rerun has not run, since the state changed while it waited: ${names}`;
   return new ServerError("RERUN_STATE_CHANGED", shortenText(message, MESSAGE_LENGTH_MAX));
+}
+
+function outputOf({ journals }: PartitionState, id: InvocationId, index: number | undefined) {
+  return index === undefined ? undefined : journals.select(id, { from: index, end: index + 1 })[0];
 }

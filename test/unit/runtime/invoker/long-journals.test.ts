@@ -40,7 +40,7 @@ function longJournal(overrides: Partial<LongJournal> = {}, deploymentId = DEPLOY
     long: {
       length: PIECES.flat().length,
       commandCount: 4,
-      hasOutput: false,
+      output: undefined,
       bytes: 30 * MEBIBYTE,
       lastEntryAtMs: 1,
       async *pieces() {
