@@ -10,6 +10,11 @@ export type DiscoveryFailureKind =
   | "refused"
   /** The host is unreachable or its name does not resolve, which may be temporary. */
   | "absent"
+  /**
+   * The peer closed a cleartext HTTP/2 connection without an answer. It may speak only HTTP/1.1, as
+   * workerd does, or TLS, or be the published port of a container that is still starting.
+   */
+  | "closed"
   /** A proxy in front of the deployment reports that it is not available yet. */
   | "unavailable"
   /** Any other failure that a retry may fix. */
@@ -79,8 +84,9 @@ export function discoveryTransportFailure(
   { uri, httpVersion }: Pick<DiscoverRequest, "uri" | "httpVersion">,
 ): DiscoveryFailure {
   const transportCode = codeOf(cause);
-  const isHttp1Peer = httpVersion === "h2" && HTTP_2_FAILURES.has(transportCode);
-  const code = isHttp1Peer ? "DEPLOYMENT_SPEAKS_HTTP_1" : "DEPLOYMENT_UNREACHABLE";
+  if (httpVersion === "h2" && HTTP_2_FAILURES.has(transportCode)) {
+    return { kind: "final", error: onlyHttp1Error(uri, cause) };
+  }
   if (transportCode === "ADDRESS_FORBIDDEN" && cause instanceof Error) {
     return { kind: "final", error: discoveryError("DEPLOYMENT_FORBIDDEN", cause.message, cause) };
   }
@@ -90,12 +96,18 @@ export function discoveryTransportFailure(
     return { kind: isTemporary ? "failing" : "final", error };
   }
   const tlsProblem = describeTlsProblem(cause);
-  const reason = isHttp1Peer
-    ? "server possibly supports only HTTP1.1, consider discovery with --use-http1.1."
-    : (tlsProblem ?? `${describe(cause)}${hintFor(cause, uri)}`);
+  const reason = tlsProblem ?? `${describe(cause)}${hintFor(cause, uri)}`;
   const message = prefixWithDeploymentUri(uri, reason);
-  const kind = tlsProblem === undefined ? kindOf(transportCode, cause) : "final";
-  return { kind, error: discoveryError(code, message, cause) };
+  const error = discoveryError("DEPLOYMENT_UNREACHABLE", message, cause);
+  if (tlsProblem !== undefined) return { kind: "final", error };
+  const isClosed =
+    httpVersion === "h2" && transportCode === "CONNECT_FAILED" && isSilentListener(cause, uri);
+  return { kind: isClosed ? "closed" : kindOf(transportCode, cause), error };
+}
+
+export function onlyHttp1Error(uri: string, cause: unknown): AdminError {
+  const reason = "server possibly supports only HTTP1.1, consider discovery with --use-http1.1.";
+  return discoveryError("DEPLOYMENT_SPEAKS_HTTP_1", prefixWithDeploymentUri(uri, reason), cause);
 }
 
 /** Whether a request failed because it got no ID token, or the deployment refused the token. */
@@ -144,11 +156,15 @@ export function discoveryError(code: ErrorCode, message: string, cause?: unknown
   return new AdminError(code, `${prefix}${message}`, { cause });
 }
 
+/** True if a failure to connect shows that a cleartext port is open, but has sent nothing. */
+function isSilentListener(error: unknown, uri: string): boolean {
+  const cause = error instanceof Error ? error.cause : undefined;
+  return uri.startsWith("http:") && (cause === undefined || codeOf(cause) === "ECONNRESET");
+}
+
 function hintFor(error: unknown, uri: string): string {
   if (!ABSENT_FAILURES.has(codeOf(error))) return "";
-  const cause = error instanceof Error ? error.cause : undefined;
-  const isOpen = codeOf(cause) === "ECONNRESET" || cause === undefined;
-  if (isOpen && uri.startsWith("http:")) {
+  if (isSilentListener(error, uri)) {
     return ". Something listens there that does not answer; if it speaks TLS, use https://";
   }
   const containerHint = LOOPBACK.test(uri)

@@ -14,6 +14,7 @@ import {
   discoveryError,
   discoveryStatusFailure,
   discoveryTransportFailure,
+  onlyHttp1Error,
 } from "./discovery-failure.ts";
 
 /** A request for a deployment's manifest. */
@@ -95,6 +96,8 @@ const RETRY_TIMEOUT_MS: Readonly<Record<DiscoveryFailureKind, number>> = {
   refused: 2_000,
   // The retry period is long enough for a new host name to resolve.
   absent: 10_000,
+  // The retry period is long enough for the process behind a published port to start.
+  closed: 10_000,
   // The retry period is long enough for a machine or a container to start.
   unavailable: 60_000,
   failing: 1_500,
@@ -121,16 +124,17 @@ export async function discoverDeployment(
   const headers = [["accept", DISCOVERY_ACCEPT] as const, ...revealHeaders(additionalHeaders)];
   const startedAtMs = clock.monotonicMs();
   let delayMs = FIRST_DELAY_MS;
+  let hasAnsweredHttp1 = false;
+  const request = { uri, secretUri, httpVersion, lambda, googleAuth, headers };
   for (;;) {
-    const outcome = await ask(discover, {
-      uri,
-      secretUri,
-      httpVersion,
-      lambda,
-      googleAuth,
-      headers,
-    });
+    const outcome = await ask(discover, request);
     if (!("error" in outcome)) return outcome;
+    if (outcome.kind === "closed") {
+      // HTTP/2 has to fail again after HTTP/1.1 has worked, since a deployment that speaks both
+      // may have started between the two requests.
+      if (hasAnsweredHttp1) throw onlyHttp1Error(uri, outcome.error.cause);
+      hasAnsweredHttp1 = await answersHttp1(discover, request);
+    }
     const elapsedMs = clock.monotonicMs() - startedAtMs;
     const restMs = retryTimeoutOf(outcome.kind, client) - elapsedMs;
     if (restMs <= 0 || client.signal.aborted) throw afterWaiting(outcome, elapsedMs);
@@ -157,6 +161,14 @@ function afterWaiting({ kind, error }: DiscoveryFailure, elapsedMs: number): Adm
   const seconds = Math.round(elapsedMs / 1_000);
   const advice = `(tried for ${seconds} s; once the deployment answers, register it again)`;
   return new AdminError(code, `${message} ${advice}`, { cause });
+}
+
+/** True if the deployment responds over HTTP/1.1, with any status. */
+function answersHttp1(discover: SendDiscoveryRequest, request: DiscoverRequest): Promise<boolean> {
+  return discover({ ...request, httpVersion: "http1" }).then(
+    () => true,
+    () => false,
+  );
 }
 
 async function ask(

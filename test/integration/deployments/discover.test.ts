@@ -1,13 +1,15 @@
 // Discovery over real connections: answers as gateways and editors leave them.
 import { once } from "node:events";
 import { createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from "node:http2";
-import type { AddressInfo } from "node:net";
+import { type AddressInfo, createServer as createTcpServer, type Socket } from "node:net";
 import { brotliCompressSync, gzipSync, zstdCompressSync } from "node:zlib";
 import { afterEach, expect, test } from "vitest";
+import { discoverDeployment } from "#api/admin/discovery";
 import { systemScheduler } from "#async/timers";
 import { createDiscoverySender } from "#node/deployments/discover";
 import { loadConfiguration } from "#platform/config/index";
 import { createTransport } from "#runtime/invoker/index";
+import { FakeClock } from "../admin/admin-harness.ts";
 
 const { requests } = loadConfiguration({
   environment: { STET_WORKER__INVOKER__ADDITIONAL_REQUEST_HEADERS__X_API_KEY: "key" },
@@ -73,4 +75,72 @@ test("an error page of any size keeps its status", async () => {
 
   expect(status).toBe(500);
   expect(body.length).toBeLessThanOrEqual(16 * 1024 * 1024);
+});
+
+/** Discovers a cleartext peer over HTTP/2, with retries in virtual time. */
+async function discoverPeer(onBytes: (socket: Socket, isHttp2: boolean, bytes: Buffer) => void) {
+  const server = createTcpServer((socket) => {
+    socket.on("error", () => undefined);
+    socket.once("data", (bytes: Buffer) =>
+      onBytes(socket, bytes.toString().startsWith("PRI "), bytes),
+    );
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  closers.push(() => server.close());
+  const uri = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+  const clock = new FakeClock();
+  const discover = createDiscoverySender(
+    ({ httpVersion }) => createTransport({ uri, protocol: httpVersion }),
+    options,
+  );
+  const pause = async (durationMs: number) => {
+    clock.timeMs += durationMs;
+  };
+  return await discoverDeployment(
+    { discover, clock, pause },
+    { uri, httpVersion: "h2", additionalHeaders: [] },
+    { userAgent: undefined, signal: new AbortController().signal },
+  );
+}
+
+const HTTP_1_ANSWER = "HTTP/1.1 401 Unauthorized\r\ncontent-length: 0\r\n\r\n";
+
+test.each<[string, (socket: Socket) => void]>([
+  ["closes the connection, as workerd does", (socket) => socket.end()],
+  ["resets the connection", (socket) => socket.resetAndDestroy()],
+  ["answers 400, as Bun does", (socket) => socket.end("HTTP/1.1 400 Bad Request\r\n\r\n")],
+])("--use-http1.1 is advised for an HTTP/1.1 server that %s", async (_, refuse) => {
+  const discovering = discoverPeer((socket, isHttp2) => {
+    if (isHttp2) refuse(socket);
+    else socket.end(HTTP_1_ANSWER);
+  });
+
+  await expect(discovering).rejects.toMatchObject({
+    restateCode: "META0014",
+    message: expect.stringContaining("--use-http1.1"),
+  });
+});
+
+test("a peer that closes connections of both versions is retried, and TLS is advised", async () => {
+  await expect(discoverPeer((socket) => socket.end())).rejects.toMatchObject({
+    restateCode: "META0003",
+    message: expect.stringContaining("if it speaks TLS, use https:// (tried for 10 s"),
+  });
+});
+
+test("a server of both versions that starts during discovery is asked over HTTP/2", async () => {
+  const http2 = createServer((_, response) => response.writeHead(418).end());
+  let hasStarted = false;
+
+  const discovering = discoverPeer((socket, isHttp2, bytes) => {
+    if (!isHttp2) socket.end(HTTP_1_ANSWER);
+    else if (!hasStarted) socket.end();
+    else {
+      socket.pause().unshift(bytes);
+      http2.emit("connection", socket);
+    }
+    hasStarted = true;
+  });
+
+  await expect(discovering).rejects.toThrow("got status code '418'");
 });

@@ -12,7 +12,7 @@ function failed(code: string, systemCode: string, message = "the reason"): Error
 test.each([
   ["http://a/", "CONNECT_FAILED", "ECONNREFUSED", "refused", "Make sure that the deployment is"],
   ["http://localhost:1/", "CONNECT_FAILED", "ECONNREFUSED", "refused", "host.docker.internal"],
-  ["http://a/", "CONNECT_FAILED", "ECONNRESET", "absent", "if it speaks TLS, use https://"],
+  ["http://a/", "CONNECT_FAILED", "ECONNRESET", "closed", "if it speaks TLS, use https://"],
   ["http://a/", "CONNECT_FAILED", "ENOTFOUND", "absent", "host and port are right"],
   ["https://a/", "CONNECT_FAILED", "ERR_SSL_WRONG_VERSION_NUMBER", "final", "does not speak TLS"],
   ["https://a/", "CONNECT_FAILED", "DEPTH_ZERO_SELF_SIGNED_CERT", "final", "is not accepted (the"],
