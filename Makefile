@@ -163,6 +163,7 @@ web-ui: setup $(ORACLE) test/compat/web-ui/run.ts ## the original's web UI, in C
 sdk: setup test/compat/sdk/run.ts ## deployments in Python, Go, Java and Rust; needs those toolchains
 grpc: setup test/compat/grpc/run.ts ## gRPC clients of others call handlers; needs Go, Python, Java with Maven, Chromium
 stream-clients: setup test/compat/streams/run.ts ## clients of others and the chat example follow streams through faults; needs nginx, Python, Chromium
+frameworks: setup test/compat/frameworks/run.ts ## agent frameworks, Deno, Bun and workerd repeat no recorded step; needs Linux, Python
 h2spec: node_modules/.stet-setup test/compat/http2/run.ts ## h2spec against the HTTP/2 server of the ingress; needs it (H2SPEC=path) or Go
 tracing: setup $(ORACLE) test/compat/tracing/run.ts ## a trace over three SDKs in the OpenTelemetry Collector, beside the original
 

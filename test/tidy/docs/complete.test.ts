@@ -3,6 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { KNOWN_METADATA_NAMES } from "#runtime/schema/metadata-warnings";
+import { EXAMPLES } from "../../compat/frameworks/examples.ts";
 import { ROOT } from "../source-files.ts";
 
 const read = (path: string): string => readFileSync(join(ROOT, "docs", path), "utf8");
@@ -19,6 +20,19 @@ test("the page on workflows prints the example that the integration tests run", 
   const printed = /^```ts\n(.*?)^```$/ms.exec(read("workflows.md"))?.[1];
 
   expect(printed).toBe(read("examples/signup.ts"));
+});
+
+test("the page on frameworks has the code, commands and versions that its target runs", () => {
+  const page = read("frameworks.md");
+  const packages = read("examples/frameworks/package.json").replaceAll('": "', "==");
+  const pins = `${packages}${read("examples/frameworks/requirements.txt")}`.replace(/\[\w+]/g, "");
+  const versions = [...page.matchAll(/`([\w@/-]+)` (\d+\.\d+\.\d+)/g)];
+  const printed = /^```js\n(.*?)^```$/ms.exec(page)?.[1];
+
+  expect(read("examples/frameworks/agent.js")).toContain(printed);
+  expect(EXAMPLES.filter(({ command }) => !page.includes(`\`${command}\``))).toEqual([]);
+  expect(versions.length).toBeGreaterThan(EXAMPLES.length);
+  for (const [, name, version] of versions) expect(pins).toContain(`${name}==${version}`);
 });
 
 test("the index of the manual links to every page", () => {

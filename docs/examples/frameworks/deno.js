@@ -1,0 +1,5 @@
+import { createEndpointHandler } from "@restatedev/restate-sdk/fetch";
+import { support } from "./agent.js";
+
+const handler = createEndpointHandler({ services: [support], bidirectional: true });
+Deno.serve({ port: Number(process.env.PORT ?? 9080) }, handler);

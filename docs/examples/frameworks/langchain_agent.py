@@ -1,0 +1,19 @@
+"""A support agent with LangChain."""
+import restate
+from langchain.agents import create_agent
+from langchain_openai import ChatOpenAI
+from restate.ext.langchain import RestateMiddleware
+from shop import find_order, refund
+
+model = ChatOpenAI(model="gpt-5-mini", use_responses_api=True, max_retries=0)
+agent = create_agent(model, tools=[find_order, refund], middleware=[RestateMiddleware()])
+support = restate.Service("Support")
+
+
+@support.handler()
+async def answer(_: restate.Context, question: str) -> str:
+    result = await agent.ainvoke({"messages": [("user", question)]})
+    return result["messages"][-1].text
+
+
+app = restate.app([support])

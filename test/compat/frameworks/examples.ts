@@ -1,0 +1,44 @@
+/** The programs of `docs/examples/frameworks`, and how the manual says to start them. */
+import { join } from "node:path";
+
+export const ROOT = join(import.meta.dirname, "../../..");
+export const SOURCES = join(ROOT, "docs", "examples", "frameworks");
+/** Holds a copy of the sources, the installed packages and the logs. */
+export const FOLDER = join(ROOT, ".build", "frameworks");
+
+export interface Example {
+  readonly name: string;
+  readonly registry: "npm" | "pip";
+  /** The shell command as `docs/frameworks.md` prints it. */
+  readonly command: string;
+  /** Words that the run appends to `command`, for programs that do not read `PORT`. */
+  readonly portOption?: string;
+  readonly needsHttp1?: true;
+}
+
+const python = (name: string, module: string): Example => ({
+  name,
+  registry: "pip",
+  command: `hypercorn ${module}:app --bind localhost:9080`,
+});
+
+export const EXAMPLES: readonly Example[] = [
+  { name: "vercel-ai", registry: "npm", command: "node node.js" },
+  python("openai-agents", "openai_agent"),
+  python("pydantic-ai", "pydantic_agent"),
+  python("google-adk", "adk_agent"),
+  python("langchain", "langchain_agent"),
+  {
+    name: "deno",
+    registry: "npm",
+    command: "deno run --allow-net --allow-env --allow-sys deno.js",
+  },
+  { name: "bun", registry: "npm", command: "bun bun.js", needsHttp1: true },
+  {
+    name: "workerd",
+    registry: "npm",
+    command: "npm run bundle && workerd serve workerd.capnp",
+    portOption: "--socket-addr http=127.0.0.1:$PORT",
+    needsHttp1: true,
+  },
+];
