@@ -11,7 +11,6 @@ async function answer(context, question) {
     tools: shopTools(context),
     prompt: question,
     stopWhen: stepCountIs(10),
-    maxRetries: 0,
   });
   return text;
 }
