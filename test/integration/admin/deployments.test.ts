@@ -311,7 +311,8 @@ describe("registration", () => {
 
   test("a deployment that answers after some refusals is registered", async () => {
     failuresLeft = 5;
-    discoverError = Object.assign(new Error("refused"), { code: "CONNECT_FAILED" });
+    const cause = Object.assign(new Error("refused"), { code: "ECONNREFUSED" });
+    discoverError = Object.assign(new Error("refused", { cause }), { code: "CONNECT_FAILED" });
 
     expect((await admin.call("POST", "/deployments", { uri: URI })).status).toBe(201);
     expect(admin.discoveries).toHaveLength(6);
