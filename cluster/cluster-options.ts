@@ -19,7 +19,10 @@ import type { Replication } from "./placement/replication.ts";
 
 /** A node's access to the disk and the event loop. Simulations supply their own implementation. */
 export interface NodePlatform {
-  /** Accesses the files at the top of the data directory, in place of the real file system. */
+  /**
+   * Reads and writes the small files at the top of the data directory. It replaces the real file
+   * system.
+   */
   readonly files: DirectoryFiles;
   readonly logDisk: LogDisk;
   readonly snapshotDisk: LogDisk;
@@ -32,7 +35,10 @@ export interface PartitionSeedData {
   readonly partitionId: number;
   /** Log index at which the partition's snapshot was taken. The new log continues after it. */
   readonly index: number;
-  /** Term of the record at `index`, or a later term. The new cluster's terms are higher. */
+  /**
+   * The Raft term of the last log entry in the snapshot, or a later term. The new cluster uses only
+   * higher terms.
+   */
   readonly term: number;
   /**
    * Streams the partition's snapshot, in the format that the state machine wrote. It is read only
@@ -52,8 +58,8 @@ export interface ClusterSeedData {
    */
   readonly origin: string;
   /**
-   * The `origin` of the backup from which the source cluster was itself restored. If a running
-   * cluster has this origin, the node joins it instead of restoring.
+   * Set if the backed-up cluster was itself restored: the `origin` of that earlier restore. If a
+   * running cluster has this origin, the node joins it instead of restoring.
    */
   readonly formerOrigin?: string | undefined;
   readonly partitionCount: number;
@@ -86,7 +92,9 @@ export interface RestoreDataSource {
 export interface ClusterLogOptions {
   /** Size of one segment file in bytes; default 64 MiB. */
   readonly segmentBytes?: number;
-  /** Payload bytes per group that may wait for disk or for its state machine; default 32 MiB. */
+  /**
+   * The most payload bytes per Raft group that may wait to be written or applied; default 32 MiB.
+   */
   readonly pendingBytesMax?: number;
 }
 
@@ -111,7 +119,8 @@ export interface ClusterTiming {
   /** Milliseconds between two rounds of the placement controller. */
   readonly roundMs: number;
   /**
-   * Time that a node whose name is taken waits for the node with that name to die; default 10 s.
+   * How long a joining node waits for another node with the same name to die, before it gives up;
+   * default 10 s.
    */
   readonly nameTakenMs: number;
   /**
@@ -120,8 +129,8 @@ export interface ClusterTiming {
    */
   readonly seedSilenceMs: number;
   /**
-   * Startup fails if no cluster admits the node within this time; default five minutes. Nodes that
-   * choose the cluster's founder leave out nodes that are silent for a fifth of this time.
+   * Startup fails if no cluster admits the node within this time; default five minutes. The choice
+   * of the node that creates the cluster ignores nodes that are silent for a fifth of this time.
    */
   readonly initializationMs: number;
 }
@@ -150,11 +159,13 @@ export interface ClusterOptions {
    */
   readonly autoProvision?: boolean | undefined;
   /**
-   * The node id that this node must get. It is refused if the id belongs or belonged to another
-   * data directory.
+   * The node id that this node must get. The node is refused if that id belongs or belonged to
+   * another data directory.
    */
   readonly forceNodeId?: number | undefined;
-  /** Names of the components that run here; replicas need `worker` and `log-server`. */
+  /**
+   * This node's roles. Only a node with both `worker` and `log-server` holds partition replicas.
+   */
   readonly roles?: readonly string[];
   /** Failure domain, as region or region.zone. */
   readonly location?: string | undefined;
@@ -174,8 +185,9 @@ export interface ClusterOptions {
    */
   readonly recoverMetadata?: { readonly lostNodes: readonly number[] } | undefined;
   /**
-   * Initial data for a cluster that this node creates. Only a node without a cluster reads it,
-   * once. If that node then finds a cluster that was not created from this seed, it does not start.
+   * The data, such as a backup, from which this node restores a new cluster. It is read once, and
+   * only if the node has no cluster yet. If the node then finds a cluster that was not restored
+   * from this data, it does not start.
    */
   readonly seed?: RestoreDataSource;
   /**
@@ -184,14 +196,18 @@ export interface ClusterOptions {
    */
   readonly engine: KeyValueEngine | ((directory: string) => Promise<KeyValueEngine>);
   /**
-   * Deletes the files of an engine that the `engine` factory created. Called before it is opened.
+   * Deletes the files of an engine that the `engine` factory created. Called before the engine is
+   * opened, if an earlier start abandoned a restore.
    */
   removeEngine?(directory: string): void;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly logger: Logger;
-  /** The node reports its problems here. Other nodes and operators read them from here. */
+  /**
+   * The registry in which the node reports its health problems, for other nodes and operators to
+   * read.
+   */
   readonly conditions?: Conditions;
   /**
    * Returns true until the embedding program serves its clients. Operators see this in the status.
@@ -271,10 +287,13 @@ export type LogStorageState = "ready" | "disk-full" | "failed";
 export interface ClusterStatistics {
   readonly proposedRecords: number;
   readonly proposedBytes: number;
-  /** Includes empty and configuration entries, and replay. */
+  /**
+   * The number of log entries applied, including empty entries, membership changes and entries
+   * replayed after a restart.
+   */
   readonly appliedRecords: number;
   readonly appliedBytes: number;
-  /** Payload bytes accepted and not applied yet. */
+  /** Payload bytes of the proposals that are accepted but not applied yet. */
   readonly pendingBytes: number;
   /** Segment files that hold live records. */
   readonly segmentCount: number;
@@ -312,9 +331,9 @@ export interface Cluster {
    */
   drainLeadership(deadlineMs: number): Promise<void>;
   /**
-   * Discards this node's replica of a partition whose state cannot be trusted. The replica is
-   * deleted here and copied from the other replicas, under a new replica id. Resolves once that is
-   * decided.
+   * Replaces this node's replica of a partition because its state cannot be trusted. The replica is
+   * deleted, and a replica with a new id copies the data from the others. Resolves once the
+   * replacement is decided, not finished.
    * @throws ClusterError `CONFLICT` if too few other replicas exist, or the members are already
    *   changing
    */

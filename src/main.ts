@@ -15,12 +15,12 @@ import type { TestServerArguments } from "#cli/test-server-command";
 import { VERSION_WITH_REVISION } from "#platform/version";
 
 /**
- * The key under which a successful command caches its compiled code. Commands that call the node
- * port load more code, and have a separate key.
+ * The key under which the compiled JavaScript is cached after a successful CLI command. Commands
+ * that call the node port load more code, and so have a separate key.
  */
 let kindOfCommand: "command" | "node-port-command" = "command";
 
-/** The start options of a node that a command runs for its own use. */
+/** The start options for a node that a CLI command starts internally. */
 const PLAIN_START = {
   dumpConfiguration: false,
   production: false,

@@ -36,7 +36,10 @@ import { AccessFolder } from "#security/ca/access-folder";
 import { parseJoinToken } from "#security/ca/join-token";
 import type { NodeCertificates, NodeCertificatesOptions } from "#security/tls/certificates";
 
-/** The time for which a start in progress may continue after the signal to stop. */
+/**
+ * If the stop signal arrives while the node is still starting, the start gets this long to finish
+ * before it is abandoned.
+ */
 const START_STOP_MS = 1_000;
 
 /**
@@ -98,7 +101,8 @@ export async function serve(
   stopOnDefect(logger);
   logWarnings(logger);
   if (former !== undefined) conditions.report("DATA_IN_FORMER_PLACE", { detail: former });
-  // With several nodes on a machine, the first one reports for all.
+  // Report the settings that are not honoured. If a machine runs several nodes, only the first
+  // reports them.
   const unkept = (machinePart?.index ?? 1) === 1 ? notices.filter(({ weakens }) => weakens) : [];
   for (const { key, message } of unkept) {
     conditions.report("SETTING_NOT_KEPT", { setting: key, detail: message });
@@ -240,8 +244,8 @@ function askClusterOf({ cluster }: RunningNode): SendOperatorRequest {
 function openTelemetry({ node, telemetry }: StetConfiguration, companion?: EmbeddingHost) {
   const { clusterName, nodeName, machine } = node;
   const metrics = createMetrics({ clusterName, nodeName, version: VERSION });
-  // Export each level's counter from zero, since a metrics query for an increase would miss the
-  // first log line of a new series.
+  // Export each log level's line counter from zero. Otherwise a query for the metric's increase
+  // would miss the first line at that level.
   const lineCounts = new Map<string, number>(
     ["error", "warn", "info", "debug"].map((level) => [level, 0]),
   );

@@ -1,4 +1,6 @@
-/** Counts the bytes that several holders keep in memory, against one limit. */
+/**
+ * A memory budget that several users share: it counts the bytes that they hold, against one limit.
+ */
 export class ByteBudget {
   readonly #bytesMax: number;
   #heldBytes = 0;
@@ -29,8 +31,8 @@ export class ByteBudget {
   }
 
   /**
-   * Counts the bytes if they fit, and returns whether it did. While nothing is held, it accepts any
-   * size, even above the limit.
+   * Reserves the bytes if they fit in the budget, and returns whether it did. An empty budget
+   * accepts any size, even above its limit.
    */
   takeEvenIfOversized(bytes: number): boolean {
     if (this.#heldBytes > 0) return this.take(bytes);

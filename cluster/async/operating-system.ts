@@ -32,8 +32,8 @@ export interface OperatingSystem {
    */
   residentBytesOf(processId: number): number | undefined;
   /**
-   * Returns an id that changes with each boot. It is empty on systems where `startOf` already
-   * differs between boots.
+   * Returns an id that changes with each boot of the machine. It is empty on systems where process
+   * start times (`startOf`) already differ between boots.
    */
   bootId(): string;
   /**
@@ -93,7 +93,7 @@ export const LINUX: OperatingSystem = {
 
 let shellFilesMax: number | undefined;
 
-/** Written for macOS. It runs `ps` and `sh`, which other kinds of Unix have as well. */
+/** The implementation for macOS and any other Unix except Linux. It needs only `ps` and `sh`. */
 export const OTHER_UNIX: OperatingSystem = {
   refusal: undefined,
   syncsWithWrite: false,
@@ -103,7 +103,8 @@ export const OTHER_UNIX: OperatingSystem = {
   socketPathBytesMax: 103,
   openFilesFolder: "/dev/fd",
   openFilesMax() {
-    // Read the open-file limit in a child shell, which inherits it as Node raised it at startup.
+    // Node raises its open-file limit at startup. A child shell inherits that limit, so read it
+    // there.
     shellFilesMax ??= Number(attempt(() => run("/bin/sh", "-c", "ulimit -n")));
     return shellFilesMax || undefined;
   },
@@ -133,8 +134,8 @@ const WINDOWS: OperatingSystem = {
 };
 
 /**
- * The current operating system. It is selected by `os.type()`, which a test can replace without
- * affecting how native packages find their binaries.
+ * The implementation for the current operating system. It is selected by `os.type()`, so that a
+ * test can fake the system without breaking the loading of native packages.
  */
 export const operatingSystem: OperatingSystem =
   { Linux: LINUX, Windows_NT: WINDOWS }[type()] ?? OTHER_UNIX;

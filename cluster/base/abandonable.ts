@@ -1,11 +1,14 @@
-/** Pending work that notifies its owner, once, when the last waiter stops waiting for it. */
+/**
+ * Pending work that can be abandoned: when the last caller stops waiting for it, a callback
+ * notifies the work's owner once.
+ */
 export class Abandonable {
   #callback: (() => void) | undefined;
   #isAbandoned = false;
 
   /**
-   * Sets the callback, replacing an earlier one. It runs once on abandonment, or immediately if
-   * that has already happened.
+   * Sets the callback that runs once when the work is abandoned, or immediately if it already is.
+   * Replaces an earlier callback.
    */
   onAbandoned(callback: () => void): void {
     this.#callback = callback;

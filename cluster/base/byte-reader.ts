@@ -88,7 +88,7 @@ export class ByteReader {
     return tag;
   }
 
-  /** Reads an unsigned varint; throws above the safe integers. */
+  /** Reads an unsigned varint. Throws if it exceeds `Number.MAX_SAFE_INTEGER`. */
   readVarint(): number {
     const first = this.#bytes[this.#position] as number;
     if (first < 0x80) {

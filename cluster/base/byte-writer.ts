@@ -11,7 +11,10 @@ const LOOP_BYTES_MAX = 16;
 const RESERVED_LENGTH_BYTES = 4;
 const RESERVED_LENGTH_MAX = 2 ** 28 - 1;
 const LOW_BITS = 2 ** 32;
-/** Extra space after a large value, so that small values that follow do not double the buffer. */
+/**
+ * Extra bytes allocated when the buffer grows for a large value, so that the next small write does
+ * not double the buffer.
+ */
 const SPARE_BYTES = 256;
 
 /** Size of the buffer that several small encoded messages share; see `finishShared`. */
@@ -23,7 +26,7 @@ const CHUNK_REST_MIN = 8 * 1024;
 /** Buffers larger than this are handed to the caller or dropped, not reused. */
 const KEPT_BYTES_MAX = 1024 * 1024;
 
-/** Bytes that a varint takes; `value` is an unsigned safe integer. */
+/** Returns the encoded size in bytes of `value`, an unsigned safe integer, as a varint. */
 export function varintSize(value: number): number {
   if (value < 0x80) return 1;
   if (value < 0x4000) return 2;
@@ -39,7 +42,10 @@ export function varint64Size(high: number, low: number): number {
   return high === 0 ? varintSize(low) : Math.ceil((64 - Math.clz32(high)) / 7);
 }
 
-/** Bytes of a length-delimited field with a one-byte tag and `length` bytes of content. */
+/**
+ * Returns the encoded size of a length-delimited field with a one-byte tag and `length` bytes of
+ * content.
+ */
 export function lengthDelimitedSize(length: number): number {
   return 1 + varintSize(length) + length;
 }
@@ -217,7 +223,8 @@ export class ByteWriter {
 
   /** Returns everything written, which the caller owns, and empties the writer. */
   finish(): Uint8Array {
-    // If a huge message has grown the buffer, hand it over instead of copying and keeping it.
+    // For a huge message, return the buffer itself. That saves a copy, and the writer does not keep
+    // a huge buffer.
     if (this.length > KEPT_BYTES_MAX) return this.detach(CHUNK_BYTES);
     const result = this.#bytes.slice(this.#start, this.#position);
     this.#position = this.#start;

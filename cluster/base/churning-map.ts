@@ -1,17 +1,17 @@
 /**
- * The number of removals after which the keys are copied to a new `Map`: `removals`, plus `perKey`
- * for each key in the map. That amortizes the cost of the copy.
+ * Sets when `ChurningMap` copies its keys to a new `Map`: after `removals + perKey * size`
+ * removals, which amortizes the cost of the copy.
  */
 const RENEWAL = { removals: 32, perKey: 4 };
 
 /**
- * A map whose entries are added and removed all the time, such as the calls that are running.
+ * A map that avoids garbage collection costs when entries are added and removed all the time, as
+ * running calls are.
  *
- * V8 gives a `Map` a new hash table after enough deletions, and the previous table refers to the
- * new one. Once a table is in the old generation, it keeps all later tables alive until the next
- * full collection, with every value that they have held. So every value is copied twice and then
- * promoted. In this class the tables hold only slot numbers, and the values are in an array that
- * drops them immediately.
+ * After enough deletions, V8 gives a `Map` a new hash table, to which the previous table refers. A
+ * table in the old generation thus keeps all later tables and their values alive until the next
+ * full collection, so every value is copied twice and then promoted. Here the tables hold only slot
+ * numbers. The values are in an array, which drops them immediately.
  *
  * V8 also allocates the successors of an old table in the old generation, which would fill up with
  * them. So the keys move to a new, young `Map` from time to time.

@@ -87,8 +87,8 @@ function compileLater<T>(
 ): Codec<T> {
   const make = (text: string): unknown =>
     new Function(...Object.keys(scope), `"use strict"; return ${text}`)(...Object.values(scope));
-  // These stubs compile the real function and replace themselves. A copy of the codec object keeps
-  // calling the stubs, so they must check whether it is already compiled.
+  // On its first call, each stub compiles the real function and stores it in `codec`. Copies of
+  // `codec` keep calling the stubs, so the stubs check before they compile again.
   const write: Write = (writer, value) => {
     if (codec.write === write) codec.write = make(textOf().write) as Write;
     codec.write(writer, value);

@@ -38,7 +38,7 @@ export interface Condition extends ConditionSubject {
   readonly severity: ConditionKind["severity"];
   readonly message: string;
   readonly action: string;
-  /** Milliseconds since the Unix epoch. */
+  /** The time at which the condition began, in milliseconds since the Unix epoch. */
   readonly sinceMs: number;
   /**
    * The number of further conditions with this code that are not listed. Set only on the last

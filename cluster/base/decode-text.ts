@@ -1,6 +1,9 @@
 /** Decodes text that people saved or sent, in whatever encoding their editor chose. */
 
-/** The supported encodings, by the labels with which a text may declare them. */
+/**
+ * Maps each encoding label that a text may declare, such as `latin1`, to the encoding that decodes
+ * it.
+ */
 const DECLARED = {
   "utf-8": "utf-8",
   utf8: "utf-8",

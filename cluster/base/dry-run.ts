@@ -28,7 +28,7 @@ export function findIgnoredDryRunFlag(members: unknown, own?: string): string | 
 }
 
 /**
- * Builds the error message for a dry-run member that the operation does not understand.
+ * Builds the error message for a request with a dry-run flag that the operation does not support.
  * @param way how to request a dry run of this operation, if it has one
  */
 export function explainIgnoredDryRunFlag(operation: string, stray: string, way?: string): string {

@@ -2,13 +2,13 @@ import { DurationError } from "./duration-error.ts";
 
 /** The unit of a duration component. */
 export interface DurationUnit {
-  /** Singular name, as error messages print it. */
+  /** The unit's name in the singular, for error messages. */
   readonly name: string;
   /** Larger units have larger ranks; components must be written from high to low rank. */
   readonly rank: number;
   /** Length in nanoseconds; undefined for units whose length depends on the calendar. */
   readonly nanoseconds: bigint | undefined;
-  /** The largest allowed count of this unit. */
+  /** The largest number that a duration may give for this unit. */
   readonly countMax: bigint;
 }
 
@@ -67,7 +67,7 @@ export class DurationComponents {
   #last: DurationUnit | undefined;
   #printed: string[] = [];
 
-  /** True until the first component. */
+  /** True until the first component of the duration, such as `1h`, has been added. */
   get isEmpty(): boolean {
     return this.#last === undefined;
   }

@@ -12,7 +12,7 @@ export interface StoredFormat {
 }
 
 export interface ReaderFormatSupport {
-  /** Describes the data, as the start of a sentence: `The log in "/data"`. */
+  /** Names the stored data in error messages, such as `The log in "/data"`. */
   readonly what: string;
   /** Newest format that this build knows. */
   readonly formatVersion: number;

@@ -164,7 +164,10 @@ export function reformatJson(json: string, indent = 0): string {
 const SPACE = /[\t\n\r ]*/y;
 /** Matches a number, `true`, `false` or `null`. */
 const WORD = /[\w.+-]+/y;
-/** Matches characters that cannot affect where a nested value ends: all but quotes and brackets. */
+/**
+ * Matches a run of characters other than quotes and brackets, which can be skipped when searching
+ * for the end of a nested JSON value.
+ */
 const INNER = /[^"{}[\]]*/y;
 
 /** Walks through a text that is known to be JSON. */

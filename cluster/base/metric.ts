@@ -10,7 +10,9 @@ export interface Gauge {
   add(difference: number): void;
 }
 
-/** Collects values of which quantiles, sum and count are reported; durations are in seconds. */
+/**
+ * A metric that reports the quantiles, sum and count of observed values. Durations are in seconds.
+ */
 export interface Summary {
   observe(value: number): void;
 }

@@ -1,11 +1,10 @@
 const SECOND_MS = 1_000;
 
 /**
- * Returns the delay until the full second of the monotonic clock that is nearest to `pauseMs` from
- * now.
+ * Adjusts the delay `pauseMs` so that it ends on the nearest full second of the monotonic clock.
  *
  * Tasks that poll every few seconds align their timers this way, so that an idle process wakes only
- * once for all of them. A pause of less than a second is returned unchanged.
+ * once for all of them. A delay of less than a second is returned unchanged.
  */
 export function delayAlignedToSecondMs(nowMs: number, pauseMs = SECOND_MS): number {
   if (pauseMs < SECOND_MS) return pauseMs;

@@ -18,13 +18,13 @@ export type OperationAccess = "read" | "read-payloads" | "change";
 
 /** The kind of resource that an operation reads or changes. */
 export type OperationSubject =
-  /** New invocations. An operation that changes this subject calls handlers. */
+  /** New invocations. The permission to change this resource is the permission to call handlers. */
   | "calls"
   /** Existing invocations, with their journals and results. */
   | "invocations"
   /** State of objects and workflows. */
   | "state"
-  /** Addresses of handlers. */
+  /** Registered deployments: the endpoints that serve handlers. */
   | "deployments"
   /** Services with their settings and contracts. */
   | "services"
@@ -47,7 +47,9 @@ export type OperationSubject =
   | "audit"
   /** The change feed: state and results of all services. */
   | "changes"
-  /** All other subjects together, as SQL can reach them. */
+  /**
+   * All kinds of resource at once, for operations such as SQL queries that can reach any of them.
+   */
   | "everything";
 
 export interface Operation {

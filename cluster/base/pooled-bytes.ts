@@ -1,4 +1,7 @@
-/** Size of a pool. One array that outlives the others in its pool keeps this much memory alive. */
+/**
+ * Size of the buffer from which small arrays are allocated. One surviving array keeps the whole
+ * buffer alive.
+ */
 const POOL_BYTES = 8 * 1024;
 /** Arrays longer than this are allocated separately, not from the pool. */
 export const POOLED_BYTES_MAX = POOL_BYTES / 4;

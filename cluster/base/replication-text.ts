@@ -9,13 +9,17 @@ export const REPLICATION_SYNTAX_HINT = `a count from 1 to ${COPIES_MAX}, or ${SC
 export interface ReplicationCopyCounts {
   readonly nodeCopies: number;
   readonly zoneCopies: number;
-  /** Missing if regions do not matter. */
+  /**
+   * The number of regions that must hold a copy of each record. Missing if the setting does not
+   * require several regions.
+   */
   readonly regionCopies?: number | undefined;
 }
 
 /**
- * Reads `2`, `{node: 2}`, `{region: 2, node: 3}` or `zone=2,node=3`; undefined for anything else. A
- * count that is left out equals that of the next larger scope.
+ * Parses a replication setting such as `2`, `{node: 2}`, `{region: 2, node: 3}` or `zone=2,node=3`,
+ * or returns undefined. A missing node count defaults to the zone count, and that to the region
+ * count.
  */
 export function parseReplicationSetting(text: string): ReplicationCopyCounts | undefined {
   const copies = readCopies(text.trim());
@@ -28,7 +32,10 @@ export function parseReplicationSetting(text: string): ReplicationCopyCounts | u
   return isValid ? copyCountsOf({ nodeCopies, zoneCopies, regionCopies }) : undefined;
 }
 
-/** Picks the counts from a larger object. It omits a single region, as earlier versions do. */
+/**
+ * Returns only the node, zone and region counts of a replication setting. A region count of 1 is
+ * left out, as earlier versions do.
+ */
 export function copyCountsOf(counts: ReplicationCopyCounts): ReplicationCopyCounts {
   const { nodeCopies, zoneCopies, regionCopies = 1 } = counts;
   return { nodeCopies, zoneCopies, ...(regionCopies > 1 && { regionCopies }) };

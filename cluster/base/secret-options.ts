@@ -1,4 +1,7 @@
-/** Options of Kafka and of subscriptions, of which some are secrets. */
+/**
+ * Handles the secret values, such as passwords, among the options of Kafka clusters and
+ * subscriptions.
+ */
 import { SECRET_MASK, Secret } from "./secret.ts";
 
 type Options = Readonly<Record<string, string>>;
@@ -45,8 +48,8 @@ export function maskSecretOptions(options: OptionsWithSecrets): Options {
 }
 
 /**
- * Returns a copy of the options with `change` applied to each `Secret`. Used when they are stored
- * in a metadata document.
+ * Returns a copy of the options with `change` applied to each `Secret`. Used when the options are
+ * stored in a metadata document.
  */
 export function mapWrappedSecretOptions(
   options: OptionsWithSecrets,

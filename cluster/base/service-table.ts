@@ -75,8 +75,8 @@ const FOR_TOOLS = {
   "partitions.rebuild": changeOperation("cluster", "Rebuild a replica from the others"),
   "config.get": readOperation("cluster", "Show the settings of the cluster"),
   "config.set": changeOperation("cluster", "Change the settings of the cluster"),
-  // Metadata documents count as payloads, since they include deployments' headers, which may be
-  // secret.
+  // Reading a metadata document needs the right to read payloads, since documents include
+  // deployments' headers, which may be secret.
   "metadata.get": readPayloadsOperation("everything", "Get a document of the cluster"),
   "metadata.put": changeOperation("everything", "Replace a document of the cluster"),
   "metadata.list": readOperation("cluster", "List the documents of the cluster"),
@@ -233,12 +233,13 @@ export interface NodeRpcService extends Operation {
 }
 
 /**
- * Every service of the node port, including the product's. A node registers no others. A name is
- * never reused for something else, since nodes and commands of earlier versions still call it.
+ * All RPC services of the node port, including the application's. A node registers no others. A
+ * name is never reused for something else, since nodes and commands of earlier versions still call
+ * it.
  *
- * Operator commands call the services for `tools`, usually through the admin API
- * (`src/api/admin/routes/cluster.ts`). On the node port these services also work without a cluster,
- * and serve commands that are pointed at this port.
+ * CLI commands usually reach the services in `FOR_TOOLS` through the admin API
+ * (`src/api/admin/routes/cluster.ts`). They can also call them directly on the node port, which
+ * works even without a cluster.
  */
 export const NODE_RPC_SERVICES: ReadonlyMap<string, NodeRpcService> = new Map([
   ...servicesFor("joining", FOR_JOINING),

@@ -7,7 +7,7 @@ export function utf8Length(text: string): number {
     const code = text.charCodeAt(i);
     if (code < 0x80) continue;
     length += code < 0x800 ? 1 : 2;
-    // A surrogate pair takes four bytes for its two units.
+    // A surrogate pair takes four bytes, which are now counted, so skip its second code unit.
     if (code >= 0xd800 && code < 0xdc00) {
       const next = text.charCodeAt(i + 1);
       if (next >= 0xdc00 && next < 0xe000) i++;

@@ -13,8 +13,8 @@ import { compileMessageCodec, compileUnionCodec, type PrimitiveWireType } from "
 export interface Codec<T> {
   readonly wireType: 0 | 1 | 2;
   /**
-   * Set if one method of the writer and one of the reader handle this type, so generated code calls
-   * them directly.
+   * Set for primitive types, which generated code writes and reads directly with `ByteWriter` and
+   * `ByteReader` instead of calling this codec.
    */
   readonly primitive?: PrimitiveWireType;
   write(writer: ByteWriter, value: T): void;
@@ -25,16 +25,16 @@ export interface Codec<T> {
 export interface Field<T> {
   readonly number: number;
   /**
-   * "optional" is left out when undefined, "plain" while it is the initial value, and "repeated" is
-   * written once for each item.
+   * When the field is written: "optional" unless it is undefined, "plain" unless it has its initial
+   * value, and "repeated" once for each list item.
    */
   readonly presence: "always" | "optional" | "plain" | "repeated";
   /** The codec of the value, or of each list item. Undefined for a property that is not written. */
   readonly codec: Pick<Codec<unknown>, "wireType" | "primitive"> | undefined;
   initial(): T;
   /**
-   * Never set at runtime. It makes the type checker reject a required field for an optional
-   * property.
+   * Exists only for the type checker, which then rejects an optional property that is declared as a
+   * required field.
    */
   readonly accepts?: (value: T) => void;
 }
@@ -70,8 +70,8 @@ export const bytes: Codec<Uint8Array> = {
 };
 
 /**
- * A string codec with a narrower type, for a brand or union that was validated before it was
- * written.
+ * Returns the string codec, typed for a branded string or a union of strings. It validates nothing,
+ * so values must be validated before they are written.
  */
 export function narrowedString<T extends string>(): Codec<T> {
   return string as unknown as Codec<T>;

@@ -7,7 +7,7 @@ export interface KeyRange {
   readonly end: Uint8Array;
 }
 
-/** One row. The receiver owns both arrays. */
+/** A key and its value. The code that reads the row owns both byte arrays. */
 export interface KeyValueRow {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
@@ -36,7 +36,10 @@ export const SCAN_LIMIT_MAX = 10_000;
 /** Reads rows from the latest state or from a snapshot. */
 export interface KeyValueReader {
   get(key: Uint8Array): Promise<Uint8Array | undefined>;
-  /** Reads all keys in one call: several times cheaper per key than `get`. */
+  /**
+   * Reads the values of several keys in one call, which is several times cheaper per key than
+   * `get`.
+   */
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]>;
   /** One page of a range; `limit` defaults to and is capped at `SCAN_LIMIT_MAX`. */
   scan(range: KeyRange, options?: ScanOptions): Promise<KeyValueRow[]>;

@@ -14,7 +14,10 @@ export function loadRocksDbBinding(): unknown {
 }
 
 const MISSING = /^(lib[\w+.-]+?\.so[.\d]*): cannot open shared object file/;
-/** The Debian and Ubuntu package of each library. The smallest container images lack them. */
+/**
+ * Maps each shared library that RocksDB needs to its Debian and Ubuntu package. Minimal container
+ * images lack these libraries.
+ */
 const PACKAGES: Readonly<Record<string, string>> = {
   "libatomic.so.1": "libatomic1",
   "libstdc++.so.6": "libstdc++6",

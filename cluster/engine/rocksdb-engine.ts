@@ -57,8 +57,8 @@ const PIECE_ROWS_MAX = 4_096;
 /** Rows per native read in a snapshot that may contain large values. */
 const FEW_ROWS_MAX = 8;
 /**
- * Limits for iterating over large values a few rows at a time: after this many native reads or
- * bytes, the buffered rows are yielded. Continuing after that costs a seek.
+ * An iteration over large values yields its buffered rows after this many native reads, or after
+ * `FEW_BYTES_MAX` bytes. Continuing after that costs a seek.
  */
 const FEW_READS_MAX = 128;
 const FEW_BYTES_MAX = 4 * 1024 * 1024;
@@ -182,8 +182,8 @@ const READ_BATCH_CAPACITY = 32;
 const SPACE_RETRY_MS = 500;
 const NO_SPACE = /No space left on device|Disk quota exceeded/;
 /**
- * The most consecutive write failures without a known reason that are retried. They can occur just
- * as a full disk gets space again.
+ * The most consecutive retries of a write that fails for an unknown reason. Such failures can occur
+ * just as a full disk gets space again.
  */
 const UNEXPLAINED_MAX = 3;
 
@@ -226,14 +226,14 @@ class SessionReader implements KeyValueReader {
   scan(range: KeyRange, options: ScanOptions = {}): Promise<KeyValueRow[]> {
     const limit = Math.min(options.limit ?? SCAN_LIMIT_MAX, SCAN_LIMIT_MAX);
     if (limit <= 0 || isEmptyRange(range)) return Promise.resolve([]);
-    // With capacity for one row more than the limit, the binding detects the end without another
-    // read.
+    // Request one row more than the limit, so that the RocksDB binding detects the end of the scan
+    // without another read.
     const capacity = Math.min(limit + 1, READ_AHEAD_ROWS_MAX);
     const native = nativeRange(range, { ...options, limit }, capacity);
     const { bytesMax } = options;
     if (bytesMax === undefined || limit <= CAREFUL_ROWS) return this.collect(native);
-    // The binding reads a fixed number of rows, whatever their size. Small reads cost more, so use
-    // them only for stores with many large values.
+    // The RocksDB binding reads a fixed number of rows at a time, however large they are. Reading
+    // fewer is slower, so do that only if the store has many large values.
     return this.#hasManyLargeValues().then((isCareful) =>
       isCareful
         ? this.collect({ ...native, capacity: CAREFUL_ROWS }, bytesMax)
@@ -477,8 +477,8 @@ class RocksDbEngine extends SessionReader implements KeyValueEngine {
   }
 
   /**
-   * Finds out why a batch failed. The batch's error does not say, but the next flush does, unless
-   * the store has recovered.
+   * Flushes the store to find out why a write failed: the write's own error gives no reason, but
+   * that of the next flush does. Returns undefined if the store has recovered.
    */
   async #failureReason(): Promise<Error | undefined> {
     try {

@@ -19,7 +19,7 @@ import { editDocument } from "../metadata/edit-document.ts";
 import type { Metadata } from "../metadata/metadata.ts";
 import { readRestoreOrigin } from "./cluster-seed.ts";
 
-/** A registration on its way to the leader of the metadata. */
+/** A node's request to join, which may be forwarded to the leader of the metadata group. */
 interface ForwardedRegistration extends NodeRegistration {
   /** Set once the registration has been forwarded, so that it is not forwarded again. */
   readonly isForwarded?: boolean;

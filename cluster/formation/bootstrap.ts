@@ -136,8 +136,8 @@ export class Bootstrap {
     this.#transport = parts.transport;
     this.#engine = parts.engine;
     this.#staging = parts.seed;
-    // Ignore signs of an existing cluster when restoring: a restore is meant to replace a cluster,
-    // some of whose nodes may still run.
+    // During a restore, ignore evidence that this node belongs to an existing cluster: the restore
+    // is meant to replace that cluster, some of whose nodes may still run.
     this.#signs = options.seed === undefined ? parts.signs : undefined;
     const { nodeName, directoryId } = directory.identity;
     this.#choice = new FounderElection({
@@ -197,7 +197,8 @@ export class Bootstrap {
   get #provisioning(): ProvisioningMode {
     const { autoProvision, seed } = this.#options;
     if (this.#request !== undefined) return "on-request";
-    // This node must never create an empty cluster beside the restored one.
+    // Another node has restored the cluster, so this node must never create a second, empty
+    // cluster.
     if (this.#isRestoredElsewhere) return "never";
     if (autoProvision === false) return "never";
     // A node that has snapshots to restore creates the cluster itself, without waiting to be
@@ -302,8 +303,8 @@ export class Bootstrap {
   #create(): BootstrapResult {
     const { random, logger, clusterName, forceNodeId } = this.#options;
     const settings = this.#settings(this.#request ?? {});
-    // The first partition table waits for the expected nodes, so a node that is alone expects only
-    // itself.
+    // A new cluster waits for its expected nodes before it creates partitions. A node without other
+    // seeds has none to wait for.
     const provisioned =
       this.#search?.isAlone === true ? { ...settings, expectedNodes: 1 } : settings;
     const bytes = random.nextBytes(8);

@@ -18,9 +18,9 @@ import {
 import type { Replication } from "../placement/replication.ts";
 
 /**
- * A seed (the data to restore) whose partition snapshots are completely and durably in the engine.
- * Earlier versions instead stored them among the received Raft snapshots, where a replica finds
- * them when it starts.
+ * Describes a restore whose partition snapshots are completely and durably written to the engine.
+ * If an earlier version prepared the restore, they are instead stored as received Raft snapshots,
+ * which the replicas load when they start.
  */
 export interface StagedRestore {
   /**
@@ -40,14 +40,14 @@ export interface StagedRestore {
 const ORIGIN_DOCUMENT = "cluster/seed-origin";
 const SEED_NAME = ".cluster-seed";
 /**
- * Contents of the marker file while snapshots are being restored. The engine may then hold rows
- * that are not valid yet.
+ * The text of the restore's marker file while snapshots are being written to the engine, whose rows
+ * are then not valid yet.
  */
 const BEGUN = "begun\n";
 const FINISHED = "finished\n";
 /**
- * The most fallback snapshots to try if a partition's snapshot cannot be restored. It is more than
- * operators keep.
+ * The most fallback snapshots to try if a partition's snapshot cannot be restored. Operators keep
+ * fewer snapshots than this.
  */
 const REPLACEMENTS_MAX = 300;
 
@@ -58,12 +58,12 @@ export interface RestoreStorage {
 }
 
 /**
- * Writes the seed (the partition snapshots that a new cluster starts from) into this node's engine.
- * Once the node belongs to a cluster, an unfinished restore is resumed, whether or not it is still
- * configured. Before that, only the current configuration counts.
+ * Writes the partition snapshots that a new cluster is restored from into this node's engine. A
+ * node that belongs to a cluster resumes its unfinished restore, even if that is no longer
+ * configured. A node without a cluster follows only its current configuration.
  * @param findOrigins returns the sources from which other nodes' clusters were restored. Nothing is
- *   written if one of them matches this seed, or if such a cluster exists and the seed can no
- *   longer be found.
+ *   written if one of them is the configured source, or if there are any and the configured source
+ *   cannot be found.
  */
 export async function stageRestore(
   options: ClusterOptions,
@@ -82,8 +82,8 @@ export async function stageRestore(
   const source = options.seed;
   if (source === undefined) return undefined;
   const seed = await source.find().catch(async (error: unknown) => {
-    // A missing backup is no error if a restored cluster exists: the restore settings stay
-    // configured, and by now the object store may hold more backups, or none.
+    // If a restored cluster already exists, join it even if the backup cannot be found. The restore
+    // settings stay configured after a restore, while the backups in the object store change.
     if ((await findOrigins()).length === 0) throw error;
     options.logger.warn("Nothing is restored: this node joins the restored cluster", { error });
     return undefined;

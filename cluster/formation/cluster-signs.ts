@@ -24,7 +24,7 @@ export class ExistingClusterDetector {
     this.#conditions = conditions;
   }
 
-  /** Records that a member of a cluster has called this address, expecting another member. */
+  /** Records that a cluster member has connected and expects this node to be a member too. */
   noteCaller({ advertisedAddress }: NodeIdentity): void {
     this.#note(
       `The node at ${advertisedAddress} expects this one in its cluster. To join, add that ` +

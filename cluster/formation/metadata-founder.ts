@@ -24,7 +24,7 @@ export interface InitialMetadataOptions {
   readonly documents: ClusterDocuments;
   /** Settings with which the cluster has just been created. */
   readonly provisioned: ProvisionedSettings | undefined;
-  /** The staged initial data of the cluster, if any. */
+  /** The restored data that the new cluster starts with, if any. */
   readonly seed: StagedRestore | undefined;
 }
 

@@ -6,8 +6,8 @@ const ENTRY_OVERHEAD_BYTES = 64;
 /** The array is compacted only once at least this many slots at its front are empty. */
 const TRIM_SLOTS_MIN = 1024;
 /**
- * Cached entries are views of buffers that several Raft groups share. This fraction of such a
- * buffer's size counts toward one group's cache.
+ * Cached entries keep alive buffers that several Raft groups share. One group's cache counts as at
+ * least this fraction of those buffers' size.
  */
 const BUFFER_SHARE = 1 / 4;
 

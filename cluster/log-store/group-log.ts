@@ -22,7 +22,7 @@ export interface StoredConfState {
 /** Reads a record of entries from disk. It throws if verification fails. */
 export type EntriesReader = (location: RecordLocation) => readonly Entry[];
 
-/** A run of entries that has become durable, or was found on disk. */
+/** Consecutive log entries of one term that are durable, with their location on disk. */
 export interface DurableEntryRange {
   readonly firstIndex: number;
   readonly lastIndex: number;
@@ -31,8 +31,8 @@ export interface DurableEntryRange {
 }
 
 /**
- * Records that the entries from `index` on were replaced. `generation` is the log's generation
- * after that.
+ * A truncation of the log, which replaced the entries from `index` on. `generation` is the count of
+ * truncations, including this one.
  */
 interface Truncation {
   readonly generation: number;
@@ -86,8 +86,8 @@ export class GroupLog implements RaftStorage {
   /** Runs of equal terms, by the first index of each. */
   #termRuns: LogPosition[] = [];
   /**
-   * Incremented by each truncation. It detects disk locations of entries that were replaced while
-   * they were being written.
+   * The number of truncations so far. It reveals whether entries were replaced while they were
+   * being written, so that their disk location is stale.
    */
   #generation = 0;
   #truncations: Truncation[] = [];
@@ -201,12 +201,15 @@ export class GroupLog implements RaftStorage {
     return start === undefined ? this.#durableIndex : Math.max(start - 1, this.#compacted.index);
   }
 
-  /** Bytes on disk of the entries up to `index`, roughly. */
+  /** Returns the approximate bytes on disk of the entries up to `index`. */
   recordBytesUpTo(index: number): number {
     return this.#records.bytesUpTo(index);
   }
 
-  /** Membership as of `index`: the newest at or below it, or the oldest known. */
+  /**
+   * Returns the Raft membership in effect at `index`. If none is known at or below that index,
+   * returns the oldest known membership.
+   */
   confStateAt(index: number): ConfState {
     const known = this.#configurations;
     const newest = known.findLast((configuration) => configuration.index <= index) ?? known[0];
@@ -227,8 +230,8 @@ export class GroupLog implements RaftStorage {
           "another log. Restore the data directory, or start this node anew under another name",
       );
     }
-    // The membership that results from a change is stored before the change counts as applied. If
-    // it is missing, the end of the log was lost.
+    // A membership change counts as applied only after the resulting membership is stored. So if
+    // that membership is missing, the end of the log was lost.
     const known = this.#configurations.findLast(({ index }) => index <= appliedIndex);
     const isUnknown = (change: number): boolean =>
       change <= appliedIndex && change > (known?.index ?? 0);
@@ -331,8 +334,8 @@ export class GroupLog implements RaftStorage {
     const firstIndex = Math.max(found.firstIndex, this.#compacted.index + 1);
     if (firstIndex <= this.#lastIndex) this.#truncateFrom(firstIndex);
     if (firstIndex > this.#lastIndex + 1) {
-      // The entries in the gap were in a deleted segment, so they must have been rewritten later in
-      // the log.
+      // The entries missing before `firstIndex` were in a deleted segment, so recovery must find
+      // rewritten copies of them later in the log.
       this.#records.clear();
       this.#termRuns = [];
     }
@@ -369,8 +372,8 @@ export class GroupLog implements RaftStorage {
   }
 
   /**
-   * Returns the lowest index that was replaced after `generation`. It drops older truncations,
-   * since later calls never pass an earlier generation.
+   * Returns the lowest log index that was overwritten after the truncation number `generation`.
+   * Also forgets the truncations up to that number, since later calls never pass a lower number.
    */
   #truncatedSince(generation: number): number {
     if (this.#truncations.length === 0) return Number.POSITIVE_INFINITY;

@@ -16,8 +16,8 @@ import {
 export interface EntriesLocation<Log extends GroupLogState> {
   readonly log: Log;
   /**
-   * The log's truncation count (`generation`) when the entries were added. It reveals whether they
-   * were replaced since.
+   * The log's truncation count when these entries were added. A higher count later means that they
+   * may have been overwritten.
    */
   readonly generation: number;
   readonly firstIndex: number;
@@ -97,7 +97,7 @@ interface Insertion {
  * next one in the same buffer.
  */
 export class LogBatch<Log extends GroupLogState> {
-  /** The locations of this batch's entries records, in order. */
+  /** For each record of log entries in this batch, in order: its log, index range and offset. */
   placements: EntriesLocation<Log>[] = [];
   #bytes = new Uint8Array(INITIAL_BYTES);
   #view = dataViewOf(this.#bytes);

@@ -80,8 +80,8 @@ export interface LogDisk {
 const PREALLOCATE_CHUNK_BYTES = 256 * 1024;
 const FILE_MODE = 0o600;
 /**
- * Free space that the log leaves for the store on the same disk, so that the store does not run
- * out. On small file systems the reserve is `RESERVE_PART` of their size.
+ * Disk space that the log leaves free, so that the key-value store on the same disk does not run
+ * out. On small file systems the reserve is the fraction `RESERVE_PART` of their size.
  */
 const RESERVE_BYTES = 256 * 1024 * 1024;
 const RESERVE_PART = 1 / 8;
@@ -136,8 +136,8 @@ export class DirectoryLogDisk implements LogDisk {
       writeZeros(descriptor, request, (writeError) => {
         close(descriptor, () => {
           if (!writeError) return callback();
-          // Remove the partial file: zeros up to the last free byte would leave no space for the
-          // store on the same disk.
+          // Remove the partly preallocated file, which may have filled the disk that the key-value
+          // store needs too.
           unlink(path, () => callback(writeError));
         });
       });

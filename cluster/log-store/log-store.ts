@@ -45,8 +45,8 @@ interface StoreBatch {
   readonly records: LogBatch<GroupLog>;
   compactions: PendingCompaction[];
   /**
-   * The oldest segment of the logs that this batch empties. It must be kept until the batch is
-   * durable.
+   * If this batch empties any group's log: the oldest segment with entries of those logs. That
+   * segment must be kept until the batch is durable.
    */
   emptiedSegment: number;
 }
@@ -57,7 +57,10 @@ const SEGMENT_BYTES = 64 * 1024 * 1024;
  * about to be applied, and reading an evicted entry back blocks the event loop.
  */
 const CACHED_BYTES_MAX = 64 * 1024 * 1024;
-/** Number of full-size segments that a group may pin before its live entries are rewritten. */
+/**
+ * The most full-size segments that one group may keep from being freed. Beyond that, its live
+ * entries are copied to the end of the log.
+ */
 const PINNED_SEGMENTS_MAX = 3;
 /**
  * A group's live entries are rewritten to free an old segment only if they total at most this many
@@ -268,8 +271,8 @@ export class LogStore {
   }
 
   /**
-   * Returns the bytes that compacting this group would free. It reports at least a whole segment if
-   * the group keeps old segments from being reused.
+   * Returns the bytes that compacting this group's log would free. If the group keeps too many old
+   * segments from being reused, the result is at least the size of a segment.
    */
   bytesToCompact(log: GroupLog): number {
     const isPinning = this.bytesPinnedBy(log) > this.#pinnedBytesMax;
@@ -337,8 +340,8 @@ export class LogStore {
       const { log, firstIndex, lastIndex, term, bytes } = placement;
       const location = { segment, offset: offset + placement.offset, bytes, batch: sequence };
       log.recordLocation({ firstIndex, lastIndex, term, location }, placement.generation);
-      // Keep the last entry cached: it is applied next, so a large entry would be read back
-      // immediately.
+      // Keep the last entry cached: it is applied next, so evicting it would cause an immediate
+      // disk read.
       log.release(lastIndex - 1, CACHED_BYTES_MAX);
     }
     for (const { log, position } of batch.compactions) log.compact(position);

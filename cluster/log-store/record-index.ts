@@ -38,7 +38,10 @@ export class RecordIndex {
     return newest === undefined ? 0 : newest.totalBytes - this.#origin;
   }
 
-  /** Adds a record; records that start at or after it are superseded. */
+  /**
+   * Adds the location of the record whose entries begin at `firstIndex`. Drops earlier records that
+   * begin at or after that index.
+   */
   push({ segment, offset, bytes, batch }: RecordLocation, firstIndex: number): void {
     while (this.#records.length > this.#head) {
       if ((this.#records.at(-1) as IndexedRecord).firstIndex < firstIndex) break;

@@ -142,8 +142,8 @@ function readSegment(disk: LogDisk, sequence: number): SegmentFile {
 }
 
 /**
- * Throws unless a segment without a valid header is the last segment, and was preallocated but
- * never written to.
+ * Checks a segment that has no valid header. Throws unless it is the last segment, and was
+ * preallocated but never written to.
  */
 function assertUnused(file: SegmentFile, scan: Scan | undefined, isLast: boolean): void {
   if (!isLast) throw corruption(file.sequence, 0, "the header is damaged");

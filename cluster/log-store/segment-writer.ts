@@ -29,7 +29,7 @@ export interface SegmentWriterOptions {
 
 interface SealedBatch {
   readonly parts: readonly Uint8Array[];
-  /** Bytes of all parts. */
+  /** The total size of `parts` in bytes. */
   readonly bytes: number;
 }
 
@@ -90,8 +90,8 @@ export class SegmentWriter {
     if (last === undefined) return;
     this.#file = options.disk.open(segmentName(last.sequence));
     this.#position = last.end;
-    // Never append to a segment of an older format: older builds rely on its header to mean that
-    // they can read all of it.
+    // Never append to a segment of an older format: an older build would see its header, and assume
+    // that it can read all of the segment's records.
     this.#currentBytes = last.formatVersion === SEGMENT_FORMAT_VERSION ? last.bytes : last.end;
   }
 
@@ -321,7 +321,8 @@ export class SegmentWriter {
         if (this.#isClosed && this.#runningCount === 0) this.#onIdle?.();
         if (!error || error.code === "ENOENT") return callback();
         this.#options.logger.warn("Could not remove a log segment; trying again", { name, error });
-        // Later segments wait for this removal, since a gap would look like a damaged log.
+        // Remove no later segment until this removal succeeds, since a gap between segments would
+        // look like a damaged log.
         this.#options.scheduler.after(REMOVAL_RETRY_MS, () => {
           if (!this.#isClosed) this.#removeSegment(segment, callback);
         });

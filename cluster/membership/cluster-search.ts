@@ -14,8 +14,8 @@ import type { FounderElection, ProvisioningMode } from "./founder-choice.ts";
 export interface ClusterSearchOptions extends ContactNodesOptions {
   readonly seedAddresses: readonly string[];
   /**
-   * Resolves a seed address to the addresses of all nodes behind it. Left out if every address is a
-   * single node.
+   * Resolves a seed address to the addresses of all nodes that share its host name. Without this
+   * function, each seed address counts as one node.
    */
   addressesBehind?(address: string): Promise<readonly string[]>;
   /** Whether the address's host name definitely does not exist. */
@@ -34,8 +34,8 @@ export interface ClusterSearchOptions extends ContactNodesOptions {
    */
   readonly downMs: number;
   /**
-   * Time to wait for a seed node that has no cluster but does not answer `cluster.introduce`. A
-   * version that supports this RPC answers within this time.
+   * How long to wait for a seed node that has no cluster and does not answer `cluster.introduce`,
+   * before assuming that its version lacks that RPC.
    */
   readonly strangerMs: number;
   /**
@@ -185,8 +185,8 @@ export class ClusterSearch {
   }
 
   /**
-   * Throws once another node has held this node's name for `nameTakenMs`. The holder may just have
-   * died, and its name becomes free once the cluster is sure of that.
+   * Fails the join once another node has held this node's name for `nameTakenMs`. It waits that
+   * long because the other node may just have died, which frees the name once the cluster notices.
    */
   #checkName(contacts: readonly ContactResult[]): void {
     const { clock, nameTakenMs } = this.#options;
@@ -231,11 +231,11 @@ export class ClusterSearch {
   }
 
   /**
-   * Whether this node may assume that a seed node which does not answer `cluster.introduce` has no
-   * cluster. It always may on an operator's request, or if it has heard of that node as a
-   * candidate. A seed node of an older version counts as without a cluster after `strangerMs`, or
-   * immediately in the mode `at-once`. A silent seed node counts only in that mode, and only if it
-   * has been down for `downMs`, not merely unreachable.
+   * Whether a seed node that does not answer `cluster.introduce` may be assumed to have no cluster.
+   * - Always, if an operator requested the new cluster.
+   * - A seed of an older version: after `strangerMs`, or immediately in the mode `at-once`.
+   * - A silent seed: if it was recently seen without a cluster. Otherwise only in the mode
+   *   `at-once`, once it has been down (not merely unreachable) for `downMs`.
    */
   #isWithoutCluster({ address, kind }: ContactResult, provisioning: ProvisioningMode): boolean {
     const { clock, choice, downMs, strangerMs } = this.#options;
@@ -325,8 +325,8 @@ function directoryOf(contact: ContactResult): string | undefined {
 }
 
 /**
- * Whether the contacted node is still starting or restoring. It will admit this node afterwards,
- * however long that takes.
+ * Whether the contacted node is still starting or restoring a cluster. However long that takes, it
+ * will admit this node afterwards.
  */
 function isPreparing(contact: ContactResult): boolean {
   if (contact.kind === "candidate") return contact.reply.isPreparing === true;

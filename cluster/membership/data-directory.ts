@@ -30,18 +30,18 @@ export interface DirectoryIdentity {
    */
   readonly isProvisioned: boolean;
   /**
-   * True if the node got an id other than `forceNodeId`, because that id belonged to a lost
-   * directory.
+   * True if the node did not get its configured id (`forceNodeId`), because a lost data directory
+   * had already used that id.
    */
   readonly isForcedIdBurnt: boolean;
   /**
-   * The newest format known to the build that created the directory. It is undefined once a build
-   * older than format 5 has opened the directory.
+   * The newest storage format known to the build that created the directory. Builds older than
+   * format 5 drop this field when they open the directory.
    */
   readonly createdWithFormat: number | undefined;
 }
 
-/** The part of its identity that a node gets when it becomes a member. */
+/** The fields of a node's identity that are assigned when it joins or creates a cluster. */
 export type MemberIdentity = Pick<
   DirectoryIdentity,
   "clusterFingerprint" | "nodeId" | "isFounder" | "isForcedIdBurnt"
@@ -63,7 +63,10 @@ interface Marker {
   readonly nodeId: number;
   readonly generation: number;
   readonly isProvisioned: boolean;
-  /** The fields from here on are missing in format 1, in which every cluster had a single node. */
+  /**
+   * The random id of the data directory. Format 1, which had only single-node clusters, lacks this
+   * field and those after it.
+   */
   readonly directoryId?: string;
   readonly isFounder?: boolean;
   readonly isForcedIdBurnt?: boolean;
@@ -90,7 +93,10 @@ export const SPLIT_PROPOSALS_FORMAT = 3;
 export const BASELINE_FORMAT_VERSION = 2;
 const DIRECTORY_ID_BYTES = 16;
 
-/** The directory of one node: marker, lock, `db/` and `log-store/`. */
+/**
+ * A node's data directory: its identity file, its lock, the key-value store (`db/`) and the log
+ * (`log-store/`).
+ */
 export class DataDirectory {
   readonly path: string;
   readonly #files: DirectoryFiles;

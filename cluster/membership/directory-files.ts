@@ -67,7 +67,8 @@ function syncDirectory(path: string): void {
   try {
     descriptor = openSync(path, "r");
   } catch (error) {
-    // This user may be allowed to create entries in a directory without being allowed to open it.
+    // Skip the sync if the directory is not readable: this user may still be allowed to create
+    // entries in it.
     if ((error as NodeJS.ErrnoException).code === "EACCES") return;
     throw error;
   }
@@ -96,7 +97,7 @@ function readBeside(path: string, name: string): readonly string[] {
       return existsSync(file) ? [readFileSync(file, "utf8")] : [];
     });
   } catch {
-    // Sibling directories may belong to another user.
+    // Ignore the error: sibling directories may belong to another user, and be unreadable.
     return [];
   }
 }

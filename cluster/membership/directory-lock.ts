@@ -117,7 +117,8 @@ function isAlive(holder: Holder): boolean {
   } catch (error) {
     if (isCode(error, "ESRCH")) return false;
   }
-  // If the start time was or is unavailable, the process id alone has to suffice.
+  // Compare start times to detect a reused process id. If either time is unknown, assume that the
+  // lock's holder is alive.
   const startedAt = operatingSystem.startOf(holder.pid);
   return holder.startedAt === "" || startedAt === undefined || startedAt === holder.startedAt;
 }

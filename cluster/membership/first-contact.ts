@@ -94,8 +94,8 @@ export async function contactNodesToJoin(
     const answer = introduced[i] ?? "unknown";
     const contact = typeof answer === "object" ? answer : await askToJoin(options, address);
     const isMember = answer === "member" || answer === "starting";
-    // While its cluster is being created, a member refuses join requests as if it had no cluster.
-    // Count it as busy, since it will admit this node later.
+    // While a cluster is being created, its members refuse join requests as if they had no cluster.
+    // Treat such a member as busy, since it will admit this node later.
     const isBusy = isMember && (contact.kind === "stranger" || contact.kind === "busy");
     const isPreparing = answer === "starting";
     contacts.push(isBusy ? { ...contact, kind: "busy", isPreparing } : contact);
@@ -105,8 +105,9 @@ export async function contactNodesToJoin(
 }
 
 /**
- * Calls `cluster.introduce` at an address. A string result means that a join request should follow:
- * the node there is a member, or its version lacks this RPC.
+ * Calls `cluster.introduce` at an address. Returns a string instead of a `ContactResult` if the
+ * caller should now send a join request, because that node is a cluster member or its version lacks
+ * this RPC.
  */
 async function introduce(
   { calls }: ContactNodesOptions,

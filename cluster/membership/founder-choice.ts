@@ -34,8 +34,8 @@ export interface CandidateSighting {
  */
 export interface NodeIntroduction {
   /**
-   * The sending node, if it has no cluster. Cluster members leave it out, since they only probe
-   * other nodes.
+   * Describes the sending node, if it has no cluster yet. A cluster member, which sends this
+   * request only as a connectivity probe, leaves it out.
    */
   readonly candidate?: FounderCandidate;
   /** True if the sender requests consent to create the cluster. */
@@ -78,8 +78,8 @@ export interface FounderElectionOptions {
 }
 
 /**
- * Time that a node which was told to create the cluster waits for an unresponsive node that was
- * chosen to create it earlier.
+ * If the node chosen to create the cluster is silent for this long, a node that was explicitly told
+ * to create the cluster may take over.
  */
 const FOUNDER_TIMEOUT_MS = 5_000;
 /**
@@ -195,8 +195,8 @@ export class FounderElection {
   }
 
   /**
-   * Whether `candidate` may replace the node that was chosen to create the cluster. It may if it
-   * was told to create the cluster, and the chosen node has been unresponsive for too long.
+   * Whether `candidate` may take over from `founder`, the node chosen to create the cluster. It may
+   * if it was explicitly told to create the cluster, and `founder` has been silent for too long.
    */
   #isOverruled(founder: FounderCandidate, candidate: FounderCandidate): boolean {
     if (founder.directoryId === candidate.directoryId) return true;

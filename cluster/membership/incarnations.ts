@@ -7,8 +7,9 @@ type Greeting = Pick<NodeIdentity, "nodeId" | "generation" | "advertisedAddress"
 /**
  * Detects a second process that runs with a copy of a node's data directory.
  *
- * Every start has a new generation and one address, so two addresses in one generation mean two
- * processes. Both would vote as the same node, so the second is refused.
+ * Each start increments the node's generation, and a process has one address. So two addresses with
+ * the same generation mean two processes. Both would vote as the same node, so the second is
+ * refused.
  */
 export class DuplicateNodeDetector {
   readonly #known = new Map<number, Greeting>();
@@ -21,7 +22,8 @@ export class DuplicateNodeDetector {
       this.#known.set(nodeId, { nodeId, generation, advertisedAddress });
       return undefined;
     }
-    // The transport itself refuses older generations.
+    // An older generation (an earlier run of the node) needs no check here, since the transport
+    // refuses it.
     if (known.generation > generation) return undefined;
     if (known.advertisedAddress === advertisedAddress) return undefined;
     return new ClusterError(

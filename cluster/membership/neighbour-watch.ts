@@ -20,8 +20,8 @@ export interface ConnectivityProberOptions {
 
 const PROBE_INTERVAL_MS = 5_000;
 /**
- * Seed addresses that belong to no known member are probed in every round at first. After this many
- * rounds, they are probed only once per this many rounds.
+ * Seed addresses that belong to no known member are probed in each of the first `QUIET_ROUNDS`
+ * probe rounds, and then only once every `QUIET_ROUNDS` rounds.
  */
 const QUIET_ROUNDS = 12;
 const CALL_TIMEOUT_MS = 1_500;
@@ -88,7 +88,10 @@ export class ConnectivityProber {
     return own !== undefined && own.clusterName === other?.clusterName;
   }
 
-  /** Whether a member that counts as down responds, but reports no connection with this node. */
+  /**
+   * Detects one-way connectivity: whether a member that seems down answers a probe, but reports
+   * that it has no connection with this node.
+   */
   async #isDeaf({ address }: NodeInfo): Promise<boolean> {
     const answer = await this.#introduce(address);
     return !(answer instanceof Error) && answer.hearsCaller === false;

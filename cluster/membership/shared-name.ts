@@ -20,7 +20,7 @@ export async function resolveNodeAddresses(
   const [, host, port] = /^([^:[\]]+):(\d+)$/.exec(normalizeAddress(address)) ?? [];
   if (host === undefined || isIP(host) !== 0) return [address];
   const all = await resolve(host).catch(() => []);
-  // Use one address family only, since one machine may have an address of each.
+  // Keep only IPv4 or only IPv6 addresses, since a machine with both would count as two nodes.
   const found = all.filter(({ family }) => family === all[0]?.family);
   if (found.length < 2) return [address];
   return found.map(

@@ -31,7 +31,10 @@ export function encodeMetadataCommand(command: MetadataCommand): Uint8Array {
   return writer.finish();
 }
 
-/** Decodes a command from the log; an unknown format stops the group. */
+/**
+ * Decodes a command from the metadata group's log. An unknown format fails an assertion, which
+ * stops the group on this node.
+ */
 export function decodeMetadataCommand(data: Uint8Array): MetadataCommand {
   const reader = new ByteReader(data);
   assert(reader.readVarint() === FORMAT_VERSION, "a metadata record has a known format");

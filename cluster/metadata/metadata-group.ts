@@ -57,7 +57,9 @@ interface IndexWaiter {
  */
 export const METADATA_CONTENTS_BYTES_MAX = 16 * 1024 * 1024;
 
-/** The store is flushed and the log compacted after this many bytes of log. */
+/**
+ * After this many bytes of new log entries, the metadata store is flushed and the log is compacted.
+ */
 const COMPACT_BYTES = 1024 * 1024;
 
 /**

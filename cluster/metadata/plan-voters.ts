@@ -1,12 +1,16 @@
-/** A node as the metadata group sees it. */
+/** The properties of a node that decide whether it becomes a voter of the metadata group. */
 export interface MetadataVoterCandidate {
   readonly nodeId: number;
   /** The machine that the node runs on. Each machine has at most one vote. */
   readonly machine: string;
-  /** True for the first node of its machine. */
+  /**
+   * True for the first of the nodes that run on one machine, which is preferred as that machine's
+   * voter.
+   */
   readonly isFirst: boolean;
   /**
-   * True if the node is eligible to vote: it has the role, and is neither disabled nor given up.
+   * True if the node may vote in the metadata group: it has the required role, and is neither
+   * disabled nor marked as gone.
    */
   readonly mayVote: boolean;
   readonly isAlive: boolean;
@@ -23,9 +27,9 @@ export interface MetadataMembers {
   readonly learners: readonly number[];
 }
 
-/** Judges sets of voters by their regions and zones. */
+/** Rates how well a set of metadata voters is spread over regions and zones. */
 export interface VoterSpread {
-  /** Lower is better. */
+  /** Scores how much these nodes share regions and zones. A lower score means a better spread. */
   crowdingOf(nodeIds: readonly number[]): number;
   isEnough(nodeIds: readonly number[]): boolean;
 }
@@ -42,10 +46,10 @@ const METADATA_VOTERS_MAX = 5;
  * Plans the members of the metadata group. Every node has a replica. An odd number of up to five
  * nodes vote, each on a different machine.
  *
- * A current voter stays unless it is gone and a live node can replace it, or unless the first node
- * of its machine can take over. The first node is preferred because it is the last to be removed
- * from its machine. A better `spread` also replaces a voter, and three nodes vote instead of five
- * if only they are spread enough.
+ * A current voter is replaced only if it is gone and a live node is available, if that improves the
+ * spread over regions and zones, or by the first node of its own machine (which is the last to be
+ * removed from that machine). Three nodes vote instead of five if three meet the required spread
+ * and five do not.
  */
 export function planMetadataMembers(
   nodes: readonly MetadataVoterCandidate[],

@@ -41,8 +41,8 @@ const DEADLINE_MS = 5_000;
 /** Timeout of one attempt in milliseconds. A leader that is silent for this long counts as lost. */
 const ATTEMPT_MS = 2_000;
 /**
- * The minimum rate at which a document is sent and written. It extends the timeouts for large
- * documents.
+ * The slowest expected rate of sending and writing a document. Timeouts grow by the document's size
+ * divided by this rate.
  */
 const BYTES_PER_MS_MIN = 1_000;
 const BACKOFF = { firstMs: 50, maxMs: 1_000 };

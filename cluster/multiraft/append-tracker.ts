@@ -60,7 +60,10 @@ export class AppendTracker {
     this.release(Number.POSITIVE_INFINITY);
   }
 
-  /** Wakes the waiters for batches up to `sequence`, even after the replica has stopped. */
+  /**
+   * Wakes the callers that wait for a log batch up to `sequence` to be durable, even if the replica
+   * has stopped.
+   */
   release(sequence: number): void {
     if (this.#waiters.length === 0) return;
     const due = this.#waiters.filter((waiter) => waiter.sequence <= sequence);

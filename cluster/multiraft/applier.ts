@@ -14,7 +14,10 @@ export interface ApplierHost {
   applyChange(entry: Entry): Promise<void>;
   /** Called when all entries of a `storage-apply` message are applied, or covered by a snapshot. */
   finishApply(message: Message): void;
-  /** Called at the end of each `run`, when applying has finished or has begun to wait. */
+  /**
+   * Called whenever the applier stops for now, because it has applied all queued entries or must
+   * wait for asynchronous work.
+   */
   onPause(): void;
   /** Runs a step after an asynchronous wait, unless the replica has stopped meanwhile. */
   resume(run: () => void): void;
@@ -23,8 +26,8 @@ export interface ApplierHost {
   fail(error: unknown): void;
   nowMs(): number;
   /**
-   * Reports entries that were applied synchronously, with the times of their commit and of the
-   * start of applying.
+   * Reports timing metrics for entries that were applied synchronously: when they were committed,
+   * and when applying began.
    */
   onApplied(count: number, committedMs: number, startMs: number): void;
 }
@@ -42,16 +45,17 @@ interface Slice {
   readonly entries: readonly Entry[];
   readonly bytes: number;
   /**
-   * The Raft `storage-apply` message whose last entries this slice holds. Undefined for the
-   * message's earlier slices.
+   * Set on the last slice of a Raft `storage-apply` message's entries: that message, which is
+   * finished once this slice is applied.
    */
   readonly ends: Message | undefined;
   readonly committedMs: number;
 }
 
 /**
- * The applier yields to the event loop after this many bytes of entries, about 400 calls. Applying
- * a whole backlog without yielding would keep the node from responding to pings.
+ * The applier yields to the event loop after this many bytes of entries, which hold about 400
+ * handler calls. Applying a whole backlog without yielding would keep the node from responding to
+ * pings.
  */
 const SLICE_BYTES = 128 * 1024;
 /**

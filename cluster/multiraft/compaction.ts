@@ -12,12 +12,13 @@ export interface CompactionTarget {
 }
 
 /**
- * Decides how far a log is compacted, up to the index that its state machine holds durably.
+ * Decides how far to compact a replica's log, at most up to the index that its state machine has
+ * stored durably.
  *
- * The only member of a group keeps nothing. A larger group keeps a short tail, since the next
+ * A group with one member keeps no such entries. A larger group keeps a short tail, since the next
  * leader may find a member slightly behind. A leader also keeps the entries that a member lacks, up
- * to a limit beyond which a snapshot is cheaper. If the member's node is down, it keeps them for
- * about as long as a restart takes.
+ * to a limit beyond which a snapshot is cheaper. If that member's node is down, the leader keeps
+ * them for about as long as a restart takes.
  */
 export class LogCompactor {
   readonly #host: ReplicaHost;
@@ -49,8 +50,9 @@ export class LogCompactor {
   /** Payload bytes that could be compacted if the state machine flushed. */
   get pendingBytes(): number {
     const { log } = this.#group;
-    // The store's figure includes old segment files that this log keeps from being reused. While
-    // entries are kept for lagging members, a flush would not free those files.
+    // `bytesToCompact` also counts old segment files that this log keeps from being reused. Use it
+    // only if no entries are kept for lagging members, since a flush would otherwise not free those
+    // files.
     if (this.#heldBytes === 0) return this.#host.store.bytesToCompact(log);
     return Math.max(0, log.appendedBytes - this.#heldBytes);
   }
@@ -90,7 +92,8 @@ export class LogCompactor {
       let needed = Math.max(match, pendingSnapshot, boundary);
       if (!members.isAlive(id)) {
         needed = Math.max(needed, this.#requestedIndex, log.compacted.index);
-        // `match` is 0 if a new leader does not know the member's progress yet.
+        // A `match` of 0 does not show that the member needs a snapshot: a new leader may not know
+        // its progress yet.
         const needsSnapshot = match > 0 && needed > match;
         const pinnedBytesMax = Math.min(limits.pinnedForDownNodesBytesMax, store.spareBytes);
         if (needsSnapshot || store.bytesPinnedBy(log) > pinnedBytesMax) members.giveUpOn(id);

@@ -56,8 +56,8 @@ export class GroupMembers {
     const { voters, votersOutgoing } = this.#confState;
     if (votersOutgoing.length > 0) return !voters.includes(this.#replicaId);
     const [only] = operations;
-    // A change with several operations, or an explicitly joint one, enters a joint configuration,
-    // which keeps the vote for now.
+    // A change with several operations, or an explicitly joint change, only enters a joint
+    // configuration, in which this replica still votes.
     if (operations.length !== 1 || transition !== "auto") return false;
     return only?.nodeId === this.#replicaId && only.kind !== "add-voter";
   }

@@ -8,8 +8,8 @@
  */
 
 /**
- * The number of Raft terms in each recovery epoch (the time between unsafe recoveries). It exceeds
- * the number of elections that a replica can miss.
+ * The size of the range of Raft terms that is reserved for each recovery epoch (the time between
+ * unsafe recoveries). It exceeds the number of elections that a replica can miss.
  */
 const TERMS_PER_HISTORY = 2 ** 20;
 

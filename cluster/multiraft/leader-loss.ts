@@ -14,12 +14,14 @@ const STAGGER_MS = 60;
  * campaign at the same moment.
  */
 const SPREAD_MS = 20;
-/** Milliseconds before a campaign is retried, in addition to the previous delay. */
+/**
+ * Each retry of an election campaign waits this many milliseconds longer than the previous attempt.
+ */
 const RETRY_MS = 180;
 const ATTEMPTS_MAX = 3;
 /**
- * Slows down Raft timeouts for replicas whose node is known to be alive: only one in this many
- * ticks counts.
+ * The factor by which Raft's timeouts for a leader or follower are stretched while that replica's
+ * node is known to be alive.
  */
 const LENIENT_PART = 4;
 
@@ -72,8 +74,9 @@ export class LeaderLossCampaigner {
     const { electionTicks } = this.#host.limits;
     this.#ticks++;
     if (node.role === "leader") {
-      // Most of the time, report peers on live nodes as active. In the remaining periods, which
-      // last two election timeouts, the quorum check detects stopped replicas.
+      // Report peers on live nodes as active, so that late messages do not fail the quorum check.
+      // Skip that in one of every `LENIENT_PART` periods of two election timeouts, to still detect
+      // stopped replicas.
       const isStrict = Math.floor(this.#ticks / (2 * electionTicks)) % LENIENT_PART === 0;
       if (!isStrict) this.#vouchForPeers(node);
     } else if (this.#members.isAlive(node.leaderId) && this.#ticks % LENIENT_PART !== 0) return;

@@ -19,7 +19,8 @@ export function forceSingleMemberGroup(
   log: GroupLog,
   { replicaId, appliedIndex }: { readonly replicaId: number; readonly appliedIndex: number },
 ): number {
-  // The log may start at a snapshot that the state machine has not restored yet.
+  // Start no lower than the compacted index: the log may begin at a snapshot that the state machine
+  // has not restored yet.
   const index = Math.max(appliedIndex, log.compacted.index);
   const first = firstChange(log, index + 1);
   if (first !== undefined) {

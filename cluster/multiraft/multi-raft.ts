@@ -124,7 +124,10 @@ export class MultiRaft implements ReplicaHost {
   proposedBytes = 0;
   appliedRecords = 0;
   appliedBytes = 0;
-  /** Counts of group ticks and of messages sent to other nodes, since the process started. */
+  /**
+   * The number of Raft group ticks since the process started. `sentMessages` likewise counts the
+   * messages to other nodes.
+   */
   tickedGroups = 0;
   sentMessages = 0;
   readonly #options: MultiRaftOptions;
@@ -138,8 +141,8 @@ export class MultiRaft implements ReplicaHost {
   #beginnings: AwaitedBeginning[] = [];
   #isTurnDeferred = false;
   /**
-   * True if the previous log write was reserved for small proposals, so the next write takes a
-   * waiting oversized proposal.
+   * True if an oversized proposal had to let small proposals go first, so the next log write takes
+   * the oversized proposal.
    */
   #isHugeDue = false;
   #isCollecting = false;
@@ -261,8 +264,8 @@ export class MultiRaft implements ReplicaHost {
   }
 
   /**
-   * Starts a new group's log after a snapshot that its state machine already holds. Resolves when
-   * that is durable.
+   * Initializes a new group's log to continue after a snapshot that the state machine already
+   * holds, as in a restore. Resolves when that is durable.
    */
   beginBehind(replica: Replica, { index, term }: LogPosition): Promise<void> {
     const { store } = this;
@@ -450,8 +453,8 @@ export class MultiRaft implements ReplicaHost {
   }
 
   /**
-   * Schedules one tick of all groups that need it. The timer is restarted when a replica is next
-   * scheduled.
+   * Starts a one-shot timer that ticks all groups that are not quiescent. The next timer starts
+   * when a replica has work again.
    */
   #startTimer(): ScheduledCall {
     return this.#options.scheduler.after(this.#options.tickMs ?? TICK_MS, () => {

@@ -64,15 +64,15 @@ export interface PartitionLog {
    */
   compact(index: number, reason?: CompactionReason): void;
   /**
-   * Approximate bytes of log that a flush and `compact` could free. It leaves out entries that are
-   * kept for lagging members, and is at least a segment if this log keeps old segments from being
-   * reused.
+   * Returns the approximate log bytes that a flush and `compact` could free, not counting entries
+   * kept for lagging members. If this log keeps old segments from being reused, the result is at
+   * least the size of a segment.
    */
   appendedBytesSinceCompaction(): number;
 }
 
 /**
- * The reason for a compaction; default `request`. Compaction for `size` keeps the entries that a
- * recently failed node still needs.
+ * Why a log is compacted: on `request` (the default), or because of its `size`. Only the latter
+ * keeps the entries that a recently failed node still needs.
  */
 export type CompactionReason = "request" | "size";

@@ -20,7 +20,7 @@ interface ProposedPart {
   readonly isLast: boolean;
 }
 
-/** Proposals that went into the log together. */
+/** A batch of proposals that were appended to the log together. */
 interface ProposedBatch {
   /** Log index of the batch's last proposal. */
   readonly index: number;
@@ -44,7 +44,10 @@ export class ProposalQueue implements CapacityWaiter {
   #proposals: Uint8Array[] = [];
   #smallBytes = 0;
   #largeBytes = 0;
-  /** Size of the smallest proposal that was refused since `onCapacity` was called. */
+  /**
+   * Size of the smallest proposal that was refused for lack of capacity since the last `onCapacity`
+   * callback.
+   */
   #refusedBytes: number | undefined;
   /**
    * Bytes of the first queued proposal that are already in the log, while it is being split into
@@ -140,7 +143,10 @@ export class ProposalQueue implements CapacityWaiter {
     return count === proposals.length ? proposals : proposals.slice(0, count);
   }
 
-  /** Returns the next part of a huge proposal, or undefined if the next proposal is not split. */
+  /**
+   * Returns the next piece of a proposal that is too large for one log entry, or undefined if the
+   * next proposal is not split.
+   */
   #nextPart(): ProposedPart | undefined {
     const [next] = this.#proposals;
     if (next === undefined || !this.isHugeNext || !this.#host.writesParts()) return undefined;
@@ -158,7 +164,10 @@ export class ProposalQueue implements CapacityWaiter {
     this.accept(taken, index);
   }
 
-  /** Removes and returns the whole proposal whose last part is at `index`. */
+  /**
+   * Removes and returns the complete payload of a proposal that was split into several entries,
+   * given the index of its last entry.
+   */
   takeWhole(index: number): Uint8Array | undefined {
     const whole = this.#wholes.get(index);
     this.#wholes.delete(index);

@@ -66,9 +66,9 @@ export class Quiescence {
   }
 
   /**
-   * Marks an outgoing heartbeat as a request to quiesce, unless the group is awake. This includes
-   * the heartbeat of the tick in which the leader quiesces, since a plain heartbeat would wake the
-   * followers. Other messages are returned unchanged.
+   * While the group is quiescing or quiescent, marks an outgoing heartbeat as a request to quiesce,
+   * since a plain heartbeat would wake the followers. That includes the tick in which the leader
+   * itself quiesces. Other messages are returned unchanged.
    */
   outgoing(node: RawNode, message: Message): Message {
     if (this.#state === "awake" || message.type !== "heartbeat") return message;
@@ -109,8 +109,8 @@ export class Quiescence {
   #stepRequest(node: RawNode, request: Message): void {
     if (!hasEverything(node, request)) {
       this.wake(node);
-      // Handle it as a normal heartbeat. That updates the commit index, which may be all that this
-      // follower lacks to quiesce.
+      // This follower cannot quiesce yet, so treat the request as a normal heartbeat. That updates
+      // the commit index, which may be all that the follower lacks.
       node.step(request);
       return;
     }

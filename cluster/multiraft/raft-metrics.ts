@@ -14,7 +14,7 @@ export interface RaftMetrics {
    */
   readonly applyDuration: Summary;
   readonly groupsPerWrite: Summary;
-  /** Proposals by outcome. */
+  /** Counters of proposals, one for each outcome. */
   readonly proposals: {
     readonly committed: Counter;
     readonly committedBytes: Counter;
@@ -33,7 +33,8 @@ export interface RaftMetrics {
   /** Entries written to the local log, whichever replica led. */
   readonly entriesStored: Counter;
   /**
-   * Time from commit until the state machine is given the entries, by whether this replica leads.
+   * Time from the commit of entries until the state machine gets them, recorded separately for
+   * leaders and followers.
    */
   readonly commitToApply: { readonly leader: Summary; readonly follower: Summary };
   onSnapshot(direction: "sent" | "received", isOk: boolean): void;

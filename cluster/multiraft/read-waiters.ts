@@ -3,7 +3,10 @@ import { ClusterError } from "#base/cluster-error";
 interface Waiter {
   readonly resolve: (index: number) => void;
   readonly reject: (error: Error) => void;
-  /** False for a caller that only checks whether the leader still leads. */
+  /**
+   * True if the caller also waits until the read index is applied. False if it only checks that the
+   * leader still leads.
+   */
   readonly needsApplied: boolean;
 }
 

@@ -21,7 +21,10 @@ export interface ReplicaHost {
   pendingBytes: number;
   /** The part of `pendingBytes` that belongs to large proposals. */
   pendingLargeBytes: number;
-  /** Totals since the process started, over all groups. */
+  /**
+   * The number of records proposed in all groups since the process started. The next three fields
+   * are such totals too.
+   */
   proposedRecords: number;
   proposedBytes: number;
   appliedRecords: number;
@@ -92,8 +95,8 @@ export interface ReplicaLimits {
   /** Ticks without work after which a group stops ticking; 0 for never. */
   readonly quietTicks: number;
   /**
-   * With at least this many proposals in a tick, the leader sends the commit index with the next
-   * entries instead of separately.
+   * A leader with at least this many proposals per tick sends its commit index with the next
+   * entries, instead of in a separate message.
    */
   readonly busyProposals: number;
   /**
@@ -108,8 +111,8 @@ export interface ReplicaLimits {
    */
   readonly keptForDownNodesMs: number;
   /**
-   * A leader stops keeping entries for a down node once they pin this many bytes of segments, which
-   * all groups share.
+   * A leader stops keeping entries for a node that is down once they keep this many bytes of the
+   * shared log's segments from being freed.
    */
   readonly pinnedForDownNodesBytesMax: number;
 }

@@ -63,9 +63,9 @@ export class Replica implements PartitionLog {
   readonly #elections: ElectionMetricsRecorder;
   #machine: StateMachine | undefined;
   #parts: RunningReplicaParts | undefined;
-  /** The Raft core. It duplicates `#parts.node` for the hot path. */
+  /** The Raft core: the same object as `#parts.node`, kept here for faster access. */
   #node: RawNode | undefined;
-  /** The restore of a staged snapshot that is running before the core starts, if any. */
+  /** Set while the replica restores a received snapshot, before it starts its Raft core. */
   #recovering: Promise<void> | undefined;
   #isStopped = false;
   #failure: Error | undefined;
@@ -127,7 +127,7 @@ export class Replica implements PartitionLog {
     if (this.#isStopped || node === undefined || applier === undefined) return true;
     if (!this.#reads.isEmpty || !this.#proposals.isEmpty || applier.isWaiting) return false;
     if (this.#quiescence.isResting) return true;
-    // A non-member still needs ticks until the lease that it granted to a leader expires.
+    // A non-member still needs ticks while it honours a leader's lease, so that the lease expires.
     if (!this.#members.isMember) return node.role === "follower" && !node.isInLease;
     return this.#members.peers.length === 0 && node.role === "leader";
   }
@@ -247,7 +247,7 @@ export class Replica implements PartitionLog {
     this.#guard(() => {
       if (this.#parts === undefined) return;
       const { node, applier, snapshots } = this.#parts;
-      // Pending requests cause ticks even in a quiescent group, which must not time out a follower.
+      // A quiescent group is ticked only for pending requests, so do not advance its Raft timeouts.
       if (!this.#quiescence.isResting) this.#leaderLoss.tick(node);
       applier.tick();
       snapshots.tick();
@@ -269,10 +269,10 @@ export class Replica implements PartitionLog {
       if (node === undefined) return;
       if (fromNode !== undefined) this.#members.learn(message, fromNode);
       const isVoteRequest = message.type === "pre-vote" || message.type === "vote";
-      // A quiescent group's membership is final, so ignore vote requests of removed replicas.
+      // In a quiescent group, a non-member that requests a vote has been removed, so ignore it.
       const isStranger = isVoteRequest && !this.#members.peers.includes(message.from);
       if (isStranger && this.#quiescence.isResting) return;
-      // A leader that requests votes has restarted, and no longer leads.
+      // If the known leader requests a vote, it has restarted and no longer leads.
       if (isVoteRequest && message.from === node.leaderId) node.forgetLeader();
       if (!this.#quiescence.step(node, message)) node.step(message);
       this.#host.schedule(this);
@@ -302,7 +302,7 @@ export class Replica implements PartitionLog {
       this.#quiescence.wake(node);
       if (node.role === "leader") node.reportUnreachable(peerId);
       else if (node.leaderId === peerId) {
-        // Replicas that still reach the leader reject the pre-vote, so nothing is disturbed.
+        // Campaigning is safe: replicas that still reach the leader reject the pre-vote.
         node.forgetLeader();
         this.#leaderLoss.start(node, this.#members.confState, peerId);
       }
@@ -432,12 +432,12 @@ export class Replica implements PartitionLog {
     if (this.#proposals.isEmpty) return;
     this.#quiescence.wake(node);
     if (this.#proposals.proposeTo(node)) {
-      // The remaining proposals follow after other groups have added theirs to this batch.
+      // Propose the rest of the queue after other groups have added their entries to this batch.
       if (!this.#proposals.isEmpty) this.#host.schedule(this);
       return;
     }
-    // If this replica still leads, a transfer is in progress. Either it ends with a new leader, or
-    // it is aborted after one election timeout and the proposals then go through.
+    // The Raft core refused the proposals. A leader keeps them: its leadership transfer either
+    // succeeds, or is aborted after one election timeout and the proposals then go through.
     if (node.role !== "leader") this.#proposals.drop();
   }
 
@@ -476,7 +476,7 @@ export class Replica implements PartitionLog {
     }
     const sequence = store.append(this.log, entries, hardState);
     if (entries.length > 0) this.#host.metrics.entriesStored.add(entries.length);
-    // Responses must not overtake an earlier append of this group.
+    // Hold the Raft responses until this group's earlier appends are durable too.
     this.#lastSequence = Math.max(this.#lastSequence, sequence);
     if (responses.length === 0) return;
     if (this.#lastSequence <= store.durableSequence) {
@@ -487,8 +487,8 @@ export class Replica implements PartitionLog {
   }
 
   /**
-   * Delivers the responses to a snapshot once it is durable, and queues its restore. The core is
-   * notified only after the state machine has restored it, and does not campaign before.
+   * Delivers the Raft responses to a received snapshot once it is durable, and queues its restore.
+   * The Raft core is told only after the restore, and does not campaign before then.
    */
   #install(responses: readonly Message[], snapshot: Snapshot): void {
     const { index } = snapshot;
@@ -533,7 +533,7 @@ export class Replica implements PartitionLog {
 
   async #applyConfChange(entry: Entry): Promise<void> {
     const node = assertPresent(this.#node, "a started replica has a core");
-    // The membership of the snapshot that is being restored already includes this change.
+    // Skip this change: the snapshot that is being restored already includes it.
     if (entry.index <= node.pendingSnapshotIndex) return;
     const change = assertPresent(decodeConfChange(entry), "a committed change can be decoded");
     if (node.role === "leader" && this.#members.endsOwnVote(change)) await this.#spreadCommit();
@@ -547,8 +547,8 @@ export class Replica implements PartitionLog {
   }
 
   /**
-   * Waits until a quorum knows the commit index, before a leader that loses its vote steps down.
-   * Otherwise, in a group of two, one replica could wait forever for the other's vote.
+   * Waits until a quorum knows the commit index, before a leader applies its own removal or
+   * demotion. Otherwise, in a group of two, one replica could wait forever for the other's vote.
    */
   async #spreadCommit(): Promise<void> {
     const confirmed = this.#reads.addConfirmation();

@@ -105,7 +105,8 @@ export class SnapshotExchange {
     if (message.to !== replicaId || snapshot === undefined)
       throw snapshotRefusedError(group, "no such replica");
     if (snapshot.index <= node.commit || message.term < node.term) {
-      // The snapshot is outdated. The core responds with this replica's progress.
+      // The snapshot is outdated, so do not store it. Pass on the message only, so that the Raft
+      // core responds with this replica's progress.
       replica.step(message);
       return;
     }

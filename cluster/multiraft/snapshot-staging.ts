@@ -7,7 +7,7 @@ import type { DiskCallback, LogDisk, LogFile } from "../log-store/log-disk.ts";
 /** An image of a group's state that is completely and durably on this node's disk. */
 export interface StagedSnapshot {
   readonly group: number;
-  /** Log index at which the image was taken. */
+  /** Log index at which the snapshot was taken. */
   readonly index: number;
 }
 

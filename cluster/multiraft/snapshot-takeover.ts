@@ -3,11 +3,16 @@ import type { Message } from "#raft";
 import type { SnapshotStaging, StagedSnapshot } from "./snapshot-staging.ts";
 import type { StateMachine } from "./state-machine.ts";
 
-/** The storage responses to an append with a snapshot, split by when they may be delivered. */
+/**
+ * The Raft responses that wait for a log write with a snapshot, split into those due after the
+ * write and the one due after the snapshot's restore.
+ */
 export interface SnapshotStorageResponses {
   /** Responses to deliver once the log and the received snapshot are durable. */
   readonly written: readonly Message[];
-  /** The response to deliver once the state machine has restored the snapshot. */
+  /**
+   * The acknowledgement that the Raft core gets once the state machine has restored the snapshot.
+   */
   readonly installed: Message;
 }
 

@@ -34,7 +34,10 @@ export interface SnapshotSource {
  * node. It is a bug, since a committed entry can be neither refused nor skipped.
  */
 export interface StateMachine {
-  /** Index up to which the store already holds the effects; read once, when the group starts. */
+  /**
+   * The last log index whose entry the state machine has already applied and stored. It is read
+   * once, when the group starts.
+   */
   readonly appliedIndex: number;
   /**
    * Applies entries in order, each exactly once per run of the process.

@@ -19,8 +19,8 @@ export function findGroupPeerNodes(
 ): ReadonlySet<number> {
   const nodes = new Set<number>();
   for (const replica of replicas) {
-    // Count both the newest membership in the log and the applied one, which holds until the change
-    // is applied.
+    // Include the members of both the applied configuration and the newest configuration in the
+    // log, since the former stays in effect until the latter is applied.
     for (const index of [replica.appliedIndex, Number.POSITIVE_INFINITY]) {
       const confState = replica.log.confStateAt(index);
       const voters = [...confState.voters, ...confState.votersOutgoing];

@@ -53,7 +53,7 @@ const BACKOFF = { firstMs: 100, maxMs: 5_000 };
 const YIELD_MS = 1_000;
 /**
  * Interval at which a starting node logs that it still waits for the metadata. It is longer than a
- * new cluster's wait for its expected nodes, so that wait logs nothing.
+ * new cluster waits for its expected nodes, so a normal first start logs nothing.
  */
 const WAIT_LOG_INTERVAL_MS = 7_000;
 
@@ -359,8 +359,8 @@ export class ClusterNode implements Cluster {
     this.membership.update(nodes);
     const own = nodes.find(({ nodeId }) => nodeId === this.#nodeId);
     if (own === undefined || own.storageState === "gone" || this.#isSettling) return;
-    // Register again if needed: a node of an earlier version drops unknown fields when it edits the
-    // document.
+    // Register again if this node's record is out of date: a node of an earlier version drops
+    // unknown fields when it edits the nodes document.
     if (!this.#isRegisteredAs(own)) void this.#settle(this.#parts);
   }
 

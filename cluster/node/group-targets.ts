@@ -33,8 +33,9 @@ export function targetMembershipOf(
 }
 
 /**
- * Returns the version of a group's target membership, or `undefined` if the documents alone do not
- * determine it.
+ * Returns a version that changes whenever a group's target membership does. Returns `undefined` for
+ * the metadata group, whose target the documents alone do not determine, and while there is no
+ * partition table.
  */
 export function targetMembershipVersion(
   { placement }: ClusterDocuments,

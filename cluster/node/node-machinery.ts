@@ -96,7 +96,7 @@ export class NodeComponents {
     const documents = new ClusterDocuments({
       onNodes: (nodes) => host.onNodes(nodes),
       onTable: (table) => {
-        // `follow` logs and retries its failures itself.
+        // Ignore a rejection: `follow` logs and retries its failures itself.
         machinery?.replicaManager.follow(table, false).catch(() => undefined);
       },
       onChange: () => machinery?.poke(),
@@ -300,9 +300,9 @@ async function openMetadata(
 }
 
 /**
- * Whether the metadata group still needs to be recovered from the loss of these nodes. It is false
- * after the recovery, so that a restart with `recoverMetadata` still set does not drop the voters
- * that have joined since.
+ * Whether `recoverMetadata` should make this replica the metadata group's only member: it is the
+ * only voter, or a lost node still votes. A restart with that option still set thus keeps the
+ * voters that joined after the recovery.
  */
 function isLacking({ log, replicaId }: Replica, lostNodes: readonly number[]): boolean {
   const { voters, votersOutgoing } = log.configurations.at(-1)?.confState ?? EMPTY_CONF_STATE;

@@ -36,8 +36,8 @@ export function handleLeaderTransfer(multiRaft: MultiRaft, payload: Uint8Array):
   if (replica?.isLeader !== true) {
     throw new ClusterError("NOT_LEADER", `Partition ${partitionId} is not led here`);
   }
-  // Refuse early: no proposals are accepted during a transfer, and one to a dead node takes a
-  // second to fail.
+  // Refuse a transfer to a dead node: it would take a second to fail, and the partition accepts no
+  // proposals meanwhile.
   if (!multiRaft.isAlive(nodeId)) {
     throw new ClusterError("NODE_UNREACHABLE", `Node ${nodeId} does not answer`);
   }
@@ -53,8 +53,8 @@ export interface LeadershipDrainOptions {
   readonly deadlineMs: number;
   isAlive(nodeId: number): boolean;
   /**
-   * Whether a node runs on this machine. Such a node is probably also stopping or out of disk
-   * space.
+   * Whether another node runs on this machine. Such a node is a poor successor as leader, since it
+   * is probably also stopping or out of disk space.
    */
   isNeighbour(nodeId: number): boolean;
   /** Requests status reports from some nodes. Nodes that do not respond in time are left out. */
@@ -124,8 +124,8 @@ function candidatesOf(
 }
 
 /**
- * Picks the candidate with the longest log, among those on other machines if there are any. Ties
- * are broken by group, so that no single node gets all leaderships.
+ * Picks the next leader: the candidate with the longest log, preferring those on other machines.
+ * The group id breaks ties, so that no single node gets all leaderships.
  */
 function bestOf(
   candidates: readonly Candidate[],

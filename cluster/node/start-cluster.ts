@@ -115,8 +115,8 @@ async function openTransport(
     ...(busyShare === undefined ? {} : { busyShare }),
     ...hooks,
     onRefused: (error, address) => {
-      // Only permanent refusals stop this node. The transport logs the transient ones, which mean
-      // that a node has got another id or is starting.
+      // Stop this node only if the peer's refusal is permanent. The transport logs temporary
+      // refusals, which mean that a node has a new id or is starting.
       if (!FATAL_REFUSALS.has(error.code)) return;
       logger.error("Another node turns this one away", { address, error });
       options.onFatal(error);

@@ -49,7 +49,9 @@ import {
 } from "./table-editor.ts";
 
 const CALL_TIMEOUT_MS = 3_000;
-/** The first format whose partition table may have `regionCopies`. */
+/**
+ * The first storage format in which the partition table may store a region count (`regionCopies`).
+ */
 const REGIONS_FORMAT = 6;
 
 /** Handles operators' calls about partitions and cluster-wide settings. */
@@ -78,7 +80,8 @@ export class PartitionOperatorService {
     const table = decodePartitionTable(document.contents, document.version);
     const leaders = leaderReportsByPartition(reports);
     const { replication } = table;
-    // With fewer machines than configured copies, the partitions still count as under-replicated.
+    // Require at least `nodeCopies` replicas, so that a cluster with too few machines reports its
+    // partitions as under-replicated.
     const voterCount = voterCountFor(replication, oneNodePerMachine(this.#eligible()).length);
     const wantedCount = Math.max(voterCount, replication.nodeCopies);
     return table.partitions.map((partition) =>
@@ -91,8 +94,9 @@ export class PartitionOperatorService {
   }
 
   /**
-   * Returns a warning if every node has a replica, but their majority is smaller than the
-   * replication. With fewer nodes than that, partitions count as under-replicated instead.
+   * Returns a warning if a commit quorum has fewer nodes than the configured number of copies,
+   * because the cluster is too small. With fewer nodes than copies there is no warning: the
+   * partitions count as under-replicated instead.
    */
   async describeSmallQuorum(): Promise<string | undefined> {
     const document = await this.#options.cluster.metadata.get(PARTITION_TABLE_DOCUMENT);
@@ -236,7 +240,8 @@ export class PartitionOperatorService {
       ? (await readPartitionTable(this.#options.cluster.metadata)).version
       : await editPartitionTable(this.#options.cluster.metadata, (table) => ({
           ...table,
-          // An explicit count keeps `withConfiguredRegions` from overriding the operator.
+          // Store the region count even if it is 1. If it were missing, `withConfiguredRegions`
+          // would fill it in from the configuration and override the operator.
           replication:
             storesRegions && zoneCopies > 1 ? { regionCopies: 1, ...replication } : replication,
         }));

@@ -145,8 +145,8 @@ function describeSurvivor({
 }
 
 /**
- * Refuses an operator's list of survivors that does not match the responding replicas. The list may
- * include empty replicas.
+ * Throws if the surviving replicas that the operator has listed do not match those that respond.
+ * The list may also name replicas that have no data.
  */
 function checkNames(
   names: unknown,

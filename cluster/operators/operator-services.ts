@@ -168,7 +168,8 @@ export class OperatorServices {
   async #listNodes(): Promise<OperatorReplies["nodes.list"]> {
     const { cluster } = this.#options;
     const reports = await requestLiveNodeReports(cluster);
-    // Read the local copy, since the list is needed most when no majority is available.
+    // Read this node's copy of the partition table, which needs no quorum: operators need the node
+    // list most when the quorum is lost.
     const document = await cluster.metadata.get(PARTITION_TABLE_DOCUMENT);
     const table = document && decodePartitionTable(document.contents, document.version);
     return {
@@ -200,8 +201,8 @@ export class OperatorServices {
       return withNode(document, { ...record, workerState: "disabled" });
     });
     await this.#untilVoteless(nodeId);
-    // Check again: the node may have been given replicas before it was disabled, or after it was
-    // enabled again.
+    // Check again that the node has no replicas: it may have got some before it was disabled, or
+    // because it was enabled again meanwhile.
     await this.#requireEmpty(nodeId);
     await this.#editNodes((document) => {
       if (nodeIn(document, nodeId).workerState === "disabled") return withoutNode(document, nodeId);
@@ -221,8 +222,8 @@ export class OperatorServices {
   }
 
   /**
-   * Waits until a node no longer votes on the metadata. Removing a voter could leave too few voters
-   * for any further change.
+   * Waits until a node is no longer a voter of the metadata group. Removing the node while it still
+   * votes could leave that group without a quorum.
    */
   async #untilVoteless(nodeId: number): Promise<void> {
     const { cluster, scheduler } = this.#options;

@@ -111,7 +111,10 @@ export interface PartitionsReply {
   readonly nodes?: readonly Pick<NodeReply, "nodeId" | "nodeName">[];
 }
 
-/** The version of the partition table that holds a change. */
+/**
+ * The reply to a change of one partition, with the partition table version that includes the
+ * change.
+ */
 export interface ChangedPartitionReply {
   readonly partitionId: number;
   readonly version: number;
@@ -153,7 +156,7 @@ export interface StatusReply {
       }
     | undefined;
   readonly partitions: readonly PartitionReply[];
-  /** A warning, if a commit takes fewer nodes than the replication names. */
+  /** A warning, set if a commit quorum has fewer nodes than the configured number of copies. */
   readonly smallQuorum?: string | undefined;
   /**
    * The storage format in which the nodes write. Missing from versions that write only
@@ -167,7 +170,10 @@ export interface ConfigReply {
   readonly version: number;
   readonly partitionCount: number;
   readonly replication: Replication;
-  /** A warning that says which fault tolerance is lost because the cluster has too few nodes. */
+  /**
+   * A warning, set if the cluster has too few nodes for the configured replication. It says which
+   * fault tolerance is lost.
+   */
   readonly weakness?: string | undefined;
 }
 

@@ -28,8 +28,8 @@ export function runningReplicasOf(
  */
 export function rankRecoveryCandidates(answering: readonly SurvivingReplica[]): SurvivingReplica[] {
   const found = answering.filter((replica) => allVotersOf(replica).length > 0);
-  // Compare as in an election: of the surviving logs, only the newest has everything that was
-  // committed. A longer log of an older term may come from a leader that was cut off.
+  // Sort by last term and then by last index, as a Raft election does, to lose the fewest committed
+  // entries. A longer log of an older term may come from a leader that was cut off.
   return found.sort(
     (left, right) =>
       right.lastTerm - left.lastTerm ||

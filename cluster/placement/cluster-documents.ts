@@ -13,8 +13,8 @@ import { ReplicaLocations } from "./replica-locations.ts";
 export interface ClusterDocumentsListener {
   onNodes(nodes: NodesDocument): void;
   /**
-   * Called for each new version of the partition table, except the first, which startup waits for
-   * instead.
+   * Called for each version of the partition table after the first. The node's startup code handles
+   * the first version itself.
    */
   onTable(table: PlacementTable): void;
   /** Called after every change of the nodes document or the partition table. */

@@ -66,8 +66,8 @@ export interface PlacementControllerOptions {
 /** A node that does not report within this time is left out of the round. */
 const REPORT_TIMEOUT_MS = 1_000;
 /**
- * A node counts as certainly dead after this time. It is longer than a reconnect takes, and shorter
- * than an operator would wait for a node to start.
+ * A node that has been down for this long counts as certainly dead. The time is longer than a
+ * reconnect takes, and shorter than an operator would wait for a new node to start.
  */
 const SURELY_DEAD_MS = 2_000;
 /**
@@ -136,8 +136,8 @@ export class PlacementController {
    * `SURELY_DEAD_MS`.
    */
   isSurelyDead(nodeId: number): boolean {
-    // Refresh liveness now: the controller's rounds can be seconds apart, and a node that wants to
-    // join under the dead node's name gives up soon.
+    // Refresh the liveness data now, since the controller's last round may be seconds old. A new
+    // node that wants to take over the dead node's name waits only briefly.
     this.#health.observe(this.#options.membership.nodes());
     const { isAlive, sinceMs } = this.#health.of(nodeId);
     return this.#ledSinceMs !== undefined && !isAlive && sinceMs >= SURELY_DEAD_MS;
@@ -222,7 +222,8 @@ export class PlacementController {
       isBalancing,
     });
     if (isBalancing) this.#balancedAtMs = nowMs;
-    // Regions from the configuration are not stored, since the cluster's format may not have them.
+    // Keep the stored replication setting, without the region count that was added from the
+    // configuration: the cluster's storage format may not support that count.
     const next = decision.table && {
       ...decision.table,
       ...(stored && { replication: stored.replication }),
@@ -251,8 +252,8 @@ export class PlacementController {
   }
 
   async #writeTable(table: PlacementTable): Promise<void> {
-    // Building the routing table asserts that every key has a partition, before the table is
-    // stored.
+    // Validate the table before storing it: `routingTableOf` asserts that every key has a
+    // partition.
     routingTableOf(table);
     const contents = encodePartitionTable(table);
     await this.#options.metadata.put(PARTITION_TABLE_DOCUMENT, contents, table.version);

@@ -160,9 +160,9 @@ function planTransfers(
   table: PlacementTable,
   leaders: ReadonlyMap<number, LeaderReport>,
 ): readonly LeaderTransfer[] {
-  // Nodes that are stopping or cannot write transfer their leaderships away themselves, so they are
-  // not targets. Neither is a node that sent no report: it may have died since the last liveness
-  // check, and the partition's keys would wait for it.
+  // Only nodes that have reported that they can lead are targets. A node that is stopping or cannot
+  // write hands its leaderships away itself. A node without a report may have just died, and a
+  // transfer to it would stall the partition.
   const fit = new Set(input.reports.filter(nodeCanLead).map(({ nodeId }) => nodeId));
   const partitions: PartitionLeadership[] = [];
   for (const partition of table.partitions) {

@@ -19,11 +19,17 @@ interface LocatedNode {
 interface Scope {
   readonly name: "region" | "zone";
   readonly copies: number;
-  /** Returns the domain of a location; the empty text if the node has no location. */
+  /**
+   * Returns the region or zone of a node's location, or an empty string if the node has no
+   * location.
+   */
   domainOf(location: string): string;
 }
 
-/** Returns the scopes in which the replication asks for several copies, the largest first. */
+/**
+ * Returns the levels of failure domain (region, then zone) at which the replication setting
+ * requires more than one copy.
+ */
 function scopesOf({ regionCopies = 1, zoneCopies }: Replication): Scope[] {
   const scopes: Scope[] = [
     { name: "region", copies: regionCopies, domainOf: regionOf },
@@ -33,8 +39,8 @@ function scopesOf({ regionCopies = 1, zoneCopies }: Replication): Scope[] {
 }
 
 /**
- * Returns the fewest domains that hold a majority of the replicas. A replica without a location
- * might be in any of them, and so adds none.
+ * Returns the smallest number of regions or zones that together hold a majority of the replicas. A
+ * replica without a location counts toward that majority, but not as another region or zone.
  */
 function fewestDomainsOfMajority(domains: readonly string[]): number {
   const known = domains.filter((domain) => domain !== "");
@@ -56,12 +62,16 @@ export function isSpreadEnough(replication: Replication, locations: readonly str
   );
 }
 
-/** Exceeds the pairs among the 31 replicas that a partition can have. */
+/**
+ * The weight of a shared region relative to a shared zone in `crowdingOf`. It exceeds the number of
+ * pairs among a partition's at most 31 replicas, so regions always decide first.
+ */
 const SCOPE_WEIGHT = 1_000;
 
 /**
- * Scores a placement, lower is better: by the pairs of replicas that may share a region, and then
- * by those that may share a zone. It is 0 if the replication asks for neither.
+ * Scores how badly replicas are spread; lower is better. It counts the pairs of replicas that may
+ * share a region and, with less weight, those that may share a zone. The score is 0 if the
+ * replication setting requires neither several regions nor several zones.
  */
 export function crowdingOf(replication: Replication, locations: readonly string[]): number {
   let score = 0;
@@ -76,7 +86,10 @@ export function crowdingOf(replication: Replication, locations: readonly string[
   return score;
 }
 
-/** Spreads the voters of the metadata as replicas are, so that it survives the same losses. */
+/**
+ * Returns the rules for spreading the metadata group's voters over regions and zones. They are
+ * those of partition replicas, so that the metadata survives the same outages.
+ */
 export function voterSpreadOf(
   replication: Replication,
   nodes: readonly LocatedNode[],
@@ -90,8 +103,9 @@ export function voterSpreadOf(
 }
 
 /**
- * Adds the regions of the configuration to a table whose replication came from it. Up to 0.4.0, a
- * new cluster stored its regions as zones.
+ * Fills in a missing region count from the node's configuration, if the table's replication setting
+ * otherwise equals the configured setting. Clusters created by versions up to 0.4.0 stored their
+ * regions as zones.
  */
 export function withConfiguredRegions(
   table: PlacementTable,
@@ -103,7 +117,10 @@ export function withConfiguredRegions(
   return { ...table, replication: { ...table.replication, regionCopies: configured.regionCopies } };
 }
 
-/** Describes the largest scope in which some partitions do not keep the table's replication. */
+/**
+ * Reports the partitions whose replicas span too few regions for the replication setting or, if
+ * there are none, those that span too few zones.
+ */
 export function findUnkeptReplication(
   { replication, partitions }: PlacementTable,
   nodes: readonly LocatedNode[],

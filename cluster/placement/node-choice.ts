@@ -57,8 +57,8 @@ export class NodeReplicaCounts {
   }
 
   /**
-   * True if moving one replica improves the balance between the two nodes, or else keeps it and
-   * improves the balance between their machines.
+   * True if moving one replica from `from` to `to` evens out the replica counts of the two nodes.
+   * If it would only swap their counts, it must even out the counts of their machines.
    */
   isWorthMoving(from: PlacementNode, to: PlacementNode): boolean {
     const difference = this.of(from) - this.of(to);
@@ -81,8 +81,8 @@ export interface NodeSelectionInput {
   readonly taken: readonly PlacementNode[];
   readonly loads: NodeReplicaCounts;
   /**
-   * Ties are broken by candidate order, starting at this index, so that partitions prefer different
-   * nodes.
+   * The candidate index at which tie-breaking starts. It varies between partitions, so that they
+   * prefer different nodes.
    */
   readonly rotation: number;
 }

@@ -1,4 +1,4 @@
-/** A partition with a leader, as the balancer sees it. */
+/** A partition's current leader and possible successors: the input of leader balancing. */
 export interface PartitionLeadership {
   readonly partitionId: number;
   readonly leaderNode: number;

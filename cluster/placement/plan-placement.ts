@@ -25,7 +25,10 @@ export interface ObservedGroup {
   /** Voters and learners. */
   readonly members: readonly number[];
   readonly isJoint: boolean;
-  /** True if every reachable voter has this membership on disk, and those voters are a majority. */
+  /**
+   * True if this membership is confirmed: every reachable voter has it on disk, and those voters
+   * are a majority.
+   */
   readonly isKnown: boolean;
 }
 
@@ -93,7 +96,8 @@ class Planner {
     this.#nodes = new Map(nodes.map((node) => [node.nodeId, node]));
     const eligible = nodes.filter((node) => node.isEligible);
     this.#eligible = eligible.filter((node) => !node.isGone);
-    // Count dead nodes too: a lost node must lead to a replacement, never to a lower replica count.
+    // Count dead nodes too, so that losing a node makes partitions replace their replicas on it,
+    // and never lowers their target number of replicas.
     this.#voterCount = voterCountFor(table.replication, machineCount(eligible));
     for (const partition of table.partitions) {
       for (const { nodeId } of partition.replicas) this.#addLoad(nodeId, 1);
@@ -153,7 +157,8 @@ class Planner {
 
   /**
    * Picks live nodes for a partition's new replicas. It picks the best nodes even if they are busy
-   * with other moves; the partition then waits, because a worse choice would be permanent.
+   * with other replica moves: waiting for them is temporary, while a worse placement would be
+   * permanent.
    */
   #additions(
     partition: PartitionPlacement,
@@ -173,8 +178,8 @@ class Planner {
   }
 
   /**
-   * Keeps replicas that were to be removed, as far as needed to reach the target number of voters.
-   * It prefers those on live nodes.
+   * If `wanted` has fewer nodes than the target number of voters, fills it up with nodes whose
+   * replicas were to be removed, live nodes first.
    */
   #retain(wanted: number[], current: readonly number[]): void {
     const others = current.filter((nodeId) => !wanted.includes(nodeId));
@@ -224,9 +229,9 @@ class Planner {
   }
 
   /**
-   * Moves one replica of each partition whose majority fits into too few regions or zones, such as
-   * after a lost zone has come back. Every move lowers the crowding, and balancing never raises it,
-   * so the moves end.
+   * Moves one replica of each partition that spans too few regions or zones, as after a lost zone
+   * has come back. The moves end, since each lowers the partition's `crowdingOf` score and load
+   * balancing never raises it.
    */
   #spread(): void {
     const { table, groups } = this.#input;

@@ -21,8 +21,8 @@ export interface RaftGroupControllerOptions {
    */
   targetOf(status: ReplicaStatus): TargetMembership | undefined;
   /**
-   * Returns the version of a group's target, or `undefined` if the target depends on the group's
-   * state.
+   * Returns the version of a group's target membership, or `undefined` if that membership also
+   * depends on the group's current state.
    */
   versionOf(group: number): string | undefined;
   isAlive(nodeId: number): boolean;
@@ -50,7 +50,7 @@ interface GroupProgress {
 
 const BUSY_MS = 100;
 /**
- * The number of checks at the short interval after a change is signalled, since this node may soon
+ * After `poke`, this many checks of the groups run at the short interval, since this node may soon
  * become the leader of a group.
  */
 const EAGER_CHECKS = 20;

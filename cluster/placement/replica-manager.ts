@@ -100,7 +100,7 @@ export class ReplicaManager {
       .catch(() => undefined)
       .then(() => this.#recoverAlone(partitionId, voters));
     const goOn = () => undefined;
-    // Only the caller sees a failure. The queued promise must not reject, because an unhandled
+    // Report a failure only to the caller. `#working` must not reject, because an unhandled
     // rejection would end the process.
     this.#working = work.then(goOn, goOn);
     // Wait for durability outside the manager's serial work queue, so that a full disk blocks only
@@ -236,7 +236,8 @@ export class ReplicaManager {
       replica.start(machine);
       return { isDurable };
     } catch (error) {
-      // Restart the replica unchanged, so that the recovery can be retried.
+      // The recovery has failed. Stop the replica and start it again later, unchanged, so that the
+      // recovery can be retried.
       const left = multiRaft.replica(group);
       await left?.stop();
       if (left !== undefined) multiRaft.removeReplica(left);

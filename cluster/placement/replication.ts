@@ -9,11 +9,14 @@ export interface Replication {
   /** The number of nodes that must store a record before it is committed. It is at least 1. */
   readonly nodeCopies: number;
   /**
-   * The number of zones that a committed record should be in. `failure-domains.ts` says when that
-   * holds.
+   * The number of zones that should hold each committed record. This depends on how the replicas
+   * are placed; see `failure-domains.ts`.
    */
   readonly zoneCopies: number;
-  /** The same for regions. If it is missing, regions do not matter. */
+  /**
+   * The number of regions that should hold each committed record. If it is missing, placement
+   * ignores regions.
+   */
   readonly regionCopies?: number | undefined;
 }
 
@@ -24,11 +27,12 @@ export const SINGLE_COPY: Replication = Object.freeze({ nodeCopies: 1, zoneCopie
 const COPIES_MAX = 16;
 
 /**
- * The number of voters of a partition, if `eligibleCount` nodes on different machines may hold one.
+ * Returns a partition's number of voters, given `eligibleCount` nodes on different machines.
  *
- * `2c − 1` voters have a majority of `c`, so `c` replicas store a record before it is committed,
- * and `c − 1` nodes may fail. With fewer nodes, all of them vote if their majority is still `c`.
- * Otherwise the number is odd, because one more voter would tolerate no further failure.
+ * For `c` = `nodeCopies`, that is normally `2c − 1`: a majority of `c` replicas stores each record
+ * before it commits, and `c − 1` nodes may fail. With fewer nodes, all vote if their majority is
+ * still `c`. Otherwise the number is rounded down to odd, because one more voter would tolerate no
+ * further failure.
  */
 export function voterCountFor({ nodeCopies }: Replication, eligibleCount: number): number {
   const count = Math.min(2 * nodeCopies - 1, eligibleCount);

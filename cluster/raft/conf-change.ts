@@ -25,10 +25,16 @@ export type ConfChangeTransition = "auto" | "implicit" | "explicit";
 
 /** A membership change as it is proposed and applied. */
 export interface ConfChange {
-  /** Version 1 carries exactly one operation and always uses the one-step protocol. */
+  /**
+   * The format of the change, as in etcd's `ConfChange` and `ConfChangeV2`. Version 1 has exactly
+   * one operation and never uses joint consensus.
+   */
   readonly version: 1 | 2;
   readonly transition: ConfChangeTransition;
-  /** An empty list with the transition "auto" leaves the joint state. */
+  /**
+   * The operations on members. An empty list with the transition "auto" means: leave joint
+   * consensus.
+   */
   readonly operations: readonly ConfChangeOperation[];
   /** Application data that the Raft core returns unchanged when the change is applied. */
   readonly context: Uint8Array;

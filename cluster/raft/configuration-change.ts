@@ -48,7 +48,10 @@ export function changeWithoutJoint(
   return draft.finish();
 }
 
-/** Enters the joint state. The current voters become the outgoing half. */
+/**
+ * Enters joint consensus: the current voters become the outgoing set, and the operations produce
+ * the incoming set.
+ */
 export function enterJoint(
   configuration: Configuration,
   operations: readonly ConfChangeOperation[],
@@ -66,7 +69,7 @@ export function enterJoint(
   return draft.finish();
 }
 
-/** Leaves the joint state: the incoming half decides alone from now on. */
+/** Leaves joint consensus: from now on, only the new (incoming) voters form the quorum. */
 export function leaveJoint(configuration: Configuration): ConfigurationResult {
   if (!isJoint(configuration)) return refuse("can't leave a non-joint config");
   const draft = new ConfigurationDraft(configuration);
@@ -162,7 +165,8 @@ class ConfigurationDraft {
     if (this.learners.has(id)) return;
     if (!this.#isMember(id)) this.#fresh.add(id);
     this.incoming.delete(id);
-    // The outgoing half still needs this voter, so it is demoted only when the joint state ends.
+    // A voter of the outgoing configuration must keep its vote, so it becomes a learner only when
+    // joint consensus ends.
     if (this.outgoing.has(id)) this.learnersNext.add(id);
     else this.learners.add(id);
   }

@@ -5,7 +5,7 @@ import type { ConfState } from "./snapshot.ts";
 export interface Configuration {
   readonly voters: JointVoters;
   readonly learners: readonly number[];
-  /** Voters of the outgoing half that become learners when the joint state is left. */
+  /** Voters of the old (outgoing) configuration that become learners when joint consensus ends. */
   readonly learnersNext: readonly number[];
   readonly autoLeave: boolean;
 }

@@ -50,7 +50,7 @@ export function startElection(raft: Raft, kind: CampaignKind): void {
 export function campaign(raft: Raft, kind: CampaignKind): void {
   const { logSink, log } = raft;
   if (!raft.isPromotable()) {
-    // This can happen if a snapshot arrived while the pre-vote was in progress.
+    // A pre-candidate can lose its right to lead if a snapshot arrives during the pre-vote.
     logSink?.warn(`${hexId(raft.id)} is unpromotable; campaign() should have been called`);
   }
   const isPreElection = kind === "pre-election";
@@ -196,8 +196,8 @@ function hasUnappliedConfChange(raft: Raft): boolean {
   // Scan in pages, because the unapplied entries may be too large to hold in memory together.
   while (next <= log.committed) {
     const page = log.slice(next, log.committed + 1, log.applyingBytesMax);
-    // The range is already compacted, although the apply thread has not acknowledged it yet. It may
-    // have held a membership change, so the node must not campaign yet.
+    // These entries are compacted, but not yet reported as applied. They may include a membership
+    // change, so this replica must not campaign yet.
     if (typeof page === "string") return true;
     assert(page.length > 0, "a page of entries holds at least one");
     if (page.some((entry) => isConfChange(entry.type))) return true;

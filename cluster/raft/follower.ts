@@ -45,7 +45,8 @@ export function stepFollower(raft: Raft, message: Message): ProposalOutcome {
       stepReadResponse(raft, message);
       break;
     default:
-      // Ignore responses to finished elections, and reports that only a leader uses.
+      // A follower ignores all other messages: late vote responses, and reports that only a leader
+      // uses.
       break;
   }
   return "accepted";
@@ -56,7 +57,8 @@ export function stepAppend(raft: Raft, message: Message): void {
   const { log } = raft;
   const response = createMessage("append-response", message.from);
   if (message.index < log.committed) {
-    // The leader has every entry that is committed here, so it can continue from the commit index.
+    // The append starts below this follower's commit index. The logs match up to that index, so
+    // tell the leader to continue from there.
     response.index = log.committed;
     raft.send(response);
     return;
@@ -174,8 +176,8 @@ function stepReadResponse(raft: Raft, message: Message): void {
 
 function stepForgetLeader(raft: Raft): void {
   if (raft.settings.readOnlyOption === "lease-based") {
-    // Voting for another replica while the leader relies on its lease could make the leader's reads
-    // stale.
+    // With lease-based reads, do not forget the leader: voting for another replica during the
+    // leader's lease could make its reads stale.
     raft.logSink?.error("ignoring MsgForgetLeader due to ReadOnlyLeaseBased");
     return;
   }

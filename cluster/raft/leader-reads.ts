@@ -64,14 +64,18 @@ export function releaseConfirmedReads(raft: Raft): void {
   for (const read of readOnly.release(confirmed)) answer(raft, read);
 }
 
-/** Answers a read or queues it; true if it has to be confirmed by a heartbeat round. */
+/**
+ * Answers a read request immediately, or queues it until a heartbeat round confirms the leadership.
+ * Returns true if it was queued.
+ */
 function acceptRead(raft: Raft, message: Message): boolean {
   const read: PendingRead = {
     from: message.from === raft.id ? NO_NODE : message.from,
     context: message.entries[0]?.data ?? EMPTY_BYTES,
     index: raft.log.committed,
   };
-  // A leader that was removed but still leads is not the sole voter, so it needs confirmation.
+  // Check that the sole voter is this replica: a leader that was removed from the group still needs
+  // that voter's confirmation.
   const decidesAlone = raft.tracker.isSingleton() && raft.tracker.isVoter(raft.id);
   if (decidesAlone || raft.settings.readOnlyOption === "lease-based") {
     answer(raft, read);

@@ -32,8 +32,8 @@ export function becomeLeader(raft: Raft): void {
   const own = raft.tracker.memberProgress(raft.id);
   own.becomeReplicate();
   own.recentActive = true;
-  // The uncommitted entries may include a membership change, so accept no new change until all are
-  // applied.
+  // The uncommitted entries may include a membership change, so accept no new membership change
+  // until all existing entries are applied.
   raft.pendingConfIndex = raft.log.lastIndex();
   // Entries of older terms commit only together with an entry of this term, so append an empty
   // entry.
@@ -135,7 +135,8 @@ function appendEntries(raft: Raft, proposed: readonly ProposedEntry[]): boolean 
     return false;
   }
   log.append(entries);
-  // The leader counts itself only when its own disk has the entries.
+  // The leader counts toward the quorum only once the entries are on its disk, so it sends itself
+  // an acknowledgement that is held until then.
   const acknowledgement = createMessage("append-response", raft.id);
   acknowledgement.index = index;
   raft.send(acknowledgement);
@@ -183,8 +184,8 @@ function refusalOf(raft: Raft, change: ConfChange): string | undefined {
   if (!joint && change.operations.length === 0) {
     return "not in joint state; refusing empty conf change";
   }
-  // No unapplied change precedes this change, so it will apply to the current configuration. An
-  // invalid change must not be committed, because every replica would stop at it.
+  // Validate the change against the current configuration, which is the one that it will apply to,
+  // since no other change is pending. Committing an invalid change would stop every replica.
   const result = changeConfiguration(configuration, change);
   return result.ok ? undefined : result.reason;
 }
@@ -235,8 +236,8 @@ function stepAppendAccepted(raft: Raft, peer: Progress, index: number): void {
   } else if (peer.state === "replicate") {
     peer.inflights.freeUpTo(index);
   } else if (peer.match + 1 >= raft.log.firstIndex()) {
-    // The follower has caught up far enough to continue from the log, so resume replication. It
-    // does not matter which snapshot it installed.
+    // The follower needed a snapshot, but the log now has all entries that it lacks. Resume
+    // replication, whichever snapshot it installed.
     raft.logSink?.debug(
       `${hexId(raft.id)} recovered from needing snapshot, resumed sending replication messages ` +
         `to ${hexId(peer.id)} [${describeProgress(peer.status())}]`,
@@ -293,7 +294,8 @@ function stepSnapshotStatus(raft: Raft, peer: Progress, isFailure: boolean): voi
     `${hexId(raft.id)} snapshot ${isFailure ? "failed" : "succeeded"}, resumed sending ` +
       `replication messages to ${hexId(peer.id)} [${describeProgress(peer.status())}]`,
   );
-  // Wait for the snapshot's acknowledgement, or for a heartbeat response before retrying.
+  // Pause appends until the follower acknowledges the snapshot or, if sending it failed, responds
+  // to a heartbeat.
   peer.appendsPaused = true;
 }
 

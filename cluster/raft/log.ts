@@ -7,14 +7,17 @@ import type { MissingIndexReason, RaftStorage } from "./storage.ts";
 
 export interface RaftLogOptions {
   readonly storage: RaftStorage;
-  /** Encoded bytes that may be handed out for application and not yet be acknowledged. */
+  /**
+   * The most encoded bytes of committed entries that may be out for applying and not yet
+   * acknowledged.
+   */
   readonly applyingBytesMax: number;
   readonly logSink: RaftLogger | undefined;
 }
 
 /** The entries of one append message, with the position that they follow. */
 export interface AppendedEntries {
-  /** Index and term of the entry just before `entries`. */
+  /** Index of the entry just before `entries`. `previousTerm` is that entry's term. */
   readonly previousIndex: number;
   readonly previousTerm: number;
   readonly entries: readonly Entry[];
@@ -38,7 +41,7 @@ export class RaftLog {
   readonly storage: RaftStorage;
   readonly unstable: UnstableLog;
   committed: number;
-  /** Highest index handed out for application. */
+  /** The highest index that was handed to the state machine, which may not have applied it yet. */
   applying: number;
   applied: number;
   readonly applyingBytesMax: number;
@@ -146,7 +149,7 @@ export class RaftLog {
   findConflictByTerm(index: number, term: number): LogPosition {
     for (let at = index; at > 0; at -= 1) {
       const own = this.term(at);
-      // The term is not available, so this index might match.
+      // This entry's term is unknown, as after compaction, so the entry might match the other log.
       if (typeof own !== "number") return { index: at, term: 0 };
       if (own <= term) return { index: at, term: own };
     }
@@ -191,7 +194,10 @@ export class RaftLog {
     return this.#extend(stable, range.to, bytesMax);
   }
 
-  /** Index up to which entries may be handed out for application. */
+  /**
+   * Returns the highest index that may be applied: the commit index, capped at the last durable
+   * entry unless `allowUnstable`.
+   */
   maxAppliableIndex(allowUnstable: boolean): number {
     return allowUnstable ? this.committed : Math.min(this.committed, this.unstable.offset - 1);
   }
@@ -215,14 +221,17 @@ export class RaftLog {
     return entries;
   }
 
-  /** Records that entries were handed out for application. */
+  /**
+   * Records that these committed entries were handed to the state machine, and counts them against
+   * the byte limit.
+   */
   acceptApplying(entries: readonly Entry[], allowUnstable: boolean): void {
     const last = entries[entries.length - 1];
     if (last === undefined) return;
     assert(last.index <= this.committed, "only committed entries are applied");
     this.applying = last.index;
-    // Pause applying if these entries stop short of the appliable index: the next entry would have
-    // exceeded the byte limit.
+    // If committed entries remain after this batch, the byte limit has cut it short. Hand out no
+    // more until some are applied.
     if (this.applyingBytesMax === Number.POSITIVE_INFINITY) {
       this.#applyingPaused = last.index < this.maxAppliableIndex(allowUnstable);
       return;
@@ -271,8 +280,8 @@ export class RaftLog {
   }
 
   /**
-   * Returns the position of the first entry that is new or conflicts, or `entries.length` if the
-   * log has them all.
+   * Returns the position in `entries` of the first entry that this log lacks or has with another
+   * term, or `entries.length` if there is none.
    */
   #findConflict(entries: readonly Entry[]): number {
     const last = this.lastIndex();

@@ -36,7 +36,8 @@ export function isResponseType(type: MessageType): boolean {
 }
 
 /**
- * True for message types that assert the state of this replica's disk.
+ * True for responses that promise something about this replica's disk: append, vote and pre-vote
+ * responses.
  *
  * These messages may be sent only after their `Ready`, and every earlier `Ready`, is durable. All
  * other types may be sent while the disk write is still running.

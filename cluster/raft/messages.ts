@@ -52,8 +52,8 @@ export interface Message {
   readonly reject: boolean;
   readonly rejectHint: number;
   /**
-   * In a vote request, marks an election for a leadership transfer. In a heartbeat and its
-   * response, the count of reads to confirm.
+   * Extra data that depends on the message type. In a vote request, it marks a leadership transfer.
+   * In a heartbeat and its response, it counts the read requests that the heartbeat confirms.
    */
   readonly context: Uint8Array;
   /** Messages to deliver, in order, once a storage message has been carried out. */

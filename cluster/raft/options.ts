@@ -102,7 +102,7 @@ export function resolveRaftOptions(options: RaftOptions): RaftSettings {
     applied: options.applied ?? 0,
     asyncStorageWrites: options.asyncStorageWrites ?? false,
     appendBytesMax,
-    // Use at least one byte. That is the tightest limit: entries are then applied one at a time.
+    // Raise a limit of 0 to one byte, which makes committed entries apply one at a time.
     applyingBytesMax: Math.max(1, applyingBytesMax === 0 ? appendBytesMax : applyingBytesMax),
     uncommittedBytesMax: uncommittedBytesMax === 0 ? Infinity : uncommittedBytesMax,
     inflightAppendsMax: options.inflightAppendsMax ?? 256,

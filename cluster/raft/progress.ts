@@ -50,7 +50,10 @@ export class Progress {
   isLearner = false;
   /** True while appends are paused until the replica responds. */
   appendsPaused = false;
-  /** True if the replica has no membership yet, and accepts entries only after a snapshot. */
+  /**
+   * True if the follower does not know the group's membership yet, so it must get a snapshot before
+   * any entries.
+   */
   needsSnapshot = false;
   readonly inflights: Inflights;
 
@@ -97,8 +100,8 @@ export class Progress {
         this.next += count;
         this.inflights.add(this.next - 1, bytes);
       }
-      // When the in-flight window is full, pause until the follower responds. Only empty probes are
-      // sent meanwhile.
+      // When the in-flight window is full, send no more entries until the follower responds. Empty
+      // appends may still be sent.
       this.appendsPaused = this.inflights.isFull();
     } else if (count > 0) {
       this.appendsPaused = true;

@@ -12,9 +12,10 @@ export interface JointVoters {
 export type AckedIndexLookup = (id: number) => number | undefined;
 
 /**
- * Highest index that a majority of the voters has.
+ * Returns the highest index that a majority of the voters has acknowledged.
  *
- * `Infinity` without voters: an empty half of a joint configuration imposes no limit.
+ * Without voters it returns `Infinity`, so that an empty set of outgoing voters does not limit the
+ * commit index.
  */
 export function majorityCommittedIndex(voters: readonly number[], acked: AckedIndexLookup): number {
   switch (voters.length) {
@@ -61,7 +62,10 @@ export function majorityVoteResult(
   return granted + missing >= needed ? "pending" : "lost";
 }
 
-/** Counts votes of both halves: won when both are won, lost when either is lost. */
+/**
+ * Tallies an election in a joint configuration. It is won if both the old and the new voters grant
+ * it, and lost if either set refuses.
+ */
 export function jointVoteResult(
   voters: JointVoters,
   votes: ReadonlyMap<number, boolean>,

@@ -59,8 +59,8 @@ export class RawNode {
   /** True between `ready()` and `advance()`. */
   #isAwaitingAdvance = false;
   /**
-   * Messages to this replica that `advance()` delivers, before it reports `#appliedEntries` as
-   * applied.
+   * Messages that this replica has addressed to itself, such as its own vote. `advance()` delivers
+   * them before it marks entries as applied.
    */
   #ownMessages: Message[] = [];
   #appliedEntries: readonly Entry[] = NO_ENTRIES;

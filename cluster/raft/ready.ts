@@ -69,9 +69,8 @@ export function needsStorageAppend(raft: Raft, write: StorageWrite): boolean {
 /**
  * True if the Raft core needs an acknowledgement when this write is durable.
  *
- * This includes writes without entries while older entries are still being written. If the term has
- * changed, the acknowledgement of the older entries will be ignored, and this acknowledgement
- * replaces it.
+ * Even a write without entries needs one while older entries are not yet durable. After a change of
+ * term, the core ignores the acknowledgement of those entries, and relies on this one instead.
  */
 export function needsStorageResponse(raft: Raft, write: StorageWrite): boolean {
   return raft.log.unstable.entries.length > 0 || write.snapshot !== undefined;
@@ -100,7 +99,8 @@ export function createStorageAppend(raft: Raft, write: StorageWrite): Message {
 export function createStorageResponse(raft: Raft, snapshot: Snapshot | undefined): MessageDraft {
   const message = createMessage("storage-append-response", raft.id);
   message.from = APPEND_THREAD;
-  // The acknowledgement of the entries is ignored if the term has changed by the time it arrives.
+  // Record the current term, so that the core can ignore this acknowledgement of entries if the
+  // term changes before it arrives.
   message.term = raft.term;
   if (raft.log.unstable.entries.length > 0) {
     message.index = raft.log.lastIndex();

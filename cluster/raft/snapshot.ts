@@ -2,12 +2,12 @@ import { isSameSet } from "#base/same-set";
 
 /** Membership of a group as it is stored in snapshots and beside the applied index. */
 export interface ConfState {
-  /** Voters of the incoming half, or all voters when not joint. */
+  /** The voters. During joint consensus, these are the voters of the new configuration. */
   readonly voters: readonly number[];
   readonly learners: readonly number[];
-  /** Voters of the outgoing half; empty unless the configuration is joint. */
+  /** The voters of the old configuration during joint consensus. Otherwise empty. */
   readonly votersOutgoing: readonly number[];
-  /** Voters of the outgoing half that become learners when the joint state is left. */
+  /** Voters of the old (outgoing) configuration that become learners when joint consensus ends. */
   readonly learnersNext: readonly number[];
   /** True if the leader leaves the joint state by itself. */
   readonly autoLeave: boolean;

@@ -98,17 +98,17 @@ function stepLowerTerm(raft: Raft, message: Message): void {
   const { type, term, from } = message;
   const { checkQuorum, preVote } = raft.settings;
   if ((checkQuorum || preVote) && (type === "heartbeat" || type === "append")) {
-    // This replica may be stuck at a higher term, with its vote requests ignored because the other
-    // replicas still follow the leader. This response moves the leader to the higher term, so that
-    // the replica can rejoin.
+    // A leader of a lower term has sent this message. Respond, which moves that leader to this
+    // replica's term. Otherwise this replica could never rejoin, since the leader's followers
+    // ignore its vote requests.
     raft.send(createMessage("append-response", from));
   } else if (type === "pre-vote") {
     rejectOutdatedPreVote(raft, message);
   } else if (type === "storage-append-response") {
     if (message.index !== 0) {
-      // Ignore an acknowledgement from an older term: its entries may since have been overwritten
-      // and appended again, with the overwrite still to reach the disk. A later response will mark
-      // them as stable.
+      // Ignore a storage acknowledgement from an older term. Its entries may have been overwritten
+      // and appended again since, by writes that are not durable yet. A later acknowledgement will
+      // mark them as stable.
       raft.logSink?.info(
         `${hexId(raft.id)} [term: ${raft.term}] ignored entry appends from a ` +
           `${describeMessageType(type)} message with lower term [term: ${term}]`,
@@ -141,8 +141,9 @@ function appliedTo(raft: Raft, index: number, size: number): void {
   const { configuration } = raft.tracker;
   if (!configuration.autoLeave || raft.role !== "leader") return;
   if (applied < raft.pendingConfIndex) return;
-  // Propose to leave the joint configuration. That is dropped only during a leadership transfer;
-  // then either the new leader proposes it, or the next applied entry triggers a retry here.
+  // Propose to leave the joint configuration. The proposal is dropped only during a leadership
+  // transfer. Then either the new leader proposes it, or this leader retries when it applies the
+  // next entry.
   const outcome = proposeEntries(raft, [
     { type: confChangeEntryType(LEAVE_JOINT), data: encodeConfChange(LEAVE_JOINT) },
   ]);
@@ -171,8 +172,8 @@ function tickLeader(raft: Raft): void {
   if (raft.electionElapsed >= electionTicks) {
     raft.electionElapsed = 0;
     if (checkQuorum) step(raft, localMessage("check-quorum", raft.id));
-    // Abort any transfer after one election timeout. The quorum check may also have ended the
-    // leadership.
+    // Abort a leadership transfer that has not finished within an election timeout. Then stop if
+    // the quorum check has made this leader step down.
     raft.transferTarget = NO_NODE;
     if ((raft.role as string) !== "leader") return;
   }
@@ -183,7 +184,10 @@ function tickLeader(raft: Raft): void {
   if (busyProposals > 0) tickCommit(raft);
 }
 
-/** Updates `isBusy`, and sends the commit index to the followers for which it was delayed. */
+/**
+ * Runs at each leader tick: notes whether the leader is busy with proposals, and sends the commit
+ * index to followers that have not been sent it yet.
+ */
 function tickCommit(raft: Raft): void {
   raft.isBusy = raft.proposalsInTick >= raft.settings.busyProposals;
   raft.proposalsInTick = 0;

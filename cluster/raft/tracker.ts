@@ -73,7 +73,10 @@ export class ProgressTracker {
     return incoming.length === 1 && !isJoint(this.#configuration);
   }
 
-  /** True if the member votes in either half of a joint configuration. */
+  /**
+   * True if the member is a voter. During joint consensus, voters of both the old and the new
+   * configuration count.
+   */
   isVoter(id: number): boolean {
     const { incoming, outgoing } = this.#configuration.voters;
     return incoming.includes(id) || outgoing.includes(id);
@@ -130,7 +133,8 @@ export class ProgressTracker {
   #createProgress(id: number, lastIndex: number): Progress {
     assert(id > 0, "a member has an id");
     const progress = new Progress(id, Math.max(lastIndex, 1), this.#limits);
-    // Start as active, or the next quorum check could fail before the new member can respond.
+    // Mark a new member as recently active, or the next quorum check could fail before it can
+    // respond.
     progress.recentActive = true;
     return progress;
   }

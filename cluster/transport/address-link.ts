@@ -9,7 +9,10 @@ import { unreachableError } from "./peer-dialer.ts";
 
 /** Time after which an unused connection by address is closed. */
 const IDLE_MS = 5000;
-/** The maximum number of open connections by address. Calls to further addresses are refused. */
+/**
+ * The most open connections to nodes that are known only by their address. Calls to further
+ * addresses are refused.
+ */
 const LINKS_MAX = 64;
 
 /** Connections to nodes of which only the address is known. */

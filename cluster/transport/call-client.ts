@@ -12,7 +12,7 @@ export interface CallLimits {
 }
 
 export interface CallClientOptions {
-  /** The node's name in error messages. */
+  /** The name by which error messages refer to the called node. */
   readonly node: string;
   readonly scheduler: Scheduler;
   readonly defer: (run: () => void) => void;
@@ -27,8 +27,8 @@ export class CallClient {
 
   constructor(options: CallClientOptions) {
     this.#options = options;
-    // The queue is ordered, because the notice that a request is abandoned must not overtake the
-    // request.
+    // Do not let frames overtake each other in this queue, since the cancellation of a request must
+    // not arrive before the request.
     this.#queue = new FrameQueue({ bytesMax: Number.POSITIVE_INFINITY, defer: options.defer });
     this.#pending = new PendingCalls(options.scheduler, (id) => {
       writeCallAbandoned(this.#queue.writer, id);

@@ -29,7 +29,10 @@ const NAMES: Readonly<Record<AllowedCallers, string>> = {
   tools: "a tool",
 };
 
-/** Derives the caller from the identity that it claims in its greeting. */
+/**
+ * Classifies a caller as cluster member, joining node or tool, by the identity that it claims in
+ * its handshake.
+ */
 export function callerOf(identity: NodeIdentity): Caller {
   const { nodeId, clusterName } = identity;
   if (isClusterMember(identity)) return { nodeId, kind: "members" };

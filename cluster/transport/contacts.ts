@@ -1,4 +1,6 @@
-/** A node, as `chooseMonitoredPeers` sees it. */
+/**
+ * A node's id, machine and liveness, from which `chooseMonitoredPeers` picks the peers to monitor.
+ */
 export interface PeerMachineInfo {
   readonly nodeId: number;
   /** The name of the node's machine, or `undefined` if the node is alone on its machine. */
@@ -51,8 +53,8 @@ export function chooseMonitoredPeers(
   if (closeNodes === undefined) return { linked, watched: linked };
   if (representatives.size === 1) return { linked, watched: closeNodes };
   if (!isRepresentative || neighbours.length > 0) return { linked, watched: new Set(regulars) };
-  // A node that is alone on its machine pings only the machines that it shares Raft groups with,
-  // each through that machine's representative node.
+  // This node is alone on its machine. It pings one representative node on each machine with which
+  // it shares a Raft group.
   const close = peers.filter(({ nodeId }) => closeNodes.has(nodeId));
   return { linked, watched: new Set(close.map(representativeOf)) };
 }

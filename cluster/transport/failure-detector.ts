@@ -1,15 +1,18 @@
 /**
- * The timeout for a peer's echo of this node's timestamps, as a multiple of the silence timeout. It
- * is longer because an echo waits in queues on both sides.
+ * A peer must echo this node's pings within this multiple of the silence timeout. Echoes get more
+ * time than other messages, because they wait in queues on both nodes.
  */
 const ECHO_FACTOR = 2;
-/** The maximum factor by which the silence timeout is extended. */
+/** The timeout after which a silent peer counts as down is extended by at most this factor. */
 const TIMEOUT_FACTOR_MAX = 8;
 /**
  * The silence timeout is multiplied by at least this factor while the peer is expected to be slow.
  */
 const DELAYED_TIMEOUT_FACTOR = 3;
-/** The timeout factor is halved after this long without a false alarm. */
+/**
+ * A timeout that was extended after false alarms (slow peers declared down) is halved after this
+ * long without another.
+ */
 const CALM_MS = 60_000;
 /**
  * After this fraction of the timeout the peer is suspected, and other nodes should watch it too.
@@ -46,7 +49,10 @@ export class FailureDetector {
     this.#echoedAtMs = nowMs;
   }
 
-  /** Uses the longest timeout for any silence that begins before `untilMs`. */
+  /**
+   * Until `untilMs`, gives a peer that falls silent the longest possible timeout before it counts
+   * as down.
+   */
   beLenient(untilMs: number): void {
     this.#lenientUntilMs = untilMs;
   }
@@ -99,8 +105,8 @@ export class FailureDetector {
   }
 
   /**
-   * Returns the start time to assume for a peer's silence once other nodes suspect it: its last
-   * message, but at most half the base timeout ago.
+   * Returns the time from which to measure a peer's silence once other nodes suspect that it is
+   * down. That is the time of its last message, but at most half the base timeout ago.
    */
   doubtedSinceMs(nowMs: number): number {
     return Math.max(this.#heardAtMs, nowMs - this.#silenceMs * DOUBT_SHARE);

@@ -44,11 +44,13 @@ export class FrameQueue {
   readonly #options: FrameQueueOptions;
   #sink: FrameSink | undefined;
   #sealed: SealedBatch[] = [];
-  /** Large frames that smaller frames may overtake. */
+  /**
+   * Large frames that wait in a separate queue, so that smaller frames can be sent ahead of them.
+   */
   #passed: SealedBatch[] = [];
   /**
-   * True if the next message must be the oldest large frame, because small frames have just
-   * overtaken it.
+   * True if small frames have just overtaken a large frame. The large frame is then sent next, so
+   * that it is not starved.
    */
   #isPassedDue = false;
   /** Urgent frames, which are sent with the next message. */
@@ -167,9 +169,9 @@ export class FrameQueue {
   }
 
   /**
-   * Appends the urgent frames to a batch, because a busy node may send only one message per event
-   * loop turn. They go last, since the batch may hold earlier urgent frames that were queued
-   * normally.
+   * Returns the batch with the waiting urgent frames appended, since a busy node may send only one
+   * message per event loop turn. Appending keeps them in order behind any earlier urgent frames in
+   * the batch.
    */
   #withUrgent(batch: Uint8Array): Uint8Array {
     if (this.#urgent.length === 0) return batch;
@@ -207,7 +209,10 @@ export class FrameQueue {
     this.#sealedBytes = 0;
   }
 
-  /** Moves the last frame into a separate message. The frames before it stay in the open batch. */
+  /**
+   * Moves the large frame that was just written into a message of its own, which small frames may
+   * overtake. The earlier frames stay in the current batch.
+   */
   #setAside(frameBytes: number, frameCount: number): void {
     const start = this.#openBytes;
     const bytes = this.#writer.detach(BUFFER_BYTES_MAX);

@@ -34,8 +34,8 @@ const LATE_MS = 100;
  */
 const PAUSE_WARNING_MS = 1_000;
 /**
- * A node that is busy for at least this fraction of the time may soon offload calls, so it needs
- * its peers' load.
+ * A node that is busy for at least this fraction of the time needs to know its peers' load, since
+ * it may soon offload calls to them.
  */
 const BUSY_SHARE_MIN = 0.4;
 /**
@@ -367,7 +367,7 @@ export class GrpcNodeTransport implements NodeTransport {
   }
 
   /**
-   * Moves the next tick forward to at most one ping interval from now, because a peer needs regular
+   * Reschedules the timer to fire within one ping interval, because an idle peer needs regular
    * pings again.
    */
   #hurryTick(): void {
@@ -392,7 +392,8 @@ export class GrpcNodeTransport implements NodeTransport {
     for (const listener of [...this.#listeners]) listener(change);
     if (this.#isClosed || (cause !== "silent" && cause !== "refused")) return;
     this.#gossip({ nodeId, kind: "lost", isOwn: true });
-    // The lost node may have represented its machine, so soon choose again which peers to monitor.
+    // This node may have monitored a whole machine through the lost node. The next tick chooses
+    // again which peers to monitor, so run it soon.
     this.#hurryTick();
   }
 

@@ -119,9 +119,9 @@ const DIAL_OPTIONS = {
   // Each stream gets a separate connection, and the dialing node handles retries itself.
   "grpc.use_local_subchannel_pool": 1,
   "grpc.enable_retries": 0,
-  // Without a retry buffer, a write's callback runs when the write has completed rather than
-  // immediately. Frames queued in the meantime then form one message, instead of many that grpc-js
-  // would send one per event loop turn.
+  // Disable the retry buffer, with which a write's callback would run before the write completes.
+  // Frames then accumulate during a write and form one message. Otherwise grpc-js would send many
+  // small messages, one per event loop turn.
   "grpc.per_rpc_retry_buffer_size": 0,
   "grpc.enable_http_proxy": 0,
   "grpc.service_config_disable_resolution": 1,
@@ -249,8 +249,8 @@ export class GrpcAcceptor {
         "bidi",
       );
     }
-    // Register the method as a stream, because grpc-js would read the request of a unary call
-    // before any check.
+    // Register this unary method as a stream, so that the caller can be checked before grpc-js
+    // reads the request.
     const provision = (call: ServerCall) => this.#provision(call, inbound);
     this.#server.register(PROVISION_PATH, provision, asBuffer, same, "bidi");
     this.#injector = this.#server.createConnectionInjector(grpc.ServerCredentials.createInsecure());

@@ -1,9 +1,15 @@
 import type { NodeTransportSettings } from "./node-transport.ts";
 import { REQUESTED_PING_RATES } from "./raft-codec.ts";
 
-/** A node stops needing regular pings after this many ping intervals without a call of `need`. */
+/**
+ * A node stops requesting regular pings from a peer once it has not needed them (see `need`) for
+ * this many ping intervals.
+ */
 const CALM_PINGS = 10;
-/** On an idle link, a ping counts as missed if it is late by this fraction of `restPingMs`. */
+/**
+ * On an idle link, the peer's ping counts as missed if it is late by this fraction of the idle ping
+ * interval (`restPingMs`).
+ */
 const LATE_SHARE_MAX = 0.25;
 
 /**
@@ -49,9 +55,9 @@ export class IdlePingNegotiation {
   }
 
   /**
-   * True if a received ping should be answered although the link is idle. If the peer still pings
-   * regularly, the reply tells it again that this node needs no regular pings. Otherwise the reply
-   * saves the peer from pinging again soon.
+   * True if this node should reply to a ping on an idle link, which it does at most once per ping
+   * interval. The reply reminds the peer that this node needs no regular pings, and saves the peer
+   * from pinging again soon.
    */
   isAnswerDue(nowMs: number): boolean {
     return this.isResting && nowMs - this.#pingedAtMs >= this.#settings.pingMs;
@@ -70,8 +76,8 @@ export class IdlePingNegotiation {
   tell(nowMs: number): number {
     this.#pingedAtMs = nowMs;
     const isOwnSideIdle = !this.isNeeded(nowMs);
-    // When this node resumes regular pings, discard the peer's earlier statement that it needs
-    // none, since the peer may be silent by now.
+    // When this node resumes regular pings, forget that the peer had declared itself idle, since
+    // the peer may have failed since then.
     const isWaking = this.isResting && !isOwnSideIdle;
     this.#change(isOwnSideIdle, this.#isPeerIdle && !isWaking);
     return isOwnSideIdle ? REQUESTED_PING_RATES.rest : REQUESTED_PING_RATES.pings;

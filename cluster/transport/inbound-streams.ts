@@ -36,8 +36,8 @@ export interface InboundStreamsOptions {
 }
 
 /**
- * The operation that the audit log records for each kind of node stream. An RPC stream gets a
- * generic operation, because only its later calls name a service.
+ * Maps each kind of stream between nodes to the operation that the audit log records for it. An RPC
+ * stream gets the generic operation `connect`, since its services are not known when it opens.
  */
 const OPERATIONS: Readonly<Record<LinkPurpose, Operation>> = {
   ...NODE_STREAM_OPERATIONS,

@@ -21,7 +21,10 @@ export interface SharedLinkDependencies
   grpc(): Promise<GrpcModule>;
   deliver(group: number, message: Message, fromNode: number): void;
   peerChanged(change: PeerChange): void;
-  /** Moves the next tick forward to the regular ping interval, because a peer needs pings again. */
+  /**
+   * Makes the transport's timer fire within one ping interval, because an idle peer needs regular
+   * pings again.
+   */
   hurryTick(): void;
   /** Gossips that a node is silent or down, whether this node or a peer has noticed it. */
   spread(report: PeerFailureReport): void;

@@ -3,8 +3,8 @@ import type { Duplex } from "node:stream";
 import type { Operation } from "#base/operation";
 
 /**
- * The caller's identity as its certificate proves it: a node or an operator's tool. Otherwise the
- * reason for refusing the caller, worded to follow "Node … refuses this caller: ".
+ * The result of checking a caller's certificate: the caller is a node, is an operator's tool, or is
+ * refused. A refusal's text completes the message "Node … refuses this caller: ".
  */
 export type ConnectionTrust = "node" | "tool" | { readonly refusal: string };
 

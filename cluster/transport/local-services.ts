@@ -27,8 +27,8 @@ export class LocalServices {
   readonly #security: Pick<LinkSecurity, "refusalOf"> | undefined;
 
   /**
-   * Takes `security` here so that roles are enforced from the first call on. The auditor
-   * (`witness`) is set later, when the audit log is open.
+   * Takes `security` as a parameter, so that roles are enforced from the first call on. The audit
+   * hook (`witness`) is set later, once the audit log is open.
    */
   constructor(security?: Pick<LinkSecurity, "refusalOf">) {
     this.#security = security;

@@ -8,9 +8,9 @@ export interface IncomingCall {
    */
   onAbandoned(callback: () => void): void;
   /**
-   * Registers a backpressure hook, for handlers that can produce less. `hold` is called with the
-   * response's size if the response has to wait for capacity, and the function that it returns is
-   * called when the wait ends. Absent if responses never wait.
+   * Registers a backpressure hook, with which a handler can slow down. If the response has to wait
+   * for capacity, `hold` is called with its size, and the function that `hold` returns is called
+   * when the wait ends. Absent if responses never wait.
    */
   whileWaiting?(hold: (bytes: number) => () => void): void;
 }

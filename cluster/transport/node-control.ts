@@ -35,8 +35,8 @@ interface Request {
   readonly provider: string | undefined;
   readonly ofLogs: Replication | undefined;
   /**
-   * Protobuf sends a repeated number either packed or as separate values, so field 7 is read both
-   * ways.
+   * The numbers of the features to disable (protobuf field 7), in packed encoding.
+   * `disabledFeature` reads the same field if it is sent unpacked.
    */
   readonly disabledFeatures: Uint8Array | undefined;
   readonly disabledFeature: number | undefined;
@@ -91,8 +91,8 @@ export async function handleProvisionCluster(
   const ofPartitions = copiesOf(request.ofPartitions);
   let copies = copiesOf(request.ofLogs);
   if (ofPartitions !== undefined) {
-    // Restate configures replication separately for partitions and logs, and the first never lowers
-    // the second. Stet has one setting, so use the larger value.
+    // Restate has separate replication settings for partitions and for logs. Stet has one, so use
+    // the larger value: the partition setting must not lower the replication of the log.
     const ofLogs = copies ?? (await ask({ isDryRun: true }));
     copies = copyCountsOf({
       nodeCopies: Math.max(ofLogs.nodeCopies, ofPartitions.nodeCopies),

@@ -3,9 +3,9 @@ export interface PeerAddress {
   /** `host:port`, optionally prefixed with `http://`. */
   readonly address: string;
   /**
-   * The lowest generation (restart counter) that is accepted for the node, or 0 if unknown. If it
-   * is 0, `address` replaces the address that the peer itself announced only while the peer is
-   * down.
+   * The lowest generation (restart counter) that is accepted for the node, or 0 if unknown. With 0,
+   * an address that the peer has announced itself takes precedence over `address`, unless the peer
+   * is down.
    */
   readonly generation: number;
   /**

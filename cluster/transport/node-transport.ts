@@ -71,8 +71,9 @@ export interface NodeTransportOptions {
    */
   closeNodes?(): ReadonlySet<number> | undefined;
   /**
-   * Can refuse a node that greets as a member of this cluster, by returning an error. Otherwise
-   * even a node that no `setPeer` has named is admitted, because it may have just joined.
+   * Checks a connecting node that claims to be a member of this cluster, and returns an error to
+   * refuse it. Otherwise the node is admitted even if it is not a known peer, because it may have
+   * just joined.
    */
   admit?(identity: NodeIdentity): ClusterError | undefined;
   /**

@@ -28,8 +28,8 @@ const DELAY_MS_MIN = 50;
 const DELAY_MS_MAX = 1000;
 const DELAY_GROWTH = 1.5;
 /**
- * The streams are opened in this order, one at a time, so that a failed attempt costs only one
- * connection.
+ * The streams to open to a peer, in order. They are opened one at a time, so that a failed attempt
+ * costs only one connection.
  */
 const PURPOSES: readonly LinkPurpose[] = ["raft", "calls"];
 

@@ -28,15 +28,15 @@ const SLOW_MS_MAX = 2_500;
  * Raft messages that carry log entries are dropped while this many bytes are queued for the peer.
  */
 const CROWDED_BYTES = 8 * 1024 * 1024;
-/** A call pending for less than this fraction of the ping interval does not trigger pings. */
+/** On an idle link, pings resume once a call has waited this fraction of the ping interval. */
 const PROMPT_SHARE = 0.5;
 /** Nodes that start together on one machine may starve each other of CPU for this long. */
 const CROWDED_START_MS = 10_000;
 /** After a long pause, a node needs up to this long to work off its backlog and connect again. */
 const THAW_MS = 10_000;
 /**
- * A peer that reports at least `busyShare` within `withinMs` of coming back up is catching up on
- * its backlog, so its pings may be late.
+ * A peer counts as catching up on a backlog, so that its pings may be late, if it is busy for at
+ * least `busyShare` of the time within `withinMs` of coming back up.
  */
 const CATCHING_UP = { busyShare: 0.9, withinMs: 60_000 };
 
@@ -77,8 +77,8 @@ export class Peer {
   readonly #detector: FailureDetector;
   readonly #rest: IdlePingNegotiation;
   /**
-   * The time from which the failure detector measures the peer's silence, if the idle link resumes
-   * regular pings before the next tick.
+   * On an idle link, the time since which this node has expected to hear from the peer, as after a
+   * call. If regular pings resume, the peer's silence is measured from this time.
    */
   #awaitedSinceMs: number | undefined;
   readonly #raft: FrameQueue;
@@ -103,7 +103,7 @@ export class Peer {
   #usedAtMs = 0;
   #machine: string | undefined;
   readonly #gossipThrottle = new GossipThrottle();
-  /** The time when the peer went down for silence. A restart or another cause clears it. */
+  /** When the peer was declared down for silence. Cleared by a restart or another failure. */
   #silencedAtMs: number | undefined;
   #returnedAtMs = Number.NEGATIVE_INFINITY;
   #generation: number;
@@ -188,8 +188,8 @@ export class Peer {
   /**
    * Updates the peer's address, generation and machine.
    *
-   * An address without a generation replaces the address from the peer's own greeting only if the
-   * peer is down.
+   * If `generation` is 0 (unknown), the address that the peer has announced itself is kept, unless
+   * the peer is down.
    */
   update({ address, generation, machine }: PeerAddress): void {
     if (machine !== undefined && machine !== this.#machine) {
@@ -254,7 +254,7 @@ export class Peer {
     this.#lastPing = undefined;
     this.#resetRest();
     this.#detector.hear(this.#nowMs());
-    // A peer that can connect to this node is probably reachable too.
+    // The peer has connected to this node, so it is probably reachable too. Dial it now.
     this.start();
     this.#checkUp();
   }
@@ -316,7 +316,7 @@ export class Peer {
     const bytesRead = this.#inboundRaft?.bytesRead() ?? 0;
     if (bytesRead > this.#bytesRead) this.#detector.restart(nowMs);
     this.#bytesRead = bytesRead;
-    // While a large message is sent, returning flow control updates show that the peer reads.
+    // A large message delays ping echoes, so count the peer's flow control updates as echoes.
     const bytesReturned = this.#outboundRaft?.bytesRead ?? 0;
     if (bytesReturned > this.#bytesReturned) this.#detector.echo(nowMs);
     this.#bytesReturned = bytesReturned;
@@ -350,8 +350,8 @@ export class Peer {
   }
 
   /**
-   * Gossips to the peer that another node seems to have failed. On an idle link, only silence that
-   * this node has observed itself is reported, since the peer would otherwise miss it.
+   * Tells the peer that another node seems to have failed. An idle link carries only reports of
+   * nodes that this node has itself found silent, since the peer would otherwise miss those.
    */
   tell(report: PeerFailureReport): void {
     const isMissed = report.isOwn && report.kind === "silent";
@@ -369,8 +369,8 @@ export class Peer {
   }
 
   /**
-   * Handles gossip that the peer is down. If the peer has no connection because it is unused, marks
-   * it down and dials it. Otherwise this node relies on its own failure detector.
+   * Handles another node's report that the peer is down. An unused peer, which has no connection,
+   * is marked down and dialed. For any other peer, this node relies on its own failure detector.
    */
   doubt(): void {
     if (!this.#isUnused) return;
@@ -480,7 +480,7 @@ export class Peer {
     this.#dialer.reset();
     this.#closeInbound();
     this.#raft.clear();
-    // Fail the calls that wait for a connection. Other calls have failed with their connection.
+    // Fail the calls that wait for a connection. Sent calls failed when their connection ended.
     this.#calls.fail(() => this.#unreachable(`it is down (${cause})`));
     this.#silencedAtMs = cause === "silent" ? this.#nowMs() : undefined;
     this.#change("down", cause);
@@ -542,7 +542,7 @@ export class Peer {
     const wasResting = this.#rest.isResting;
     this.#rest.hear(need);
     if (this.#isUnused && need !== REQUESTED_PING_RATES.rest) this.start();
-    // A peer that resumes regular pings has started its failure timeout for this node, so reply
+    // If the peer has just resumed regular pings, it is now timing this node's silence, so reply
     // immediately.
     const isAwaited = wasResting && !this.#rest.isResting;
     const isAnswered = isAwaited || this.#rest.isAnswerDue(nowMs);
@@ -557,8 +557,8 @@ export class Peer {
   }
 
   /**
-   * Restarts the failure detector when regular pings resume. Silence counts from now, or from when
-   * a call began to wait or other nodes began to suspect the peer.
+   * Restarts the failure detector when an idle link resumes regular pings. The peer's silence is
+   * measured from when this node began to expect a message from it, or else from now.
    */
   #restEnded(): void {
     this.#detector.restart(this.#awaitedSinceMs ?? this.#nowMs());
@@ -583,7 +583,7 @@ export class Peer {
     this.#rest.reset();
   }
 
-  /** Extends the timeout for a peer on this machine, since starting nodes compete for CPU. */
+  /** Extends the failure timeout of a peer on this machine, as starting nodes compete for CPU. */
   #expectCrowd(): void {
     const isNeighbour = this.#machine !== undefined && this.#machine === this.#environment.machine;
     if (isNeighbour) this.#detector.beLenient(this.#nowMs() + CROWDED_START_MS);

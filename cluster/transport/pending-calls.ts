@@ -6,7 +6,7 @@ import type { NodeCallOptions } from "./node-calls.ts";
 /** The service and node of a call, for error messages. */
 export interface CallTarget {
   readonly service: string;
-  /** The node's name in error messages. */
+  /** The name by which error messages refer to the called node. */
   readonly node: string;
 }
 

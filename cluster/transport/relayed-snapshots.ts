@@ -44,8 +44,8 @@ export async function sendRelayedSnapshot(
       }
     }
   } catch (error) {
-    // Notify the receiver of the failure. This has no effect if it has already aborted the
-    // snapshot.
+    // Tell the receiver that the transfer has failed. That has no effect if the receiver has
+    // already aborted it.
     await send({ kind: "failed", error: error as Error }, IDLE_MS).catch(() => undefined);
     throw error;
   }

@@ -10,8 +10,8 @@ import type { SnapshotHandler } from "./snapshot-transport.ts";
 /** The stream is paused while this many chunks wait for the handler. */
 const WAITING_CHUNKS_MAX = 4;
 /**
- * The number of keep-alive (`working`) frames that are sent per idle timeout while the snapshot
- * handler runs.
+ * While the snapshot handler runs, the receiver sends this many keep-alive frames per idle timeout,
+ * so that the sender does not give up.
  */
 const WORKING_PER_IDLE_TIME = 4;
 

@@ -65,7 +65,10 @@ export interface CommonCommandOptions extends TargetFlags {
   readonly tableStyle?: string;
   readonly verbose?: number;
   readonly quiet?: number;
-  /** True requests JSON output. Some commands use `--json <text>` for their input instead. */
+  /**
+   * True for a bare `--json`, which requests JSON output. A string for commands that take their
+   * input as `--json <text>`.
+   */
   readonly json?: true | string;
   readonly yes?: true;
   readonly dryRun?: true;

@@ -21,8 +21,8 @@ export interface ServerArguments {
   readonly dumpConfiguration: boolean;
   readonly production: boolean;
   /**
-   * IDs of lost nodes. As a last resort, this node continues without them as the only replica of
-   * the metadata.
+   * IDs of nodes that are lost for good, for a last-resort recovery: this node then continues as
+   * the only replica of the cluster's metadata.
    */
   readonly lostNodes: readonly number[];
   /**
@@ -173,7 +173,8 @@ function toRequest(given: Readonly<Record<string, unknown>>): ServerArguments {
   const flags: Record<string, string | boolean | readonly string[]> = {};
   for (const { syntax, alias, key } of SERVER_FLAGS) {
     const value = given[attributeOf(syntax)] ?? (alias && given[attributeOf(alias)]);
-    // Commander passes the value as typed: a string, `true`, or an array of strings.
+    // The cast is safe: Commander passes a flag's value as a string, `true`, or an array of
+    // strings.
     if (value !== undefined) flags[key] = splitCommas(value as string | boolean | string[]);
   }
   const configFile = given["configFile"];

@@ -9,7 +9,10 @@ export interface InputLimit {
   readonly advice: string;
 }
 
-/** Larger than any request or message that a node accepts. */
+/**
+ * The default size limit for an input file. It is larger than any request or message that a node
+ * accepts.
+ */
 const FILE_BYTES_MAX = 128 * 1024 * 1024;
 const ANY_FILE: InputLimit = {
   mibMax: FILE_BYTES_MAX / MIB,

@@ -38,7 +38,7 @@ export async function announceReleaseChange(
   // Include the time in the name, since a restored cluster may make a different change at the same
   // index of the release's history.
   const name = `${releaseNameOf(release)}/${index}@${change.atMs}`;
-  // An operator's change already has the audit entry of its request.
+  // Audit only automatic changes, since an operator's request is audited already.
   if (change.by === "stet" && parts.audit.log.isOn) await record(parts, release, change, name);
   if (change.state === "promoted" || change.state === "rolled-back")
     await sendEvents(parts, release, change, name);

@@ -42,7 +42,9 @@ export interface NodeParts extends NodeOptionsWithCaches {
  * the ports and the features opened after it use.
  */
 export interface Feature {
-  /** The services that the feature's admin routes have declared with `createRouteBuilder`. */
+  /**
+   * The dependencies that the feature's admin routes need, as declared with `createRouteBuilder`.
+   */
   readonly routeServices?: object;
   /** The inspectors, by name: queries that the leaders of partitions answer for this feature. */
   readonly inspectors?: Readonly<Record<string, Inspector>>;

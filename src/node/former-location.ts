@@ -21,8 +21,8 @@ type DataLocation = StetConfiguration["node"];
 /** The configuration with which a node opens its data. */
 export interface LocatedConfiguration extends LoadedConfiguration {
   /**
-   * Set if the node keeps using the data location of an older package: describes how the settings
-   * in use differ from the user's.
+   * Describes how the settings in use differ from the user's. Set only if the node keeps its data
+   * where an older image or Helm chart put it.
    */
   readonly former?: string;
 }
@@ -60,7 +60,7 @@ function candidatesOf(sources: ConfigurationSources): readonly DataLocation[] {
     try {
       return [loadConfiguration({ ...sources, formerRank }).configuration.node];
     } catch (error) {
-      // No node can have started with an invalid configuration.
+      // Skip an invalid configuration: no node can have started with it, so it has no data.
       if (error instanceof ConfigurationError) return [];
       throw error;
     }

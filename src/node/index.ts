@@ -1,8 +1,8 @@
 /**
  * Exports `startNode`, and `systemWorld`: the real clocks, disks and network for a node.
  *
- * Load both with one dynamic import of this file. In the bundle, code that two dynamic imports
- * share becomes a separate file, and calls between files cost more.
+ * Load both with one dynamic import of this file. With two imports, the bundler would move their
+ * shared code into a separate file, and calls between files are slower.
  */
 export { type RunningNode, startNode } from "./node.ts";
 export { systemWorld } from "./system-world.ts";

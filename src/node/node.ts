@@ -77,19 +77,20 @@ export interface RunningNode {
 /** A stopping node keeps serving for this long, so that clients can move to another node. */
 const SHUTDOWN_DELAY_MS = 1_000;
 /**
- * The shutdown delay behind a load balancer. Most probe every 2 s, and act on the third failure.
+ * The shutdown delay behind a load balancer. Most load balancers probe every 2 s, and stop sending
+ * traffic after the third failed probe.
  */
 const WATCHED_DELAY_MS = 7_000;
 
 /**
- * The longest wait for leaders. Elections take about a second, so a partition that has none by then
- * may not get one.
+ * The longest time that a starting node waits for partition leaders before it opens the ingress.
+ * Elections take about a second, so waiting longer is unlikely to help.
  */
 const LEADERS_WAIT_MS = 5_000;
 
 /**
- * The admin API loads after the ingress opens, or after this long. A single node leads within this
- * time, and loading earlier would delay its first calls.
+ * The longest time that loading the admin API waits for the ingress to open. A single node elects
+ * itself leader within this time, and loading earlier would delay its first calls.
  */
 const ADMIN_WAIT_MS = 500;
 
@@ -238,7 +239,8 @@ class StetNode {
     this.#metricsAuthorizer = openAuthorizer(node, "admin");
     const ingress = openIngress(node);
     this.#closers.push(() => this.#closeIngress(ingress, cluster));
-    // The ingress has priority, but the admin API does not wait until all leaders are elected.
+    // Open the ingress before the admin API, but wait only briefly for it, since the ingress waits
+    // for the election of leaders.
     const isIngressOpen = this.#serveIngress(ingress, host);
     await withTimeout(this.#options.world.scheduler, ADMIN_WAIT_MS, isIngressOpen);
     const adminUrl = await this.#serveAdmin(node);
@@ -378,8 +380,8 @@ class StetNode {
   }
 
   /**
-   * Exits immediately after a fatal error. The state in memory may be wrong, and the log has
-   * everything.
+   * Exits immediately after a fatal error, since the state in memory may be wrong. Nothing is lost,
+   * because the next start recovers from the log.
    */
   #end(error: Error): void {
     const { logger, world } = this.#options;

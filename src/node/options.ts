@@ -25,8 +25,8 @@ export interface NodeOptions {
   /** The admin port requires authentication from the first start on. */
   readonly isProduction?: boolean;
   /**
-   * The node runs with `--production` or `require-protection`, whether or not it is actually
-   * protected.
+   * True if the user has asked for secured ports, with `--production` or `require-protection`,
+   * whether or not the ports are actually secured.
    */
   readonly wantsProtection?: boolean;
   /**

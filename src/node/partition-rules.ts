@@ -54,8 +54,9 @@ export function limitRulesFromMetadata(
 }
 
 /**
- * Returns the partition rule that turns on the format feature `waits`, such as leases on slots. It
- * lists the limits of handlers whose limit path does not depend on the call.
+ * Returns the partition rule that turns on the format feature `waits` (time-limited leases on
+ * slots, among other things). The rule also lists each handler's limit path, if that is the same
+ * for all calls.
  * @param released the services that run although the cluster is paused
  */
 export function buildWaitsFeatureRule(
@@ -111,8 +112,8 @@ export function ineffectiveMetadataFindings(schema: SchemaSnapshot): readonly Co
 }
 
 /**
- * Returns health findings for the limits and cost units that appear only in the flow-control rules,
- * or only in the services' metadata.
+ * Returns health findings for mismatches: limits and cost units that the flow-control rules name
+ * but no service's metadata does, or the other way round.
  */
 export function unmatchedLimitFindings(
   document: RuleDocument,
@@ -155,8 +156,9 @@ function byService(
 function limitOf(rule: FlowRule, { format, nowMs }: RuleContext): LimitRule | undefined {
   const { pattern, concurrency, flow, disabled } = rule;
   if (disabled || (concurrency === undefined && flow === undefined)) return undefined;
-  // Use the old form only for a plain concurrency rule. Other rules need the new form even if this
-  // node has not yet learned of the data format that allows them.
+  // Before the format `flow-control`, omit the `flow` field from plain concurrency rules. A rule
+  // with further settings always keeps it, even if this node has not yet learned that the format is
+  // enabled.
   if (flow === undefined && concurrency !== undefined && !formatAllows(format, "flow-control")) {
     return { kind: "limit", pattern, concurrency };
   }

@@ -52,8 +52,8 @@ export class NodePartitions {
   #openingKeys: Promise<ClusterKeys | undefined> | undefined;
   #keys: ClusterKeys | undefined;
   /**
-   * Encrypts the secrets in metadata documents. It needs `#cluster`, which is safe because nothing
-   * writes a secret before the cluster has started.
+   * Encrypts the secrets in metadata documents. It reads `#cluster` lazily, which is safe because
+   * no secret is written before the cluster has started.
    */
   readonly #secrets = new SecretEncryptor({
     cipher: () => this.#keys?.encryption.secrets,
@@ -99,7 +99,10 @@ export class NodePartitions {
     metrics.ingress.waiting.fromValue(() => this.#admission.waitingCount);
   }
 
-  /** Undefined until the cluster has started, or has created a partition's replica. */
+  /**
+   * The host of this node's partitions. Undefined until the cluster has started, or has created the
+   * first replica on this node.
+   */
   get host(): PartitionHost | undefined {
     return this.#host;
   }
@@ -131,8 +134,8 @@ export class NodePartitions {
         const host = this.#hostOf(started);
         return host.createStateMachine(partitionId, log, { replicaId: log.replicaId });
       },
-      // Without a partition host, this process has stored nothing to remove. Data from an earlier
-      // process is recognized as stale by its replica id.
+      // If there is no partition host yet, skip the removal: this process has stored nothing, and
+      // data from an earlier process is recognized as stale by its replica id.
       dropStateMachine: async (partitionId) => this.#host?.removeStateMachine(partitionId),
     };
   }

@@ -43,8 +43,8 @@ export async function openObjectStores(
 }
 
 /**
- * Returns the index up to which a partition may compact its log, since snapshots or backups still
- * need the rest. Returns undefined if neither holds the log back.
+ * Returns the index up to which a partition may compact its log. Snapshots or backups still need
+ * the entries after it. Returns undefined if neither restricts compaction.
  */
 export function archivedLogIndex({ snapshots, backups }: NodeObjectStores, partitionId: number) {
   const indexes = [snapshots, backups].map((each) => each?.archivedIndex(partitionId));

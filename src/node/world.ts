@@ -32,15 +32,18 @@ export interface NodeWorld {
   /** The disks, event loop and connections to other nodes. Each defaults to the real system's. */
   readonly cluster: Pick<ClusterOptions, "platform" | "createTransport" | "busyShare">;
   readonly openEngine: typeof openRocksDbEngine;
-  /** The disk for the temporary engines of a restore. By default they are in memory. */
+  /**
+   * The disk for the temporary key-value stores that a restore uses. By default they are in memory.
+   */
   readonly scratch?: ScratchDisk;
   /** Opens an object store by its address. Without it, the node opens a folder or a bucket. */
   readonly openObjectStore?: (destination: string) => ObjectStore;
   /** Connects to Kafka brokers. Without it, the node uses sockets and real time. */
   readonly kafka?: KafkaEnvironment;
   /**
-   * Opens the folder that records which invocation's message crashed the process. Returns undefined
-   * in an environment where a message cannot crash it.
+   * Opens the folder in which the node notes whose message it is processing, so that after a crash
+   * it knows which invocation to suspect. Returns undefined where a message cannot crash the
+   * process.
    */
   openSuspects(folder: string): CrashSuspects | undefined;
   /** Creates the transport to a deployment. */
@@ -54,8 +57,8 @@ export interface NodeWorld {
 }
 
 /**
- * The dependencies of a node's ports, for the requests that they answer themselves and for
- * reporting problems.
+ * The dependencies with which a node's ports answer health, metrics and join requests, and report
+ * problems.
  */
 export interface NodePortsOptions {
   readonly certificates?: NodeOptions["certificates"];
@@ -94,7 +97,7 @@ export interface NodePorts {
   /** Sets the transport that receives the connections of other nodes. */
   use(transport: NodeTransport): void;
   serveAdmin(admin: Admin): Promise<string>;
-  /** Closes the connections of the admin port, which is the first port to close. */
+  /** Closes the connections of the admin port. A stopping node closes this port first. */
   closeAdmin(): Promise<void>;
   serveIngress(ingress: Ingress): Promise<string>;
   /** Opens the remaining listeners of the node port. */

@@ -63,15 +63,15 @@ export interface ClusterHealth {
 export interface QueryReply {
   readonly contentType: string;
   readonly chunks: AsyncIterable<Uint8Array>;
-  /** The complete result, if it is already available. */
+  /** The complete result in one buffer, if it is already available and need not be streamed. */
   readonly whole?: Uint8Array;
   /** Frees the memory of a chunk that has been sent. */
   readonly release?: (chunk: Uint8Array) => void;
 }
 
 /**
- * The client that runs a SQL query. Routes provide the abort signal, and `restrictAdminServices`
- * adds the other fields.
+ * Describes the client that runs a SQL query. A route sets only `signal`. The wrapper that enforces
+ * access restrictions (`restrictAdminServices`) sets the other fields.
  */
 export interface QueryClient {
   /** Identifies the client, so that query slots are shared evenly between clients. */
@@ -109,8 +109,8 @@ export interface QueryRunner {
 export type SendHandlerCall = (
   call: NamedCall,
   /**
-   * The secret that authenticated the sender, and the access restrictions of its token.
-   * `restrictAdminServices` fills this in.
+   * The credentials of the call's sender: its secret, and its token's access restrictions. Routes
+   * leave this out, and the wrapper `restrictAdminServices` fills it in.
    */
   sender?: Pick<Identity, "secret" | "limits">,
 ) => Promise<{ readonly invocationId: InvocationId; readonly isNew: boolean }>;

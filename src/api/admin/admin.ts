@@ -56,7 +56,10 @@ export type AdminOptions = Omit<
   | "streams"
 > &
   Pick<SharedListOptions, "documents"> & {
-    /** Waits before discovery retries a deployment that is not reachable yet. */
+    /**
+     * The sleep function that discovery uses between retries of a deployment that is not reachable
+     * yet.
+     */
     readonly pause?: AllAdminServices["pause"];
     /**
      * Finds the deployments that unfinished invocations still need. Without it, the registry keeps

@@ -14,9 +14,12 @@ const LIST_VALUES_MAX = 250_000;
 /** The request body limits (bytes and number of JSON values) from which a route chooses. */
 export const BODY_SIZE_LIMITS = {
   small: { bytesMax: DEFAULT_REQUEST_BYTES_MAX, valuesMax: VALUES_MAX },
-  /** For a simple body with long strings, such as SQL, or for bytes that the node only forwards. */
+  /**
+   * Body limits for a simple structure with long strings, such as SQL, or for bytes that the node
+   * only forwards.
+   */
   text: { bytesMax: LARGE_BODY_BYTES_MAX, valuesMax: VALUES_MAX },
-  /** For a body with many ids, rules, headers or options. */
+  /** Body limits for requests with many ids, rules, headers or options. */
   lists: { bytesMax: LARGE_BODY_BYTES_MAX, valuesMax: LIST_VALUES_MAX },
   /**
    * Body limits for inputs, results, state and documents, which may hold any number of JSON values.
@@ -81,7 +84,8 @@ export class BodyBudget {
     let held = 0;
     return {
       growTo: (byteCount) => {
-        // Small bodies are not counted, since a request's headers may be just as large.
+        // Small bodies do not count against the budget, since they take no more memory than a
+        // request's headers may.
         if (byteCount <= DEFAULT_REQUEST_BYTES_MAX) return;
         if (!this.#budget.take(byteCount - held)) throw nodeBusyError();
         held = byteCount;

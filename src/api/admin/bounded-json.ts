@@ -72,7 +72,8 @@ export async function parseJsonWithLongStrings(
   }
   if (open !== undefined) throw new SyntaxError("EOF while parsing a string");
   const json = withStrings(parseBoundedJson(outline, valuesMax), strings);
-  // Yield again, because joining a long string takes about as long as parsing a piece.
+  // Yield to the event loop once more, since reassembling the long strings takes about as long as
+  // parsing one piece of the input.
   await awaitBodyTimeSlice();
   return json;
 }

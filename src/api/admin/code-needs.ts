@@ -1,6 +1,6 @@
 /**
- * Finds the calls, schedules and subscriptions that still need a deployment's code. Replay checks,
- * deployment states and removals all use this count.
+ * Finds the calls, schedules and subscriptions that still need a deployment's code. The result is
+ * used for replay checks, to report whether a deployment is drained, and before removing it.
  */
 
 import { parseSink, SINK_WILDCARD } from "#connectors/subscriptions/sink";
@@ -27,8 +27,8 @@ import type { RouteRequest } from "./route.ts";
 export type RequestCaller = Pick<RouteRequest<unknown, unknown>, "identity" | "signal">;
 
 /**
- * Calls, schedules or subscriptions that target one handler, before the deployment that will serve
- * them is determined.
+ * A count of the calls, schedules or subscriptions that target one handler. It is later attributed
+ * to the deployment that will serve them.
  */
 interface Demand
   extends Pick<CodeDependents, "kind" | "service" | "handler" | "count" | "example"> {
@@ -143,7 +143,8 @@ async function findSources(
       add({ kind: "schedule", service, handler, example: definition.name });
     }
   }
-  // Tokens with access restrictions may not see subscriptions.
+  // List subscriptions only for unrestricted tokens, since tokens with access restrictions must not
+  // see them.
   for (const { id, sink } of identity.limits === undefined ? await subscriptions.list() : []) {
     const target = parseSink(sink);
     // Skip subscriptions with the handler `*`, because each ingested record selects its own

@@ -1,7 +1,13 @@
-/** The console's cookies. It needs cookies because some of its requests cannot set headers. */
+/**
+ * Builds and reads the web console's cookies. The console needs cookies because some of its
+ * requests cannot set headers.
+ */
 import { TOKEN_COOKIE } from "#security/auth/known-tokens";
 
-/** Holds the signed-in user's name, because the page cannot read the cookie with the secret. */
+/**
+ * The cookie with the signed-in user's name. It is separate, because scripts cannot read the cookie
+ * with the user's secret.
+ */
 const NAME_COOKIE = "stet-name";
 /** Identifies a sign-in that is in progress. */
 const ATTEMPT_COOKIE = "stet-sign-in";
@@ -49,7 +55,7 @@ export function readSignInAttempt(cookies: string | undefined): string | undefin
 
 export function signInProblemCookie(text: string): string {
   const bytes = Buffer.from(text).subarray(0, PROBLEM_BYTES_MAX);
-  // Streaming mode drops a character that the truncation has cut in half.
+  // Decode with `stream: true`, which drops a last character that the truncation has cut in half.
   const value = encodeURIComponent(new TextDecoder().decode(bytes, { stream: true }));
   return print(PROBLEM_COOKIE, value, "SameSite=Strict", { seconds: PROBLEM_SECONDS });
 }

@@ -22,8 +22,8 @@ export async function awaitServiceSettingsApplied(
     .filter(({ name }) => names.has(name));
   const tendsObjects = [...declaring, ...earlier].some((service) => {
     const { expiresAfterMs, fields } = objectSettingsOf(service);
-    // Also wait if `expires_after` is `never`: the request may be a retry, whose first attempt has
-    // already removed the expiry from the registry.
+    // Also wait if `expires_after` is set to `never`. The request may be a retry: its first try has
+    // then removed the expiry from the registry, but the partitions may not have applied that yet.
     return expiresAfterMs || fields.length > 0 || service.options.expires_after !== undefined;
   });
   if (tendsObjects || impliedRules(declaring).length > 0) await requireRulesApplied(awaitLimits);

@@ -17,7 +17,10 @@ import { AdminError, invalidField } from "./admin-error.ts";
 const AUDIENCE = /^[\x21-\x7e]{1,1000}$/;
 /** Matches the email address of a service account, or its numeric id. */
 const SERVICE_ACCOUNT = /^(?:[\w.+-]{1,100}@[\w.-]{1,200}|\d{1,30})$/;
-/** Matches the origin of a Cloud Run traffic tag, and captures the host of its service. */
+/**
+ * Matches the origin of a tagged Cloud Run revision (`https://tag---host.run.app`), and captures
+ * the service's host without the tag.
+ */
 const TAGGED_ORIGIN = /^https:\/\/[a-z\d-]+?---([a-z\d.-]+\.run\.app)$/;
 /** The hosts that may get tokens without TLS: loopback and private addresses. */
 const PRIVATE_HOSTS = "localhost 127.0.0.0/8 ::1 10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 fc00::/7";
@@ -81,12 +84,13 @@ export function parseGoogleAuth(
 }
 
 /**
- * Refuses to send tokens to an address that could use them elsewhere, unless an admin agrees.
+ * Refuses a deployment whose Google ID tokens would be valid at another address, unless an admin
+ * has approved that.
  *
- * A token whose audience is its receiver opens nothing else. With any other audience, the receiver
- * can act as the service account at that audience, be it another Cloud Run service, a secret store
- * or another cloud. So an admin has to register the first deployment with such a combination of
- * origin, audience and service account. After that, other roles may use it too.
+ * A token whose audience is the deployment itself is useless elsewhere. With any other audience,
+ * the deployment could act as the service account there, such as at another Cloud Run service, a
+ * secret store or another cloud. So an admin must register the first deployment with such a
+ * combination of origin, audience and service account. After that, other roles may use it too.
  *
  * @throws AdminError AUDIENCE_FORBIDDEN
  */
@@ -121,8 +125,9 @@ export function authReplyOf(settings: GoogleAuthSettings): DeploymentAuthReply {
 }
 
 /**
- * Returns the fields that an update keeps. An audience that is the old origin is left out, so that
- * it follows the address: the new host must not get tokens for the old one.
+ * Returns the Google auth settings that a deployment keeps when it is updated. An audience that
+ * equals the old origin is dropped, so that it defaults to the new origin: the new host must not
+ * get tokens for the old host.
  */
 function keptFieldsOf(present: DeploymentConnection | undefined) {
   if (present?.googleAuth === undefined) return undefined;

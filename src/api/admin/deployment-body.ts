@@ -97,8 +97,8 @@ function releaseOf(
   { document }: SchemaSnapshot,
 ): ReleaseSummary | undefined {
   const release = currentReleaseOf(document, deployment);
-  // The registry drops old gradual releases. `isHeld` still records that the deployment takes no
-  // calls, so report it as rolled back.
+  // The registry has no gradual release for this deployment, perhaps because it dropped an old one.
+  // If the deployment is still held back from calls (`isHeld`), report it as rolled back.
   if (release === undefined) return deployment.isHeld && { state: "rolled-back", percent: 0 };
   const { state, percent } = lastReleaseChange(release);
   return { state, percent };

@@ -29,7 +29,7 @@ const JWT = /\beyJ[\w-]+\.[\w.-]*/g;
 
 const UNAVAILABLE_STATUSES = new Set([408, 429, 502, 503, 504]);
 const ABSENT_FAILURES = new Set(["CONNECT_FAILED", "CONNECT_TIMEOUT"]);
-/** Transport failures that a peer without HTTP/2 causes. */
+/** The transport's error codes that indicate a deployment without HTTP/2 support. */
 const HTTP_2_FAILURES = new Set(["PROTOCOL_ERROR", "ALPN_MISMATCH"]);
 const FINAL_FAILURES = new Set([
   "ADDRESS_FORBIDDEN",
@@ -37,7 +37,7 @@ const FINAL_FAILURES = new Set([
   "BODY_TOO_LARGE",
   "INVALID_REQUEST",
   "LAMBDA_REFUSED",
-  // A timeout is final, because the deployment has had enough time for a cold start.
+  // Do not retry after a timeout, because the deployment has had enough time for a cold start.
   "TIMEOUT",
 ]);
 const LOOPBACK = /^https?:\/\/(?:localhost|127\.\d+\.\d+\.\d+|\[::1\])[:/]/;
@@ -138,7 +138,7 @@ function describeTlsProblem(error: unknown): string | undefined {
     return "the deployment does not speak TLS; register it with http:// instead of https://";
   }
   if (!/CERT|UNABLE_TO_VERIFY/.test(code)) return undefined;
-  // Drop the rest of Node's message, which advises on command-line flags.
+  // Keep only the first part of Node's error message. The rest recommends command-line flags.
   const reason = (cause as Error).message.split(";", 1)[0];
   return (
     `its certificate is not accepted (${reason}). Use one that is valid for this host, and add ` +

@@ -27,7 +27,10 @@ export interface DiscoverRequest {
   /** Present if the address is the ARN of a Lambda function. */
   readonly lambda?: LambdaSettings | undefined;
   readonly googleAuth?: GoogleAuthSettings | undefined;
-  /** `accept`, then the headers registered with the deployment; names in lower case. */
+  /**
+   * The request headers, with lower-case names: `accept` first, then those registered with the
+   * deployment.
+   */
   readonly headers: readonly (readonly [name: string, value: string])[];
 }
 
@@ -52,8 +55,8 @@ export interface DeploymentPostRequest extends DiscoverRequest {
   readonly path: string;
   readonly body: Uint8Array;
   /**
-   * Requests to the same address with the same signal share connections. Aborting the signal closes
-   * them.
+   * Groups requests that may share connections: those with the same signal and address. Aborting
+   * the signal closes the connections.
    */
   readonly series?: AbortSignal;
 }
@@ -91,8 +94,7 @@ const DELAY_MS_MAX = 1_000;
  * The time for which discovery retries after each kind of failure, counted from its first request.
  */
 const RETRY_TIMEOUT_MS: Readonly<Record<DiscoveryFailureKind, number>> = {
-  // The retry period is long enough for a process that was started together with the registration
-  // to open its port.
+  // Retry long enough for a process that has only just been started to open its port.
   refused: 2_000,
   // The retry period is long enough for a new host name to resolve.
   absent: 10_000,
@@ -104,8 +106,8 @@ const RETRY_TIMEOUT_MS: Readonly<Record<DiscoveryFailureKind, number>> = {
   final: 0,
 };
 /**
- * Matches the user agent of Restate's CLI, which gives up after 13 s and would then show no reason
- * at all.
+ * Matches the user agent of Restate's CLI. That client gives up after 13 s without showing a
+ * reason, so discovery stops retrying sooner for it.
  */
 const COMMAND_LINE = /^restate-cli\//;
 const COMMAND_LINE_TIMEOUT_MS = 10_000;

@@ -32,7 +32,7 @@ function ofServerError(error: ServerError): AdminError | undefined {
     const headers = { "retry-after": String(error.details["retryAfterSeconds"]) };
     return new AdminError(code, message, { headers });
   }
-  // Use the same message as the ingress.
+  // Word the overload error as the ingress does.
   if (code === "PARTITION_OVERLOADED") return temporary(code, `${message}. Try again`, error);
   if (ROUTING_CODES.has(code)) return temporary(code, `${ROUTING_FAILURE}${message}`, error);
   if (retryable && status === 503) return temporary(code, message, error);

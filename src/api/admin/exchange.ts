@@ -11,7 +11,7 @@ import type { ReplyStream } from "./route.ts";
 
 /** The smallest response body that is compressed. Smaller bodies are not worth it. */
 const COMPRESSED_BYTES_MIN = 1024;
-/** A body is put together in blocks of about this size. */
+/** A request body is collected in blocks of about this size while it is read. */
 const BLOCK_BYTES = 1024 * 1024;
 const gzipAsync = promisify(gzip);
 /** Caches compressed bodies, so that a body sent to several clients is compressed only once. */
@@ -48,7 +48,8 @@ export async function readBody(
   const gathered = new ByteGatherer();
   const blocks: Uint8Array[] = [];
   let byteCount = 0;
-  // Leaving the loop early must not destroy the connection before the error response is sent.
+  // Set `destroyOnReturn: false`, so that an error in the loop below leaves the connection open for
+  // the error response.
   const body = request.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>;
   try {
     for await (const chunk of body) {
@@ -130,7 +131,7 @@ export async function sendResponse(
     body = await packed;
     headers["content-encoding"] = "gzip";
   }
-  // These statuses never have a body, and a length would describe another response (RFC 9110, 8.6).
+  // Send no `content-length` with 204 or 304, which never have a body (RFC 9110, 8.6).
   if (answer.status !== 204 && answer.status !== 304) headers["content-length"] = body.length;
   write(response, answer.status, headers);
   if (request.method === "HEAD" || body.length === 0) response.end();
@@ -142,7 +143,10 @@ export interface StreamedResponse {
   readonly status: number;
   readonly headers: Readonly<Record<string, string>>;
   readonly stream: ReplyStream;
-  /** Aborts when the client disconnects, which an HTTP/2 response does not indicate itself. */
+  /**
+   * Aborts when the client disconnects. It is needed because an HTTP/2 response object does not
+   * show that.
+   */
   readonly client: AbortSignal;
 }
 

@@ -15,7 +15,10 @@ import { parsePageCursor, printPageCursor } from "./page-cursor.ts";
 import { queryPartition } from "./views/inspectors.ts";
 import type { ObjectExpiryResponse } from "./views/object-expiry.ts";
 
-/** A page ends when it has read this many rows, of any service, or has taken this long. */
+/**
+ * One page of an expiry forecast reads at most this many rows, counting those of other services. It
+ * also ends after `PAGE_MS_MAX`.
+ */
 const PAGE_ROWS_MAX = 100_000;
 const PAGE_MS_MAX = 1_000;
 
@@ -74,8 +77,8 @@ export function objectExpiryMsOf(snapshot: SchemaSnapshot, name: string): number
 }
 
 /**
- * Returns the first page of a forecast for each service whose objects would expire sooner after a
- * change of the registry, or `undefined` if there are no such objects.
+ * For each service whose idle expiry a registry change sets or shortens, returns the first page of
+ * the forecast of expiring objects. Returns `undefined` if no objects are affected.
  */
 export async function forecastExpiryChange(
   services: Services,
@@ -110,8 +113,8 @@ export async function changeWithExpiryForecast<
   change: (isDryRun: boolean) => Promise<Outcome>,
 ): Promise<Outcome & { readonly expiry?: readonly ExpiryForecast[] | undefined }> {
   const before = services.registry.view();
-  // Setting an object expiry for the first time deletes nothing immediately. So, except in a dry
-  // run, only services that already have an expiry need a forecast.
+  // Skip the forecast if none of the services has an object expiry yet, since a first expiry
+  // setting deletes nothing immediately. A dry run always gets a forecast.
   const mayRemove = names.some((name) => objectExpiryMsOf(before, name) !== undefined);
   if (!isDryRun && !mayRemove) return change(false);
   const planned = await change(true);

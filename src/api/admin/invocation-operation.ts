@@ -24,7 +24,10 @@ export type InvocationOperationOutcome =
   | { readonly kind: "restarted"; readonly newInvocationId: InvocationId }
   | { readonly kind: "failed"; readonly code: ErrorCode; readonly reason: OperationFailure };
 
-/** The message of a failure, worded once for a single request and once for a batch. */
+/**
+ * The error message of a failed operation in two wordings: for a request on one invocation, and for
+ * a batch response.
+ */
 interface OperationFailure {
   readonly single: string;
   readonly batch: string;
@@ -186,7 +189,10 @@ function refusedRestart(
   }
 }
 
-/** Creates a failure whose batch message is the single-request message without the final period. */
+/**
+ * Creates a failed outcome with this message. A single request gets the message with a final
+ * period, and a batch response without.
+ */
 function refused(code: ErrorCode, text: string): InvocationOperationOutcome {
   return failed(code, { single: `${text}.`, batch: text });
 }

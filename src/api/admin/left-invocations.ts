@@ -25,9 +25,9 @@ const COLUMNS =
  * Returns a page of the invocations that are still on the new deployment after its gradual release
  * was rolled back.
  *
- * An invocation without steps is not pinned, and its next attempt goes to the old deployment. So it
- * is included only while its attempt runs on the new deployment, or if it was paused during the
- * release, because nothing records which deployment it was paused on.
+ * An invocation without steps is not pinned, and its next attempt goes to the old deployment. It is
+ * included only in two cases: its current attempt runs on the new deployment, or it was paused
+ * during the release (a pause does not record the deployment).
  */
 export async function findRollbackLeftovers(
   ask: QueryRows,

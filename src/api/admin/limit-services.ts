@@ -114,9 +114,7 @@ function withoutIds(reader: InvocationChangeReader): InvocationChangeReader {
   };
 }
 
-/**
- * The fields by which a query to a partition may name the invocations or the object that it reads.
- */
+/** The fields of a partition query that identify the invocations or the object that it reads. */
 interface Named {
   readonly id?: InvocationId;
   readonly ids?: readonly InvocationId[];
@@ -179,8 +177,8 @@ function limitInspection(
         case "console.stream":
         case "console.last-appends":
           return inspection.inspect(limited);
-        // The ids in these requests come from lists that were already filtered by the token's
-        // restrictions.
+        // These queries need no access check: their invocation ids come from lists that were
+        // already filtered by the token's restrictions.
         case "console.lines":
         case "console.about":
         case "console.sampled-times":

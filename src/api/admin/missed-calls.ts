@@ -19,8 +19,8 @@ interface Count {
 }
 
 /**
- * Adds `missed_calls` to each service body whose unfinished calls keep earlier flow-control values.
- * It runs no query if the change did not affect those values.
+ * Adds `missed_calls` to the response body of each service whose unfinished calls keep their old
+ * flow-control settings after a change. Runs no query if the change did not affect those settings.
  */
 export async function withCallsOnOldLimits<
   Body extends ServiceMetadataReport & { readonly name: string },

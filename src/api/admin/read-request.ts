@@ -20,8 +20,8 @@ export async function readRequest(
   route: Route,
   { search, hold }: { readonly search: string; readonly hold: BodyReservation },
 ): Promise<Read> {
-  // Only large read requests queue for parsing. Write requests come from trusted roles, and must
-  // not wait behind requests that any client can send.
+  // Large read requests wait in a queue to be parsed. Write requests skip it: they come from
+  // trusted roles, and must not wait behind requests that any client can send.
   const takesTurns = route.operation.access !== "change";
   if (takesTurns && search.length > UNTHROTTLED_BODY_BYTES) await waitInLine(route);
   const parameters = new URLSearchParams(search);

@@ -13,7 +13,8 @@ const steps = z
   .refine((all) => all.every((each, at) => each > (all[at - 1] ?? 0)) && all[0] !== 100, {
     error: "expected rising shares in percent that begin below 100, such as [5, 25, 50]",
   })
-  // Drop a step of 100 %, because promotion sends all calls to the new deployment anyway.
+  // Drop a final rollout step of 100 %, because promoting the release sends all calls to the new
+  // deployment anyway.
   .transform((all) => all.filter((each) => each < 100));
 
 export const releaseSchema = z

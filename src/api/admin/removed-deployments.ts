@@ -12,8 +12,8 @@ export interface InvocationScanDependencies {
 }
 
 /**
- * The delay before the first scan. By then every node has seen the removal, and the calls that it
- * admitted earlier are recorded.
+ * The delay between a deployment's removal and the first scan for calls that still need it. By then
+ * every node has seen the removal, and has recorded the calls that it accepted before.
  */
 const FIRST_SCAN_MS = 60_000;
 /** The interval between further scans. It is long because each scan reads all invocations. */
@@ -71,8 +71,8 @@ export class RemovedDeploymentCleaner {
 }
 
 /**
- * Returns the deployments that unfinished calls go to. Schedules and subscriptions never call a
- * removed deployment.
+ * Returns the deployments that unfinished calls still need. Schedules and subscriptions are not
+ * checked, since they never call a removed deployment.
  */
 async function findNeeded(
   schema: SchemaSnapshot,

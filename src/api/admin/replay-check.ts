@@ -40,8 +40,8 @@ export const REPLAY_CHECKS_MAX = 2;
 const PROBLEMS_SHOWN = 5;
 
 /**
- * The number of running checks per node. The key is the node's clock, because a process may run
- * several nodes.
+ * The number of running replay checks on each node. A process may run several nodes, so each node's
+ * clock object serves as its key.
  */
 const running = new WeakMap<object, number>();
 
@@ -55,8 +55,8 @@ export function requireReplayCheckAllowed(
   { introspection }: AdminServices,
   { roles }: RequestCaller["identity"],
 ): QueryRunner {
-  // A replay check exposes payloads: the client chooses where journals are sent, and sees how they
-  // differ.
+  // Require the right to read payloads: a replay check sends journals to an address of the client's
+  // choice, and reports their differences.
   if (!seesPayloads(roles)) {
     const text =
       "The replay check sends recorded payloads to the deployment: " +

@@ -10,7 +10,10 @@ import { findMisspelledMember } from "./misspelled-member.ts";
 import type { Route } from "./route.ts";
 import { describeValidationError, describeValidationIssue } from "./shape-problem.ts";
 
-/** An encoded character takes up to 9 bytes, and proxies accept some 4 kB of response headers. */
+/**
+ * The most characters of a validation error in a response header. A URL-encoded character takes up
+ * to 9 bytes, and proxies accept about 4 kB of headers.
+ */
 const REASON_LENGTH_MAX = 300;
 
 export interface RawBody {
@@ -81,7 +84,10 @@ async function parse(
   );
 }
 
-/** Repeats why a field is invalid in a header, since the body has to stay Restate's plain text. */
+/**
+ * Returns a header with the reason why a request field is invalid. The reason cannot go into the
+ * response body, which must match Restate's plain text.
+ */
 function reasonHeaders(error: z.ZodError | undefined): Record<string, string> {
   const reason = error?.issues[0]?.message;
   if (reason === undefined) return {};

@@ -12,8 +12,8 @@ import type { DeploymentConnectionFields } from "./deployment-request.ts";
  */
 export function connectionAuditDetails(fields: DeploymentConnectionFields): AuditFields {
   const { uri, arn } = fields;
-  // Parse the address as the request does, so that the audit entry names the real destination
-  // however it is spelled.
+  // Parse the address as the route does, so that the audit entry names the real destination however
+  // the client spelled it.
   const read = typeof uri === "string" ? checkDeploymentAddress(uri) : checkFunctionArn(arn ?? "");
   return {
     to: read.ok ? addressWithoutQuery(read.address.uri) : undefined,

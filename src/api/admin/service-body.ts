@@ -98,8 +98,8 @@ export function handlerReplyOf(
     input_json_schema: schemaOf(handler.input),
     output_json_schema: schemaOf(handler.output),
     retry_policy: retryBody(options.retryPolicy),
-    // As in Restate, a clamped workflow completion retention is reported on the service, not the
-    // handler.
+    // Leave out the note that the workflow completion retention was capped. As in Restate, it is
+    // reported on the service, not the handler.
     info: infoOf({ ...options, workflowCompletionRetentionMs: undefined }, revision, {
       maxima,
       subject: "handler",

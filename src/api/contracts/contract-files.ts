@@ -24,7 +24,8 @@ import { ServerError } from "#core/errors/index";
 import { collectFilesWithImports, type RawDescriptorFile } from "./raw-files.ts";
 
 /**
- * Matches the types that custom options extend. Such extensions are no part of any user message.
+ * Matches protobuf's option types, such as `google.protobuf.FieldOptions`. Their extensions declare
+ * custom options, not fields of users' messages.
  */
 const OPTIONS = /^\.?google\.protobuf\.\w+Options$/;
 

@@ -106,8 +106,7 @@ export class ContractMethod {
   readonly #json: ProtobufJsonConverter;
 
   /**
-   * @param form the same method's descriptor, with message types from the protobuf registry that
-   *   the JSON converter (`json`) uses
+   * @param form the method's descriptor from the type registry that the JSON converter `json` uses
    */
   constructor({ name, input, output, methodKind }: DescMethod, { form, json, key }: MethodParts) {
     this.name = name;

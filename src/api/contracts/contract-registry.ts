@@ -133,7 +133,10 @@ export class ContractRegistry {
     this.#document.close();
   }
 
-  /** Unchanged contracts keep their `Contract` object, and with it their parsed descriptors. */
+  /**
+   * Replaces the contracts in memory. An unchanged contract keeps its `Contract` object, so that
+   * its descriptors are not parsed again.
+   */
   #install(contracts: ContractsDocument): void {
     const before = this.#contracts;
     this.#contracts = new Map(

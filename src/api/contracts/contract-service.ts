@@ -106,7 +106,7 @@ export class ContractService {
 
 interface ServiceInfo {
   readonly service: string;
-  /** The service has one instance per key. */
+  /** True for a virtual object or workflow, whose calls need a key. */
   readonly isKeyed: boolean;
   readonly handlers: readonly string[];
 }

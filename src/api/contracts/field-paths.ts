@@ -10,9 +10,9 @@ import type { LabelledInputPath } from "#core/model/index";
 import type { ContractField, ContractPath } from "#core/model/json/contract-path";
 import { suggestKey } from "#platform/config/suggestion";
 
-/** The JSON of these messages can have any members. */
+/** Matches the protobuf types whose JSON form can have any fields. */
 const ANYTHING = /^google\.protobuf\.(?:Any|Struct|Value|ListValue)$/;
-/** The JSON of these messages is a string. */
+/** Matches the protobuf message types whose JSON form is a string. */
 const TEXTS = /^google\.protobuf\.(?:Timestamp|Duration|FieldMask)$/;
 const NAMED_FIELDS_MAX = 12;
 const STEP_LENGTH_MAX = 60;
@@ -28,15 +28,16 @@ interface Position {
 }
 
 /**
- * Resolves a path in a message type. From the first step that the message lacks, the path stays as
- * written, since JSON callers may send additional fields.
+ * Resolves a field path such as `order.id` against a protobuf message type. If the message lacks a
+ * field, the rest of the path stays as written, since JSON callers may send additional fields.
  */
 export function resolveContractFieldPath(
   root: DescMessage,
   path: LabelledInputPath["path"],
 ): ContractPath {
   const steps: ContractPath["steps"][number][] = [...path];
-  // A request that is itself a wrapper type has no enclosing field, so it cannot be absent.
+  // If the request message is itself a wrapper such as `StringValue`, its value is always present:
+  // only a wrapper in a field can be unset.
   let at: Position = { message: root, hasPresence: !isWrapperDesc(root) };
   for (const [depth, step] of path.entries()) {
     const { container, message } = at;
@@ -63,7 +64,8 @@ export function resolveContractFieldPath(
 }
 
 /**
- * The accepted spellings of a field name. Handlers receive the first, so it wins if names collide.
+ * The accepted spellings of a field's name, in order of precedence. The JSON name comes first,
+ * because handlers receive that spelling.
  */
 const SPELLINGS: readonly ((field: DescField) => string)[] = [
   ({ jsonName }) => jsonName,

@@ -48,11 +48,14 @@ export function findFieldPath(
 /** The settings and options that determine the key fields. */
 export interface KeyFieldSettings {
   /**
-   * Each is a path such as `order_id`, for all methods that have that field, or
-   * `GetOrder:order.id`, for one method.
+   * The configured key fields. `order_id` applies to all methods that have that field, and
+   * `GetOrder:order.id` to one method.
    */
   readonly settings: readonly string[];
-  /** The settings come from the previous contract, so a setting that fits no method is ignored. */
+  /**
+   * True if the key settings were carried over from the previous contract. A setting that fits no
+   * method is then ignored instead of refused.
+   */
   readonly isKept: boolean;
   readonly registry: FileRegistry;
 }

@@ -58,15 +58,16 @@ function linkFile(file: FileDescriptorProto, filesByType: ReadonlyMap<string, st
   };
   const linkMessage = (message: DescriptorProto, outer: string): void => {
     const scope = within(outer, message.name);
-    // Drop the duplicates of extensions, which these tools also list as fields under their full
-    // names.
+    // Tools such as Node's gRPC loader also list each extension as a field with a dotted name. Drop
+    // those duplicates.
     message.field = message.field.filter(({ name }) => !name.includes("."));
     linkFields([...message.field, ...message.extension], scope);
     for (const nested of message.nestedType) linkMessage(nested, scope);
   };
   for (const message of file.messageType) linkMessage(message, file.package);
   linkFields(file.extension, file.package);
-  // Drop custom options, since these tools omit their values.
+  // Drop the declarations of custom options, since tools such as Node's gRPC loader omit the
+  // options' values.
   file.extension = file.extension.filter(({ extendee }) => !OPTIONS.test(extendee));
   for (const method of file.service.flatMap((service) => service.method)) {
     method.inputType = link(method.inputType, file.package);

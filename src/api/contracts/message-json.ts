@@ -88,8 +88,9 @@ function printNumber(json: JsonValue, scalar: ScalarType | undefined): JsonValue
 }
 
 /**
- * Converts a number that was kept as text. Every numeric field accepts a string, but a
- * `google.protobuf.Value` would store it as a string, so there it becomes a number.
+ * Prepares a JSON number that was kept as text for the protobuf library. A typed field gets the
+ * text, which loses no digits. A `google.protobuf.Value` gets a number, since it would store the
+ * text as a string.
  */
 function readNumber(json: JsonValue, scalar: ScalarType | undefined): JsonValue {
   if (!((json as unknown) instanceof JsonText)) return json;

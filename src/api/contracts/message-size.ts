@@ -1,7 +1,7 @@
 /**
- * Estimates the size of a decoded message. Two bytes on the wire can encode a nested message, which
- * becomes an object with all its fields and lists them all in JSON. So a small message could
- * exhaust the memory.
+ * Estimates the size of a protobuf message after decoding, since a small message could exhaust the
+ * memory. An empty nested message takes two bytes on the wire, but becomes an object with all its
+ * fields, and so does its JSON.
  */
 import { type DescField, type DescMessage, ScalarType } from "@bufbuild/protobuf";
 import { BinaryReader, WireType } from "@bufbuild/protobuf/wire";

@@ -25,7 +25,8 @@ export const PLAIN_FIELD_MASK_TYPE = `${PACKAGE}.${PATHS_NAME}`;
  */
 export function withPlainFieldMasks(set: FileDescriptorSet): FileDescriptorSet | undefined {
   const changed = clone(FileDescriptorSetSchema, set);
-  // Search by package, since not every tool preserves file names.
+  // Find the `FieldMask` type by its package, not its file, since not every tool preserves file
+  // names.
   const types = changed.file.flatMap((each) => (each.package === PACKAGE ? each.messageType : []));
   const mask = types.find(({ name }) => name === MASK_NAME);
   if (mask === undefined) return undefined;
@@ -52,15 +53,18 @@ export function withPlainFieldMasks(set: FileDescriptorSet): FileDescriptorSet |
 
 /** Converts field masks between their JSON string and a list of paths. */
 export class FieldMaskConverter {
-  /** Field names that cannot be derived from their JSON names, keyed by JSON name. */
+  /**
+   * Maps JSON names to field names, for the fields whose name cannot be recovered from camel case,
+   * such as `address_line_1`.
+   */
   readonly #odd = new Map<string, string>();
 
   constructor({ files }: FileRegistry) {
     const types = [...files].flatMap((file) => [...nestedTypes(file)]);
     const fields = types.flatMap((type) => (type.kind === "message" ? type.fields : []));
     for (const { name } of fields) this.#odd.set(protoCamelCase(name), name);
-    // If two fields share a JSON name, map that name to the field whose name is its snake-case
-    // form.
+    // Drop the entry if some field's name converts back from camel case correctly. That field then
+    // wins over others with the same JSON name.
     for (const { name } of fields) {
       if (protoSnakeCase(protoCamelCase(name)) === name) this.#odd.delete(protoCamelCase(name));
     }

@@ -17,7 +17,7 @@ const WIRE_LENGTH = 2;
 export interface RawDescriptorFile {
   readonly name: string;
   readonly dependencies: readonly string[];
-  /** Full names of its services. */
+  /** Full names of the protobuf services that the file declares. */
   readonly services: readonly string[];
   /** The encoded file, without its source code info. */
   readonly bytes: Uint8Array;

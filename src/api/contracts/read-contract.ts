@@ -30,9 +30,12 @@ export interface SetContractRequest {
    * Full name of the protobuf service. If undefined, it is inferred from the name of the service.
    */
   readonly protobufService: string | undefined;
-  /** The fields that hold keys. If undefined, the previous settings stay. */
+  /**
+   * The paths of the request fields that hold the object or workflow key. If undefined, the
+   * previous contract's settings stay.
+   */
   readonly keys: readonly string[] | undefined;
-  /** A `FileDescriptorSet`. */
+  /** The contract's protobuf definitions, as an encoded `FileDescriptorSet`. */
   readonly descriptorSet: Uint8Array;
   readonly isForced: boolean;
 }
@@ -73,7 +76,7 @@ export function buildContract(
     keySettings,
     descriptorSet: Buffer.from(needed).toString("base64"),
   };
-  // Parse the result once, so that any error surfaces here and not during calls.
+  // Parse the new contract once now, so that any error surfaces here and not during calls.
   new ContractMethods(contract);
   return contract;
 }

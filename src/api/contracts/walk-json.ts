@@ -99,7 +99,8 @@ export function needsNoJsonTransform(type: DescMessage): boolean {
 
 const FRACTIONS: ReadonlySet<ScalarType> = new Set([ScalarType.FLOAT, ScalarType.DOUBLE]);
 /**
- * Types whose JSON needs changes. `Struct` and `ListValue` are covered, since they contain `Value`.
+ * The protobuf types whose JSON `transformMessageJson` must change. `Struct` and `ListValue` need
+ * no entry, since they contain `Value`.
  */
 const CHANGED_TYPES: ReadonlySet<string> = new Set([
   "google.protobuf.Any",

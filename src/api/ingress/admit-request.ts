@@ -62,8 +62,8 @@ export function admitRequest(
 }
 
 /**
- * True if the request has the valid secret for dial-in, with which handler processes that connect
- * to Stet may authenticate instead of a token.
+ * True if the request has the valid dial-in secret. Handler processes that open their own
+ * connection to Stet (dial in) may use that secret instead of a token.
  */
 function hasDialInSecret(exchange: ServerExchange, { dialIns }: RouteEnvironment): boolean {
   const secret = findHeader(exchange.headers, "stet-secret");

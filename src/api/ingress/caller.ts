@@ -38,7 +38,10 @@ export type SendCall = (
 
 export interface CallSenderOptions extends CallEntryContext {
   readonly requestBytesMax: number;
-  /** Undefined on nodes without an identity provider. */
+  /**
+   * Looks up a token that the identity provider has issued. Undefined on nodes without an identity
+   * provider.
+   */
   readonly findProviderToken?: FindProviderToken | undefined;
   schema(): SchemaView;
 }

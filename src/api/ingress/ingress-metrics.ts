@@ -18,7 +18,10 @@ export interface FinishedRequest {
   readonly durationMs: number;
 }
 
-/** Receives what happens at the ingress; called synchronously, so it must be cheap. */
+/**
+ * Receives the ingress's request and connection events for metrics. The methods are called
+ * synchronously, so they must be cheap.
+ */
 export interface IngressMetrics {
   /** A request passed the overload check. `onRequestFinished` follows when it is answered. */
   onRequestAdmitted(): void;

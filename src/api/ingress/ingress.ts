@@ -122,9 +122,9 @@ export interface IngressOptions {
 /** Paths that load balancers probe. */
 const PROBES: ReadonlySet<string> = new Set([HEALTH_PATH, `/${HEALTH_SERVICE}/Check`, "/"]);
 /**
- * Bounds the request bodies that are still arriving at one port. Without it, every client that
- * sends most of a large body and then stalls would hold that much memory. Once a body is
- * complete, its partition bounds it.
+ * Maximum total bytes of partly received request bodies per port. Without it, clients that send
+ * most of a large body and then stall could exhaust memory. Complete bodies count against their
+ * partition's limits instead.
  */
 const BODIES_BYTES_MAX = 512 * 1024 * 1024;
 /**
@@ -142,8 +142,8 @@ const ABANDON_MS = 200;
 type IngressPort = "ingress" | "streams";
 
 /**
- * The servers and byte budgets of one port. Ports share none, so the public port for streams takes
- * no capacity from calls.
+ * The servers and memory budgets of one port. Each port has its own, so that traffic on the public
+ * port for streams takes no capacity from calls.
  */
 interface Serving {
   readonly handle: ExchangeHandler;

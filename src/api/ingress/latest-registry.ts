@@ -7,8 +7,8 @@ import type { RouteEnvironment } from "./http/environment.ts";
 import type { IngressRequest } from "./http/ingress-request.ts";
 
 /**
- * Health check paths of load balancers, which are not retried. Balancers expect the usual error for
- * them even while the metadata group has no leader.
+ * Paths that load balancers probe. They fail as unknown services without a retry against the latest
+ * registry, so that balancers get the usual error even while the metadata group has no leader.
  */
 const PROBES: ReadonlySet<string> = new Set(["/", "/AWS.ALB/healthcheck"]);
 

@@ -97,7 +97,10 @@ function pathsOf(service: OpenApiService, handler: OpenApiHandler): JsonObject {
   };
 }
 
-/** The differences between the scoped and the unscoped form of an operation. */
+/**
+ * The parts of an OpenAPI operation that differ between its variant with a scope in the path and
+ * its variant without.
+ */
 interface Form {
   readonly idSuffix: string;
   readonly summarySuffix: string;

@@ -1,4 +1,7 @@
-/** Minimum interval between a load balancer's probes. Scripts that wait for a node poll faster. */
+/**
+ * Health checks count as a load balancer's only if they are at least this far apart. Scripts that
+ * wait for a node to start poll faster.
+ */
 const PAUSE_MS_MIN = 900;
 /** Maximum interval between a load balancer's probes, which is rarely set above 30 seconds. */
 const PAUSE_MS_MAX = 35_000;
@@ -9,10 +12,7 @@ export class LoadBalancerDetector {
   #lastMs: number | undefined;
   #pauses = 0;
 
-  /**
-   * Must be called for each health check, and for each connection that closed without sending
-   * anything.
-   */
+  /** Records a probe: a health check, or a connection that closed without sending anything. */
   note(nowMs: number): void {
     const pauseMs = this.#lastMs === undefined ? 0 : nowMs - this.#lastMs;
     if (pauseMs > PAUSE_MS_MAX) this.#pauses = 0;

@@ -266,7 +266,10 @@ function tooLong(exchange: ServerExchange, bytesMax: number): IngressResponse {
 
 interface Admission {
   readonly exchange: ServerExchange;
-  /** Whether the request counts as in flight. False for handlers that dial in. */
+  /**
+   * True if the request counts towards the limit on requests in flight. False for requests from
+   * handler processes that connect to Stet (dial in).
+   */
   readonly isOfCaller: boolean;
   readonly startedAtMs: number;
   /** Undefined until the request's path has been parsed. */

@@ -7,8 +7,8 @@ import { awaitBodyTimeSlice, UNTHROTTLED_BODY_BYTES } from "#platform/listener/b
 import { TABLES } from "./catalogue.ts";
 
 /**
- * The summary of a statement. It has only names from the catalogue, and identifiers that Stet
- * stores unencrypted anyway.
+ * The audit log's summary of an SQL statement. It holds no secrets: only table and column names,
+ * and identifiers that Stet stores unencrypted anyway.
  */
 export interface StatementAuditSummary {
   readonly tables: readonly string[];
@@ -58,7 +58,8 @@ export async function summarizeForAudit(sql: string): Promise<StatementAuditSumm
   const names: string[] = [];
   for (let start = 0; start < sql.length; start += PIECE_LENGTH) {
     if (sql.length > UNTHROTTLED_BODY_BYTES) await awaitBodyTimeSlice();
-    // Include the preceding character, so that the tail of a word is not mistaken for a whole word.
+    // Start each piece of the statement one character early, so that the tail of a word that began
+    // in the previous piece is not mistaken for a whole word.
     const before = Math.min(start, 1);
     const piece = sql.slice(start - before, start + PIECE_LENGTH + OVERLAP);
     for (const { 0: written, index } of piece.matchAll(WORD)) {

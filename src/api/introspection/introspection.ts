@@ -66,13 +66,13 @@ const IDLE_TIMEOUT_MS = 60_000;
  */
 const STALL_TIMEOUT_MS = 5_000;
 /**
- * A query with the filter `waits:lost` waits this long for the search for invocations that a
- * restore has left stuck. After that, it returns the search's progress.
+ * How long a query with the filter `waits:lost` waits for its results: the invocations that a
+ * restore from backup has left stuck. After that, the query returns the progress of the search.
  */
 const SEARCH_TIMEOUT_MS = 1_000;
 /**
- * The delay between a node's start and building its SQL index, if the node was queried before the
- * restart.
+ * If a node served queries before it restarted, it starts building its SQL index this long after
+ * startup.
  */
 const BEGIN_DELAY_MS = 10_000;
 /**
@@ -86,7 +86,10 @@ const STALL_CHECKS = 5;
 /** The client name for the node's own queries. */
 const NODE = "";
 
-/** The feed, folder and limits with which the SQL index is built. */
+/**
+ * The inputs of the SQL index: the feed of invocation changes, the folder for its files, and its
+ * limits.
+ */
 export interface SqlIndexSource {
   readonly feed: SqlIndexFeed;
   readonly folder: string;
@@ -97,11 +100,11 @@ export interface SqlIndexSource {
   readonly isLarge?: () => Promise<boolean>;
   /** Milliseconds between two calls of `isLarge`. */
   readonly lookMs?: number;
-  /** Memory that the engine keeps while no statement runs. */
+  /** The most memory, in bytes, that DuckDB keeps while no statement runs. */
   readonly bytesMax?: number | undefined;
   /**
-   * Maximum rows of the SQL index while it stays in memory, as it does with encryption. This limit
-   * then replaces `bytesMax`.
+   * Maximum number of rows that the SQL index holds in memory when encryption keeps it off the
+   * disk. It then applies instead of `bytesMax`.
    */
   readonly memoryRowsMax?: number;
   /**
@@ -130,8 +133,8 @@ export interface IntrospectionOptions {
    */
   readonly keys?: () => KeySecrets | undefined;
   /**
-   * The feed of this node's invocations and the folder from which the SQL index is built. Without
-   * an index, every query scans all invocations.
+   * The change feed and the folder for the SQL index. If undefined, there is no index, and every
+   * query scans all invocations.
    */
   readonly sqlIndex?: SqlIndexSource | undefined;
   /**
@@ -203,8 +206,8 @@ export interface Introspection {
   /** Loads the engine ahead of an expected query. Does not start building the index. */
   prepare(): void;
   /**
-   * Stops the query process, to discard its keys and all data that it has read, which may since
-   * have been erased. Running queries fail, and the next query starts a new process.
+   * Stops the query process, so that no copies of erased data or encryption keys remain in it.
+   * Running queries fail, and the next query starts a new process.
    */
   forget(): void;
   /** Returns the counts of running and waiting queries. All are 0 when the node is idle. */
@@ -347,8 +350,8 @@ class WorkerIntrospection implements Introspection {
       return await tryPointQuery(sql, format, { tableContext, ...shown });
     } catch (error) {
       if (error instanceof QueryError) throw error;
-      // Leave the statement to the query process, which hits the same failure and reports it
-      // properly.
+      // On an unexpected error, hand the statement to the query process, which hits the same error
+      // and reports it properly.
       return { statement: sql };
     } finally {
       this.#lookUpCount--;
@@ -452,7 +455,8 @@ class WorkerIntrospection implements Introspection {
     this.#isClosed = true;
     clearTimeout(this.#beginTimer);
     clearInterval(this.#sizeCheckTimer);
-    // Waiting queries now get a slot, and then fail because introspection is closed.
+    // Stopping frees the slots of running queries. Queued queries then get those slots, and fail
+    // because introspection is closed.
     await this.#supervisor.stop();
   }
 

@@ -49,8 +49,8 @@ export type InvocationColumn = readonly [
   description: string,
   value: (row: InvocationRow, context: TableContext) => Cell,
   /**
-   * All possible values, if they are few. Such a column is a hundred times faster to count and to
-   * filter.
+   * All values that the column can have, if they are few. Storing it as an enum makes counting and
+   * filtering a hundred times faster.
    */
   words?: readonly string[] | undefined,
   /**

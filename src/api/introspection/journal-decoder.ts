@@ -123,7 +123,8 @@ export class JournalDecoder {
   *#rowsOf(runs: readonly StoredJournalRun[]): Iterable<readonly JournalRow[]> {
     const { indexMin, indexMax } = this.#wanted;
     for (const run of runs) {
-      // Include the entry after the last wanted entry, since it may name that entry's callee.
+      // Also decode the entry after the requested range: if the last requested entry is a call,
+      // that next entry holds the callee's id.
       if (run.first + run.count <= indexMin || run.first > indexMax + 1) continue;
       if (this.#rows.length + run.count > ROWS_MAX || this.#bytes > BYTES_MAX) yield* this.#take();
       this.#add(run);

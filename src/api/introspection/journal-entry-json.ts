@@ -57,7 +57,10 @@ export function isCallOrSendType(type: number): boolean {
 
 const heads = new Map<number, { readonly whole: JsonLiteral; readonly lite: JsonLiteral }>();
 
-/** Returns the cached JSON prefixes for a type of command or completion. */
+/**
+ * Returns the constant text with which the JSON of a journal entry of this type begins. It is
+ * cached per type.
+ */
 function headsOf(type: number) {
   return heads.get(type) ?? makeHeads(type);
 }

@@ -12,8 +12,8 @@ export class QueryError extends ServerError<
 export type QueryFailure = Pick<QueryError, "code" | "message">;
 
 /**
- * Returns an error in the form that Restate's clients expect. They print the text after the prefix,
- * whichever engine ran the query.
+ * Builds a query error with the prefix "Datafusion error:". Stet does not use DataFusion, but
+ * Restate's clients expect the prefix and print the text after it.
  */
 export function sqlError(code: "QUERY_INVALID" | "QUERY_FAILED", detail: string): QueryError {
   return new QueryError(code, `Datafusion error: ${detail}`);

@@ -50,9 +50,9 @@ export function queueEntryStatusOf(row: InvocationRow): string {
 export const WAIT_CAUSES = ["lock", "limit", "slot", "group"] as const;
 
 /**
- * Returns what a queued invocation waits for, such as a lock or a limit, or undefined if it waits
- * for its start time. For an invocation that has started, returns what a similar invocation would
- * wait for.
+ * Returns what a queued invocation waits for, such as a lock or a limit, or undefined if it is
+ * scheduled for later. For an invocation that has already started, the cause is inferred from its
+ * target.
  */
 export function waitCauseOf(row: InvocationRow): (typeof WAIT_CAUSES)[number] | undefined {
   if (row.status === "scheduled") return undefined;

@@ -80,8 +80,8 @@ function limitScanner(
     isWithinRestrictions(limits, belongings);
   const ownsState = ({ service, scope, serviceKey: key }: StateOwner) =>
     within({ service, scope, key });
-  // Filters rows by whether the token may see their invocation. The rows themselves lack the
-  // service, key and scope that restrictions check.
+  // Keeps the rows whose invocation the token may see. This needs a lookup of the invocation, since
+  // the rows lack its service, key and scope.
   const byInvocation = <Row>(
     pages: AsyncIterable<readonly Row[]>,
     idOf: (row: Row) => InvocationId,
@@ -96,9 +96,9 @@ function limitScanner(
     inbox: (filter) => byInvocation(scanner.inbox(filter), (row) => row.invocationId),
     locks: (filter) => byInvocation(scanner.locks(filter), (row) => row.invocationId),
     async *limitLevels() {
-      // A token that is restricted by service or key, or that has alternative restrictions
-      // (`anyOf`), gets no usage of limits. The queue tables then count the invocations that the
-      // token may see.
+      // Hide the usage of flow-control limits from a token that is restricted by service, by key or
+      // by alternatives (`anyOf`). The queue tables then count only the invocations that the token
+      // may see.
       if ((limits.services ?? limits.keys ?? limits.anyOf) !== undefined) return;
       const isShared = shared();
       yield* filtered(scanner.limitLevels(), ({ path }) => seesLimit(limits, path, isShared));

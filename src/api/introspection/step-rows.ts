@@ -21,8 +21,8 @@ const PAGE_ROWS = 1_000;
 /** The approximate memory of a step, without its name. */
 const STEP_BYTES = 200;
 /**
- * Steps are buffered until the end of their journal, to keep them in order, unless they exceed this
- * size.
+ * A journal's steps are buffered until its end, so that they are returned in order. Beyond this
+ * many bytes, the finished steps are returned early.
  */
 const HELD_BYTES = 4 * 1024 * 1024;
 /** Maximum memory for steps without a result, which must stay buffered. */
@@ -126,8 +126,8 @@ function bytesOf({ name, called }: Step): number {
 }
 
 /**
- * Collects into `failures` the journal commands at which each invocation's attempts failed. It
- * yields only empty pages, so that the caller keeps control during the scan.
+ * Fills `failures` with the journal commands at which each invocation's attempts failed. It yields
+ * empty pages as it goes, so that the caller can interrupt a long scan.
  */
 async function* readFailures(
   scanner: PartitionScanner,

@@ -131,8 +131,8 @@ export interface Table<Row, Scanned = Row> {
    */
   readonly looksUpScope?: true;
   /**
-   * Set if the engine derives the rows from another table. The table's own columns then have no
-   * values.
+   * Set if DuckDB computes the rows with a query over another table. The `value` functions of this
+   * table's columns are then unused.
    */
   readonly derived?: TableDerivation;
   /** Returns pages of rows, which are read as they are consumed. */
@@ -150,7 +150,7 @@ export type AnyTable = Table<never>;
  * list.
  */
 export function table<Row, Scanned = Row>(definition: Table<Row, Scanned>): AnyTable {
-  // Rows are only ever passed from `scan` to the `value` functions of the same table.
+  // The cast is safe: rows only ever pass from `scan` to the `value` functions of the same table.
   return definition as unknown as AnyTable;
 }
 

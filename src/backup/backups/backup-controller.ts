@@ -65,8 +65,8 @@ export class BackupController {
   /** The number of backups that were abandoned since the last successful one. */
   #givenUp = 0;
   /**
-   * The last chain (gapless run of log archive segments) for which this controller has started a
-   * backup because of the gap before it.
+   * The id of the last log archive chain (a gapless run of segments) whose preceding gap this
+   * controller has already handled by starting a backup.
    */
   #notedChain: number | undefined;
   /** Ids of the nodes that have no backup destination, and so rejected the last sync. */
@@ -207,8 +207,8 @@ export class BackupController {
       await ownership.takeOver();
       await this.#editor.load();
       await ownership.own.newest.save(true);
-      // Make a backup, because the newest backup in the folder is from the copy of the cluster that
-      // owned it before. With log archiving, a backup starts automatically.
+      // Make a backup now, because the folder's newest backup was made by its previous owner,
+      // another copy of this cluster. With log archiving enabled, that backup starts automatically.
       const isArchived = this.#host.settings.archiveIntervalMs && makesAutomaticBackups(this.#host);
       if (!isArchived)
         await this.create({ name: backupNameAt(this.#host.clock.nowMs()), isFull: false });
@@ -252,7 +252,7 @@ export class BackupController {
     if (intervalMs === undefined || isOff) return undefined;
     const last = this.#editor.catalog.backups.findLast(({ isRepair }) => !isRepair);
     const lastMs = last && Date.parse(last.summary.time);
-    // A backup from the future was made by a node with a wrong clock.
+    // Ignore the last backup if its time is far in the future: a node with a wrong clock made it.
     const isValid = lastMs !== undefined && lastMs < this.#host.clock.nowMs() + intervalMs;
     return isValid ? lastMs + intervalMs : this.#startMs;
   }
@@ -264,8 +264,8 @@ export class BackupController {
     if (this.ownership.isOwner === false) return;
     const archiver = this.#archiver;
     const chain = archiver?.next?.chain;
-    // Wait until the log archiver knows whether it continues the existing chain of segments or
-    // starts a new chain.
+    // Start no backup until the log archiver has determined whether it can continue the existing
+    // archive, or must start a new chain of segments.
     if (archiver !== undefined && chain === undefined && !archiver.status.failure) return;
     const hasBase = chain === undefined || backups.some(({ log }) => log?.chain === chain);
     const isDue = nowMs >= (this.#dueMs() ?? Number.POSITIVE_INFINITY);
@@ -279,8 +279,8 @@ export class BackupController {
   }
 
   /**
-   * Returns the gap in the log archive before a chain of segments, if earlier chains have backups
-   * and this chain has none yet.
+   * If the log archive's given chain of segments has no backup yet, but earlier chains do, returns
+   * a description of the gap before it.
    */
   #gapBefore(chain: number | undefined): BackupCatalog["gap"] {
     const chains = this.#editor.catalog.backups.flatMap(({ log }) => log?.chain ?? []);
@@ -314,7 +314,8 @@ export class BackupController {
         await this.#attempt(request, attempt === 1 ? claimed : await this.#claim(request));
         break;
       } catch (error) {
-        // The last write may have succeeded, with only its response lost.
+        // Reload the catalog: the backup may have been added despite the error, if only the
+        // response to that write was lost.
         await this.#editor.load().catch(() => undefined);
         const last = this.#editor.catalog.backups.at(-1);
         if (last?.summary.name === request.name) {
@@ -333,8 +334,8 @@ export class BackupController {
   }
 
   /**
-   * Registers the backup as running under a new id. An earlier running backup can then no longer be
-   * added.
+   * Records the backup in the catalog as the running backup, under a new id. Any backup that was
+   * running before can then no longer complete.
    */
   async #claim({ name, isFull, isRepair }: BackupRequest, notes = {}): Promise<BackupCatalog> {
     await this.ownership.require();
@@ -379,8 +380,7 @@ export class BackupController {
         throw error;
       });
       this.#givenUp = 0;
-      // The log archive may have had a gap, and started a new chain of segments, since this backup
-      // was requested.
+      // Record a gap in the log archive, if one has occurred since this backup was requested.
       const isNoted = isRepair || entry.log?.chain === this.#notedChain;
       const gap = isNoted ? undefined : this.#gapBefore(entry.log?.chain);
       await this.#editor.edit((catalog) => {
@@ -437,7 +437,8 @@ export class BackupController {
   /** Removes what an attempt has written, without a write to the catalog: the store may be full. */
   async #discard(id: number): Promise<void> {
     if (this.#closing.signal.aborted) return;
-    // Objects that remain or arrive late are removed later, like those of any abandoned backup.
+    // Ignore a failure: the later cleanup of abandoned backups removes any objects that remain or
+    // are still being uploaded.
     await removeBackup(this.#host.store, this.#editor.catalog, id).catch(() => undefined);
   }
 }

@@ -156,7 +156,7 @@ export function partsPrefix(partitionId: number | string, id: number): string {
   return `${PARTS_FOLDER}/${partitionId}/${id}-`;
 }
 
-/** The `partsPrefix` that a key begins with. */
+/** Returns the prefix of a backup part's object key, in the form that `partsPrefix` builds. */
 export function prefixOfPart(key: string): string {
   return key.slice(0, key.lastIndexOf("-") + 1);
 }

@@ -86,8 +86,8 @@ export class BackupNode {
       ...host,
       folder: async () => (this.#ownership()?.isOwner === true ? host.store : undefined),
       inherited: () => this.#ownership()?.inherited.map(({ store }) => store) ?? [],
-      // The node that runs the backup controller writes the heartbeat. A stopping node has already
-      // handed that role over, unless it is the last node.
+      // Only the node that runs the backup controller writes the cluster's heartbeat file. A
+      // stopping node has already handed the controller over, unless it is the last node.
       isWriting: () => this.#leadingTerm() !== undefined,
     });
     this.#serveAsController();
@@ -98,8 +98,8 @@ export class BackupNode {
   }
 
   /**
-   * The backup status as of a few seconds ago. Until the controller has sent a status, the node
-   * reports that a backup has been due since its start.
+   * The backup status, up to a few seconds old. Before the first status from the controller, it
+   * shows no backups and, if they are automatic, one due since this node started.
    */
   get status(): BackupStatus {
     const { store, settings } = this.#host;
@@ -214,12 +214,13 @@ export class BackupNode {
         const target = { nodeId, service: SYNC_SERVICE };
         const answer = await calls.call(target, update, { timeoutMs: CUT_MS });
         for (const [id, index, wantsCut] of decodeJson<Progress[]>(answer)) {
-          // Report Infinity to force a cut: the log archiver makes a cut whenever a partition's
-          // applied index is beyond the last cut.
+          // If the node requests a backup cut, report Infinity as its applied index. The log
+          // archiver makes a cut whenever an applied index is beyond the last cut.
           applied[id] = Math.max(wantsCut ? Number.POSITIVE_INFINITY : index, applied[id] ?? 0);
         }
       } catch (error) {
-        // A node that cannot be reached gets the next update.
+        // Ignore an unreachable node, since the next sync updates it. Record only nodes that have
+        // no backups configured.
         if ((error as { code?: string }).code === "SERVICE_UNKNOWN")
           unconfiguredNodeIds.push(nodeId);
       }
@@ -269,8 +270,8 @@ export class BackupNode {
     );
     STATUS.answer(this.#host, () =>
       asController(async (controller) => {
-        // Load the catalog only if the controller has no status yet. An existing status may already
-        // describe the object store's failure.
+        // Load the catalog only if the controller has no status yet. Otherwise return that status
+        // without touching the object store, which may be failing.
         if (controller.syncUpdate === undefined) await controller.load();
         return controller.status;
       }),

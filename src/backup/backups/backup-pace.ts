@@ -8,7 +8,10 @@ const BUSY_SHARE = 0.9;
  */
 const MS_PER_BYTE = 1_000 / 12e6;
 const MS_PER_ROW = 0.015;
-/** If the node has applied no call for this long, its load comes from the backup alone. */
+/**
+ * If the node has applied no log record for this long, the backup itself is taken to be its only
+ * load, and is not throttled.
+ */
 const QUIET_MS = 100;
 
 /**
@@ -34,7 +37,10 @@ export interface NodeLoadSample {
  * waiting behind calls counts toward its pause, so a fully loaded node still finishes.
  */
 export class BackupThrottle {
-  /** The earliest time at which the current piece of work was allowed to begin. */
+  /**
+   * The time at which the last pause ended, so that the backup could start its current piece of
+   * work.
+   */
   #beganMs = Number.NEGATIVE_INFINITY;
   #applied: number | undefined;
   #calledAtMs = Number.NEGATIVE_INFINITY;

@@ -12,8 +12,8 @@ import type { RestorePoint } from "./restore-point.ts";
 
 export interface BackupSeedOptions {
   /**
-   * The folder for the list of archived parts that are still to be read. It is created only if that
-   * list is large.
+   * A temporary folder to which the list of log archive parts spills during a restore. It is
+   * created only if the list is too large for memory.
    */
   readonly spoolFolder: string;
   readonly addedDocuments: ClusterSeedData["documents"];

@@ -24,8 +24,8 @@ export interface CutWithMetadata {
 }
 
 /**
- * A cut's number combines a time and the node id modulo this value, so that two nodes that cut at
- * the same time generate different numbers.
+ * Backup cut numbers are built from the time and from the node id modulo this value, so that two
+ * nodes that make a cut at the same moment get different numbers.
  */
 const NODES = 1_024;
 const TRIES_MAX = 5;

@@ -67,8 +67,8 @@ export class FolderMaintenance {
     try {
       await this.load();
       if (makesAutomaticBackups(this.#host)) this.#inherit();
-      // Renew the ownership only of a backup folder that is in use. A cluster without one writes
-      // nothing until its first backup.
+      // Renew the ownership of the backup folder only if the folder is already in use. Until its
+      // first backup, a cluster writes nothing there.
       if (ownership.isOwner !== undefined) await ownership.check().catch(() => undefined);
       const { folders } = ownership;
       if (folders.length > this.#announcedCount) void this.#options.announce();
@@ -121,8 +121,8 @@ export class FolderMaintenance {
   async #load(): Promise<void> {
     const { editor, store } = this.#ownership.own;
     const { backups } = await editor.load();
-    // An owner file alone also marks the folder as in use: a cluster that has inherited backups
-    // claims its own folder before its first backup.
+    // A folder with only an owner file is in use too: a cluster that inherits backups claims its
+    // own folder before it makes its first backup.
     const isUsed = editor.isStored || backups.length > 0 || (await readFolderOwner(store)).owner;
     if (isUsed) await this.#ownership.check();
   }

@@ -63,8 +63,8 @@ export async function editFolderRegistry(
 }
 
 /**
- * Reads a folder's `owner.json`. There is no owner if the file is damaged, or if only earlier
- * versions have written to the folder.
+ * Reads a backup folder's `owner.json`. The owner is undefined if the file is damaged or missing,
+ * as in folders that only earlier versions of Stet have written to.
  */
 export async function readFolderOwner(
   store: ObjectStore,
@@ -83,14 +83,15 @@ export async function readFolderOwner(
 }
 
 /**
- * True if this cluster, and not a clone of it, wrote the ownership token in `owner.json`, or if the
- * folder has no owner. Read that file before the folder registry, because each token is written to
- * the registry first.
+ * True if the folder has no owner, or if its ownership token is in this cluster's folder registry,
+ * so that no clone of the cluster wrote it. Callers must read `owner.json` before the registry,
+ * because a new token is written to the registry first.
  */
 export function isOwnerTokenKnown(
   { tokens }: BackupFolderRegistry,
   owner: FolderOwner | undefined,
 ): boolean {
-  // Nodes may mount one shared folder under different paths.
+  // Search the tokens of all locations, since nodes may mount the same shared folder under
+  // different paths.
   return owner === undefined || Object.values(tokens).some((each) => each.includes(owner.token));
 }

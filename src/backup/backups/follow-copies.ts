@@ -67,8 +67,8 @@ export function createDocumentCopyWaiter(
     ended.abort();
     const kept = new Map([...found.values()].flatMap((copies) => [...copies]));
     const pending = [...kept].flatMap(([location, why]) => (why ? [`${location} (${why})`] : []));
-    // If a destination has not picked up the change yet, all folders inside it count as pending
-    // too.
+    // A backup folder also counts as pending if it is inside a location that does not have the
+    // change yet.
     const isPending = (location: string) =>
       kept
         .entries()

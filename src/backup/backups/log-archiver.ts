@@ -48,8 +48,8 @@ const PARTITION_INLINE_BYTES = 128 * 1024;
  */
 const AHEAD_MS_MAX = 60_000;
 /**
- * The longest that the log archiver waits for a replica that may still have the records it lacks.
- * Also the longest that a replica move waits for the archiver.
+ * Maximum time that the log archiver waits for an unavailable replica that may have records missing
+ * from the archive. It also limits how long a replica move waits for the archiver.
  */
 export const ARCHIVE_WAIT_MS_MAX = 5 * 60_000;
 
@@ -77,7 +77,7 @@ export class LogArchiver {
   readonly #failures: { cut?: string | undefined; write?: string | undefined } = {};
   /**
    * The index up to which each partition may compact its log. It lags one archive segment behind,
-   * since a cut may fall between the log entries of one large record.
+   * because a large record spans several log entries, and a segment may end between them.
    */
   releasedIndexes: readonly number[] | undefined;
   /** The reason why this archiver last abandoned a chain, if it has. */
@@ -164,7 +164,8 @@ export class LogArchiver {
   async #write(): Promise<void> {
     await this.#options.prepare();
     const end = this.#end ?? (await this.#findEnd());
-    // The previous controller may have written later cuts meanwhile.
+    // Drop the waiting cuts that the archive already covers: the previous backup controller may
+    // have archived later cuts meanwhile.
     this.#forget(end?.cut.number ?? 0);
     const cuts = this.#waiting.slice(0, CUTS_PER_SEGMENT_MAX);
     const last = cuts.at(-1)?.cut;
@@ -176,8 +177,9 @@ export class LogArchiver {
         await this.#put({ chain: end.chain, segment: end.segment + 1 }, { end, cuts, records });
         return;
       }
-      // While this node was stalled, another controller may have archived the records and allowed
-      // their compaction.
+      // Before declaring a gap, check whether the archive has advanced. While this node was
+      // stalled, another controller may have archived the missing records and let them be
+      // compacted.
       const newest = await this.#findEnd();
       if (newest?.chain !== end.chain || newest.segment !== end.segment) {
         [this.#end, this.#documents] = [undefined, undefined];
@@ -277,8 +279,8 @@ export class LogArchiver {
         replaces: { version: undefined },
       });
     } catch (error) {
-      // The write may have succeeded anyway, or another node may have written this segment. Find
-      // the end again.
+      // The end of the archive is now unknown, and has to be looked up again: the write may have
+      // succeeded despite the error, or another node may have written this segment.
       [this.#end, this.#documents] = [undefined, undefined];
       if (hasCode(error, "OBJECT_CHANGED")) return;
       throw error;

@@ -40,9 +40,9 @@ const LISTINGS_AT_ONCE = 8;
 /**
  * Writes the parts and the manifest of a backup. The caller adds it to the catalog.
  *
- * The leaders take snapshots of their engines, and keep applying records. A cut follows
- * immediately, so that there are few records between the images and the cut. Only then are the
- * images read.
+ * First each leader takes a snapshot of its partition, and keeps applying records. A consistent cut
+ * follows immediately, so that few log records lie between the snapshots and the cut. Only then are
+ * the snapshots uploaded.
  */
 export async function makeBackup(
   host: BackupNodeContext,

@@ -5,8 +5,8 @@ import { ARCHIVE_WAIT_MS_MAX } from "./log-archiver.ts";
 interface WaitingMove {
   readonly change: string;
   /**
-   * The log index that the archive must reach before the move. No remaining replica has started
-   * from a snapshot beyond this index.
+   * The log index that the archive must reach before the replica may be removed. The remaining
+   * replicas have all log records after this index.
    */
   readonly index: number;
   readonly untilMs: number;
@@ -28,8 +28,8 @@ export class ReplicaMoveGate {
   }
 
   /**
-   * True if the move may proceed. The wait is limited, so that a stalled archive does not hold up
-   * the repair of a cluster for long.
+   * True if the partition's replica may be removed now: the log archive has caught up, or the wait
+   * has timed out. The timeout keeps a stalled archive from delaying the repair of a cluster.
    */
   isOpen(partitionId: number, change: string, archive: ArchiveStatus | undefined): boolean {
     const { clock, partitions } = this.#host;

@@ -1,6 +1,7 @@
 /**
- * Handles the documents of which a folder keeps only the newest version, shared by all its backups.
- * A destroyed key or a revoked token is thus gone from every backup.
+ * Handles the metadata documents, such as encryption keys and tokens, that a backup folder stores
+ * only once, in their newest version. Destroying a key or revoking a token thus takes effect in all
+ * backups.
  */
 
 import { Semaphore } from "#async/semaphore";
@@ -136,8 +137,9 @@ export class KeysFileWriter {
     if (known.length === 0) return false;
     if (!isChecked && documentVersionsKey(known) === this.#savedVersions) return true;
     const { object: before, documents: stored } = await readKeysFile(this.#store);
-    // Read the cluster's documents after `keys.json`, so that they are at least as new as that
-    // file. Version numbers cannot show this, because a recovery resets them.
+    // Read the cluster's documents after reading `keys.json`, so that the file is never overwritten
+    // with older contents. Comparing version numbers would not work, because a recovery resets
+    // them.
     const latest = await readDocumentsForKeysFile({
       get: (name) => this.#metadata.getLatest(name),
     });

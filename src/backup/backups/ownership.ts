@@ -47,7 +47,7 @@ const LOCATIONS_KEPT = 32;
  */
 export class FolderOwnership {
   readonly own: ManagedBackupFolder;
-  /** The folders of the clusters that this one has replaced. */
+  /** The backup folders that this cluster has taken over from the clusters that it replaced. */
   inherited: readonly ManagedBackupFolder[] = [];
   /**
    * True if this copy of the cluster owns its folder. Undefined until the store has been checked.
@@ -153,8 +153,8 @@ export class FolderOwnership {
       (name) => name !== fingerprint && name !== this.own.fingerprint,
     );
     const taken: InheritedBackupFolder[] = [];
-    // Take over the requested folder last. After an interruption, its unchanged owner file still
-    // tells the next controller which other folders to take.
+    // Take over the requested folder last. If this is interrupted, that folder's `owner.json` still
+    // names the old owner, from which a retry finds the remaining folders.
     for (const name of [...others, fingerprint]) {
       if (!owners.includes(await ownerOf(name))) continue;
       const store = clusterBackupFolder(root, name);
@@ -205,8 +205,8 @@ export class FolderOwnership {
     const startMs = clock.monotonicMs();
     const { owner, version } = await readFolderOwner(store);
     const isKnown = isOwnerTokenKnown((await readFolderRegistry(cluster.metadata)).registry, owner);
-    // Do not renew the ownership token while the folder is not mounted. New tokens would push the
-    // token that the folder still holds out of the registry.
+    // Do not renew the ownership token if the folder seems unmounted. The cluster remembers only
+    // its latest tokens, and would no longer recognise the folder's token when the folder returns.
     const isMissing = this.isOwner && !owner && (await readCatalog(store)).catalog === undefined;
     if (isMissing) await this.#findInherited();
     else if (isKnown || isForced) {
@@ -286,9 +286,9 @@ export class FolderOwnership {
       return "The original has changed its keys or tokens since the restore";
     }
     if (registry.keysDigest === undefined) {
-      // An earlier version made this restore, maybe long ago, and a source cluster that is still in
-      // use may just be down for its upgrade. So check whether both clusters have made backups
-      // since.
+      // Without a digest, an earlier version of Stet made this restore, perhaps long ago. The
+      // source cluster may still be in use, and only down for an upgrade. So check whether both
+      // clusters have made backups since.
       const last = (await readCatalog(store)).catalog?.backups.at(-1);
       const [first] = this.own.editor.catalog.backups;
       if (last && first && last.id > first.id) return "Both have made backups side by side";

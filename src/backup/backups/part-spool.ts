@@ -53,7 +53,7 @@ export class PartSpool {
   }
 
   async #spill(): Promise<void> {
-    // An interrupted restore may have left files.
+    // Before the first spill, remove any files that an interrupted restore has left.
     if (this.#spilled.size === 0) await rm(this.#folder, { recursive: true, force: true });
     await mkdir(this.#folder, { recursive: true });
     for (const [partitionId, lines] of this.#lines) {

@@ -65,8 +65,8 @@ export interface SaveImageRequest extends PartitionChoice {
 }
 
 /**
- * Marks a cut in a partition's log, and returns its latest cut. That has a higher number if another
- * node has made a cut meanwhile.
+ * Asks a partition's leader to mark a backup cut with the given number in its log. Returns the
+ * partition's latest cut, which has a higher number if another node has made a cut meanwhile.
  */
 export const MARK_CUT_RPC = new PartitionLeaderRpc<
   number,
@@ -275,8 +275,8 @@ export class PartitionBackupWorker {
 }
 
 /**
- * Checks that this node sees the controller's catalog with this backup. The controller could not
- * remove parts that are written to another folder.
+ * Checks that this node sees the same backup folder as the controller, by finding this backup's id
+ * in the catalog. The controller could never remove parts that a node writes elsewhere.
  */
 async function requireShared({ store, cluster }: BackupNodeContext, id: number): Promise<void> {
   const { catalog } = await readCatalog(store);

@@ -66,7 +66,10 @@ export interface RestorePoint {
  */
 const NEAR_MS = 1_000;
 const NAMED_MAX = 5;
-/** The most chains of the archive that are searched for a moment. */
+/**
+ * When restoring to a point in time, at most this many chains (gapless runs of segments) of the log
+ * archive are searched.
+ */
 const BASES_MAX = 4;
 
 /**
@@ -162,8 +165,8 @@ async function findPoint(
   // A requested time also selects a backup from the same second, since people copy times without
   // their milliseconds.
   const isMeant = (entry: CatalogEntry) => timeOf(entry) - (timeOf(entry) % 1_000) === atMs;
-  // A backup that was made while archiving failed has no position in the archive, but an earlier
-  // backup may have one.
+  // Try the latest backup of each archive chain, not only the latest overall. A backup that was
+  // made while log archiving was failing cannot be rolled forward, but an earlier backup may be.
   const bases = [...Map.groupBy(named.filter(isEarlier), ({ log }) => log?.chain).values()]
     .map((entries) => entries.at(-1) as CatalogEntry)
     .sort((left, right) => right.id - left.id)

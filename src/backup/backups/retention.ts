@@ -30,9 +30,9 @@ export function findExpiredBackups(
   nowMs: number,
 ): readonly CatalogEntry[] {
   const isOld = ({ summary }: CatalogEntry) => Date.parse(summary.time) <= nowMs - (keptMs ?? 0);
-  // Keep the newest backup that is older than the retention period, since a restore to the start of
-  // the period needs it. If the log archive does not continue from that backup, keep the last older
-  // backup from which it does.
+  // Keep the newest backup from before the retention period, since a restore to the start of that
+  // period needs it. With log archiving, prefer the newest such backup from which the archive
+  // continues.
   const isBase = (entry: CatalogEntry) => isOld(entry) && entry.log !== undefined;
   const begins = archiveIntervalMs !== undefined && backups.some(isBase) ? isBase : isOld;
   const byAge = keptMs === undefined ? backups.length : backups.findLastIndex(begins);
@@ -59,10 +59,10 @@ export function withoutRunningBackup({ running, ...catalog }: BackupCatalog): Ba
 }
 
 /**
- * Removes the objects of a backup that is not in the catalog.
+ * Removes the objects of a backup that is no longer in the catalog.
  *
- * A backup shares parts only with the one before it. So a part that neither of its neighbours has
- * is in no other backup, and no later backup will reuse it.
+ * A backup reuses parts only from its predecessor. So a part can be deleted unless the previous or
+ * the next backup in the catalog uses it.
  */
 export async function removeBackup(
   store: ObjectStore,

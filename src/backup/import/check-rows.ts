@@ -110,7 +110,8 @@ function checkInvocation(row: ImportedInvocation): void {
     need(entries.length === 1, "only an input before the start");
     if (stage.kind === "delayed") {
       need(executionTimeMs !== undefined, "the time of the start");
-      // `stet import` of version 0.4.0 sends a time in 1970 for every delayed call.
+      // Refuse a delayed call that starts before it was created. That detects `stet import` of
+      // version 0.4.0, which sends a start time in 1970 for every delayed call.
       const isAhead = (executionTimeMs as number) > createdAtMs - CLOCK_SKEW_MS_MAX;
       need(
         isAhead,

@@ -18,8 +18,8 @@ import { importRowDigest, readImportedRow } from "./row-digest.ts";
 
 const DIGESTS_INSPECTOR = "import.digests";
 /**
- * The most imported rows in one log record. The state machine retries a record for each row that it
- * has to load from storage, so the number must be small.
+ * Maximum number of imported rows in one log record. It must be small, because the state machine
+ * applies the record again each time it has to load one of its rows from storage.
  */
 const RECORD_ROWS_MAX = 128;
 

@@ -13,8 +13,8 @@ import type { PartitionState } from "#core/state-machine/index";
 const QUEUED = { kind: "queued" } as const;
 
 /**
- * Returns the digest of a row, without the fields that change in a paused cluster when an
- * invocation becomes ready to run.
+ * Returns the digest of an imported row. It ignores the fields that change when an invocation
+ * becomes ready to run, which can happen even while the cluster is paused.
  */
 export function importRowDigest(row: ComparableImportedRow): string {
   const lasting =

@@ -1,7 +1,8 @@
 /**
- * Delivers all messages between partitions before a resize moves rows. A message does not name its
- * sender, so it cannot be assigned to the sender's new partition. In any other outbox, a later
- * message of the same sender could overtake it.
+ * Delivers all pending messages between partitions before a resize moves rows. The messages cannot
+ * move with the rows: they do not name the invocation that sent them, so its new partition is
+ * unknown. And from another partition's outbox, they could arrive after that sender's later
+ * messages.
  */
 
 import { outboxMessageBytesOf } from "#core/records/command-kinds";

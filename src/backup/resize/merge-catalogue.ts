@@ -6,9 +6,10 @@ import { prefixOfLayout } from "#runtime/partition-store/tables/row-layout";
 import type { RowTransfer } from "./transfer.ts";
 
 /**
- * Merges the old partitions' catalogues of services whose objects expire. It keeps the time since
- * which writes have been tracked, so that idle times keep counting. The new partition's first
- * leader adds the rest from the rules, and rebuilds the expiry queue and the object index.
+ * Merges the old partitions' lists of services whose objects expire. For each service it keeps the
+ * time at which the tracking of writes began, so that objects' idle times do not restart. The new
+ * partition's first leader fills in the rest from the rules, and rebuilds the expiry queue and the
+ * object index.
  */
 export async function mergeObjectExpiryCatalogue(
   transfer: RowTransfer,

@@ -103,8 +103,8 @@ function hasLost(destination: string): ServerError {
 }
 
 /**
- * Returns the key prefix under which changes are staged and sorted before they get their numbers.
- * No number starts with this prefix.
+ * Returns the temporary key prefix under which a new partition's feed changes are sorted before
+ * they are renumbered. It cannot collide with the keys of numbered changes.
  */
 function waitingPrefix(target: number): Uint8Array {
   return concat(tablePrefix(target, TABLES.change), Uint8Array.of(0xff));
@@ -117,7 +117,8 @@ export async function stageFeedChanges(transfer: RowTransfer, source: number, fe
   const upTo = (name: string | undefined) =>
     head.sinks.find((sink) => sink.name === name)?.position.number ?? 0;
   const [exported, published] = [upTo(feed.destinations.export), upTo(feed.destinations.kafka)];
-  // A clock that stepped back must not change the order.
+  // Sort by the highest time seen so far, so that changes keep their order even if the clock
+  // stepped back.
   let latestMs = 0;
   for await (const { value } of transfer.rows(source, TABLES.change)) {
     const row = decode(changeRowCodec, value);

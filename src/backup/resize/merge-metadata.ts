@@ -8,8 +8,8 @@ import {
 } from "#runtime/partition-store/metadata/partition-metadata";
 
 /**
- * A dummy rule that pauses no queue and is in no rule list of the cluster. It makes the first
- * leader propose the cluster's rules.
+ * A dummy rule without effect. It makes a new partition's rules differ from the cluster's, so that
+ * its first leader proposes the cluster's current rules.
  */
 const OUTDATED: PartitionRule = { kind: "pause", path: PAUSED_QUEUE_PREFIX };
 
@@ -40,9 +40,9 @@ export function mergePartitionMetadata(
 }
 
 /**
- * Merges the rule lists of the source partitions, which differ if a change had not reached all of
- * them at the time of the backup. Their union then applies until the leader proposes the current
- * list, which starts the waiting calls that it unblocks.
+ * Merges the old partitions' rule lists, which differ if a rule change had not reached all of them
+ * at the time of the backup. The union applies until the new leader proposes the current list,
+ * which also starts any calls that it unblocks.
  */
 function mergeRules(ruleLists: readonly (readonly PartitionRule[])[]): readonly PartitionRule[] {
   const [first = []] = ruleLists;

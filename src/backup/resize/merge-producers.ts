@@ -70,8 +70,8 @@ function mergeRows(shares: readonly Share[], id: string): ProducerRow | undefine
     const ranges = parts.flatMap((part) => rangesOf(part.keys, findLike(part.streams, latest)));
     return { ...latest, behind: ranges.filter(({ nextOffset }) => nextOffset <= latest.offset) };
   });
-  // After the restore, a subscription resumes from the lowest of the offsets up to which the old
-  // partitions have all ingested records.
+  // A subscription resumes from the lowest of the old partitions' resume offsets, so that no
+  // partition misses a record.
   const lowWatermarks = latestOfEach(parts.flatMap((part) => part.floors)).flatMap((latest) => {
     const offsets = parts.flatMap(
       (part) =>

@@ -36,8 +36,8 @@ const RULES: Readonly<Record<keyof typeof TABLES, TableRule>> = {
   event: byKey,
   invoked: byKey,
   instance: byKey,
-  // An inbox belongs to one partition key, so all its sequence numbers come from one old partition
-  // and need no change.
+  // Inbox rows move unchanged. An inbox has a single partition key, so all its sequence numbers
+  // come from one old partition and stay in order.
   inbox: byKey,
   limitWaiter: ({ value }) => partitionKeyOf(decode(limitWaiterCodec, value).invocationId),
   state: byKey,
@@ -84,8 +84,8 @@ function byKey({ key }: KeyValueRow): bigint {
 }
 
 /**
- * Returns the partition key of a limit's row. A limit is coordinated by the partition that would
- * own a scope with the limit's name.
+ * Returns the partition key for a row of a flow-control limit. The limit's name is hashed like the
+ * name of a scope.
  */
 function byLimit({ key }: KeyValueRow): bigint {
   const [name = ""] = readTextKey(key.subarray(TABLE_PREFIX_BYTES)).split("/");

@@ -42,14 +42,15 @@ export interface ResizeOptions {
 }
 
 /**
- * Returns a seed with the new number of partitions. It does nothing until the first image is read,
- * since the node may find that the cluster already exists. Read the images one after the other. The
- * last image, or a failure, removes the temporary files.
+ * Wraps the initial data of a restored cluster (the seed) so that it has the new number of
+ * partitions. The resize runs only when the first partition image is read, since the node may find
+ * that the cluster already exists. Read the images in sequence. The temporary files are removed
+ * after the last image, or on failure.
  */
 export function resizeSeed(seed: ClusterSeedData, options: ResizeOptions): ClusterSeedData {
   const { partitionCount } = options;
-  // Start the new logs above all old indexes and terms, since stored rows still contain old log
-  // positions in tokens, runs and waiting requests.
+  // Start the new logs above all old indexes and terms, since stored rows still refer to positions
+  // in the old logs.
   const index = seed.partitions.reduce((highest, each) => Math.max(highest, each.index), 0) + 1;
   const term = seed.partitions.reduce((highest, each) => Math.max(highest, each.term), 1);
   let resized: Promise<ScratchEngine> | undefined;

@@ -152,8 +152,8 @@ function resume(metadata: Metadata, change: (present: PauseRecord) => PauseRecor
 }
 
 /**
- * Refuses to copy a cluster with an unfinished import. Backups omit the pause, so a restore would
- * run the imported calls.
+ * Refuses a backup or snapshot while an import is unfinished. These do not record that the cluster
+ * is paused, so a restored cluster would run the partly imported calls.
  */
 export async function requireNoUnfinishedImport(metadata: Metadata): Promise<void> {
   const document = await metadata.get(PAUSE_DOCUMENT);

@@ -23,8 +23,8 @@ export function repartitionClusterSeed(
   let openCount = 0;
   const openScratch = async (name: string): Promise<ScratchEngine> => {
     const folder = join(root, name);
-    // Do not store large values separately: this temporary engine writes each row once, and reads
-    // it once from a snapshot.
+    // Turn off the separate storage of large values. It gains nothing here, since this temporary
+    // store writes each row once and reads it once.
     const settings = { onFull, separatesLargeValues: false };
     const engine = (await scratch?.openEngine(folder, settings)) ?? new MemoryEngine();
     openCount++;

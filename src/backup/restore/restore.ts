@@ -99,8 +99,8 @@ export class NodeRestore implements RestoreDataSource {
   async #newerBackup(backups: ObjectStore, snapshots: ObjectStore) {
     const point = await chooseRestorePoint(backups, {}).catch((error: unknown) => {
       if (hasCode(error, "BACKUP_NOT_FOUND")) return undefined;
-      // If no backup destination is configured, ignore a refused search for backups: restoring
-      // snapshots needs no list permission.
+      // If the store denies the search for backups and no backup destination is configured, restore
+      // the snapshots. Unlike backups, they need no permission to list objects.
       const isSetUp = this.#options.configuration.backup.destination !== undefined;
       if (hasCode(error, "OBJECT_STORE_REFUSED") && !isSetUp) return undefined;
       throw error;
@@ -108,7 +108,8 @@ export class NodeRestore implements RestoreDataSource {
     if (point === undefined) return undefined;
     for (let partitionId = 0; partitionId < point.manifest.partitions.length; partitionId++) {
       const found = await findLatestSnapshot(snapshots, partitionId).catch((error: unknown) => {
-        // Only warn, so that a backup can be restored while the snapshots' object store is down.
+        // Only warn if the snapshots cannot be read, so that a backup can be restored while their
+        // object store is down.
         this.#options.logger.warn(UNCOMPARED, { partition: partitionId, error });
         return undefined;
       });

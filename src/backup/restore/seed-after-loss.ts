@@ -2,9 +2,9 @@ import type { ClusterSeedData, PartitionSeedData } from "#cluster";
 import { emptyImageAfterLoss, imageAfterLoss } from "#runtime/partition-store/index";
 
 /**
- * Prepares snapshots for a restore. They were taken at different times, so a partition may have
- * received messages that their sender no longer knows. Every partition therefore continues with new
- * message numbers.
+ * Prepares partition snapshots for a restore. They were taken at different times, so a receiver may
+ * have seen message numbers that the restored sender would use again. Every partition therefore
+ * continues with new message numbers.
  * @param timeMs the current time, or that of the newest snapshot if it is later
  */
 export function prepareSnapshotSeed(seed: ClusterSeedData, timeMs: number): ClusterSeedData {

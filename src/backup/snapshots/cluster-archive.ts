@@ -52,7 +52,7 @@ export class ClusterSnapshotArchive implements SnapshotExportTarget {
 
   /**
    * Runs `work`, and retries it in a new folder if another cluster has taken over the current
-   * folder. Clusters of earlier versions do that.
+   * folder. Only clusters that run earlier versions of Stet take over folders.
    */
   async #retryInOtherFolder<T>(work: () => Promise<T>): Promise<T> {
     try {

@@ -141,8 +141,8 @@ export class ClusterSnapshotFolder {
         await store.put(CLUSTER_FILE_KEY, bytes, { replaces: { version } });
         return this.#trust(store);
       } catch (error) {
-        // Another writer came first, or this cluster's own write succeeded and its response was
-        // lost.
+        // Retry on a conflict: another writer came first, or this cluster's own write succeeded and
+        // only its response was lost.
         if (!hasCode(error, "OBJECT_CHANGED") || tries >= CLAIM_TRIES) throw error;
       }
     }
@@ -163,7 +163,8 @@ export class ClusterSnapshotFolder {
   }
 
   /**
-   * True if the root has snapshots of another cluster, whose `cluster.json` is missing or damaged.
+   * True if the root folder has snapshots of another cluster. This is checked when its
+   * `cluster.json` is missing or damaged.
    */
   async #hasOtherSnapshots(root: ObjectStore): Promise<boolean> {
     const { partitionCount, clusterFingerprint } = this.#options;

@@ -71,8 +71,8 @@ export class ClusterFileWriter {
     if (state === this.#written && !isChecked) return;
     const before = await store.get(CLUSTER_FILE_KEY, CLUSTER_FILE_BYTES_MAX);
     if (before !== undefined && !this.#isOwn(before.bytes)) {
-      // Another cluster has taken over the folder, which clusters of earlier versions do. Forget
-      // the folder, so that the next write claims another.
+      // Another cluster, running an earlier version of Stet, has taken over the snapshot folder.
+      // Forget the folder, so that the next write claims a new one.
       folder.forget();
       return;
     }

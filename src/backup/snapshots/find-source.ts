@@ -36,8 +36,8 @@ export async function findSnapshotsToRestore(
   const first = await readSource(root);
   if (first !== undefined && isNamed) return root;
   const fingerprints = await root.listFolders(OTHER_CLUSTERS_FOLDER).catch((error: unknown) => {
-    // Read permission is enough to restore from the root. Without list permission, other clusters
-    // stay unseen.
+    // If listing is denied, continue with the snapshots in the root folder, which need only read
+    // permission. Other clusters' subfolders then go unnoticed.
     if (first === undefined || !hasCode(error, "OBJECT_STORE_REFUSED")) throw error;
     logger.warn("Could not look for snapshots of other clusters at the same place", { error });
     return [];

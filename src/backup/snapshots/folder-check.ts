@@ -29,7 +29,10 @@ interface FolderReply {
 }
 
 const FOLDER_SERVICE = "snapshots.folder";
-/** The fallback for earlier versions, which do not serve `FOLDER_SERVICE`. */
+/**
+ * The RPC to call instead on nodes that run an earlier version of Stet, and do not serve
+ * `FOLDER_SERVICE`.
+ */
 const LIST_SERVICE = "snapshots.list";
 const CHECK_MS = 10_000;
 const CALL_TIMEOUT_MS = 10_000;
@@ -75,7 +78,7 @@ export class SharedSnapshotFolderCheck {
   #schedule(): void {
     if (this.#isClosed) return;
     this.#timer = this.#options.scheduler.after(CHECK_MS, () => {
-      // Errors are ignored here, because the exports report an unreadable store.
+      // Ignore a failed check: the snapshot exports already report an unreadable object store.
       this.#check().then(
         () => this.#schedule(),
         () => this.#schedule(),
@@ -87,7 +90,8 @@ export class SharedSnapshotFolderCheck {
     const { otherNodes, isAsking } = this.#options;
     const nodes = isAsking() ? otherNodes() : [];
     const own = nodes.length === 0 ? undefined : await this.#read();
-    // Nothing can be compared until the file exists.
+    // Ask the other nodes only once `cluster.json` exists, since there is no version to compare
+    // before that.
     const answers = own?.version == null ? [] : await this.#askAll(nodes, own.version);
     for (const nodeId of this.#mismatchCounts.keys()) {
       if (!answers.some((stray) => stray.nodeId === nodeId)) this.#mismatchCounts.delete(nodeId);

@@ -72,7 +72,8 @@ export class HeartbeatFileWriter {
   /** Writes a heartbeat immediately, since the next regular one may be far off. */
   beatNow(): Promise<void> {
     const beat = () => (this.#isClosed ? undefined : this.#beat());
-    // Errors are ignored here, because the exports report problems with the store.
+    // Ignore a failed heartbeat: the snapshot or backup writes already report problems with the
+    // object store.
     this.#beating = this.#beating.then(beat).catch(() => undefined);
     return this.#beating;
   }
@@ -161,7 +162,8 @@ export async function hasSourceClusterStopped(
 
 function readBeat(store: ObjectStore) {
   return store.get(HEARTBEAT_FILE_KEY, JSON_BYTES_MAX).catch((error: unknown) => {
-    // Some buckets deny access to a missing object if the caller may read but not list.
+    // Treat "access denied" as no heartbeat. Some buckets respond that way for a missing object if
+    // the caller may read but not list.
     if (hasCode(error, "OBJECT_STORE_REFUSED")) return undefined;
     throw error;
   });

@@ -73,9 +73,9 @@ export async function findLatestSnapshot(
 }
 
 /**
- * Reads or rebuilds `latest.json` for an exporting node. Without list permission, it takes a
- * missing `latest.json` to mean that there is no snapshot. Unlisted snapshots are then neither
- * found nor overwritten. A restore cannot make that assumption.
+ * Like `findLatestSnapshot`, but for a node that exports snapshots: if it may not list objects, a
+ * missing `latest.json` counts as "no snapshot yet". That is safe for an export, which overwrites
+ * no existing snapshot, but not for a restore.
  */
 export async function findLatestSnapshotForExport(
   store: ObjectStore,

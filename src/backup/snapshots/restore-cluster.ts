@@ -24,7 +24,8 @@ export interface SnapshotRestoreOptions {
   /** The object store that holds the snapshots. A restore never writes to it. */
   readonly store: ObjectStore;
   /**
-   * True if `restore-from` names the store. The cluster there is then restored whatever its name.
+   * True if the store was given by the setting `restore-from`. Its snapshots are then accepted even
+   * if their cluster has another name.
    */
   readonly isNamed: boolean;
   readonly clusterName: string;
@@ -98,8 +99,8 @@ export async function readSeedFromSnapshots(given: SnapshotRestoreOptions): Prom
   return {
     origin: cluster.cluster_fingerprint,
     partitionCount,
-    // Callers read `documents` after the images, since only then is it certain which snapshots the
-    // restore report has to name.
+    // Build the restore report on demand. Callers read `documents` after the partition images, and
+    // only then is it known whether an older snapshot had to replace a damaged one.
     get documents() {
       const report = encodeRestoreReport(store.location, partitions);
       return report === undefined ? documents : [...documents, report];
@@ -157,8 +158,8 @@ async function findPartition(
 }
 
 /**
- * Checks the snapshot's key range. Keys are routed by the number of partitions, so not even a
- * forced restore can accept a difference.
+ * Checks that the snapshot's key range fits the cluster's number of partitions. Even a forced
+ * restore refuses a mismatch, since keys would be routed to the wrong partitions.
  */
 function checkKeys(key: string, metadata: SnapshotMetadata, partitionCount: number): void {
   const { start, end } = uniformPartitionKeyRange(metadata.partition_id, partitionCount);

@@ -38,7 +38,10 @@ export interface SnapshotArchiveOptions {
   readonly store: ObjectStore;
   readonly identity: ArchiveIdentity;
   readonly retainedCount: number;
-  /** Checks that the store still belongs to this cluster. Called before leftovers are removed. */
+  /**
+   * Checks that the snapshot folder still belongs to this cluster. Called before the files of an
+   * interrupted export are removed.
+   */
   isStillOwn?(): Promise<boolean>;
   readonly clock: Pick<Clock, "nowMs">;
   readonly random: Random;
@@ -56,9 +59,9 @@ export interface ExportedImage {
 }
 
 /**
- * A document that only clusters restored by earlier versions have. It holds the fingerprint of the
- * cluster whose snapshots they replace. Clusters restored by this version write to a separate
- * folder instead.
+ * The metadata document with the fingerprint of the cluster from which this one was restored, and
+ * whose snapshots it may overwrite. Only restores by earlier versions of Stet have it; other
+ * restored clusters use a separate folder.
  */
 export const ORIGIN_DOCUMENT = "snapshots/restored-from";
 
@@ -282,7 +285,10 @@ export class SnapshotArchive {
     }
   }
 
-  /** True if this cluster itself wrote the snapshot, or began to, before the latest one. */
+  /**
+   * True if a snapshot, complete or not, was written by this cluster and is not newer than the
+   * latest, so that it may be removed.
+   */
   async #isOutdated(
     keys: readonly string[],
     index: number,

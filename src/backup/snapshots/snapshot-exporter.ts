@@ -68,8 +68,8 @@ interface PartitionState {
    */
   archivedIndex: number;
   /**
-   * The log index from which records are counted towards the next automatic snapshot. `sinceMs` is
-   * the same for time.
+   * The log index and the time from which the records and the interval until the next automatic
+   * snapshot are counted.
    */
   sinceIndex: number;
   sinceMs: number;
@@ -210,7 +210,7 @@ export class SnapshotExporter {
     // Pick at random, so that no partition starves.
     while (due.length > 0 && this.#running.size < concurrencyMax) {
       const [next] = due.splice(random.nextBelow(due.length), 1);
-      // Failures are logged and counted where they happen.
+      // Ignore the rejection: the export itself logs and counts its failure.
       if (next !== undefined) this.export(next.partitionId).catch(() => undefined);
     }
     const leadsFirstPartition = partitions().some(
@@ -225,7 +225,8 @@ export class SnapshotExporter {
     const isWaiting = this.#options.clock.monotonicMs() < state.retryAtMs;
     if (this.#running.has(partitionId) || isWaiting) return false;
     if (appliedIndex <= state.sinceIndex) return false;
-    // A snapshot far in the future also counts as old, since a clock was wrong then or is now.
+    // Use the absolute age, so that a snapshot dated far in the future by a wrong clock also counts
+    // as old.
     const ageMs = Math.abs(nowMs - state.sinceMs);
     const isOld = intervalMs === undefined || ageMs >= intervalMs * (1 + state.jitter);
     const isMany = records === undefined || appliedIndex - state.sinceIndex >= records;
@@ -333,7 +334,7 @@ export class SnapshotExporter {
     const { partitionId, isLeader } = partition;
     const isFull = this.#reading.size >= concurrencyMax;
     if (isFull || clock.monotonicMs() < state.retryAtMs) return;
-    // Blocks further reads until this one has finished.
+    // Block further reads of this partition's latest snapshot until this read has finished.
     state.retryAtMs = Number.POSITIVE_INFINITY;
     const reading = archive.latest(partitionId).then(
       (stored) => {
@@ -372,9 +373,8 @@ export class SnapshotExporter {
 
 /**
  * True if a snapshot belongs to the partition's current log history. A recovery after the loss of
- * most replicas abandons the old history, whose snapshots then cover nothing of the log. If an
- * earlier version made the recovery, such a snapshot is recognised by an index that the leader has
- * not reached.
+ * most replicas starts a new history, and older snapshots then cover none of the log. If an earlier
+ * version of Stet did the recovery, the only sign is a snapshot index beyond the leader's.
  */
 function isOfHistory(
   latest: LatestSnapshot,

@@ -67,7 +67,8 @@ function initCommand(): Command {
       run.report({ ...plan, dry_run: true }, `Would create "${name}"`);
       return 0;
     }
-    // Prompt without printing a plan, so that the new token is the only output that scripts read.
+    // Ask for confirmation without printing the plan first, so that scripts find only the new token
+    // in the output.
     await run.confirm(prompt);
     const authority = tokenOnly ? undefined : await createCertAuthority(run);
     const { ca, is_new: isNew = false, has_tokens: hasTokens = false } = authority ?? {};

@@ -83,7 +83,7 @@ export function resolveAdminAddress(
     given["RESTATE_AUTH_TOKEN"] ??
     settings.bearer_token ??
     findLogin(folder, admin)?.token;
-  // A file saved on Windows leaves a carriage return after the token.
+  // Trim the token, since a file saved on Windows leaves a carriage return after it.
   return { admin, ingress: ingress ?? "", token: token?.trim(), environment, folder };
 }
 
@@ -97,9 +97,9 @@ export interface TargetFlags extends AddressFlags {
   /** Addresses of node ports, separated by commas. */
   readonly address?: string;
   /**
-   * Makes the command use the local node port exclusively, or before the admin API, unless the user
-   * names a target. Set by commands that must work before a cluster exists, or when it has lost its
-   * majority.
+   * Unless the user names a target, the command uses the local node port: `only` that, or `first`,
+   * with the admin API as fallback. Set by commands that must work before a cluster exists, or when
+   * it has lost its majority.
    */
   readonly nodePort?: "only" | "first";
 }

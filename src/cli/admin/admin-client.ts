@@ -48,8 +48,8 @@ export interface AdminRequest {
   /** Overrides the client's request timeout. */
   readonly timeoutMs?: number;
   /**
-   * Path to a payload in the response that stays unparsed, as `JsonText`. See
-   * `parseJsonKeepingText`.
+   * The JSON path of a payload in the response that must not be parsed, and is returned as
+   * `JsonText`. See `parseJsonKeepingText`.
    */
   readonly keeps?: readonly string[];
   /** Called with each chunk of the response. If this is set, each chunk restarts the timeout. */
@@ -383,7 +383,7 @@ function messageOf(text: string): string {
     // Remove the duplicate.
     return message.replace(/^(\[\w+\] )\1/, "$1");
   } catch {
-    // A proxy may respond with a whole HTML page.
+    // The body is not JSON. If it is a proxy's HTML page, show only its title.
     if (!/^\s*<(!doctype )?html/i.test(text)) return text.trim();
     const title = /<title>([^<]+)/i.exec(text)?.[1]?.trim();
     return title ? `The answer is a web page: ${title}` : "";

@@ -86,8 +86,8 @@ function unmarkCommand(): Command {
     "as `stet causes list` shows it, or its beginning",
   );
   return withAction(command, async (run) => {
-    // A cause stays marked as known after it has disappeared, so search the known causes instead of
-    // the current causes.
+    // Search the causes that are marked as known, not the current causes: a mark remains after its
+    // failures have disappeared.
     const { known_causes } = await run.client.call<KnownFailureCauseList>("/stet/known-causes");
     const { fingerprint } = pick(known_causes, run, "known cause");
     if (run.options.dryRun === true) {

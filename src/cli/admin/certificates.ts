@@ -95,8 +95,8 @@ export function certificateCommand(): Command {
       method: "POST",
       body: { name, roles, request: await createCertificateRequest(key, name) },
     });
-    // A node of an earlier version ignores the requested roles. Fail without saving the private
-    // key, which makes the issued certificate useless.
+    // A node of an earlier version ignores the requested roles. In that case fail and discard the
+    // private key, so that the certificate without roles can never be used.
     if (roles !== undefined && created.roles === undefined) {
       const text = "The node runs a version whose certificates have no roles. No file was written";
       throw new OperatorError("UPGRADE_UNFINISHED", text);

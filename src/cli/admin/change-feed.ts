@@ -176,8 +176,8 @@ function followCommand(): Command {
     for (let state: "new" | "reading" | "retrying" = "new"; ; ) {
       let page: Buffer;
       try {
-        // The first request does not long-poll, so that "now" resolves to a cursor before anything
-        // can fail.
+        // Do not long-poll in the first request. It resolves the start "now" to a cursor at once,
+        // so that a retry after a later failure skips no changes.
         const pageQuery = { ...query, cursor, ...(state === "new" && { wait: undefined }) };
         page = await run.client.fetch(`${PATH}/changes`, { query: pageQuery });
       } catch (error) {

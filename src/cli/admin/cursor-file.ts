@@ -16,7 +16,10 @@ import { type InputLimit, readFileOrStdin } from "../read-input.ts";
 
 const LIMIT: InputLimit = { mibMax: 1, advice: "Check that it is the cursor file" };
 const CURSOR = /^[\w-]+$/;
-/** After a power loss, some file systems leave zeros in place of the content. */
+/**
+ * Matches a cursor file without content. It may hold zeros, which some file systems leave after a
+ * power loss.
+ */
 const BLANK = /^[\s\0]*$/;
 const ADVICE =
   "Restore the file, or delete it and say where to continue: --from oldest repeats all kept " +
@@ -54,7 +57,8 @@ export function damagedCursorError(path: string): OperatorError {
 export async function saveCursorFile(path: string, cursor: string): Promise<void> {
   const failure = await new Promise((resolve) => process.stdout.write("", resolve));
   if (failure) throw failure;
-  // A power loss must not keep the cursor and lose the changes that were redirected to a file.
+  // If the output is a file, sync it first. Otherwise a power loss could keep the new cursor but
+  // lose the changes before it.
   if (fstatSync(process.stdout.fd).isFile()) fsyncSync(process.stdout.fd);
   try {
     writeFileSync(`${path}.new`, `${cursor}\n`, { flush: true });
@@ -71,7 +75,8 @@ function syncFolder(path: string): void {
     folder = openSync(path, "r");
     fsyncSync(folder);
   } catch (error) {
-    // The user may lack permission to open the folder, and some file systems cannot sync folders.
+    // Ignore these errors: the user may lack permission to open the folder, and some file systems
+    // cannot sync folders.
     if (!/^(EACCES|EINVAL|ENOTSUP|EPERM)$/.test(codeOf(error))) throw error;
   } finally {
     if (folder !== undefined) closeSync(folder);

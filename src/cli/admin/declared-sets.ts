@@ -16,7 +16,7 @@ import { tomlToJson } from "./toml-to-json.ts";
 
 /** Describes the entries, schedules or rules, that the file of an `apply` command declares. */
 export interface DeclaredSetKind {
-  /** The plural of this noun is the name of the list in the file. */
+  /** The kind of entry. Its plural is the key under which the file lists the entries. */
   readonly noun: "schedule" | "rule";
   /** The field that identifies an entry. */
   readonly key: string;
@@ -140,8 +140,8 @@ async function readDeclaration(
 }
 
 /**
- * Decodes the file and returns any encoding error without throwing, since invalid bytes are
- * harmless in comments.
+ * Decodes the file as text. An encoding error is returned instead of thrown, since invalid bytes
+ * are harmless if they occur only in comments.
  */
 function decode(bytes: Uint8Array): { readonly text: string; readonly damage?: unknown } {
   try {

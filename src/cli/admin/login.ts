@@ -135,7 +135,7 @@ async function finishOnDevice(
         return undefined;
       });
     if (answer === undefined || "token" in answer) return answer;
-    // The provider repeats `slow_down` until the polling is slow enough.
+    // Poll more slowly each time the identity provider responds with `slow_down`.
     if (answer.reason === "slow_down") pauseMs += SLOWER_MS;
   }
   throw new OperatorError("SIGN_IN_FAILED", "Nobody has entered the code in time");

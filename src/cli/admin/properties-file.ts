@@ -7,7 +7,10 @@ import { readFileOrStdin } from "../read-input.ts";
 export type Properties = Record<string, string>;
 
 const ESCAPES: Readonly<Record<string, string>> = { n: "\n", r: "\r", t: "\t", f: "\f" };
-/** Escapes that always have their Java meaning. `\f` is excluded, since `C:\files` is a path. */
+/**
+ * Matches the characters after a backslash that are always read as Java escapes. `f` is not among
+ * them, so that a path such as `C:\files` stays intact.
+ */
 const USUAL_ESCAPE = /[nrt\\=:#! "']/;
 /** Matches the date comment that Java writes at the start of a properties file. */
 const JAVA_DATE = /^#\w{3} \w{3} \d\d \d\d:\d\d:\d\d \S+ \d{4}$/m;

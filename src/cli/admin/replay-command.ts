@@ -52,7 +52,8 @@ export function replayCommand(): Command {
     const address = isLambda
       ? { arn: deployment, assume_role_arn: run.options.assumeRoleArn }
       : { uri: deployment, use_http_11: usesHttp1 };
-    // Replay on a node if the requests need credentials of a cloud, since the nodes have them.
+    // Replay on a node, not locally, if calling the deployment needs cloud credentials, which the
+    // nodes have.
     const report =
       isLambda || auth !== undefined
         ? await replayOnNode(run, { ...address, auth, services, invocations: ids, sample: count })

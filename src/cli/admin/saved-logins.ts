@@ -30,7 +30,8 @@ export function saveLogin(folder: string, admin: string, login: SavedLogin | und
   const { [nameOf(admin)]: _before, ...others } = read(folder);
   const logins = login === undefined ? others : { ...others, [nameOf(admin)]: login };
   mkdirSync(folder, { recursive: true, mode: 0o700 });
-  // Write a new file and rename it, since an existing file would keep its permissions.
+  // Write a new file and rename it, so that the file gets mode 0600. Overwriting would keep the old
+  // file's permissions.
   const unfinished = `${file}.${process.pid}`;
   writeFileSync(unfinished, `${JSON.stringify(logins, undefined, 2)}\n`, { mode: 0o600 });
   renameSync(unfinished, file);

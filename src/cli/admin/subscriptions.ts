@@ -131,8 +131,8 @@ function createCommand(): Command {
     const sink = rest[0]?.includes("=") === false ? rest.shift() : undefined;
     const options = await optionsOf(run, rest);
     if (run.options.dryRun === true) {
-      // Print neither the source nor option values: they may hold secrets, which only the server
-      // can identify.
+      // In a dry run, print neither the subscription's source nor its option values. They may hold
+      // secrets, which only the server knows how to redact.
       const names = Object.keys(options);
       run.report(
         { sink, options: names, dry_run: true },

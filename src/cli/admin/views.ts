@@ -100,7 +100,7 @@ function showCommand(): Command {
     if (sql !== undefined) return printQuery(run, sql);
     if (words === undefined) return void run.report({ ...view, url }, url);
     const limit = parseCount(run.options.limit, { min: 1, name: "limit" });
-    // As in the console, a filter without a state also matches completed invocations.
+    // Include completed invocations unless the view's filter names a state, as the console does.
     const options = { ...run.options, all: true } as const;
     return listInvocationsByFilter({ ...run, options, parameters: words.match(WORD) ?? [] }, limit);
   });

@@ -31,8 +31,8 @@ import type { NodeConfigOverrides } from "./restored-settings.ts";
 export { listBackups, verifyRestorePoint } from "#backup/backups/index";
 
 /**
- * Matches the TLS settings of the configuration, which are ignored. Their environment variables
- * also name the command's own certificate, and reading an object store needs none of them.
+ * Matches the node's TLS settings, which backup commands ignore. Reading an object store does not
+ * need them, and their environment variables may be set for the CLI's own certificate.
  */
 const TLS_KEYS = /^(tls\.|join-token$|admin\.certificate-roles)/;
 

@@ -2,8 +2,8 @@ import type { CommandRun } from "../command.ts";
 import { OperatorError } from "../operator/operator-error.ts";
 
 /**
- * Calls an operation of the cluster's backup service. The response waits for the object store, so a
- * timeout gets advice about the store.
+ * Calls an operation of the cluster's backup service. If the call times out, the error suggests
+ * checking the object store, which the service may be waiting for.
  */
 export async function callBackupService<T>(
   { cluster }: Pick<CommandRun, "cluster">,

@@ -91,7 +91,8 @@ async function pollBackup({ cluster }: CommandRun, name: string): Promise<Backup
       `Backup "${name}" has failed: ${failure.reason}`,
     );
   }
-  // A newer backup may have finished since, so search the list.
+  // Look for the backup in the full list, since the status shows only the latest, and a newer
+  // backup may have finished meanwhile.
   const { backups } = await cluster.call<BackupList>("backups.list");
   const found = backups.find((backup) => backup.name === name);
   if (found !== undefined) return found;

@@ -103,7 +103,8 @@ function overridesOf({ baseDir, replace, listen, partitions, replication }: Rest
  * Refuses a folder that has data, since the node would start from that data and restore nothing.
  */
 function refuseData(folder: string, { folderName }: StetConfiguration["node"]): void {
-  // A new disk has `lost+found`, and "stet access init" creates the `.access` folder.
+  // These entries do not count as data: `lost+found` on a new disk, and the `.access` folder from
+  // "stet access init".
   const harmless = ["lost+found", `${folderName}.access`];
   const names = existsSync(folder) ? readdirSync(folder) : [];
   const found = names.find((name) => !harmless.includes(name));

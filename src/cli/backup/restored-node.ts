@@ -1,4 +1,4 @@
-/** Runs a node that starts from a backup inside the command's process. */
+/** Runs a node in the CLI's own process, restored from a backup. */
 import { readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { formatSize } from "#base/format-size";

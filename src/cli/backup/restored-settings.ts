@@ -19,8 +19,8 @@ export interface NodeConfigOverrides {
 }
 
 /**
- * Keys for joining or restoring a cluster. The restored node creates its own cluster, and never
- * joins another.
+ * Configuration keys that would make the node join a cluster, or restore from another source. They
+ * are ignored, since the restored node creates its own cluster.
  */
 const OF_ANOTHER_START = [
   /^(metadata-client\.|join-token$|auto-provision$)/,

@@ -59,7 +59,7 @@ async function startAndCount(
   origin: RestoredBackup,
 ): Promise<RestoredDataCounts> {
   const { promise: stopped, resolve: stop } = Promise.withResolvers<void>();
-  // A failure after Ctrl-C does not mean that the backup is bad.
+  // Track Ctrl-C, so that a failure that it causes is not reported as a bad backup.
   let isInterrupted = false;
   void run.environment.awaitInterrupt().happened.then(() => {
     isInterrupted = true;

@@ -41,7 +41,8 @@ export async function replayUnfinishedCalls(check: Check): Promise<readonly stri
     });
     return response.ok ? describe((await response.json()) as ReplayReport) : [];
   } catch {
-    // The service is down again, or the node is stopping. The call log still shows calls that fail.
+    // Skip the check if the service is down again or the node is stopping. `stet dev` still prints
+    // any calls that fail later.
     return [];
   }
 }
@@ -62,7 +63,8 @@ function describe({ calls, failures, handlers }: ReplayReport): readonly string[
 }
 
 /**
- * Describes a problem in one line. The SDK's own message for a renamed step is a whole paragraph.
+ * Describes a replay problem in one line. A renamed step gets a short text of its own, since the
+ * SDK's message for it is a whole paragraph.
  */
 function how({ step, recorded, attempted, problem }: ReplayProblem): string {
   const isRenamed =

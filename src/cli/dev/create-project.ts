@@ -69,8 +69,8 @@ function withPackageManager(
 }
 
 /**
- * Returns the command that runs Stet in the new folder. Package managers add `stet` to the PATH of
- * their child processes only.
+ * Returns the command with which the user can run Stet in the new folder. A bare `stet` may not
+ * work, since package managers add it to the PATH only for their child processes.
  */
 function callStet(folder: string, environment: NewProjectOptions["environment"]): string {
   const { npm_config_user_agent: agent = "" } = environment;

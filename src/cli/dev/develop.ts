@@ -66,21 +66,21 @@ const DEFAULTS = {
   "log-format": "json",
 };
 /**
- * The error that the official SDK prints for each call on an old Node. The call then hangs until it
- * times out.
+ * Matches the error that Restate's SDK prints for each call if Node.js is too old. The call then
+ * hangs until it times out.
  */
 const OLD_NODE = /Promise\.withResolvers is not a function/;
 /** Maximum number of checks whether a killed process has freed its port. */
 const POLLS_MAX = 20;
 const POLL_MS = 50;
 /**
- * Number of consecutive service starts during which a file must change to count as written by the
- * service itself. Its changes then cause no more restarts.
+ * If a file changes during this many service starts in a row, `stet dev` assumes that the service
+ * writes the file itself, and stops restarting for it.
  */
 const EARLY_MAX = 3;
 /**
- * Time after which an unresponsive service is restarted for a changed file, even if the service
- * seems to write that file itself.
+ * Changes to a file that the service seems to write itself normally cause no restart. They do if
+ * the service has not responded for this long since its start.
  */
 const UNRESPONSIVE_MS = 30_000;
 /** Time after which `stet dev` warns that it has found no service. */
@@ -156,7 +156,7 @@ class DevSession {
       });
     } finally {
       this.#end();
-      // Stop the service after the node, so that its handlers could finish their work.
+      // Stop the service only after the node has stopped, so that running handlers can finish.
       await this.#process?.stop();
     }
   }
@@ -179,7 +179,8 @@ class DevSession {
       folder,
       environment: {
         PYTHONUNBUFFERED: "1",
-        // The child has no terminal on which npx could prompt before installing a package.
+        // Let npx install packages without asking, since the child process has no terminal for a
+        // prompt.
         npm_config_yes: "true",
         ...(isTerminal ? { FORCE_COLOR: "1" } : {}),
         ...node.environment,
@@ -195,7 +196,8 @@ class DevSession {
     });
     this.#print(`Starting ${line}`);
     if (node.notice !== undefined) this.#print(node.notice);
-    // Watch first, or a change right after the service has read its sources would be missed.
+    // Watch the sources before starting the service, so that a change right after the service has
+    // read them is not missed.
     if (this.#options.restarts) this.#restartWithChanges(service, command);
     if (!(await this.#tryStart(service, line))) return false;
     this.#process = service;

@@ -30,7 +30,7 @@ export function exampleCurlCommand(
   const schema = handler.input_json_schema as JsonSchema | undefined;
   const input = JSON.stringify(schema === undefined ? "Ada" : exampleOf(schema, 0));
   const body = `-d '${input.replaceAll("'", "’")}'`;
-  // Older versions of curl, as on Ubuntu 22.04, have no --json.
+  // Use -H and -d, since older versions of curl, as on Ubuntu 22.04, have no --json.
   return `curl ${ingress}/${path.join("/")} -H 'content-type: application/json' ${body}`;
 }
 

@@ -33,8 +33,8 @@ const WATCHES =
 /** Matches TypeScript or Python code that serves handlers with a Restate SDK. */
 const SERVES = /\brestate\.(serve|endpoint|app)\(/;
 /**
- * Matches the application object to pass to a Python web server, in a file that starts no server
- * itself.
+ * Matches the line in a Python file that defines the Restate app. If the file starts no server
+ * itself, that app is passed to a web server.
  */
 const APPLICATION = /^(\w+) = restate\.app\(/m;
 

@@ -22,8 +22,8 @@ export function recordServiceProcess(file: string, groupId: number): void {
     mkdirSync(dirname(file), { recursive: true });
     writeFileSync(file, JSON.stringify({ groupId, identity, owner } satisfies Note));
   } catch {
-    // The folder may be read-only. Without the process file, the service is left running only if
-    // `stet dev` is killed.
+    // Ignore the failure, as in a read-only folder. The file is needed only to clean up the service
+    // after `stet dev` was killed.
   }
 }
 
@@ -45,7 +45,7 @@ export function killLeftoverService(file: string): boolean {
     const { groupId, identity, owner } = JSON.parse(readFileSync(file, "utf8")) as Note;
     if (owner?.identity !== undefined && identityOf(owner.id) === owner.identity) return false;
     forgetServiceProcess(file);
-    // The system may have reused the process ID.
+    // Kill the process only if its identity still matches, since the system may have reused its ID.
     if (!(groupId > 1) || identityOf(groupId) !== identity) return false;
     return process.kill(-groupId, "SIGKILL");
   } catch {

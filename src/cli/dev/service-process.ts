@@ -66,8 +66,8 @@ export class ServiceProcess {
     this.#endedAtMs = Infinity;
     if (child.pid !== undefined) recordServiceProcess(noteFile, child.pid);
     child.once("exit", (code, signal) => {
-      // Report only an unexpected exit. Background processes that the command has left keep running
-      // until `stop`.
+      // Report the exit only if it was unexpected. Any background processes that the command
+      // started keep running until `stop`.
       if (this.#child !== child || this.#isStopping) return;
       this.#endedAtMs = performance.now();
       onEnd(signal === null ? `exit code ${code}` : signal);
@@ -103,8 +103,8 @@ function hasEnded({ exitCode, signalCode }: ChildProcess): boolean {
 /** Sends a signal to the child's process group. Returns false if the group is empty. */
 function signalGroup(child: ChildProcess, signal: NodeJS.Signals | 0): boolean {
   const { pid } = child;
-  // The system reuses a process ID only after the group with that ID is empty, so a reused ID means
-  // that the group is gone.
+  // If the child has ended and its ID belongs to another process now, the child's group is gone:
+  // the system reuses an ID only once that group is empty.
   if (pid === undefined || (hasEnded(child) && isProcess(pid))) return false;
   try {
     return process.kill(-pid, signal);

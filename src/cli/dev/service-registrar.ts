@@ -88,8 +88,8 @@ export class ServiceRegistrar {
   }
 
   /**
-   * Marks the service as down after its process was stopped. The next process may listen before a
-   * probe notices the gap.
+   * Marks the service as down when its process is stopped for a restart. Probes could miss the
+   * restart, since the new process may listen before the next probe.
    */
   noteEnd(): void {
     for (const { handlers } of this.#candidates) handlers.noteAway("It is started again");
@@ -126,7 +126,8 @@ export class ServiceRegistrar {
       if (!this.isThere && this.#wasThere) {
         this.#isMissed = this.#registered !== undefined;
         warn(`The service at ${uri} is away: calls wait for it`);
-        // The service may return with a different server, which uses the other HTTP version.
+        // Probe both HTTP versions again, since the service may come back with a server that uses
+        // the other version.
         this.close();
         this.#candidates = this.#probeBothVersions();
       }

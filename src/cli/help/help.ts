@@ -101,8 +101,8 @@ function generalOptions(command: Command, helper: Help): string {
 }
 
 function isGeneral({ long = "", short, optional }: Option): boolean {
-  // The schedule commands have a `--json` with an optional value, their input. It does not count as
-  // a general option.
+  // An option with an optional value is not general. That excludes the `--json` of the schedule
+  // commands, which can take their input.
   return (GENERAL_OPTIONS.has(long) && !optional) || short === "-V";
 }
 

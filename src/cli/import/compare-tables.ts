@@ -77,8 +77,8 @@ export class TableComparer {
   }
 
   /**
-   * Checks that each matching row of Restate is also in the cluster. The cluster may have more
-   * rows, since Restate's retention keeps removing rows.
+   * Checks that each Restate row that meets the condition is also in the Stet cluster. Extra rows
+   * in the cluster are allowed, since Restate keeps deleting rows whose retention has ended.
    * @throws OperatorError `IMPORT_SOURCE_CHANGED` at the first row that differs
    */
   async compare(table: ComparedTable, condition: string): Promise<void> {
@@ -221,7 +221,8 @@ async function compareValues(
       await compare(table, all);
       continue;
     }
-    // Select the partition key too. Without it, Restate would scan the whole table for each key.
+    // Select the partition key too, for the queries by key below. Without it, Restate would scan
+    // the whole table for each key.
     const keys = await source.rows<{ key: string; at: string }>(
       `SELECT DISTINCT service_key AS key, CAST(partition_key AS VARCHAR) AS at
       FROM ${table.name} WHERE ${all} LIMIT ${SAMPLED_KEYS}`,

@@ -39,13 +39,19 @@ type Difference = (restate: ComparedRow, stet: ComparedRow, context: ComparisonC
 export interface ComparedTable {
   readonly name: string;
   readonly key: readonly string[];
-  /** A SQL expression that distinguishes keys that differ only in a leading byte-order mark. */
+  /**
+   * An SQL expression that is added to the row's key. It tells apart keys that differ only in a
+   * leading byte-order mark, which the comparison strips.
+   */
   readonly path?: string;
   readonly differences: Readonly<Record<string, Difference>>;
   /** Columns whose values must not appear in error messages. */
   readonly payloads?: readonly string[];
   readonly unselected?: readonly string[];
-  /** Returns whether the cluster may get this row only later, so that the comparison skips it. */
+  /**
+   * Returns true for a Restate row that the Stet cluster may not have received yet. The comparison
+   * skips such a row.
+   */
   readonly comesLater?: (restate: ComparedRow, stet: ComparedRow | undefined) => boolean;
   nameOf(row: ComparedRow): string;
   partOf(stet: ComparedRow, restate: ComparedRow): ComparedCategory;
@@ -64,12 +70,13 @@ function isWaiting({ status }: ComparedRow): boolean {
 }
 
 /**
- * Allows for a different status: the paused Stet cluster shows as invoked or inboxed what Restate
- * shows as suspended, inboxed, or scheduled and due.
+ * Accepts the expected differences in an invocation's status. What Restate shows as suspended,
+ * inboxed, or scheduled and due, the Stet cluster may show as invoked or inboxed.
  */
 const statusMayDiffer: Difference = (restate, stet, { paused, stoppedAtMs }) => {
   const isReady = stet["status"] === "invoked" || stet["status"] === "inboxed";
-  // On Restate, the import has suspended every started invocation, even those that were paused.
+  // The import has suspended all started invocations on Restate. Those that were paused before must
+  // be paused in Stet, and the others ready to run.
   if (restate["status"] === "suspended")
     return paused.has(restate["id"]) ? stet["status"] === "paused" : isReady;
   if (restate["status"] === "scheduled") return isReady && dueMs(restate) <= stoppedAtMs;
@@ -77,8 +84,8 @@ const statusMayDiffer: Difference = (restate, stet, { paused, stoppedAtMs }) => 
 };
 
 /**
- * To keep an object's delayed calls in order, the import may postpone a call by up to a second,
- * plus 1 ms per delayed call.
+ * Accepts a later start time in Stet. The import may postpone a delayed call to keep an object's
+ * calls in order, by up to a second plus 1 ms per delayed call.
  */
 const startMayDiffer: Difference = (restate, stet, { delayedCount }) => {
   // Stet moves start times after the year 9999 to the end of that year.
@@ -101,13 +108,14 @@ export const INVOCATION_TABLE: ComparedTable = {
   name: "sys_invocation_status",
   key: ["id"],
   differences: {
-    // Each server has its own version, log positions and queue IDs.
+    // These columns may differ, since each server has its own version, log positions and queue IDs.
     ...always("created_using_restate_version", "canonical_id", "vqueue_id"),
     // These columns record when each server stored or queued the row.
     ...always("modified_at", "inboxed_at", "scheduled_at"),
     // Trace contexts are not imported.
     ...always("trace_id"),
-    // On Restate, these columns show the signal on which the import has suspended the invocation.
+    // These columns may differ: on Restate, they show the artificial signal on which the import has
+    // suspended the invocation.
     ...always("suspended_waiting_for_completions", "suspended_waiting_for_signals"),
     ...always("suspended_waiting_future_json"),
     // Journal sizes may differ, since Restate's timers and retention keep running. The journal
@@ -115,7 +123,8 @@ export const INVOCATION_TABLE: ComparedTable = {
     ...always("journal_size", "journal_commands_size"),
     status: statusMayDiffer,
     scheduled_start_at: startMayDiffer,
-    // The cluster may have started a call that was still waiting on Restate.
+    // The start time may differ for a call that was still waiting on Restate, since the cluster may
+    // have marked it as started.
     running_at: isWaiting,
     completion_retention: retentionMayDiffer("completion_retention"),
     journal_retention: retentionMayDiffer("journal_retention"),
@@ -134,8 +143,8 @@ export const JOURNAL_TABLE: ComparedTable = {
   key: ["id", "index"],
   differences: {},
   payloads: ["raw"],
-  // These columns repeat `raw` at four times its size, with details that are internal to each
-  // server.
+  // Do not compare the JSON columns. They repeat `raw` at four times its size, and add details that
+  // are internal to each server.
   unselected: ["entry_json", "entry_lite_json"],
   // Restate's timers keep firing, so the cluster may still lack the latest sleep notifications. A
   // notification lost from the middle of a journal is still detected, since the entries after it

@@ -65,9 +65,9 @@ export async function copyRows(move: Copy, totals: ImportCounts): Promise<void> 
 }
 
 /**
- * Checks that the cluster has stored what was sent, including data that SQL does not show: random
- * seeds, and results without a journal. A mismatch is possible because the cluster keeps
- * conflicting rows from an earlier run.
+ * Reads the imported rows back from the cluster as digests, and checks that they match what was
+ * sent. This also covers data that SQL does not show: random seeds, and results without a journal.
+ * Rows can differ if an earlier import run stored other values, which the cluster keeps.
  */
 async function readBack(
   move: ImportContext,

@@ -12,7 +12,10 @@ const PREFIX = "stet-import:";
 export const HELD_INVOCATION_SQL =
   "coalesce(suspended_waiting_future_json, " + `'') LIKE '%"${PREFIX}%'`;
 
-/** The data that is encoded in the name of the signal that holds an invocation. */
+/**
+ * Data about an invocation that the import has suspended on Restate. It is stored in the name of
+ * the signal that the invocation waits for.
+ */
 export interface HoldSignalData {
   /**
    * The seed of the handler's random numbers. Null if its protocol version has no seed, and missing
@@ -41,9 +44,10 @@ export function parseHoldSignalData(json: string | undefined): HoldSignalData | 
 }
 
 /**
- * Parses the JSON of a future: the completions and signals that a suspended invocation waits for.
- * Returns undefined unless every part is understood, since a dropped part could never wake the
- * invocation. Without a future, the invocation is replayed and reports its future again.
+ * Parses Restate's JSON of a future, that is, of the completions and signals that a suspended
+ * invocation waits for. Returns undefined if any part is not understood, since an incomplete future
+ * might never wake the invocation. Stet then replays the invocation, which reports its future
+ * again.
  */
 export function parseAwaitedFuture(json: string | undefined): Future | undefined {
   if (json === undefined) return undefined;

@@ -137,8 +137,8 @@ export function* pendingTimersAndWaits(
         target.kind === "invocation" ? target.invocationId : invocationIdOfLookupKey(target);
       yield { ...awaiting, targetId: targetId as InvocationId };
     } else {
-      // The only other command that can lack a result is a call. Restate completes the rest, and
-      // supplies a callee's ID, when it records the command.
+      // Any other command without a result must be a call, with the callee's ID in the journal.
+      // Restate records that ID, and the results of all other commands, together with the command.
       const callee =
         command.kind === "call" ? results.get(command.invocationIdCompletionId) : undefined;
       if (callee?.kind !== "invocation-id")

@@ -100,8 +100,8 @@ export async function planImport(
 ) {
   const { run, source, file } = move;
   const findings = await runPreImportChecks(source);
-  // Skip the check for unreadable values once an earlier run has changed Restate, since attempts
-  // may be failing there meanwhile. The copy stops at such values anyway.
+  // Skip the search for unreadable values if an earlier run has already changed Restate: attempts
+  // may be failing there until the import finishes. The copy still stops at an unreadable value.
   if (run.options.dryRun || !file.hasChangedSource) {
     const unreadable = await findUnreadableValues(move);
     findings.obstacles.push(...unreadable);

@@ -27,8 +27,8 @@ import type { ImportContext } from "./stop-source.ts";
 
 const FETCHES_MAX = 8;
 /**
- * Request options that require a response header which Restate's ingress sets. A result can be any
- * bytes, so nothing else distinguishes it from a proxy's sign-in page.
+ * Request options that accept only responses with the header of Restate's ingress. Since a result
+ * can be any bytes, nothing else tells it apart from, say, a proxy's sign-in page.
  */
 const OF_INGRESS = { expectedHeader: "x-restate-id" };
 
@@ -76,7 +76,8 @@ function resultIn(
   const output = journal.findLast(({ type }) => type === COMMAND_TYPES.output);
   const result = output && decodeOutput(output.body);
   if (failure === undefined || journal.length === 0) return result;
-  // A killed invocation has no output entry, or one that differs from its failure.
+  // Use the journal's output only if it matches the invocation's failure. A killed invocation has
+  // no output entry, or a different one.
   const isOwn = result?.kind === "failure" && result.failure.message === failure.message;
   return isOwn ? result : { kind: "failure", failure };
 }

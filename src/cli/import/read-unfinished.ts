@@ -31,8 +31,8 @@ const RUN_ENTRIES_MAX = 2_048;
 const RUN_BYTES_MAX = 1024 * 1024;
 
 /**
- * A wait condition that only a cancel signal satisfies. A runnable invocation is imported as
- * suspended on it, until the import wakes the invocation.
+ * A wait condition that only a cancel signal satisfies. Invocations that are ready to run are
+ * imported as suspended on this condition, and a later step of the import wakes them.
  */
 const ONLY_CANCEL: Future = {
   combinator: "unknown",
@@ -69,8 +69,8 @@ export async function readStartedInvocations(move: ImportContext, emit: EmitRow)
 
 /**
  * Emits, for each started invocation, the rows that recreate its timers and pending waits, and a
- * row that wakes it. Also resends the notifications at the end of its journal, which may have
- * arrived after the copy.
+ * row that wakes it. It also resends the notifications at the end of the journal, which Restate may
+ * have added since the journal was copied.
  */
 export async function readInvocationWaits(
   move: ImportContext,
@@ -87,7 +87,10 @@ export async function readInvocationWaits(
   });
 }
 
-/** Drops trailing sleep notifications, since Restate's timers keep firing during the import. */
+/**
+ * Returns the journal without its trailing sleep notifications, which are not stable: Restate's
+ * timers keep firing during the import.
+ */
 function settled(journal: readonly JournalEntry[]): readonly JournalEntry[] {
   const last = journal.findLastIndex(({ type }) => type !== NOTIFICATION_TYPES.sleep);
   return journal.slice(0, last + 1);

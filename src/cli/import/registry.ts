@@ -32,8 +32,8 @@ const SETTINGS = SERVICE_SETTINGS.filter(
   ({ key, type }) => key === "public" || type === "duration",
 ).map(({ name }) => name);
 /**
- * The service settings that are timeouts. They also apply to invocations on an old service
- * revision, whose settings an operator cannot change.
+ * The service settings that are timeouts. Unlike the other settings, they still affect invocations
+ * on an old service revision, where an operator can no longer change them.
  */
 const TIMEOUTS = SETTINGS.filter((name) => name.endsWith("_timeout"));
 const DISCOVERIES_MAX = 8;

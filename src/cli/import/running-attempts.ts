@@ -27,7 +27,8 @@ import type { InvocationStatusRow } from "./status-row.ts";
  */
 const GRACE_MS = 5_000;
 /**
- * Safety margin by which a request to pause an invocation must precede the invocation's next timer.
+ * An invocation is paused only if its next timer is at least this far away, so that the pause
+ * request arrives before the timer fires.
  */
 const MARGIN = { baseMs: 250, roundTrips: 4 };
 const PAUSES_MAX = 32;
@@ -81,7 +82,8 @@ export function toRestateAttempt(
     .flatMap(({ type, body }) => (type === COMMAND_TYPES.run ? readStep(body) : []))
     .find(({ completionId }) => !results.has(completionId));
   const open = [...pendingTimersAndWaits(id, journal)];
-  // Restate keeps showing what the attempt last waited for, even after that wait has ended.
+  // Restate's column keeps showing an attempt's last wait even after it has ended, so check it
+  // against the results in the journal.
   const future = parseAwaitedFuture(row.future);
   const waits =
     protocol >= REPORTS_FUTURE
@@ -100,8 +102,8 @@ export function toRestateAttempt(
 }
 
 /**
- * Detects waiting for older SDKs, which do not report it: the last journal entry must be an
- * uncompleted command.
+ * Returns whether the journal ends with a command that has no result yet. That is how a waiting
+ * attempt is detected for older SDKs, which do not report their waits.
  */
 function endsWithOpenCommand({ id }: RunningRow, journal: readonly JournalEntry[]): boolean {
   const last = journal.findLastIndex(({ type }) => type !== NOTIFICATION_TYPES.callInvocationId);
@@ -157,13 +159,13 @@ export class AttemptDrainer {
     const all = await readRunningAttempts(this.#source);
     const [previous, present] = [this.#previous, new Set(all.map(({ id }) => id))];
     this.#previous = present;
-    // Consider only attempts that the previous round saw too. Newer attempts may be headed for the
-    // import's stand-in deployment, which suspends them.
+    // Consider only attempts that were already running in the previous round. A newer attempt may
+    // be on its way to the import's stand-in server, which suspends it anyway.
     const lasting = all.filter(({ id }) => interrupts || previous.has(id));
     const elapsedMs = this.#run.environment.monotonicMs() - this.#startedAtMs;
     const mayCut = interrupts || elapsedMs > GRACE_MS || lasting.every(({ work }) => !work);
-    // A callee that ran in the previous round counts as busy too, since its result may not have
-    // reached the caller yet.
+    // Do not pause an attempt whose callee is running, or was running in the previous round: the
+    // callee's result may be about to wake it.
     const isBusy = (id: string) => present.has(id) || previous.has(id);
     const idle = lasting.filter(({ work, callees }) => mayCut && !work && !callees.some(isBusy));
     const cut = new Set<RestateAttempt>();

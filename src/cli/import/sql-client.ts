@@ -20,8 +20,8 @@ import type { ImportCommandRun } from "./import-command.ts";
 export const PAGE_ROWS_MAX = 500;
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 /**
- * Idle timeout of a query, which sends nothing while Restate sorts, or while its consumer waits for
- * the cluster.
+ * Idle timeout of a query. It is long because no data flows while Restate sorts, or while the
+ * import waits for the Stet cluster to take rows.
  */
 const SILENCE_MS_MAX = 10 * 60_000;
 const RETRY = { firstMs: 200, maxMs: 5_000 };

@@ -105,7 +105,8 @@ export class StandInDeploymentServer {
     if (verb !== "invoke") throw new Error("This port belongs to stet import");
     const { id, seed } = await this.#readers.run(() => readStart(request));
     const type = request.headers["content-type"] ?? "";
-    // Before protocol version 6, an SDK derives the seed from the invocation ID.
+    // Protocol versions before 6 send no random seed, since the SDK derives it from the invocation
+    // ID. Record that as null.
     const absent = /\.v[45]$/.test(type) ? null : undefined;
     const name = encodeHoldSignalName({ seed: seed ?? absent, awaiting: this.expected.get(id) });
     this.expected.delete(id);

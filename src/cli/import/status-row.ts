@@ -148,8 +148,8 @@ function callerOf(row: InvocationStatusRow, file: ImportFile): InvokedBy {
     return { kind, subscriptionId: columns.get("invoked_by_subscription_id") };
   if (kind === "restart_as_new")
     return { kind: "restart-as-new", invocationId: columns.get("restarted_from") };
-  // Restate shows only the caller's name, so its service and handler types are inferred. Stet uses
-  // them only for display.
+  // Restate shows only the name of the calling handler, so infer its service and handler types.
+  // Stet uses them only for display.
   const named = columns.parse("invoked_by_target", (text) => {
     const [, service, key, handler] = /^([^/]+)(?:\/(.*))?\/([^/]+)$/s.exec(text) ?? [];
     return service && handler ? { service, key, handler } : undefined;

@@ -45,8 +45,8 @@ const NOT_HELD =
   "status NOT IN ('completed', 'pending', " + `'scheduled') AND NOT (${HELD_INVOCATION_SQL})`;
 const OPEN_QUEUES = "num_inbox > 0 AND NOT queue_is_paused";
 /**
- * A SQL expression that hashes the key of a state entry, to detect entries that were removed from
- * Restate. A repeated import overwrites entries, but would not delete them.
+ * An SQL expression that hashes the key of a state entry. It detects entries that were deleted on
+ * Restate between two import runs, since a repeated import would not delete them in the cluster.
  */
 const NAME_HASH = `CAST(translate(left(md5(concat_ws('/', scope, service_name, service_key, key)),
   12), 'abcdef', '012345') AS BIGINT)`;
@@ -89,7 +89,8 @@ export async function stopRestateWork(
     const isLate = monotonicMs() > giveUpAtMs;
     await drain.round(isLate && mayInterrupt);
     const round = await holdRemaining(move, standIn, progress);
-    // Pause the queues last, since Restate lets new calls bypass a paused queue.
+    // Pause Restate's queues only once all started invocations are suspended, since Restate lets
+    // new calls bypass a paused queue.
     const queueCount = round.count > 0 ? 0 : await changeQueues(move, "pause", OPEN_QUEUES);
     if (round.count + queueCount === 0 && quietRounds > 0) return drain.interrupted;
     quietRounds = round.count > 0 ? 0 : quietRounds + 1;
@@ -185,8 +186,8 @@ export async function resumeRestateWork(move: ImportContext): Promise<void> {
   await changeQueues(move, "resume", "queue_is_paused");
   const paused = new Set(file.pausedInvocations);
   let count = 0;
-  // Resume paused invocations too: they include calls that had only been waiting for a concurrency
-  // limit.
+  // Resume the paused invocations as well as the suspended ones, except those that were paused
+  // before the import. They include calls that had only been waiting for a concurrency limit.
   const query = `SELECT entry_id AS id FROM sys_vqueues WHERE entry_id IN
     (SELECT id FROM sys_invocation_status WHERE status = 'paused' OR ${HELD_INVOCATION_SQL})
     ORDER BY first_runnable_at, sequence_number`;

@@ -107,8 +107,8 @@ function findCommand(parent: Command, word: string, next = "-"): Command | undef
 }
 
 /**
- * Returns whether the command accepts `next` as its next word. This makes `serv` mean `server`, but
- * `serv list` mean `services list`.
+ * Returns whether `command` can be followed by the word `next`. This resolves ambiguous
+ * abbreviations: `serv` alone means `server`, but `serv list` means `services list`.
  */
 function takes({ commands, registeredArguments }: Command, next: string): boolean {
   return next.startsWith("-") || commands.length > 0 || registeredArguments.length > 0;

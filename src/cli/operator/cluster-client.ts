@@ -64,7 +64,9 @@ export class ClusterClient {
   #options: ClusterClientOptions | undefined;
   #calls: Promise<OperatorTransport> | undefined;
   #found: Promise<FoundEndpoint> | undefined;
-  /** The node port that is used instead of the admin API of a node that is not upgraded yet. */
+  /**
+   * The address of the node port to use when the admin API is too old to serve operator commands.
+   */
   #nodePort: Promise<string> | undefined;
 
   /** @param configure called on the first request; may throw */
@@ -141,7 +143,8 @@ export class ClusterClient {
     let waiting: FoundEndpoint | undefined;
     let busy: FoundEndpoint | undefined;
     for (const endpoint of endpoints) {
-      // A node without a cluster has no admin API yet.
+      // Do not probe the admin API if a node is waiting to be provisioned, since it has no admin
+      // API yet.
       if (endpoint === ADMIN_API_TARGET && waiting !== undefined) break;
       try {
         const isMember = await (endpoint === ADMIN_API_TARGET
@@ -182,7 +185,8 @@ export class ClusterClient {
     } catch (error) {
       const { code } = error as { readonly code?: string };
       if (code === "ALREADY_PROVISIONED" || code === "SERVICE_UNKNOWN") return true;
-      // The node's settings are not valid for a new cluster, which matters only to `provision`.
+      // The dry run of provisioning rejected the node's settings. That still shows that the node
+      // has no cluster, which is all that the probe needs.
       if (code === "INVALID_REQUEST") return false;
       throw error;
     }
@@ -197,7 +201,8 @@ export class ClusterClient {
     try {
       return await this.#callAdmin(service, { body: request, query: { node: node?.nodeId } });
     } catch (error) {
-      // If the admin API does have operator services, the error is the service's real response.
+      // Fall back to the node port only if the admin API lacks operator services altogether.
+      // Otherwise the error is the service's real response.
       const isOlder = isNotFound(error) && (await this.#probeAdmin().then(() => false, isNotFound));
       if (!isOlder) throw error;
     }

@@ -3,7 +3,10 @@ import { type LinkSecurity, systemClock, systemRandom } from "#cluster";
 import { GrpcNodeTransport } from "#transport";
 import type { OperatorTransport } from "./cluster-client.ts";
 
-/** The transport logs nothing, because commands print failures themselves. */
+/**
+ * A log function that does nothing. The transport needs no log, because commands print failures
+ * themselves.
+ */
 const silent = () => undefined;
 
 /** Opens a node transport for the command line, which is not a member of any cluster. */

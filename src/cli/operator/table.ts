@@ -46,7 +46,7 @@ export function renderTable(
   );
   if (Number.isFinite(widthMax)) return fitTable({ lines, isRight, gap: GAP }, widthMax);
   const widths = headers.map((_, column) =>
-    // Spreading into `Math.max` would fail, since there may be a million rows.
+    // Use `reduce`: spreading up to a million rows into `Math.max` would overflow the stack.
     lines.reduce((most, line) => {
       const cell = line[column] ?? "";
       if (cell.length > MEASURED_LENGTH_MAX) return most;

@@ -71,7 +71,7 @@ export function processTerminal(): Terminal {
       try {
         return await lines.question(prompt);
       } catch (error) {
-        // Ctrl-D and Ctrl-C raise an `AbortError`.
+        // Treat Ctrl-D and Ctrl-C, which raise an `AbortError`, as an empty answer.
         if ((error as Error).name !== "AbortError") throw error;
         process.stderr.write("\n");
         return "";

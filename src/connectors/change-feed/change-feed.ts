@@ -194,8 +194,9 @@ export class ChangeFeed {
   }
 
   /**
-   * Exports the next file of a partition, and adds it to `files`. Returns false if nothing is left.
-   * If another node got ahead, it adds no file and returns true.
+   * Exports a partition's next file, and adds it to `files`. Returns false if nothing is left to
+   * export. If another node has advanced the export meanwhile, it returns true without adding a
+   * file.
    */
   exportNext(id: number, until: ExportTask["until"], files: ExportedFile[] = []): Promise<boolean> {
     return this.#exports.run(async () => {
@@ -232,8 +233,8 @@ export class ChangeFeed {
       for (const sink of names.map((name) => findChangeSink(head, name))) {
         const lost = head.start.number - sink.position.number;
         if (lost <= 0) continue;
-        // Also skip the changes of an export file that was already planned. That file may exist,
-        // and no change may be exported twice.
+        // If the range of the next export file was already recorded, skip that range too. The file
+        // may have been written, and no change may be exported twice.
         const to = await this.#positionAfter(id, settings.feedId, head.start, sink.plannedUpTo);
         if (await partitions.move(id, settings.feedId, sink, changeSinkAtPosition(sink.name, to))) {
           skipped += to.number - sink.position.number;

@@ -29,7 +29,9 @@ export interface FeedControllerOptions {
   readonly conditions: Conditions;
   readonly metrics: FeedMetrics;
   readonly producer: KafkaSender;
-  /** A restored cluster sends nothing until it is resumed. */
+  /**
+   * True while a restored cluster is paused. The feed sends nothing until the cluster is resumed.
+   */
   isPaused(): boolean;
 }
 

@@ -47,7 +47,7 @@ export function toFeedEvent(
   const result = ended && (encryption?.decryptor.result(ended.result) ?? ended.result);
   const set =
     change.kind === "set" ? (encryption?.decryptor.value(change.value) ?? change.value) : undefined;
-  // A single literal serves all types, because spreading is several times slower.
+  // Build all event types with one object literal, because spreading is several times slower.
   return {
     id: `${partition}-${number}-${mark.toString(16).padStart(8, "0")}`,
     partition,
@@ -99,8 +99,8 @@ export function encodeFeedEvent(event: FeedEvent): string {
 
 function printValue(value: Uint8Array): string {
   const json = jsonTextOf(value);
-  // Line breaks and outer spaces are lost in a one-line form, so such a value is also sent as
-  // base64.
+  // Fitting the JSON on one line drops its line breaks and outer spaces. If that changes the value,
+  // also send the exact bytes as base64.
   const line = json?.replace(/[\r\n]/g, " ").trim();
   if (line !== undefined && line === json) return `"value":${line}`;
   const exact = `"value_base64":"${asBuffer(value).toString("base64")}"`;

@@ -128,8 +128,8 @@ export class FeedPartitions {
       },
     });
     if (!isTaken || settings === undefined) return isTaken;
-    // Store a position for each new destination now, so that changes that expire before its first
-    // delivery are noticed as lost.
+    // Store a start position for each new destination right away. Otherwise changes that expire
+    // before the first delivery to it would not be noticed as lost.
     const { feedId } = settings;
     const { head } = await this.#query(partitionId, { feedId });
     for (const sink of head === undefined ? [] : untrackedChangeSinks(head, settings)) {

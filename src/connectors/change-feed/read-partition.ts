@@ -1,4 +1,7 @@
-/** The leader's side of reading: checks a position, waits for changes, and sends a page. */
+/**
+ * Serves reads of the change feed on a partition's leader: checks the reader's position, waits for
+ * changes, and sends a page of them.
+ */
 
 import { withTimeout } from "#async/sleep";
 import type { Scheduler } from "#base/clock";

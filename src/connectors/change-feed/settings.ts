@@ -59,7 +59,10 @@ export const DEFAULT_FEED_SETTINGS: FeedUserSettings = {
   isIngressOpen: false,
 };
 
-/** Returns the names under which partitions store the destinations' positions. */
+/**
+ * Returns a name for each destination of the feed (Kafka, file export). Partitions store under that
+ * name how far the destination has got.
+ */
 export function changeSinkNames({ kafka, export: files }: FeedUserSettings) {
   return {
     kafka: kafka && `kafka://${kafka.cluster}/${kafka.topic}`,

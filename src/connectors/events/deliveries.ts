@@ -61,7 +61,10 @@ export class EventDeliverer {
     );
   }
 
-  /** Closes the connections to addresses that are no longer used; their attempts are retried. */
+  /**
+   * Closes the connection pools of webhooks that are no longer in `destinations`, or whose URL has
+   * changed. Deliveries that this interrupts are retried.
+   */
   async retain(destinations: readonly EventDestination[]): Promise<void> {
     const unused = [...this.#pools].filter(([name, { url }]) => {
       const receiver = destinations.find((each) => each.name === name)?.receiver;

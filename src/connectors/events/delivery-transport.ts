@@ -49,7 +49,7 @@ export type DeliverEvent = (
 
 const HEAD = new Map([["content-type", invocationContentType(EVENTS_PROTOCOL_VERSION)]]);
 const END = encodeFrame(CONTROL_TYPES.end, new Uint8Array(0));
-/** An Output command with an empty value. */
+/** The frame that reports a successful delivery: an Output command with an empty value. */
 const DELIVERED = encodeFrame(COMMAND_TYPES.output, Uint8Array.of(0x72, 0));
 
 /** Creates the in-process transport for one destination. */
@@ -122,7 +122,8 @@ async function answerTo(
   context: Pick<StreamParts, "request" | "deliver"> & { readonly signal: AbortSignal },
 ): Promise<readonly Uint8Array[]> {
   const [start, input] = frames as readonly [Frame, Frame];
-  // The journal already has an output: the invocation was paused after its delivery had finished.
+  // If the journal already has an output, the event's delivery finished before the invocation was
+  // paused. Do not deliver it again.
   if (frames.some(({ type }) => type === COMMAND_TYPES.output)) return [END];
   if (frames.some(isCancel)) return [failedOutput(CANCELED), END];
   const { id, key, ...progress } = readStart(start.body);

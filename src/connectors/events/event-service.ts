@@ -120,7 +120,10 @@ export class EventService {
     return new URL(url.reveal()).origin;
   }
 
-  /** Returns the transport for one of the deployments that were passed to `onChange`. */
+  /**
+   * Returns the transport that delivers events to a destination, given the URI of its built-in
+   * deployment.
+   */
   transportTo(uri: string): Transport {
     return this.#deliveries.transportTo(new URL(uri).pathname.slice(1));
   }

@@ -62,8 +62,8 @@ export interface EventDestination extends DeliverySettings {
 
 export interface StoredEventRule extends Omit<EventRule, "kind" | "retentionMs"> {
   /**
-   * If true, the rule sends an event when a gradual release is promoted. The release controller
-   * sends this event and that of `onRolledBack`, so partitions never see these two flags.
+   * If true, the rule sends an event when a gradual release is promoted. Only the release
+   * controller acts on this flag and on `onRolledBack`; partitions receive neither.
    */
   readonly onPromoted?: boolean | undefined;
   readonly onRolledBack?: boolean | undefined;
@@ -168,8 +168,8 @@ export function rotateSecrets(
 }
 
 /**
- * Returns the restored document with each webhook's URL, headers and secrets taken from the newest
- * version, because the receivers were not rolled back with the cluster.
+ * Returns a restored events document with each webhook's URL, headers and secrets taken from the
+ * newest document, because a restore does not roll back the webhooks' receivers.
  */
 export function keepLatestWebhookSecrets(restored: Uint8Array, newest: Uint8Array): Uint8Array {
   // Secrets are copied in their stored form, without decryption.

@@ -23,7 +23,9 @@ export interface OutgoingEvent {
 export interface DeliveryFailure {
   /** An HTTP status. */
   readonly code: number;
-  /** Every role can read this message, so it never quotes the receiver. */
+  /**
+   * The error message. Users of every role can read it, so it never quotes the receiver's response.
+   */
   readonly message: string;
   /**
    * The start of the receiver's response body. It may echo the event, so it is protected as a
@@ -74,8 +76,8 @@ export function toOutgoingEvent(
   if (notice === undefined) return { ...identity, headers, body: input.payload };
   const ended: InvocationEndNotice = JSON.parse(notice);
   const body = describeEnd(ended, input.payload, given.get(END_ERROR_HEADER));
-  // Prefer the key or id of the invocation that the event reports. For a service without keys, the
-  // event's own key may instead be the id of that invocation's lineage.
+  // Key the event by the key or id of the invocation that ended. The event's own key is only a
+  // fallback, since for a service without keys it may be a lineage id.
   const key = ended.key ?? ended.invocationId ?? identity.key;
   return { id: identity.id, key, headers, body: Buffer.from(body) };
 }

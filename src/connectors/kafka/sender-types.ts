@@ -16,6 +16,8 @@ export interface KafkaSender {
    * @throws ServerError `KAFKA_CLUSTER_NOT_FOUND`, `KAFKA_UNAVAILABLE`, `KAFKA_MESSAGE_REFUSED`
    */
   send(cluster: string, topic: string, messages: readonly KafkaMessage[]): Promise<void>;
-  /** Whether a cluster of that name is registered or configured. */
+  /**
+   * Whether a Kafka cluster of this name exists, in the registry or in the node's configuration.
+   */
   knows(cluster: string): Promise<boolean>;
 }

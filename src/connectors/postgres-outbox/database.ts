@@ -135,8 +135,8 @@ export class DatabaseClient {
 
 function tlsOf({ sslMode, options }: OutboxSettings, host: string): ConnectionOptions {
   const { sslrootcert: ca, sslcert: cert, sslkey: key, sslpassword: passphrase } = options;
-  // A public CA vouches only for a name, so check the name if no CA is given. Earlier versions
-  // stored `verify-ca` without a CA.
+  // `verify-ca` without a configured CA also checks the host name, since anyone can get a
+  // certificate from a public CA. Subscriptions stored by earlier versions may have that setting.
   const checksName = sslMode === "verify-full" || (sslMode === "verify-ca" && ca === undefined);
   return {
     ...(ca && { ca }),

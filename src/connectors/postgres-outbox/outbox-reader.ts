@@ -60,7 +60,10 @@ export class OutboxReader implements RunningSource {
    */
   #primary: PrimaryConnection | undefined;
   #table: OutboxTable | undefined;
-  /** A former primary: new connections lead to a different server. */
+  /**
+   * The connection to a server that is no longer the primary, because new connections lead to a
+   * different server.
+   */
   #formerPrimary: PrimaryConnection | undefined;
   /** The reason why new connections find no primary, although the open connection still works. */
   #noPrimaryReason: string | undefined;
@@ -68,14 +71,14 @@ export class OutboxReader implements RunningSource {
   #hiddenRowsReason: string | undefined;
   /** The delay between polls while they are expensive, and otherwise 0. */
   #slowMs = 0;
-  /** The last offset that was deleted. */
+  /** The offset of the last outbox row that was deleted. */
   #removedOffset = 0;
   /** The first offset that could not be read in the last batch. */
   #unreadableOffset: number | undefined;
   #status: StreamStatus = { stream: OUTBOX_STREAM, offset: undefined, lag: undefined };
   /**
-   * The highest offset that any partition may have seen. Undefined until the partitions were
-   * queried.
+   * The highest row offset that any of Stet's partitions may have received. Undefined until they
+   * were queried.
    */
   #highestOffset: number | undefined;
 
@@ -203,8 +206,8 @@ export class OutboxReader implements RunningSource {
     while (records.length > 0) {
       const first = await this.#intake.deliver(OUTBOX_STREAM, records);
       if (first === undefined) return;
-      // Refuse all other bad rows in one step: a wrong handler name may occur in thousands of rows,
-      // and good rows wait behind them.
+      // One row cannot become a call. Find and refuse all other such rows of the batch now:
+      // thousands may have the same wrong handler name, and valid rows wait behind them.
       const later = records.filter(({ offset }) => offset > first.offset);
       const others = await this.#intake.findPoison(OUTBOX_STREAM, later);
       await this.#refuse(table, [first, ...others]);

@@ -74,8 +74,8 @@ export class OutboxTable {
   readonly #database: DatabaseClient;
   readonly #table: string;
   /**
-   * An SQL condition that holds while the connection leads to the server on which the table was
-   * opened.
+   * An SQL condition that is true while the connection still leads to the same PostgreSQL server as
+   * when this object was created.
    */
   readonly #isSameServer: string;
   /** An SQL expression for the payload as bytes. */
@@ -142,9 +142,9 @@ export class OutboxTable {
   }
 
   /**
-   * Returns a message if row-level security may hide rows from the user, and otherwise undefined.
-   * No row is hidden if, for each command, a policy permits all rows and no restrictive policy
-   * removes any.
+   * Returns a warning if row-level security may hide outbox rows from the database user, or else
+   * undefined. No row is hidden if SELECT, UPDATE and DELETE each have a policy that permits all
+   * rows, and no restrictive policy removes any.
    */
   async findHiding({ tableName, user }: OutboxSettings): Promise<string | undefined> {
     const hiding = await this.#database.query(

@@ -64,7 +64,10 @@ const REFUSED: ReadonlyMap<string, readonly [reason: string, ...harmless: string
   ],
 ]);
 
-/** Parameter values that only request what Stet does anyway. */
+/**
+ * Matches URL parameters that request only what Stet does anyway, such as connecting to the
+ * primary.
+ */
 const USUAL = /^(target_session_attrs=(primary|read-write|master)|channel_binding=disable)$/;
 
 /** Other ways to write `sslmode`. */
@@ -136,8 +139,8 @@ function unknown(name: string, value: string): string {
   if (["ssl", "requiressl", "sslaccept"].includes(name)) {
     return `cannot use this value of ${name}. Give sslmode instead`;
   }
-  // Quote the name only if it looks like one: anything else may be the end of a password that is
-  // not percent-encoded.
+  // Put the parameter's name into the error only if it looks like a name. Anything else may be the
+  // tail of a password that was not percent-encoded.
   const isName = /^[\w.-]+$/.test(name) && /^[^@]+$/.test(value);
   const known = `only ${OPTIONS.join(", ")}`;
   if (isName) return `an outbox has no option '${name}', ${known}`;

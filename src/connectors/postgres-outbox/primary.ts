@@ -13,7 +13,10 @@ export const SERVER_ID_SQL = "(extract(epoch FROM pg_postmaster_start_time()) * 
 export interface PrimaryConnection {
   /** The caller must close this database. */
   readonly database: DatabaseClient;
-  /** The server's `SERVER_ID_SQL`. */
+  /**
+   * Identifies the PostgreSQL server, even behind a proxy or a pooler. It is the result of
+   * `SERVER_ID_SQL`.
+   */
   readonly id: bigint;
 }
 

@@ -6,8 +6,8 @@ const FORM = "postgres://<user>@<host>:<port>/<database>?table=<table>";
 const DEFAULT_PORT = 5432;
 const SERVERS_MAX = 8;
 /**
- * Captures user with password, hosts, database and parameters. A `?` without `name=` is part of a
- * password.
+ * Splits a database URL into `user:password`, hosts, database and parameters. A `?` that is not
+ * followed by `name=` counts as part of the password.
  */
 const PARTS = /^[^/]*\/\/(?:((?:[^/?]|\?(?![\w.]+=))*)@)?([^/?]*)(?:\/([^?]*))?(?:\?(.*))?$/s;
 
@@ -38,7 +38,8 @@ export function parseDatabaseUrl(source: string, options: SourceOptions): Parsed
   const [, login = "", hosts = "", path = "", query = ""] = PARTS.exec(source.trim()) ?? [];
   // An unescaped "/" in a password would move the rest of the password into the path.
   if (/[/@#]/.test(path)) throw malformed();
-  // Without its "?", a password parameter would become the database name, which appears in errors.
+  // Refuse a URL that lacks the "?" before `password=`. The password would become part of the
+  // database name, which appears in error messages.
   if (/password=/i.test(path)) throw malformed();
   const [name = "", ...rest] = login.split(":");
   const password = decode(rest.join(":"));

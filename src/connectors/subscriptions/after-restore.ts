@@ -13,9 +13,9 @@ const SHARED_SOURCE =
   "get only some of the new rows. Resume the subscription once the original has stopped";
 
 /**
- * Adapts a subscription from a backup for the restored cluster, which `fingerprint` identifies. A
- * subscription that reads in a consumer group gets a separate group. Any other subscription deletes
- * records from its source, so it is paused until an operator resumes it.
+ * Adapts a restored subscription, since the original cluster may still read the same source. One
+ * with a consumer group gets a separate group, named with the restored cluster's `fingerprint`. Any
+ * other deletes records from its source, so it is paused until an operator resumes it.
  */
 export function adaptRestoredSubscription<Stored extends Subscription>(
   stored: Stored,

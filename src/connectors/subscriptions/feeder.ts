@@ -35,14 +35,14 @@ import type { StoredSubscription } from "./subscription-registry.ts";
 const BATCH_CALLS_MAX = 256;
 const BATCH_BYTES_MAX = 256 * 1024;
 /**
- * Deliveries of more source records than this run one at a time, so that a backlog leaves log
- * capacity for handlers and other callers. Smaller deliveries do not wait.
+ * A delivery of up to this many source records starts immediately. Larger deliveries run one at a
+ * time, so that a backlog leaves log capacity for handlers and other callers.
  */
 const FEW_RECORDS = 64;
 const BACKOFF = { firstMs: 20, maxMs: 1_000 };
 /**
- * Time for which an attempt may continue after a stop. The source can commit its records only if
- * the attempt finishes.
+ * Time that a delivery in flight gets to finish after the subscription is stopped. Only if it
+ * finishes can the source commit those records.
  */
 const STOP_GRACE_MS = 1_000;
 /**
@@ -50,7 +50,10 @@ const STOP_GRACE_MS = 1_000;
  * election.
  */
 const QUIET_TRIES = 5;
-/** Maximum number of records that `RecordGate` checks with the partitions concurrently. */
+/**
+ * Maximum number of concurrent queries to partitions about whether they would refuse a source
+ * record's call.
+ */
 const CHECKS_MAX = 64;
 /**
  * Errors after which the schema is refreshed, since another node may have just registered the
@@ -72,13 +75,13 @@ export interface SourceRecordIngesterOptions {
   onProblem(stream: string, problem: string | undefined): void;
 }
 
-/** The progress of one delivery across its attempts, by offset. */
+/** Tracks, across retries, which source records of one delivery are already admitted or durable. */
 interface Delivery {
   readonly stream: string;
   readonly durable: Set<number>;
   /**
-   * By offset, the source records that `RecordGate` has admitted to a call group (debounce, batch
-   * or singleton). They may already be durable, so a retry must not refuse them.
+   * The source records, by offset, whose calls were already admitted to a debounce, batch or
+   * singleton. Those calls may be durable, so a retry must not refuse them.
    */
   readonly admitted: Map<number, SourceRecordPosition | undefined>;
 }
@@ -172,8 +175,8 @@ export class SourceRecordIngester {
   }
 
   /**
-   * Makes one attempt to deliver source records, in the chunks that `#read` determines. Most
-   * deliveries need only one chunk.
+   * Makes one attempt to deliver the source records that are not durable yet. It sends them in
+   * chunks (see `#read`), though one chunk is usually enough.
    */
   async #handOver(delivery: Delivery, records: readonly StreamRecord[]) {
     const { stream, durable, admitted } = delivery;
@@ -195,8 +198,9 @@ export class SourceRecordIngester {
   }
 
   /**
-   * Converts the next chunk of source records into calls. A chunk ends at a poison record, at the
-   * limit of calls that a call group can hold back, or before a second call for the same singleton.
+   * Converts the next chunk of source records into calls. A chunk ends at a record that cannot
+   * become a call, when it has as many calls as a debounce, batch or singleton can hold back, or
+   * before a second call for the same singleton.
    */
   #read(records: readonly StreamRecord[]) {
     const calls: ReadRecord[] = [];
@@ -224,8 +228,8 @@ export class SourceRecordIngester {
   }
 
   /**
-   * Yields the records that `RecordGate` refuses, except those that their partition has already
-   * accepted.
+   * Yields the source records that are refused in advance, such as a call whose cost can never fit
+   * a limit. Skips records that their partition has already accepted.
    */
   async *#refusals(
     stream: string,
@@ -297,7 +301,8 @@ export class SourceRecordIngester {
     for (let tries = 1; ; tries++) {
       signal.throwIfAborted();
       try {
-        // A request may search for a leader for 30 s, which must not delay a stop.
+        // Abandon the attempt soon after the subscription stops. Otherwise a request that searches
+        // for a partition's leader could delay the stop by 30 s.
         const result = await unlessAborted(attempt(), this.#cutOff.signal);
         onProblem(name, undefined);
         return result;

@@ -2,8 +2,9 @@ import type { Clock } from "#base/clock";
 import type { SourceStreamPosition } from "./source.ts";
 
 /**
- * A stream that has advanced by `records` reports its low watermark every `everyMs`. Quieter
- * streams report less often, since each report adds a log record to every partition.
+ * A stream counts as busy once it has advanced by `records` records, and then reports its low
+ * watermark every `everyMs`. Others report less often, since each report adds a log record to every
+ * partition.
  */
 const BUSY = { records: 1_000, everyMs: 30_000 };
 const QUIET_EVERY_MS = 300_000;
@@ -73,8 +74,8 @@ export class LowWatermarkReporter {
       await setLowWatermark(stream, position);
       this.#reported.set(stream, { ...position, atMs: clock.monotonicMs() });
     } catch {
-      // Ignore the failure: the source's next progress report retries, and record deliveries report
-      // any lasting problem.
+      // Ignore the failure. The watermark is sent again when the source next reports progress, and
+      // a lasting problem shows up in the delivery of records.
     }
   }
 }

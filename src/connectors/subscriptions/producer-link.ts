@@ -48,9 +48,9 @@ export class PartitionBatchSender implements ProgressQueries {
   }
 
   /**
-   * Queries all partitions for a stream's progress. Each partition knows only how far its own calls
-   * are complete, and after a restore one may be behind the others, so the lowest resume offset
-   * counts.
+   * Queries all partitions for a source stream's progress, and merges the replies. The lowest
+   * resume offset wins: each partition knows only its own calls, and after a restore one may be
+   * behind the others.
    */
   async standing(stream: string): Promise<StreamProgress> {
     const replies = await this.#askAll(stream);

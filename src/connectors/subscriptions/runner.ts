@@ -13,8 +13,8 @@ import type { StoredSubscription, SubscriptionRegistry } from "./subscription-re
 /** Interval for checking which partitions this node leads, and which subscriptions are stuck. */
 const RECONCILE_MS = 500;
 /**
- * Time that a subscription's problem must last before it is reported as a health condition. A
- * reconnect ends sooner.
+ * Time that a subscription's problem must last before it is reported as a health condition. It is
+ * longer than a normal reconnect takes.
  */
 const STUCK_AFTER_MS = 10_000;
 /** Maximum number of stuck subscriptions that a health condition lists. */
@@ -112,8 +112,8 @@ export class SubscriptionRunner {
   }
 
   /**
-   * Returns the owning partition of a subscription. Its leader reads the source if only one node
-   * may.
+   * Returns the partition that owns a subscription. If the source must be read by a single node,
+   * this partition's leader reads it.
    */
   #owningPartitionOf(id: string): number {
     const ids = this.#options.partitions.ids();

@@ -39,8 +39,8 @@ export interface RunningSubscriptionOptions {
   readonly logger: Logger;
   refreshSchema(): Promise<unknown>;
   /**
-   * Pauses the subscription on behalf of its source. Does nothing if its stored position has
-   * changed since `subscription` was read. The same holds for `settle`.
+   * Pauses the subscription at its source's request. Like `settle`, it does nothing if the stored
+   * position no longer matches that of `subscription`.
    */
   halt(subscription: Subscription, reason: string): Promise<Subscription>;
   settle(subscription: Subscription, placement: SubscriptionPosition): Promise<void>;

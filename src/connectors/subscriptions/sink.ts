@@ -45,8 +45,8 @@ export function serviceTypeOfSink(
   if (isOpen && (service === SINK_WILDCARD || schema.serviceType(service) !== undefined))
     return undefined;
   const found = schema.resolveHandler(service, handler);
-  // Refuse a service that requires a scope, unless the source's records can name their own target,
-  // which includes the scope.
+  // A service that requires a scope can be the sink only if the source's records name their own
+  // target, since no other records carry a scope.
   if (found !== undefined && !namesTargets && lacksScope(schema, { service, scope: undefined })) {
     throw invalidSubscriptionError(
       `${describeMissingScope(service)}, and the records of this source have none. ` +

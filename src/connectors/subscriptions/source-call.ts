@@ -28,8 +28,8 @@ export interface SourceCallInput {
   readonly entry: HandlerEntry;
   readonly record: StreamRecord;
   /**
-   * True if the subscription, rather than the record, names the service. The service may then be
-   * private.
+   * True if the subscription, rather than the record, names the service to call. Only then is a
+   * private service allowed.
    */
   readonly isChosen: boolean;
 }

@@ -21,7 +21,10 @@ export interface Subscription {
    * target.
    */
   readonly sink: string;
-  /** The sink's service type at the creation or the last seek. Undefined if the sink has a `*`. */
+  /**
+   * The type of the target service when the subscription was created or last repositioned.
+   * Undefined if the sink has a `*` wildcard.
+   */
   readonly sinkType: ServiceType | undefined;
   /** The options, with secrets wrapped. The source reveals them only when it connects. */
   readonly options: OptionsWithSecrets;
@@ -30,7 +33,10 @@ export interface Subscription {
    * source turns out to be recreated or replaced by a copy.
    */
   readonly generation: number;
-  /** The start offsets of streams that the partitions have not seen yet. */
+  /**
+   * The offset at which to start reading each source stream, by name. It applies until Stet's
+   * partitions have recorded progress for that stream.
+   */
   readonly startOffsets: Readonly<Record<string, number>>;
   /**
    * Identifies what the offsets belong to, such as a Kafka topic's id. Undefined until the source
@@ -80,7 +86,7 @@ export interface SubscriptionPosition
   /**
    * The effect of the new position on the offsets that the partitions have stored so far:
    * - `kept`: they still count.
-   * - `superseded`: the source has new streams.
+   * - `superseded`: they belong to former streams, such as those of a topic that was recreated.
    * - `void`: the partitions must drop them, and refuse readers that still use them.
    */
   readonly earlier: "kept" | "superseded" | "void";
@@ -113,9 +119,9 @@ export interface SourceKind {
    */
   start(subscription: Subscription, intake: SourceContext): RunningSource;
   /**
-   * Returns the position for the next generation. It covers all streams: those that the seek does
-   * not move keep their offsets. The subscription is paused during the call. A source that cannot
-   * seek omits this method.
+   * Resolves a seek to the subscription's new position. The position covers all streams: those that
+   * the seek does not move keep their offsets. The subscription is paused during the call. A source
+   * that cannot seek omits this method.
    */
   seek?(
     subscription: Subscription,
@@ -209,7 +215,10 @@ export interface StreamProgress {
   readonly resumeOffset: number | undefined;
   /** The highest offset among the records that have become calls. */
   readonly highestOffset: number | undefined;
-  /** The distinct fingerprints of the last position that each partition has received. */
+  /**
+   * Fingerprints of source records, without duplicates. Each partition contributes the one that
+   * came with its latest low watermark.
+   */
   readonly fingerprints: readonly string[];
 }
 
@@ -217,8 +226,8 @@ export interface StreamProgress {
 export interface ProgressQueries {
   standing(stream: string): Promise<StreamProgress>;
   /**
-   * Returns the streams that the partitions have seen, or undefined if no leader's version can list
-   * them.
+   * Returns the names of the source streams that the partitions have seen, or undefined if their
+   * leaders run a Stet version too old to list them.
    */
   streams(): Promise<readonly string[] | undefined>;
   /** The data format version that the cluster has enabled. */
@@ -249,9 +258,9 @@ export interface SourceContext extends ProgressQueries {
    */
   findPoison(stream: string, records: readonly StreamRecord[]): Promise<readonly PoisonRecord[]>;
   /**
-   * Reports that the records before an offset are durable or were skipped. A source that retains
-   * its records calls this when it starts a stream and every few seconds, which keeps the
-   * partitions' resume offset current.
+   * Reports that the records before an offset are durable or were skipped, so that the partitions
+   * know where the next reader resumes. A source that retains its records, such as Kafka, calls
+   * this when it starts a stream and every few seconds.
    */
   reached(stream: string, position: SourceStreamPosition): void;
   /**

@@ -8,19 +8,22 @@ import type { Subscription } from "./source.ts";
 
 export interface StoredSubscription extends Subscription {
   /**
-   * The subscription document's `epoch` at the time this subscription was created, or at the last
-   * seek of all its streams.
+   * The epoch (version) of the subscription list when this subscription was created, or when a seek
+   * last moved all its streams.
    */
   readonly epoch: number;
   /**
-   * For each stream that was repositioned individually in this epoch, the subscription's
-   * `generation` after that seek.
+   * Maps each stream that a seek has moved individually, since `epoch` last changed, to the
+   * subscription's `generation` after that seek.
    */
   readonly soughtStreams: Readonly<Record<string, number>>;
 }
 
 export interface SubscriptionDocument {
-  /** Increases whenever partitions have to drop offsets or expect new ones. */
+  /**
+   * The version of the subscription list. It increases whenever partitions have to drop a
+   * subscription's offsets or expect new ones.
+   */
   readonly epoch: number;
   readonly subscriptions: readonly StoredSubscription[];
 }

@@ -168,8 +168,8 @@ export class SubscriptionService {
   }
 
   /**
-   * Pauses a subscription whose source cannot continue, unless its position has changed since it
-   * was read.
+   * Pauses a subscription whose source cannot continue. Does nothing if the stored position no
+   * longer matches that of `read`, the caller's copy.
    */
   halt(read: Subscription, reason: string): Promise<StoredSubscription> {
     return this.#update(read.id, (present) =>
@@ -293,8 +293,8 @@ export class SubscriptionService {
   }
 
   /**
-   * Derives the next epoch from the clock, since a restore may bring back a document that is older
-   * than the partitions' state.
+   * Returns the next epoch (version) of the subscription list. It is at least the current time,
+   * since a restore may bring back an epoch below the one that the partitions have.
    */
   #nextEpoch({ epoch }: SubscriptionDocument): number {
     return Math.max(epoch + 1, Math.floor(this.#options.clock.nowMs()));

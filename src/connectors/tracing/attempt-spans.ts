@@ -91,8 +91,8 @@ class SampledAttempt implements AttemptTrace {
     this.#attributes = attemptAttributes(attempt);
     this.context = formatTraceContext({ traceId, spanId: this.#spanId, isSampled: true, state });
     this.#offsetMs = clock.nowMs() - clock.monotonicMs();
-    // The wall clock is rounded down, so make sure that the attempt does not start before its
-    // invocation.
+    // The wall clock has only whole milliseconds, so clamp the span's start: an attempt must not
+    // appear to start before its invocation was created.
     this.#startMs = Math.max(attempt.startedAtMs + this.#offsetMs, attempt.input.createdAtMs);
     this.noteReplayed(attempt.input.entries);
     this.#recordQueued(attempt.startedAtMs - attempt.readyAtMs);
@@ -162,8 +162,8 @@ class SampledAttempt implements AttemptTrace {
   }
 
   /**
-   * Returns the context for a send, which starts a new, linked trace. Otherwise a handler that
-   * keeps sending to itself would make one endless trace.
+   * Returns the trace context for a one-way call: a new trace that links to this span. In a shared
+   * trace, a handler that keeps sending to itself would make the trace endless.
    */
   #linkedContext(): string {
     const { traceId, traceState: state } = this.#traced;

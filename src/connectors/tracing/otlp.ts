@@ -18,7 +18,7 @@ export interface OtlpCodec {
 
 export function createOtlpCodec(isJson: boolean, attributes: Attributes): OtlpCodec {
   const serializer = isJson ? JsonTraceSerializer : ProtobufTraceSerializer;
-  // The serializers read only the attributes of a resource.
+  // The cast is safe: OpenTelemetry's serializers read only a resource's `attributes`.
   const resource = { attributes } as SdkSpan["resource"];
   return {
     encode: (spans) => {

@@ -27,7 +27,10 @@ const WAITS: ReadonlyMap<number, { readonly type: number; readonly name: string 
 ]);
 /** Maximum number of journal entries to search backwards for a notification's command. */
 const SEARCHED_ENTRIES_MAX = 1_024;
-/** The command is nearly always among this many entries, so they are searched first. */
+/**
+ * The number of preceding journal entries that are searched first for a notification's command. It
+ * is nearly always among them.
+ */
 const NEAR_ENTRIES = 8;
 
 type Store = Parameters<RecordTrace["commit"]>[0];
@@ -109,7 +112,8 @@ export class LogRecordTracer implements RecordTrace {
       });
       if (span !== undefined) this.#recorder.record(span);
     } catch {
-      // The replica has closed in the meantime. The partition reports store failures itself.
+      // Drop the span if the journal cannot be read: the replica has closed, or its store has
+      // failed, which the partition reports itself.
     }
   }
 }

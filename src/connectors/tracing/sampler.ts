@@ -61,8 +61,8 @@ export class Sampler {
 
   #isSampled(id: InvocationId, { traceParent, invokedBy }: InvocationTraceFields): boolean {
     if (traceParent !== undefined) return isTraceSampled(traceParent);
-    // A call from a handler that has no trace context is not sampled, since a traced handler would
-    // have passed one. Calls without any parent, as from schedules, are sampled by id.
+    // If a handler made this call without a trace context, the handler is not traced, so neither is
+    // the call. Other calls, such as those from schedules, are sampled by id.
     return invokedBy?.kind !== "service" && this.admits(id, undefined);
   }
 }

@@ -80,8 +80,8 @@ export function readTracingSettings(
   warn: Warn,
 ): TracingSettings {
   const variables = new OtelVariables(environment, warn);
-  // Read these variables only to warn about invalid values. If they turned tracing off, the node
-  // would not have come this far.
+  // Read these two variables only to warn about invalid values. This code does not run if they turn
+  // tracing off.
   variables.isTrue("OTEL_SDK_DISABLED");
   variables.oneOf("OTEL_TRACES_EXPORTER", ["otlp", "none"]);
   const address =
@@ -121,8 +121,8 @@ export function readTracingSettings(
 }
 
 /**
- * Parses `tracing-endpoint`. The parts of its scheme, in any order, select the protocol. Plain http
- * means gRPC.
+ * Parses `tracing-endpoint`. Its scheme is a list of words joined by `+`, in any order, which
+ * select the protocol. A plain `http://` or `https://` means gRPC.
  */
 function parseEndpoint(endpoint: string): Pick<CollectorSettings, "protocol" | "url"> {
   const [, scheme = "", rest = ""] = /^([^:]+):\/\/(.+)$/.exec(endpoint) ?? [];

@@ -46,7 +46,7 @@ export interface TracedInvocation {
   /** The id of the parent span of `invocation-start`. */
   readonly callerId: string | undefined;
   readonly link: SpanReference | undefined;
-  /** The target without its key, for names of spans. */
+  /** The service and handler, without the key. It is used in span names. */
   readonly title: string;
   readonly attributes: Attributes;
 }

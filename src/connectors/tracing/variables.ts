@@ -53,8 +53,8 @@ export class OtelVariables {
   }
 
   /**
-   * Parses `name=value` pairs. One invalid pair discards all, because an unescaped comma has also
-   * truncated the value before it.
+   * Parses comma-separated `name=value` pairs. If one is invalid, all are discarded: it may be the
+   * rest of a value with an unescaped comma, so the pair before it may be wrong too.
    */
   attributes(names: Names): Record<string, string> | undefined {
     return this.#read(names, PAIRS, (text) => {

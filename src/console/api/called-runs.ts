@@ -6,7 +6,10 @@ const CONCURRENT_READS = 4;
 export interface CalleeJournals {
   /** The journal steps of each called invocation, by its id. */
   readonly called: ReadonlyMap<string, readonly Step[]>;
-  /** Number of called invocations that were not read. They may have made further calls. */
+  /**
+   * Number of called invocations whose journals were not fetched because of the limit `runsMax`.
+   * They may have made further calls.
+   */
   readonly leftCount: number;
   /** Number of called invocations whose journal could not be read, or was read only in part. */
   readonly lostCount: number;
@@ -17,7 +20,7 @@ interface ReadOptions {
   readonly known: CalleeJournals | undefined;
   /** Maximum number of invocations to read, including those in `known`. */
   readonly runsMax: number;
-  /** Calls that are in view are read first. */
+  /** Whether a call is visible on screen. The journals of visible calls are fetched first. */
   readonly isInView: (call: Step) => boolean;
   readonly signal: AbortSignal;
 }

@@ -55,7 +55,7 @@ export interface RequestOptions {
 const NOT_MODIFIED = 304;
 /** The error message for a request that got no response. */
 export const NO_RESPONSE_MESSAGE = "This node does not answer. Trying again.";
-/** The ETag of each response object. */
+/** Maps each parsed response to its ETag, which the next long poll sends as `if-none-match`. */
 const etags = new WeakMap<object, string>();
 
 /**
@@ -70,11 +70,12 @@ export async function longPollJson<T extends object>(
   known: T | undefined,
 ): Promise<T> {
   const name = known && etags.get(known);
-  // Use the browser's default `accept` header, so that the start page's preloaded response matches.
+  // Send the browser's default `accept` header, so that the browser can reuse the response that it
+  // preloaded for the start page.
   const accept = { accept: "*/*" };
   const headers = name === undefined ? accept : { ...accept, "if-none-match": name };
-  // The first request waits only briefly for the server's invocation index, since invocations in
-  // flight can be shown before it is built.
+  // `wait` is how long the server may hold the request. It is short for the first request, which
+  // waits only for the invocation index: running invocations can be shown without it.
   const wait = name === undefined ? "300ms" : hasManyTabs() ? "1s" : "30s";
   const query = { ...options.query, wait };
   const response = await send(path, { ...options, query, headers });
@@ -106,8 +107,8 @@ export async function fetchBytes(path: readonly string[]): Promise<Uint8Array> {
 async function send(path: readonly string[], options: RequestOptions): Promise<Response> {
   const { method = "GET", json, signal } = options;
   const headers: Record<string, string> = { accept: "application/json", ...options.headers };
-  // Set the JSON content type even without a body, against CSRF: a page of another site cannot send
-  // it, whatever a proxy does to `host`.
+  // Set the JSON content type even without a body. The server's CSRF check relies on it: a page of
+  // another site cannot send that type, even if a proxy rewrites `host`.
   if (method !== "GET") headers["content-type"] = "application/json";
   const body = json === undefined ? {} : { body: printJson(json) };
   // Bypass the cache, or the back button would show stale responses. For long polls, the node
@@ -145,7 +146,8 @@ export function adminApiUrl(path: readonly string[], query: RequestOptions["quer
 function sentenceOf(text: string): string | undefined {
   try {
     const { message } = JSON.parse(text) as { readonly message?: string };
-    // Some messages repeat their code, because other tools expect that. Show it once.
+    // Some error messages begin with their `[code]` twice, because other tools expect that. Show
+    // the code once.
     return message?.replace(/^(\[\w+\] )\1/, "$1");
   } catch {
     return text === "" ? undefined : text.slice(0, 1_000);

@@ -10,8 +10,8 @@ import { listInvocations } from "./invocations.ts";
 export interface FlowRule extends FlowSettings {
   readonly pattern: string;
   /**
-   * The rule's pattern as its author wrote it. Set only if `pattern` has hashes in place of the
-   * names.
+   * The rule's pattern as its author wrote it. Set only if the names in `pattern` were replaced by
+   * their hashes.
    */
   readonly written?: string | undefined;
   /** The concurrency is unlimited if this is missing. */
@@ -29,8 +29,8 @@ export interface FlowRule extends FlowSettings {
 export interface RuleUsageRow {
   readonly pattern: string;
   /**
-   * The scope and limit key that this row covers. Missing in the row for the rule's total, whose
-   * `running` is the highest count of any scope and limit key.
+   * The scope and limit key whose usage this row shows. It is missing in the rule's summary row,
+   * where `running` is the maximum over all scopes and limit keys.
    */
   readonly name?: string;
   readonly running: number;
@@ -42,12 +42,15 @@ export interface RuleUsageRow {
   readonly held?: number;
 }
 
-/** The calls that wait to start for one key or handler, with one scope and limit key. */
+/**
+ * A row of the queue table: the calls that wait to start, and that share a key or handler, a scope
+ * and a limit key.
+ */
 export interface QueueRow {
   readonly id: string;
   /**
-   * Number of queues that this row sums up, since a plain service has many. Only a single queue can
-   * be paused.
+   * Number of queues that this row combines, since a service without keys has many queues. A row
+   * can be paused only if it is a single queue.
    */
   readonly queue_count?: number;
   /** The call that has waited longest, and why it waits. */

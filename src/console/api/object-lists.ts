@@ -2,7 +2,7 @@
 import type { ObjectListQuery, ObjectListWithFields } from "#core/api-types/object-lists";
 import { request } from "./client.ts";
 
-/** Maximum number of pages that one search reads while they are empty. */
+/** Maximum number of pages that one search fetches in a row if they contain no matching objects. */
 const PAGES_MAX = 20;
 
 /**

@@ -9,7 +9,7 @@ const PREVIEW_BYTES = 4_000;
  */
 const WHOLE_BYTES = 1_000_000;
 
-/** The first keys of a service. */
+/** The object keys of a service that have been loaded so far. */
 export interface ObjectKeyList {
   readonly objects: readonly ListedObject[];
   /** The cursor for the next keys, or null if there are none. */
@@ -25,7 +25,10 @@ interface KeySearch {
   readonly wanted: number;
   /** The previous result, to continue it or to wait for a change. */
   readonly known: ObjectKeyList | undefined;
-  /** True if the caller wants partial results, because it has nothing to show yet. */
+  /**
+   * If true, the search may return the keys found so far before it has finished. The caller sets
+   * this while it has nothing to show.
+   */
   readonly takesParts: boolean;
 }
 

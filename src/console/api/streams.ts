@@ -9,8 +9,8 @@ import { appendMessagePage, type DisplayedStream } from "../model/stream-text.ts
 import { AdminApiError, request } from "./client.ts";
 
 /**
- * Maximum number of pages to read per hundred streams wanted. A search among very many streams
- * continues when the user requests more.
+ * Limits a search for streams to this many page requests per 100 results wanted. If that is not
+ * enough, the search continues when the user requests more.
  */
 const PAGES_PER_HUNDRED = 10;
 const LAST_APPENDS = "2000";

@@ -9,8 +9,8 @@ import { unreachableSince } from "./connection.ts";
 export interface Freshness {
   readonly atMs: number;
   /**
-   * `live`: the node sends changes. `read`: the data is not updated continuously. `stale`: a
-   * request failed, the tab was hidden, or the index is behind.
+   * `live`: the node pushes changes. `read`: the data is a snapshot. `stale`: a request failed, the
+   * tab was hidden, or the server's invocation index lags.
    */
   readonly is: "live" | "read" | "stale";
 }
@@ -25,8 +25,8 @@ export function freshnessOf(answer: unknown, isLive: boolean): Freshness {
 type Source = Signal<Freshness | undefined>;
 
 /**
- * The freshness signals of all mounted data resources. The page's main data is first, since it is
- * requested first.
+ * The freshness of each data set that the page has loaded. The page's main data comes first, since
+ * it is requested first.
  */
 const sources = signal<readonly Source[]>([]);
 

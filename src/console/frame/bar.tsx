@@ -94,8 +94,8 @@ function PageLink({ page: { name, title }, isCurrent }: { page: Page; isCurrent:
 }
 
 /**
- * Scrolls a narrow bar to the link. Wide bars are skipped, because scrolling would force an early
- * layout of the whole page.
+ * Scrolls the navigation bar to the link on narrow screens. Wide screens skip this, because
+ * scrolling would force an early layout of the whole page.
  */
 function keepInView(link: HTMLElement | null): void {
   if (matchMedia("(max-width: 1200px)").matches)

@@ -33,7 +33,8 @@ async function pollHealth(): Promise<void> {
     isChecking = false;
     unreachableSince.value = undefined;
   } catch (error) {
-    // With many tabs open, the request may have timed out while it was queued in the browser.
+    // With many tabs open, a timeout does not mean that the node is down: the request may have been
+    // queued in the browser.
     const isOver = (error as Error).name === "TimeoutError" && hasManyTabs();
     if (!isOver) unreachableSince.value ??= Date.now();
     setTimeout(pollHealth, RETRY_MS);

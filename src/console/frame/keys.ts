@@ -35,7 +35,8 @@ export function listenForKeys(): void {
     // The shortcuts of the page are disabled while a modal dialog is open.
     if (document.querySelector("dialog:modal") !== null) return;
     if (isWriting(event.target)) {
-      // Escape only leaves the field: leaving the page would lose what the user typed.
+      // In a text field, Escape only removes the focus. Its usual action, leaving the page, would
+      // lose what the user typed.
       if (event.key === "Escape") (event.target as HTMLElement).blur();
       return;
     }

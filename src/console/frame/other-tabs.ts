@@ -7,13 +7,13 @@ import { LIVE_POLL_PAUSE_MS } from "./live-pace.ts";
 const EVERY_MS = 5_000;
 const FORGOTTEN_MS = 12_000;
 /**
- * Number of other visible tabs at which this tab's long poll and other requests would use up the
- * browser's connections to the host.
+ * The number of other visible tabs from which long polls are shortened. With that many, they would
+ * use up the browser's connections to the host.
  */
 const OTHER_TABS_MAX = 3;
 /**
- * The pause between polls while many tabs are open. It is longer because their short polls make the
- * server recompute its counts more often.
+ * The pause between polls while many tabs are open. It is longer than usual, because each tab then
+ * uses short polls, which make the server recompute its counts more often.
  */
 const CROWDED_PAUSE_MS = 3_000;
 

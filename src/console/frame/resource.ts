@@ -92,7 +92,8 @@ export function useResource<T>(
     };
     const onVisibility = (): void => {
       if (!document.hidden && isResting) {
-        // Without a previous result, the node responds immediately instead of waiting for a change.
+        // The tab is visible again. Forget the previous result, so that the node responds
+        // immediately instead of waiting for a change.
         known = undefined;
         markStale();
         void poll();

@@ -86,7 +86,8 @@ function piecesOf(
   const gaps = gapsOf(stretches);
   const long = (gap: Gap, restMs: number) =>
     gap.isIdle && gap.endMs - gap.startMs > Math.max(FOLD_MS_MIN, FOLD_RATIO * restMs);
-  // Fold the longest gaps first. Each later gap is compared with the time that remains unfolded.
+  // Collapse the longest idle gaps first. Whether a gap is long enough depends on how much time is
+  // left on the axis after the earlier ones were collapsed.
   const folded = new Set<Gap>();
   let restMs = gaps.reduce((sum, { startMs, endMs }) => sum + endMs - startMs, 0);
   const byLength = [...gaps].sort((a, b) => b.endMs - b.startMs - (a.endMs - a.startMs));

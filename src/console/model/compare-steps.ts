@@ -25,8 +25,8 @@ export function compareSteps(left: readonly Step[], right: readonly Step[]): rea
     }
     const inRight = distanceTo(one, right, j);
     const inLeft = distanceTo(other, left, i);
-    // Skip the right run's step, as missing on the left, if the left run has ended or its step has
-    // the nearer match in the other run.
+    // The two steps differ, so one gets a row to itself. Choose the right one if the left run has
+    // ended, or if the left step recurs on the right sooner than the reverse.
     if (other !== undefined && (one === undefined || inRight < inLeft)) {
       pairs.push({ left: undefined, right: other, isSame: false });
       j += 1;

@@ -28,8 +28,8 @@ export function completeSql(
   isExplicit = false,
 ): SqlCompletion | undefined {
   const blank = (part: string) => part.replace(NO_CODE, (found) => "'".repeat(found.length));
-  // Detect whether the caret is in a string literal or a comment: append a letter, and see whether
-  // it is blanked out with them.
+  // Suggest nothing inside a string literal or a comment. To detect that, put an `x` at the caret,
+  // mask all literals and comments, and check whether the `x` survives.
   const before = blank(`${text.slice(0, caret)}x`);
   if (!before.endsWith("x")) return undefined;
   const word = /\w*$/.exec(before.slice(-200, -1))?.[0] ?? "";
@@ -38,13 +38,14 @@ export function completeSql(
   const owner = /(\w+)\.$/.exec(head)?.[1];
   const isTable = /\b(?:from|join|describe)\s+$/i.test(head);
   if (/^\d/.test(word) || (word === "" && !isExplicit && !isTable && !owner)) return undefined;
-  // The shortest matching table comes first, since typing more letters reaches the longer ones.
+  // Suggest shorter table names first, since the user can reach the longer ones by typing more
+  // letters.
   const tables = [...schema.keys()].sort((left, right) => (word ? left.length - right.length : 0));
   const all = isTable ? named(tables, "table") : namesIn(blank(text), owner, schema);
   const typed = word.toLowerCase();
   const at = ({ name }: { readonly name: string }) => name.toLowerCase().indexOf(typed);
-  // Keywords match only at their start. No list is shown if the only match is already typed in
-  // full.
+  // The typed text may match anywhere in a name, but only at the start of a keyword. Nothing is
+  // suggested if the only match is already typed in full.
   const found = all.filter((each) => at(each) === 0 || (at(each) > 0 && each.kind !== "keyword"));
   const names = found.sort((left, right) => Math.sign(at(left)) - Math.sign(at(right)));
   if (names.every(({ name }) => name.toLowerCase() === typed)) return undefined;
@@ -53,8 +54,9 @@ export function completeSql(
 }
 
 /**
- * Returns the columns of the tables that the statement reads, or of all tables if it names none
- * yet. Adds keywords unless the word follows `owner.`, a table name or alias.
+ * Returns the column names to suggest: those of the tables in the statement, or of all tables if it
+ * names none yet. Adds SQL keywords, unless the word is qualified by a table name or alias
+ * (`owner`).
  */
 function namesIn(code: string, owner: string | undefined, schema: SqlColumnsByTable) {
   const read = [...code.matchAll(SOURCE)]

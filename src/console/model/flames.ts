@@ -21,12 +21,14 @@ export interface FlameChartBar {
 /** Concurrent steps beyond this many rows are drawn over each other. */
 const ROWS_MAX = 200;
 /**
- * Idle gaps between steps that are shorter than this fraction of the displayed time count as busy.
+ * A gap between two steps counts as busy time if it is shorter than this fraction of the displayed
+ * time range.
  */
 const PAUSE_PART = 1 / 500;
 
 /**
- * Gives each step the first row in which it fits, together with its callee's steps.
+ * Lays out the bars of a flame chart. Each step goes into the first row that has space for it and
+ * for its callee's steps below.
  *
  * @param untilMs the end time for steps that have no result yet
  */
@@ -83,8 +85,8 @@ export function flameBarsInRange<T extends Pick<FlameChartBar, "startMs" | "endM
 }
 
 /**
- * Returns the intervals in which any handler executes, as input for the axis. Intervals too close
- * to tell apart are merged.
+ * Returns the intervals in which any handler executes, so that the time axis can collapse the idle
+ * time between them. Intervals that almost touch are merged.
  */
 export function busyIntervalsOf(
   flames: readonly FlameChartBar[],
@@ -111,8 +113,8 @@ export function busyIntervalsOf(
  * inside its calls.
  */
 export function criticalPathBars(flames: readonly FlameChartBar[]): ReadonlySet<FlameChartBar> {
-  // Use the step's own end: the bar of a one-way call extends to the callee's end, but the run did
-  // not wait for that.
+  // Use the end time of the step, not of its bar. The bar of a one-way call extends to the callee's
+  // end, but the caller did not wait for that.
   const spans = flames.map((flame, at) => {
     return { ...flame, at, endMs: flame.step.endMs ?? flame.endMs };
   });

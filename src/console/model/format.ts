@@ -102,7 +102,8 @@ const PART_MIN = 12;
 export function shortenCallTarget({ service, key, handler }: Names, charactersMax: number) {
   const parts = [oneLine(service), typeof key === "string" ? oneLine(key) : "", oneLine(handler)];
   let rest = parts.join("").length - charactersMax;
-  // The calls below shorten the least informative part first.
+  // Shortens one part (service, key or handler) if the target is still too long. The least
+  // informative part is shortened first.
   const shorten = (index: number, cut: (text: string, length: number) => string): void => {
     const part = parts[index] ?? "";
     if (rest <= 0 || part.length <= PART_MIN) return;

@@ -51,9 +51,9 @@ export interface Headline {
 }
 
 /**
- * Builds the headline from the most urgent problems.
+ * Builds the start page's headline from the most urgent problems.
  *
- * @param isRestWell the schedules have loaded, and the cluster has no problem
+ * @param isRestWell true if the schedules have loaded and the cluster itself has no problem
  */
 export function headlineOf(
   {
@@ -71,8 +71,8 @@ export function headlineOf(
       .filter(isProblemCause)
       .filter((cause) => (cause.stalled ? "stalled" : cause.state) === state);
   const total = (state: string) => sum(of(state).map(({ count }) => count));
-  // While any failure cause is active, also count the failures of causes that are over, so that the
-  // number matches the activity chart.
+  // If runs are still failing for any cause, the total also includes causes that have ended, so
+  // that it matches the activity chart.
   const unknown = issues
     .filter(isProblemCause)
     .filter((each) => each.state === "failed" && !each.known);
@@ -151,8 +151,8 @@ export function sum(counts: readonly number[]): number {
 }
 
 /**
- * Returns the last change to the affected service in the hour before a problem began, or else the
- * last change in that hour that names no service.
+ * Returns the change, such as a deployment, that may have caused a problem. It is the last one to
+ * the affected service in the hour before the problem, or else the last one that names no service.
  */
 export function lastChangeBeforeIssue(
   { since, service }: Pick<HealthIssue, "since" | "service">,

@@ -1,4 +1,4 @@
-/** Parses and edits the filter words of the list of runs. */
+/** Parses and edits the filter of the run list, which consists of words such as `since:1h`. */
 import {
   type FilterTerm,
   type InvocationDisplayState,
@@ -7,8 +7,8 @@ import {
 } from "#core/filter-words/index";
 
 /**
- * A filter word as typed, with its parsed term. `term` is undefined if the server will refuse the
- * word.
+ * One word of the run list's filter, such as `since:1h`, as typed and as parsed. `term` is
+ * undefined if the word is invalid.
  */
 export interface RunFilterWord {
   readonly text: string;

@@ -3,8 +3,8 @@ import type { PastStateValue, StateHistory } from "#core/api-types/views";
 import type { Step } from "./step.ts";
 
 /**
- * Returns the start and end times of all steps and the `others`, sorted, and preceded by a time
- * just before the first.
+ * Returns the sorted times of a run's events: the start and end of each step, and the extra times
+ * in `others`. The list begins with a time 1 ms before the first event.
  */
 export function runEventTimes(
   steps: readonly Step[],
@@ -38,7 +38,10 @@ export function stepAsOf(step: Step, atMs: number): Step {
 
 /** A state entry as it was at an earlier time. */
 export interface StateValueAsOf extends Omit<PastStateValue, "source"> {
-  /** The origin of the value. `written` means that it was written while the run was in progress. */
+  /**
+   * Where the state value comes from. `written` means that it was written during the run, before
+   * the chosen time.
+   */
   readonly source: PastStateValue["source"] | "written";
   /** The value at the end of the run, if the entry is written after the chosen time. */
   readonly becomes?: PastStateValue["value"];

@@ -10,9 +10,9 @@ export interface PayloadNameValue {
 const TOKEN = /"((?:\\.|[^"\\])*)"?(\s*:)?|\[\s*\]|\{\s*\}|[^\s"{}[\],:]+/g;
 
 /**
- * Splits the beginning of a JSON payload into names and values, for a list row:
- * `{"order":{"id":7},"it` begins with the pair `order id` and `7`. Text that is not JSON stays
- * unchanged.
+ * Extracts name-value pairs from a JSON payload that may be truncated, for a list row. For example,
+ * `{"order":{"id":7}` gives the name `order id` and the value `7`. Other text becomes one unnamed
+ * value.
  */
 export function parsePayloadNameValues(text: string): readonly PayloadNameValue[] {
   if (!/^(?:[{["]|…"[\w -]+"\s*:)/.test(text)) return [{ name: "", value: text }];

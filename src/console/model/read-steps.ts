@@ -11,7 +11,10 @@ export function stepsFromColumns(columns: StepColumns): readonly Step[] {
   const failures = new Map(columns.failures.map((each) => [each.row, each]));
   const called = new Map(columns.called.map((each) => [each.row, each]));
   const until = new Map(columns.until.map((each) => [each.row, each.at]));
-  /** Estimates when the wait for a signal began: no later than the end of the previous step. */
+  /**
+   * Estimates when the wait for a signal began: at the end of the previous step, or at the signal's
+   * arrival if that was earlier.
+   */
   const awaitedSince = (row: number): number => {
     const endedMs = (start_ms[row - 1] ?? Infinity) + (took_ms[row - 1] ?? 0);
     return Math.min(endedMs, start_ms[row] ?? 0);

@@ -1,6 +1,6 @@
 /**
- * Finds the step under the pointer in a run's overview strip. The strip assigns steps to a few rows
- * in rotation, so that long steps do not hide others.
+ * Finds the step under the pointer in a run's overview strip, a miniature timeline. The strip
+ * spreads steps round-robin over a few rows, so that long steps do not hide others.
  */
 import type { Step } from "./step.ts";
 

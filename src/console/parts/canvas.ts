@@ -3,8 +3,8 @@ import { useEffect, useRef } from "preact/hooks";
 import { theme } from "../frame/theme.ts";
 
 const COLOURS = ["ink", "paper", "waiting", "running", "failed"] as const;
-// Register the properties as colours. Otherwise a canvas would read their unresolved text instead
-// of a colour.
+// Register the theme's CSS custom properties as colours, so that the browser resolves them.
+// Otherwise drawing code would read their unresolved text.
 for (const name of COLOURS) {
   const colour = { syntax: "<color>", inherits: true, initialValue: "black" };
   CSS.registerProperty({ name: `--${name}`, ...colour });

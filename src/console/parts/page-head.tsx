@@ -3,7 +3,7 @@ import type { Sentence } from "../model/sentence.ts";
 import { ScreenReaderStatus } from "./sentence.tsx";
 
 interface PageHeadProps extends Sentence {
-  /** The grey line below the sentence. */
+  /** The grey line below the page's title. */
   readonly lead?: ComponentChildren;
   /** Buttons at the right. */
   readonly children?: ComponentChildren;

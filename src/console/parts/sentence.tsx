@@ -87,7 +87,8 @@ interface LoadStatusProps {
 
 /** Shows the error of a request, or a loading notice. */
 export function LoadStatus({ problem, waitsFor, isPage }: LoadStatusProps) {
-  // The console already shows a lost connection at the top of the page.
+  // Do not repeat the "no response" error if the banner at the top of the page already reports the
+  // lost connection.
   const isSaid = problem === NO_RESPONSE_MESSAGE && unreachableSince.value !== undefined;
   if (problem !== undefined && !isSaid) {
     return (

@@ -1,7 +1,7 @@
 interface SparklineProps {
   readonly counts: readonly number[];
   readonly label: string;
-  /** The count that gets the full height, unless a higher count occurs. */
+  /** The top of the chart's scale. A higher count raises it. */
   readonly of?: number;
 }
 

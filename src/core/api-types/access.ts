@@ -42,7 +42,9 @@ export interface SignInProviderList {
 export interface SignInStart {
   /** The provider's page to open in the browser. */
   readonly location: string;
-  /** Identifies this sign-in at the callback. Browsers get it as a cookie too. */
+  /**
+   * A value that ties the provider's callback to this sign-in. Browsers also get it as a cookie.
+   */
   readonly attempt: string;
 }
 
@@ -51,7 +53,10 @@ export interface DeviceSignInStart {
   readonly device_code: string;
   readonly user_code: string;
   readonly address: string;
-  /** The address with the user code in it, if the provider offers one. */
+  /**
+   * The provider's sign-in URL with the user code already filled in, if the provider offers such a
+   * URL.
+   */
   readonly whole_address?: string | undefined;
   readonly interval_ms: number;
   readonly lifetime_ms: number;
@@ -64,7 +69,10 @@ export interface SignInSession extends AccessRights {
   readonly expires_at: string;
 }
 
-/** `POST /stet/access/device/session`: the session, or the reason why there is none yet. */
+/**
+ * The response to `POST /stet/access/device/session`, which polls a sign-in with a device code: the
+ * session, or the reason why there is none yet.
+ */
 export type DeviceSignInPollReply = SignInSession | { readonly reason: string };
 
 /**

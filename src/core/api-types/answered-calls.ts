@@ -1,17 +1,23 @@
 /**
- * In a call group (debounce, batch, singleton), one invocation, the run, answers several calls. A
- * restart that selects both the run and those calls skips the calls, since restarting the run
- * already repeats their work. The admin API and the CLI share this rule.
+ * Finds the calls that a bulk restart should skip. In a debounce, batch or singleton, one
+ * invocation runs and provides the result for several calls. If that invocation is restarted too,
+ * it already repeats their work. The admin API and the CLI share this rule.
  */
 import { forEachLimited } from "#async/for-each-limited";
 import type { InvocationView } from "./views.ts";
 
-/** Resolves with undefined if the invocation no longer exists. A restart then refuses it anyway. */
+/**
+ * Looks up which other invocation, if any, provided a call's result. Resolves with undefined if the
+ * call no longer exists.
+ */
 export type ViewReader<Id> = (id: Id) => Promise<Pick<InvocationView, "answered_by"> | undefined>;
 
 const CONCURRENCY_MAX = 32;
 
-/** Returns the id of the run that answered a call, if that run is among `selected`. */
+/**
+ * Returns the invocation that provided a call's result in a debounce, batch or singleton, if that
+ * invocation is among `selected`.
+ */
 export async function findAnsweringInvocation<Id extends string>(
   viewOf: ViewReader<Id>,
   id: Id,
@@ -22,7 +28,10 @@ export async function findAnsweringInvocation<Id extends string>(
   return runId && selected.has(runId) ? runId : undefined;
 }
 
-/** Returns those of the selected calls that another selected invocation answered. */
+/**
+ * Returns the calls in `ids` that got their result from another invocation in `ids`, through a
+ * debounce, batch or singleton.
+ */
 export async function findAnsweredCalls<Id extends string>(
   viewOf: ViewReader<Id>,
   ids: readonly Id[],

@@ -1,4 +1,7 @@
-/** An audit log entry as the API returns it. Its members are in the order of the stored text. */
+/**
+ * An audit log entry as the API returns it. Its fields are in the same order as in the stored
+ * entry.
+ */
 export interface AuditRow {
   readonly number: number;
   /** The hash of the previous entry. */
@@ -20,8 +23,8 @@ export interface AuditRow {
   readonly dry_run?: true;
   readonly request_id?: string;
   /**
-   * The location of the backup, for the operation `restore_cluster`. The next two members give the
-   * restored time and the source cluster.
+   * The location of the restored backup. Like `restored_moment` and `restored_cluster`, it is set
+   * only for the operation `restore_cluster`.
    */
   readonly restored_place?: string;
   readonly restored_moment?: string;
@@ -61,8 +64,8 @@ export interface AuditLogBounds {
 }
 
 /**
- * Operations whose audit entries have no single client: a restore, and the entry that sums up
- * refused requests too numerous to log one by one.
+ * The operations whose audit entries have no client address: a restore, and `others`, which sums up
+ * refused requests that were too many to log individually.
  */
 const WITHOUT_CLIENT: ReadonlySet<string> = new Set(["restore_cluster", "others"]);
 

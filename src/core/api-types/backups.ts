@@ -29,12 +29,12 @@ export interface BackupList {
   readonly location: string;
   readonly clusterName: string;
   readonly clusterFingerprint: string;
-  /** Sorted oldest first, as is `windows`. */
+  /** The backups, oldest first. `windows` is sorted the same way. */
   readonly backups: readonly BackupSummary[];
   readonly windows: readonly RestoreWindow[];
   /**
-   * The backups of the clusters that this cluster has replaced. Present only if the list comes from
-   * the cluster itself.
+   * The backups of earlier clusters that this cluster has replaced after a restore. Missing if the
+   * list was read from the backup folder rather than requested from the cluster.
    */
   readonly inherited?: readonly BackupList[] | undefined;
 }
@@ -49,7 +49,7 @@ export interface RunningBackup {
   readonly startedAt: string;
   readonly partitionsDone: number;
   readonly partitionCount: number;
-  /** The size of the partitions that are done. */
+  /** The total size of the partitions that this backup has finished so far. */
   readonly bytes: number;
 }
 
@@ -69,7 +69,10 @@ export interface ArchiveStatus {
   readonly failure?: string | undefined;
 }
 
-/** The response to `backups.status`. Every node also has a copy that is a few seconds old. */
+/**
+ * The response to `backups.status`. Every node also caches this status, with a delay of a few
+ * seconds.
+ */
 export interface BackupStatus {
   readonly location: string;
   /** Time between automatic backups; missing if there are none, as in a paused cluster. */
@@ -84,7 +87,8 @@ export interface BackupStatus {
   /** The state of the log archive. Missing unless the log is archived. */
   readonly archive?: ArchiveStatus | undefined;
   /**
-   * The archive has had a gap within the last day, and no operator has requested a backup since.
+   * The time and cause of a gap in the log archive. Reported for a day, or until an operator
+   * requests a backup.
    */
   readonly gap?: { readonly time: string; readonly reason: string } | undefined;
   /**
@@ -93,7 +97,8 @@ export interface BackupStatus {
    */
   readonly isTaken?: true | undefined;
   /**
-   * The error that kept the last change of keys, tokens or secrets from being backed up, if any.
+   * The error that prevented the latest change of encryption keys, tokens or secrets from being
+   * written to the backups, if any.
    */
   readonly keysFailure?: string | undefined;
   /** The backups of the clusters that this cluster has replaced. `count` does not include them. */
@@ -137,8 +142,8 @@ export interface InheritedBackupFolder {
 /** A cluster's record of the backup folders that it owns or has inherited. */
 export interface BackupFolderRegistry {
   /**
-   * For each location of this cluster's backup folder, the ownership tokens that it accepts as its
-   * own in the folder's `owner.json`.
+   * The ownership tokens of this cluster, by backup location. The cluster owns a backup folder if
+   * the folder's `owner.json` holds one of its tokens.
    */
   readonly tokens: Readonly<Record<string, readonly string[]>>;
   /**
@@ -147,8 +152,8 @@ export interface BackupFolderRegistry {
    */
   readonly inherited?: readonly InheritedBackupFolder[];
   /**
-   * The heartbeat of the backed-up cluster as seen when the restore began. It is used to detect
-   * whether that cluster is still running.
+   * The source cluster's heartbeat, as it was when the restore began. A later change shows that the
+   * source cluster is still running.
    */
   readonly heartbeat?: { readonly version: string; readonly seenAtMs: number } | undefined;
   /**
@@ -168,7 +173,10 @@ export interface ClusterBackupInfo {
   readonly restoredFrom?: RestoredBackup | undefined;
 }
 
-/** The counts that `stet backup verify --start` finds in a restored node. */
+/**
+ * The numbers of stored items in a node that `stet backup verify --start` has restored from a
+ * backup.
+ */
 export interface RestoredDataCounts {
   /** The number of invocations in each status. */
   readonly invocations: Readonly<Record<string, number>>;

@@ -83,8 +83,8 @@ export interface BulkOperationStatus {
   readonly changed: number;
   readonly refusals: readonly BulkOperationRefusals[];
   /**
-   * Filter words that list the refused invocations, or null if there are none or more than 100. Up
-   * to 10,000 can be selected by passing this operation's id as `failed_in`.
+   * A filter that lists the refused invocations, or null if there are none or more than 100. To
+   * select up to 10,000 of them in a new operation, pass this operation's id as `failed_in`.
    */
   readonly failed_show: string | null;
   readonly created_at: string;

@@ -43,7 +43,10 @@ export interface EventRuleList {
 
 /** An event that could not be delivered. */
 export interface DeadLetter {
-  /** The invocation that failed. It differs from `event_id` once the event was sent again. */
+  /**
+   * The id of the invocation that failed to deliver the event. It differs from `event_id` if the
+   * event was resent.
+   */
   readonly id: string;
   readonly event_id: string;
   readonly key: string;
@@ -69,7 +72,7 @@ export interface ResendDeadLettersReply {
    */
   readonly dropped?: number;
   readonly refused: readonly { readonly id: string; readonly message: string }[];
-  /** Send this back to continue with the next page. */
+  /** The pagination cursor. Send it in the next request to resend the next page of dead letters. */
   readonly before: string;
   readonly has_more: boolean;
 }

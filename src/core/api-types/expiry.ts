@@ -3,8 +3,8 @@
  */
 
 /**
- * The buckets of a forecast. It counts the objects that expire within each span, and those that
- * expire later.
+ * The time spans, with their labels, by which a forecast groups the objects that will expire.
+ * Objects beyond the last span are counted separately.
  */
 export const EXPIRY_FORECAST_BUCKETS = [
   ["an hour", 60 * 60_000],
@@ -28,8 +28,8 @@ export interface ExpiryCounts {
    */
   readonly later: readonly number[];
   /**
-   * A partition is still scanning its objects after a change. None of them expires until the scan
-   * ends.
+   * True while a partition is still scanning its objects after a change of the service's settings.
+   * None of them expires until the scan ends.
    */
   readonly is_walking: boolean;
 }

@@ -14,8 +14,8 @@ export interface ImportProgress {
   readonly id: string;
   readonly stage: (typeof IMPORT_STAGES)[number];
   /**
-   * A summary of the source server's data after it was stopped. A repeated import must compute the
-   * same summary.
+   * A summary of the source server's data, taken after that server was stopped. It must stay the
+   * same for the rest of the import, which shows that the source has not changed.
    */
   readonly standstill?: string | undefined;
 }
@@ -34,7 +34,10 @@ export type ImportRowKey<Id = string> =
   | {
       readonly kind: "invocation" | "entries";
       readonly id: Id;
-      /** The first journal entry that belongs to the row. `count` is the number of entries. */
+      /**
+       * The index of the first journal entry in this imported row. `count` is the number of
+       * entries.
+       */
       readonly from: number;
       readonly count: number;
     };

@@ -13,8 +13,8 @@ export interface LimitQueuePosition {
   /** The rule's limit: a number of slots, or a rate or budget such as `500/1m`. */
   readonly allows: string | null;
   /**
-   * The call's position in the queue of the blocking limit path, starting at 1. This is an
-   * estimate, since later calls with other keys are also served.
+   * The call's position, from 1, in the queue of the limit that blocks it. It is an estimate, since
+   * later calls with other keys may be served first.
    */
   readonly position: number | null;
   /** The estimated start time. Null if that depends on when or how other calls end. */
@@ -22,15 +22,15 @@ export interface LimitQueuePosition {
   /** The start of the budget's next period, if the call waits for a budget. */
   readonly resets_at?: string | undefined;
   /**
-   * Set to the call's scope if the call is queued in that scope, behind earlier calls that wait for
-   * the limit `path`. The `cause` is then unknown.
+   * The call's scope, if the call is still queued there behind earlier calls that wait for the
+   * limit `path`. `cause` is then unknown.
    */
   readonly held_in?: string | undefined;
 }
 
 /**
- * The way in which a call occupies a concurrency limit. `until-end` is a slot that the call keeps
- * even while it is suspended or paused.
+ * How a call occupies a concurrency limit: with an ordinary `slot`, with a slot that it keeps even
+ * while suspended or paused (`until-end`), or with a `permit` that its handler requested.
  */
 export type LimitSlotKind = "slot" | "until-end" | "permit";
 
@@ -41,10 +41,14 @@ export interface SlotHolder {
   readonly target: string;
   readonly kind: LimitSlotKind;
   /**
-   * The time since which the call has held the slot. Null if it began before its scope had a rule.
+   * The time at which the call got the slot. Null if the call started before its scope had a
+   * flow-control rule.
    */
   readonly since: string | null;
-  /** Set for a lease: the slot is freed at this time, unless the call has started. */
+  /**
+   * Set if the slot is only leased to a call that has yet to start. The slot is freed at this time,
+   * unless the call has started by then.
+   */
   readonly lease_until: string | null;
   /** The call's current activity, such as `runs`, `is paused` or `waits for a permit of openai`. */
   readonly doing: string;
@@ -81,7 +85,10 @@ export interface LimitPathUsage {
   /** Some of the calls that hold this limit path's concurrency slots. Present only if requested. */
   readonly holders?: readonly SlotHolder[] | undefined;
   readonly amounts: readonly QuotaUsage[];
-  /** Set from a call's back-off error until a call succeeds. The next call may start at `until`. */
+  /**
+   * Set while the limit is backing off: from an error that the rule lists in `back_off_on` until a
+   * call succeeds. The next call may start at `until`.
+   */
   readonly back_off: { readonly since: string; readonly until: string } | null;
 }
 

@@ -19,7 +19,10 @@ export type StateCounts = Readonly<Partial<Record<InvocationDisplayState, number
  * The response to `GET /stet/summary`: invocation counts, handler statistics and failure causes.
  */
 export interface InvocationSummary {
-  /** All times are ISO 8601 strings, such as `2026-12-22T08:30:00.000Z`. */
+  /**
+   * The time of the summary. Like all times here, it is an ISO 8601 string such as
+   * `2026-12-22T08:30:00.000Z`.
+   */
   readonly as_of: string;
   /** Null once the index is built. Until then, only unfinished invocations are counted. */
   readonly indexing: IndexProgress | null;
@@ -64,7 +67,10 @@ export interface UpcomingWorkCounts {
   readonly starts: CountSeries;
   /** The next attempt of each invocation that keeps failing. */
   readonly retries: CountSeries;
-  /** The handler with the most delayed calls in one minute. */
+  /**
+   * The peak of delayed calls: the handler and the minute in which the most are due, and their
+   * count.
+   */
   readonly most: {
     readonly service: string;
     readonly handler: string;
@@ -114,30 +120,35 @@ export interface DeploymentRunCounts {
 /** A group of invocations that have the same problem. */
 export interface ProblemCause {
   /**
-   * `failing`, `paused` and `failed`: the invocations share an error. `queued`: they wait for a key
-   * that is held. `waiting`: they are suspended, and their deployment was removed.
+   * The kind of problem:
+   * - `failing`, `paused`, `failed`: the invocations have the same error.
+   * - `queued`: they wait for the lock of the same object key.
+   * - `waiting`: they are suspended, and their deployment was removed.
    */
   readonly state: "failing" | "paused" | "failed" | "queued" | "waiting";
   /**
-   * Set if the calls make no progress at a limit or in a call group (the `stalls` of `GET
-   * /stet/outlook`). Service and handler are then those of the oldest call, `message` names the
-   * calls that hold the limit or group, `history` is empty, and `show` lists only the oldest call
-   * and the first holders.
+   * Set if the problem is a stall: calls make no progress at a limit or in a call group. Then
+   * `service` and `handler` describe the oldest call, and `message` names the calls that occupy the
+   * limit or group. `history` is empty, and the filter `show` selects only the oldest call and the
+   * first occupants.
    */
   readonly stalled?: "limit" | "group";
   /** A stable identifier: the same problem has the same fingerprint over time. */
   readonly fingerprint: string;
   readonly count: number;
   readonly service: string;
-  /** For `queued`, the handler that holds the key. */
+  /**
+   * The handler of the affected invocations. If they are `queued`, it is the handler that holds the
+   * key's lock.
+   */
   readonly handler: string | null;
   /** For `queued`, the key that is held. Otherwise null. */
   readonly key: string | null;
   /** The scope of `key`, if it has one. */
   readonly scope?: string;
   /**
-   * Set if all of the invocations started on removed deployments. If there are several deployments,
-   * this is one of them.
+   * The id of a removed deployment on which the invocations started, or of one such deployment if
+   * there are several. Null unless all of them started on removed deployments.
    */
   readonly lost_deployment: string | null;
   /** The invocation that holds the key. */
@@ -152,8 +163,8 @@ export interface ProblemCause {
   /** The time at which the first of the invocations entered this state. */
   readonly since: string;
   /**
-   * The size of the group in each minute of `ended.last_hour`. For `failed`, the number that failed
-   * in that minute.
+   * The number of invocations with this problem in each minute of the last hour, aligned with
+   * `ended.last_hour`. For `failed`, it counts those that failed in that minute.
    */
   readonly history: readonly number[];
   /**
@@ -258,13 +269,25 @@ export interface ListedInvocation
     ListRowSentence,
     Partial<PayloadSummary> {}
 
-/** The forms of a row's status sentence. Leaders of earlier versions send only `sentence`. */
+/**
+ * Variants of the sentence that describes an invocation's status in a list. Partition leaders of
+ * earlier versions send only `sentence`.
+ */
 export interface ListRowSentence extends Pick<IndexedInvocation, "sentence"> {
-  /** The sentence without its general hint and its final full stop. */
+  /**
+   * The invocation's status sentence, without the general explanation of its state and without the
+   * final period.
+   */
   readonly short_sentence?: string;
-  /** True if the sentence begins with the error, and not with, say, a removed deployment. */
+  /**
+   * True if the status sentence begins with the invocation's error, rather than with something
+   * else, such as a removed deployment.
+   */
   readonly leads_with_error?: boolean;
-  /** For a queued invocation, the sentence up to its waiting time, which would go stale. */
+  /**
+   * For a queued invocation, why it waits: the status sentence, cut off before the waiting time,
+   * which would go stale.
+   */
   readonly wait_reason?: string;
 }
 
@@ -297,7 +320,7 @@ export interface IndexedInvocation {
   readonly step_count: number;
   /** The number of entries in the journal, or 0 if it is not retained. */
   readonly journal_length: number;
-  /** Their size as stored. Null if the journal began before format 6. */
+  /** The stored size of the journal in bytes. Null if the journal began before data format 6. */
   readonly journal_bytes: number | null;
   /** The number of attempts so far, while the invocation is running or waiting for a retry. */
   readonly tries: number | null;
@@ -318,8 +341,8 @@ export type ShortInvocation = Pick<
 >;
 
 /**
- * The matching invocations, grouped by the properties that decide whether an operation can change
- * them. Only the server uses this.
+ * The counts of the invocations that match a filter, grouped by the properties that decide whether
+ * a bulk operation can change them. Only the server uses this.
  */
 export interface InvocationCountsByStatus {
   /** Null once the index is built and all invocations are counted. */

@@ -40,7 +40,10 @@ export interface ObjectList {
    * JSON.
    */
   readonly complete: boolean;
-  /** An object whose state is not JSON, and the field whose condition Stet could not check. */
+  /**
+   * An example of why the list is incomplete: an object whose state is not JSON, and the field that
+   * Stet could therefore not filter on.
+   */
   readonly unreadable?: Pick<ListedObject, "scope" | "key"> & { readonly field: string };
 }
 

@@ -19,7 +19,7 @@ export interface ContractReport {
   readonly revision: number;
   readonly updatedAtMs: number;
   readonly methods: readonly ContractMethodReport[];
-  /** Each sentence names something that does not work with this contract. */
+  /** Warnings for the user. Each names something that does not work with this contract. */
   readonly remarks: readonly string[];
 }
 
@@ -37,8 +37,8 @@ export interface EncryptionKeysReport {
   readonly state: "off" | "waiting" | "active";
   readonly sinceMs?: number;
   /**
-   * The master key that nodes and backups need. After a rotation, the new key appears here once all
-   * of them have it.
+   * Identifies the master key that is needed to start nodes and read backups. After a rotation, it
+   * changes only once all of them have the new key.
    */
   readonly masterKey?: string;
   readonly rotations?: Readonly<Record<string, number>>;
@@ -48,11 +48,14 @@ export interface EncryptionKeysReport {
   readonly publicKey?: string;
   /** Describes what the cluster is waiting for before it starts to encrypt. */
   readonly reason?: string | undefined;
-  /** The backups and snapshots that do not have the last change of the keys yet. */
+  /**
+   * The backups and snapshots to which the latest change of the encryption keys has not been
+   * written yet.
+   */
   readonly pending?: readonly string[];
   /**
-   * The backups and snapshots that will never get the last change of the keys, because the cluster
-   * does not write to them.
+   * The backups and snapshots that will never get the latest change of the encryption keys, because
+   * the cluster does not write to them.
    */
   readonly notReached?: readonly string[];
 }
@@ -72,7 +75,10 @@ export interface EncryptReply {
   readonly partitionCount: number;
   /** The number of objects whose state this request encrypted. */
   readonly encrypted: number;
-  /** Counts the objects that were skipped, because a call holds them or their state is large. */
+  /**
+   * The number of objects that were left unencrypted for now, because a call holds their lock or
+   * their state is large.
+   */
   readonly waiting: number;
   /** Send this back to continue. It is missing at the end of the partition. */
   readonly after?: string;
@@ -137,7 +143,10 @@ export interface RestoreLossReport {
     readonly count: number;
     /** The ids of some of the invocations that wait for a lost result. */
     readonly invocations: readonly string[];
-    /** The completed fraction of the search. Below 1, more invocations may be found. */
+    /**
+     * The progress of the search for invocations that wait for a lost result, from 0 to 1. Below 1,
+     * more may be found.
+     */
     readonly part: number;
   };
 }

@@ -10,7 +10,10 @@ import type {
   StateCounts,
 } from "./lists.ts";
 
-/** `GET /stet/outlook`: the data for the start page that is not in the invocation index. */
+/**
+ * The response to `GET /stet/outlook`: upcoming work, stalls, recent changes and other data for the
+ * console's start page that the invocation index lacks.
+ */
 export interface StartPageOutlook {
   readonly as_of: string;
   /** Sleeps that end in each of the next 30 minutes. */
@@ -73,7 +76,10 @@ export interface FailingSchedule {
   /** The schedule makes no more calls until it is resumed. */
   readonly is_stopped: boolean;
   readonly reason: string | null;
-  /** The time of the oldest of the consecutive failures that the schedule still has on record. */
+  /**
+   * The time at which the schedule's current series of failures began, as far back as its stored
+   * history goes.
+   */
   readonly since: string;
   readonly last_at: string;
   readonly next_at: string | null;

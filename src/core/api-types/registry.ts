@@ -36,8 +36,8 @@ export interface MetadataEffect {
 export interface ServiceMetadataReport {
   readonly in_force?: readonly MetadataEffect[] | undefined;
   /**
-   * Warnings about metadata that has no effect or is unclear, and about flow-control limits that
-   * appear in a rule but in no service, or the reverse.
+   * Warnings about metadata that has no effect or is unclear. They also name flow-control limits
+   * that have a rule but no service that uses them, or the reverse.
    */
   readonly warnings?: readonly string[] | undefined;
   /**
@@ -112,8 +112,8 @@ export interface RegisteredDeployment<Service = ServiceReply, Release = ReleaseR
   readonly sdk_version?: string | undefined;
   readonly services: readonly Service[];
   /**
-   * For each service whose objects would expire sooner after this registration, the first page of a
-   * forecast of which objects expire.
+   * Forecasts of which virtual objects will expire (first page only), one for each service whose
+   * objects this registration makes expire sooner.
    */
   readonly expiry?: readonly ExpiryForecast[] | undefined;
   /** Present only if the deployment was registered with a share of calls, as a gradual release. */
@@ -135,7 +135,10 @@ export function describeIdTokens({ GoogleIdToken: token }: DeploymentAuthReply):
   return `Google ID token of ${account}, for the audience ${token.audience}`;
 }
 
-/** A deployment. Lists only name its services; `GET /deployments/{id}` describes them. */
+/**
+ * A deployment. In a list it has only its services' names and revisions; `GET /deployments/{id}`
+ * has their full descriptions.
+ */
 export interface DeploymentReply<Service = ServiceNameAndRevision>
   extends RegisteredDeployment<Service, ReleaseSummary> {
   readonly type: "http" | "lambda";

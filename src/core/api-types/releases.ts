@@ -2,8 +2,8 @@
 import type { ExpiryForecast } from "./expiry.ts";
 
 /**
- * The state of a gradual release. `superseded` means that another deployment of its services was
- * registered without a share.
+ * The state of a gradual release. `superseded` means that another deployment of the same services
+ * was registered, and took all new calls at once.
  */
 export type ReleaseState = "running" | "promoted" | "rolled-back" | "superseded";
 
@@ -95,7 +95,10 @@ export interface ReleaseReply extends ReleaseSummary {
    * the release.
    */
   readonly silent_nodes?: readonly number[] | undefined;
-  /** The objects that a promotion makes expire sooner. Only in the response to a promotion. */
+  /**
+   * Forecasts of the virtual objects that expire sooner under the promoted deployment. Only in the
+   * response to a promotion.
+   */
   readonly expiry?: readonly ExpiryForecast[] | undefined;
 }
 

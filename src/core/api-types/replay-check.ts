@@ -7,8 +7,8 @@ import { plural } from "#base/plural";
 import type { StepKind } from "#core/journal/step-kinds";
 
 /**
- * The kinds of work that need a handler. A `running` call has recorded steps, whatever its current
- * status; a `queued` call has none yet.
+ * The kinds of work that depend on a handler's code. Here `running` means any unfinished call with
+ * recorded steps, whatever its status, and `queued` a call without any.
  */
 export const CODE_DEPENDENT_KINDS = [
   "running",
@@ -34,8 +34,8 @@ export interface CodeDependents {
   readonly handler: string;
   readonly service_type: "service" | "virtual-object" | "workflow" | null;
   /**
-   * The deployment that the calls started on, or else the newest one with the handler. Null if none
-   * is registered.
+   * The deployment that the calls started on or, if they have not started, the newest one with
+   * their handler. Null if no such deployment is registered.
    */
   readonly deployment: string | null;
   readonly count: number;
@@ -104,13 +104,19 @@ export interface HandlerReplayReport {
 
 /** The result of a replay check. Nodes of earlier versions omit the optional members. */
 export interface ReplayReport {
-  /** The number of calls checked. A schedule or subscription counts as one call: its next. */
+  /**
+   * The number of calls checked. A schedule or subscription counts once, for the next call that it
+   * would make.
+   */
   readonly calls: number;
   /** The number of `calls` that would fail with the new code. */
   readonly failures: number;
   /** The number of calls not replayed, because they are too long or the time ran out. */
   readonly skipped: number;
-  /** True if more calls have steps than fit in the sample. `skipped` does not count the rest. */
+  /**
+   * True if the check replayed only a sample, and further calls have recorded steps. Those are not
+   * counted in `skipped`.
+   */
   readonly has_more?: boolean;
   /**
    * The number of `calls` that have no steps yet. For these, the check only verifies that the
@@ -130,7 +136,9 @@ export function hasPassedAllCalls({ failures, skipped, has_more }: ReplayReport)
   return failures + skipped === 0 && has_more === false;
 }
 
-/** True if all journals were skipped, so that the report says nothing about steps. */
+/**
+ * True if the replay check skipped every call that has recorded steps, so that it replayed nothing.
+ */
 export function hasSkippedAllJournals({ calls, unstarted = 0, skipped }: ReplayReport): boolean {
   return calls === unstarted && skipped > 0;
 }

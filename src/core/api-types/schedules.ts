@@ -37,7 +37,9 @@ export interface ScheduleReply {
   readonly revision: number;
   readonly created_at: string;
   readonly modified_at: string;
-  /** The next due times. Lists and nodes of earlier versions omit them. */
+  /**
+   * The next due times. They are omitted in lists of schedules, and by nodes of earlier versions.
+   */
   readonly upcoming?: readonly string[];
   /** The schedule's definition, in the form that a client can send back unchanged. */
   readonly definition: Readonly<Record<string, unknown>> & {
@@ -65,7 +67,10 @@ export interface TriggerScheduleReply {
 /** The reply to pausing or resuming many schedules. Both lists are sorted by name. */
 export interface BulkScheduleChange {
   readonly changed: readonly string[];
-  /** The schedules that stay paused, because they were paused earlier or for another reason. */
+  /**
+   * The schedules that this request did not resume, because they were paused earlier or for another
+   * reason.
+   */
   readonly left_paused: readonly string[];
 }
 

@@ -72,8 +72,8 @@ export interface UpgradedService {
 }
 
 /**
- * The part of `GET /stet/cluster` that the console reads. The whole reply, `ClusterView`, is made
- * of the types of `cluster/`, which do not compile for a browser.
+ * The part of the response to `GET /stet/cluster` that the console reads. The console cannot use
+ * the full type, `ClusterView`, which depends on code that does not compile for a browser.
  */
 export interface ClusterOverview extends ClusterBackupInfo {
   readonly answeredBy: number;

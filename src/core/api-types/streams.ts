@@ -6,11 +6,11 @@ export interface ListedStream {
   readonly scope: string | null;
   readonly name: string;
   readonly content_type: string;
-  /** `writing`: a step has an open writer. */
+  /** The stream's state. `writing` means that a handler's step is currently writing to it. */
   readonly state: "open" | "writing" | "closed";
   /**
-   * The number of stored messages. Like `bytes`, it includes discarded uncommitted messages, and
-   * the reset messages that discarded them.
+   * The number of stored messages. Like `bytes`, it includes uncommitted messages that were
+   * discarded, and the reset markers that tell readers to drop them.
    */
   readonly messages: number;
   readonly bytes: number;

@@ -7,8 +7,8 @@ export interface SubscriptionBody {
   readonly sink: string;
   readonly options: Readonly<Record<string, string>>;
   /**
-   * Remarks for the user. The response to a change lists parameters that have no effect. A status
-   * response explains why the source is polled less often.
+   * Remarks for the user: after a change, the parameters that have no effect; in a status response,
+   * the reason why the source is polled less often than usual.
    */
   readonly info?: readonly { readonly message: string }[];
 }

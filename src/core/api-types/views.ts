@@ -31,7 +31,7 @@ import type { TypicalRunStats } from "./lists.ts";
 
 /** A part of a sentence. Concatenating the `text` of all parts gives the sentence. */
 export interface SentencePart {
-  /** The text, current at the response's `as_of`. User text is unescaped, on one line. */
+  /** This part's text, unescaped and on one line. Durations are as of the response's `as_of`. */
   readonly text: string;
   /**
    * The role of the part:
@@ -72,7 +72,7 @@ export interface InvocationView extends TargetView {
   readonly waiting_for: readonly WaitingFor[];
   /** Whether the invocation needs one entry of `waiting_for` to continue, or all of them. */
   readonly needs: "one" | "all";
-  /** The number of calls waiting for this invocation's key lock. Earlier versions omit it. */
+  /** The number of calls queued for the key that this call has locked. Older versions omit it. */
   readonly behind?: number;
   /** The key lock, permits and concurrency slots held. Earlier versions omit this field. */
   readonly holds?: readonly HeldResourceView[];
@@ -94,14 +94,14 @@ export interface InvocationView extends TargetView {
   readonly step_count: number;
   /** The number of entries in the journal. A leader of an earlier version leaves it out. */
   readonly journal_length?: number;
-  /** Their size as stored. Null if the journal began before format 6. */
+  /** The stored size of the journal in bytes. Null if the journal began before data format 6. */
   readonly journal_bytes?: number | null;
   readonly deployment: string | null;
   /** The invocation was cancelled, and its handler may still be running compensations. */
   readonly is_being_cancelled?: boolean;
   /**
-   * Set if the invocation's deployment or handler is no longer registered. Null if it is, or if the
-   * invocation has ended. Earlier versions omit this.
+   * Set if the invocation is unfinished and its deployment or handler is no longer registered, and
+   * null otherwise. Earlier versions omit this field.
    */
   readonly missing_code?: MissingDeploymentView | null;
   readonly idempotency_key: string | null;
@@ -110,7 +110,7 @@ export interface InvocationView extends TargetView {
   /** The origin of a call that no handler made: `ingress`, `expiry`, or a subscription's id. */
   readonly came_by: string | null;
   readonly restarted_from: string | null;
-  /** The call whose result a debounce, batch or singleton reused. Earlier versions omit it. */
+  /** The call that ran for this one in a debounce, batch or singleton. Older versions omit it. */
   readonly answered_by?: string | null;
   /** The invocation's distributed trace. Omitted if it belongs to none. */
   readonly trace?: TraceView;
@@ -123,9 +123,9 @@ export interface InvocationView extends TargetView {
 
 export interface HeldResourceView {
   readonly kind: LimitSlotKind | "key";
-  /** The locked object key, or the path of the limit under which the slot is held. */
+  /** The locked object key, or the path of the limit whose slot or permit the call holds. */
   readonly name: string;
-  /** Set for a leased slot, which is freed at this time unless the call has started. */
+  /** If the slot is only leased, the time at which it is freed unless the call has started. */
   readonly lease_until: string | null;
 }
 
@@ -138,9 +138,9 @@ export interface MissingDeploymentView {
   readonly reason: "removed" | "replaced" | "unknown";
   readonly deployment: string | null;
   readonly address: string | null;
-  /** The invocation is pinned to this deployment, until an operator resumes it on another. */
+  /** True if the invocation is pinned to the missing deployment until an operator moves it. */
   readonly is_bound: boolean;
-  /** The latest deployment, if it could take the invocation over. */
+  /** The service's latest deployment, if the invocation could be moved to it. */
   readonly elsewhere: string | null;
   /** An attempt is running on the missing deployment, and has not failed so far. */
   readonly is_running: boolean;
@@ -178,9 +178,9 @@ export type WaitingFor = {
   /** Waits for the lock on its object key. `position` is 1 if the invocation is next. */
   | { readonly kind: "lock"; readonly holder: InvocationLink | null; readonly position: number }
   /**
-   * Waits for capacity under the limit `path`, such as `scope/tenant`. If all concurrency slots are
-   * taken, `limit` is their number. The queue position is missing if the partition that coordinates
-   * the limit has not reported it.
+   * Waits for capacity under the flow-control limit `path`, such as `scope/tenant`. `limit` is the
+   * number of concurrency slots, if all are taken. The call's queue position is missing until the
+   * limit's coordinator partition has reported it.
    */
   | ({
       readonly kind: "limit";
@@ -198,7 +198,7 @@ export type WaitingFor = {
   | {
       readonly kind: "group";
       readonly mode: "debounce" | "batch" | "join" | "refuse" | "replace" | "next";
-      /** The call, possibly this one, that runs on behalf of this call or ahead of it. */
+      /** The call that runs on this call's behalf or ahead of it. It may be this call itself. */
       readonly runner?: string | null;
       /** The time at which a debounce or batch runs, unless more calls arrive. */
       readonly until?: string | null;
@@ -271,8 +271,8 @@ export interface FailedAttempt extends FailureView {
 }
 
 /**
- * The categories that an invocation spends time on: kinds of steps, the `queue` before the first
- * attempt, and the time `between` steps.
+ * What an invocation spends time on: a kind of step, waiting for its first attempt (`queue`), or
+ * the gaps between steps (`between`).
  */
 export type TimeCategory =
   | Extract<StepKind, "run" | "call" | "attach" | "sleep" | "get-promise" | "signal">
@@ -285,8 +285,8 @@ export interface TimingView {
   /** A summary of the timing, shown after the invocation's status sentence. May be empty. */
   readonly sentence: readonly SentencePart[];
   /**
-   * The critical path: the steps that determined the invocation's duration. A long call is followed
-   * by its callee's steps.
+   * The critical path: the steps that determined the invocation's duration. A step that is a slow
+   * call is followed in the list by its callee's steps.
    */
   readonly path: readonly CriticalPathStep[];
   /** Step statistics of the handler's other invocations. Null if fewer than three are known. */
@@ -294,8 +294,8 @@ export interface TimingView {
 }
 
 /**
- * Steps of the same kind and name, summed up. Words that contain digits are ignored, so `page 1`
- * and `page 2` both count as `page …`.
+ * Totals for a group of steps with the same kind and name. Words that contain digits are ignored,
+ * so `page 1` and `page 2` both count as `page …`.
  */
 interface NamedSteps {
   readonly kind: TimeCategory;
@@ -309,7 +309,7 @@ export interface CriticalPathStep extends NamedSteps {
   readonly invocation: string;
   /** The call depth of the step, relative to the requested invocation. */
   readonly depth: number;
-  /** The journal index of the longest step in the group. */
+  /** The journal index of the slowest of the like-named steps that this entry sums up. */
   readonly index: number | null;
   readonly took_ms: number;
   readonly usual_ms: number | null;
@@ -326,7 +326,7 @@ export interface HandlerStepStats {
 
 export interface StepStats extends NamedSteps {
   readonly total_ms: number;
-  /** The median duration. An invocation that repeats the step contributes its mean. */
+  /** The step's median duration. An invocation that repeats it counts once, with its mean. */
   readonly median_ms: number;
   readonly p95_ms: number;
   /** The step's share of the time on the critical paths, from 0 to 1. */
@@ -358,13 +358,13 @@ export interface PastStateValue {
     readonly is_whole: boolean;
   } | null;
   /**
-   * The evidence for the value:
+   * Where this past state value was found:
    * - `read`: this invocation read it.
    * - `earlier`: an earlier invocation wrote or read it.
    * - `later`: a later invocation read it.
    * - `now`: it is the current value, and no retained journal has changed it since.
    *
-   * All but `read` miss changes made by operators, or by invocations that are no longer retained.
+   * Except for `read`, it may be wrong if an operator or an expired invocation changed the value.
    */
   readonly source: "read" | "earlier" | "later" | "now" | "unknown";
   /** The invocation whose journal shows the value. */
@@ -537,8 +537,7 @@ export interface RerunBody extends Pick<CompleteStepBody, "value" | "failure"> {
   readonly content_type?: string;
   readonly deployment?: string;
   /**
-   * Reruns even if the object's state has changed since the steps kept from the old journal used
-   * it.
+   * Reruns even if the steps that are kept from the old journal used state that has changed since.
    */
   readonly force?: boolean;
 }
@@ -575,9 +574,12 @@ export interface ServiceSetting {
   readonly name: string;
   readonly value: string | number | boolean;
   /**
-   * `service`: set in its code; `operator`: changed since by an operator; `server`: the default;
-   * `limit`: the service wants more than the server allows; `transport`: cannot apply to this
-   * deployment.
+   * Where the value comes from:
+   * - `service`: the service's code.
+   * - `operator`: an operator's override.
+   * - `server`: the server's default.
+   * - `limit`: the server's maximum, which the service exceeds.
+   * - `transport`: the setting cannot apply to this deployment.
    */
   readonly from: "service" | "operator" | "server" | "limit" | "transport";
   /** The handlers that override this setting. */

@@ -93,8 +93,8 @@ function problemsOfNodes(nodes: readonly StatusNodeReply[]): ClusterProblem[] {
     }
     if (isAlive && report?.isStarting === true) add(node, " is starting, and takes no calls yet");
     for (const condition of (isAlive ? report?.conditions : undefined) ?? []) {
-      // Skip this condition: `findProblems` derives leaderless partitions from all reports
-      // together.
+      // Skip a single node's report of a leaderless partition. `findProblems` decides that from the
+      // reports of all nodes together.
       if (condition.code === ("PARTITION_WITHOUT_LEADER" satisfies ConditionCode)) continue;
       add(node, describeCondition(condition), condition.action);
     }

@@ -1,6 +1,6 @@
 /**
- * Groups nodes by machine for display, so that a summary is no longer than with one node per
- * machine.
+ * Groups nodes by machine for display, so that a summary stays short when each machine runs several
+ * nodes.
  */
 
 /** The fields that tell which machine a node runs on. */

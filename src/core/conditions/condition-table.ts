@@ -20,8 +20,8 @@ type Component =
   | "process"
   | "snapshots";
 
-// Splits the conditions of `cluster/`, so that `CERTIFICATE_MISSING` can be listed with the other
-// security conditions. The alerts and the manual follow the order of `CONDITION_KINDS`.
+// Take `CERTIFICATE_MISSING` out of the conditions of `cluster/`, so that the table below can list
+// it with the security conditions. The alerts and the manual follow the table's order.
 const { CERTIFICATE_MISSING, ...NETWORK_CONDITIONS } = CLUSTER_CONDITIONS;
 
 /** All kinds of conditions, by code. */

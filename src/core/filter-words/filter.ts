@@ -64,8 +64,8 @@ export type FilterCondition =
   | { readonly field: "waits"; readonly values: readonly FilterWaitKind[] }
   | { readonly field: TextField; readonly values: readonly TextPattern[] }
   /**
-   * Compares the time at which the invocation was accepted, or with `isOfEnd` the time at which it
-   * ended.
+   * Filters by time: the time at which the invocation was accepted or, if `isOfEnd` is set, the
+   * time at which it ended.
    */
   | { readonly field: "since" | "until"; readonly moment: FilterTime; readonly isOfEnd?: true }
   /**

@@ -10,8 +10,8 @@ export type IndexQuery =
   | HandlerStatsQuery;
 
 /**
- * Options of a query that clients poll. When a response is refreshed, its expensive statistics may
- * be a few seconds old.
+ * Options of a query that clients poll. A repeated query (`isRenewal`) may get expensive statistics
+ * that are a few seconds old.
  */
 interface PolledQuery {
   readonly isRenewal?: boolean;
@@ -26,8 +26,8 @@ interface PolledQuery {
 export interface SummaryQuery extends PolledQuery {
   readonly kind: "summary";
   /**
-   * The ids of removed deployments. A waiting invocation that started on one of them may have no
-   * deployment to continue on.
+   * The ids of removed deployments, so that the summary can report the waiting invocations that
+   * started on them and may be unable to continue.
    */
   readonly removed?: readonly string[];
 }
@@ -43,8 +43,8 @@ export interface HandlerStatsQuery {
   readonly service: string;
   readonly handler: string;
   /**
-   * The invocation that is compared with the statistics. The response never names it as the latest
-   * successful invocation.
+   * The id of the invocation that the user is viewing. The response does not offer it as the
+   * handler's latest successful invocation.
    */
   readonly except: string;
 }
@@ -52,8 +52,8 @@ export interface HandlerStatsQuery {
 interface OperationQuery {
   readonly terms: readonly FilterTerm[];
   /**
-   * Omits a call that only shared the result of another invocation, if that invocation also matches
-   * the filter.
+   * If true, omits a call that got its result from another matching invocation, through a debounce,
+   * batch or singleton.
    */
   readonly onlyRuns?: boolean;
 }

@@ -1,8 +1,8 @@
 import type { STREAMS_SERVICE } from "#core/model/index";
 
 /**
- * A copy of `STREAMS_SERVICE`. The console imports this file, and should not have to load
- * `core/model`.
+ * The name of the built-in streams service. It repeats `STREAMS_SERVICE`, so that the console can
+ * import this file without loading `core/model`.
  */
 const SERVICE: typeof STREAMS_SERVICE = "stet.streams";
 
@@ -23,8 +23,8 @@ export function streamNameOfTarget(target: Target | null | undefined): string | 
 }
 
 /**
- * Returns the full name of a stream that a handler has named, given the handler's scope and the
- * `stet.scope` metadata of its service (`rule`).
+ * Returns a stream's full name, adding the handler's scope (`@scope/name`) if it applies. That
+ * depends on `rule`, the `stet.scope` metadata of the handler's service.
  */
 export function qualifyStreamName(
   name: string,

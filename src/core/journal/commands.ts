@@ -21,7 +21,10 @@ import type { StepKind } from "./step-kinds.ts";
 /** The handler that a step calls. */
 export interface StepTarget {
   readonly service: string;
-  /** Undefined for the run of a workflow, which a journal names by its key alone. */
+  /**
+   * The handler's name. Undefined if the step attaches to a workflow's run, since the journal
+   * records no handler name for that.
+   */
   readonly handler: string | undefined;
   readonly key: string | undefined;
   readonly scope: string | undefined;
@@ -49,7 +52,8 @@ interface Traits {
   /** What the command waits for. Set only if its result may take long. */
   readonly awaits?: "timer" | "call" | "promise";
   /**
-   * True if the abbreviated JSON that SQL shows for the command also includes the command's name.
+   * True if SQL shows the command's name in the abbreviated JSON form too, not only in the complete
+   * form.
    */
   readonly isNameShort?: true;
 }
@@ -61,8 +65,8 @@ interface Description<Command> extends Traits {
 }
 
 /**
- * Decoders for all commands in a journal, including those that the server stores without decoding
- * when a handler sends them.
+ * Decoders for every type of journal command. They add the types that the server does not decode
+ * when it stores them.
  */
 const RECORDED = {
   ...COMMAND_READERS,
@@ -89,7 +93,10 @@ const PLAIN = {
   details: () => ({}),
   json: ({ completionId }: { readonly completionId: number }) => ({ completion_id: completionId }),
 };
-/** The description shared by commands that request the result of another invocation. */
+/**
+ * How to describe the commands that request another invocation's result: what they await, their
+ * step details and their JSON form.
+ */
 const ATTACHED = {
   awaits: "call",
   details: ({ target }: Attached) => attachedTo(target),

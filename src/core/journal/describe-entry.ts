@@ -67,7 +67,10 @@ export function decodeEntryDetails(
   }
 }
 
-/** Returns the input, or else the result, that `decodeEntryDetails` would find, but much faster. */
+/**
+ * Returns a journal entry's input, or else its result. It finds the same payload as
+ * `decodeEntryDetails`, but is much faster.
+ */
 export function payloadOfEntry({ type, body }: JournalEntry): Uint8Array | undefined {
   try {
     if (!isNotificationType(type)) return payloadOfCommand(type, body);

@@ -15,9 +15,10 @@ export interface EntryPrinter {
   signal(signal: SignalId): unknown;
   attached(target: AttachTarget): unknown;
   /**
-   * Converts a call's request to JSON.
+   * Converts the request of a call command to JSON.
    *
-   * @param idCompletion id of the completion that holds the callee's invocation id
+   * @param idCompletion the completion id under which the handler receives the callee's invocation
+   *   id
    */
   callee(request: CallRequest, idCompletion: number): object;
 }

@@ -1,4 +1,4 @@
-/** Describes the steps and states of invocations once, for every API and page that shows them. */
+/** Decodes journals into the steps and states that all APIs and console pages show. */
 export type { StepTarget } from "./commands.ts";
 export { commandToSqlJson, traitsOfCommand } from "./commands.ts";
 export type { EntryDetails } from "./describe-entry.ts";

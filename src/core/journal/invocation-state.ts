@@ -58,8 +58,8 @@ const ENDED_CODE = 409;
 function endOf({ result, wasCancelled }: CompletedStatus): InvocationDisplayState {
   if (result.kind === "success") return "succeeded";
   if (wasCancelled !== undefined) return wasCancelled ? "cancelled" : "failed";
-  // The invocation was killed, or an older version that did not store `wasCancelled` ended it.
-  // Infer the state from the failure.
+  // `wasCancelled` is missing if the invocation was killed, or was ended by an older version. Infer
+  // the state from the failure's code and message.
   const { code, message } = result.failure;
   if (code !== ENDED_CODE) return "failed";
   if (message === "killed") return "killed";

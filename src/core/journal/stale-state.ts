@@ -11,16 +11,17 @@ import { type Step, StepReader } from "./step-reader.ts";
 export interface StaleStateValue {
   readonly name: string;
   /**
-   * The value that the steps saw: undefined if there was none, and `listed` if they only saw the
-   * key in a list of keys.
+   * The state value as the journal's steps last read or wrote it. It is undefined if the key had no
+   * value, and `listed` if the steps saw only the key's name, in a list of keys.
    */
   readonly seen: Uint8Array | "listed" | undefined;
   readonly now: Uint8Array | undefined;
 }
 
 /**
- * Compares the current state with the values that the entries up to `lastIndex` read and wrote.
- * Writes count because a replay does not repeat them, and SDKs serve later reads from them.
+ * Returns the state keys whose current value differs from what the journal entries up to
+ * `lastIndex` read or wrote. Writes count too, because a replay does not repeat them, and SDKs
+ * answer later reads from the written value.
  *
  * @param readState called only if these entries use the state
  */
@@ -30,7 +31,7 @@ export function findStaleState(
   readState: () => ReadonlyMap<string, Uint8Array>,
 ): readonly StaleStateValue[] {
   const reader = new StepReader(id);
-  // Read all entries, since the result of a lazy read may be recorded after `lastIndex`.
+  // Decode the whole journal: a state read up to `lastIndex` may have its result in a later entry.
   const steps = new Set(entries.flatMap((entry) => reader.add(entry) ?? []));
   const { values, isWhole } = knownFrom([...steps].filter(({ index }) => index <= lastIndex));
   if (values.size === 0 && !isWhole) return [];
@@ -44,8 +45,8 @@ export function findStaleState(
 }
 
 /**
- * Reconstructs the object's state from what the steps read and wrote. `isWhole` is true if the
- * steps listed or cleared all keys, so the handler assumes that no other keys exist.
+ * Reconstructs an object's state as the handler knows it from these steps. The returned `isWhole`
+ * is true if the steps listed or cleared all keys, so that the handler assumes there are no others.
  */
 function knownFrom(steps: readonly Step[]) {
   let values = new Map<string, StaleStateValue["seen"]>();

@@ -50,7 +50,10 @@ export class StepReader {
   #length: number;
   #lastMs = 0;
 
-  /** @param from the index of the first entry to be added. `entryIndexOf` needs it to be 0. */
+  /**
+   * @param from the journal index of the first entry that will be added. `entryIndexOf` works only
+   *   if it is 0.
+   */
   constructor(id: InvocationId, from = 0) {
     this.#id = id;
     this.#length = from;
@@ -80,7 +83,7 @@ export class StepReader {
     return this.#commands[commandIndex ?? -1] ?? null;
   }
 
-  /** Returns whether an open step has a completion for which `isRecorded` is true. */
+  /** Returns whether any unfinished step is waiting for a completion that `isRecorded` accepts. */
   awaitsAny(isRecorded: (completionId: number, step: Step) => boolean): boolean {
     return this.#open.entries().some(([id, step]) => isRecorded(id, step));
   }

@@ -35,7 +35,8 @@ export function createMessageLookup(file: INamespace): Find {
 }
 
 /**
- * Finds the messages of clients, integrations and dial-in handlers, with field names in camelCase.
+ * Looks up a protobuf message type by its full name. It covers the protocols for clients, record
+ * ingestion and handlers that connect to Stet (dial-in). Field names are in camelCase.
  */
 export const findMessage = createMessageLookup(
   inCode({
@@ -48,10 +49,9 @@ export const findMessage = createMessageLookup(
 );
 
 /**
- * Adapts a protobuf schema for this codebase. Field names become camelCase, and JSON values stay
- * bytes, which `json-value.ts` reads and writes. The schema is marked as edition 2023 so that an
- * empty field differs from an absent one: a workflow may have an empty key, and some clients send
- * it.
+ * Adapts a protobuf schema for this codebase. Field names become camelCase, and
+ * `google.protobuf.Value` fields become bytes, which `json-value.ts` handles. Edition 2023 is set
+ * so that an empty field differs from an absent one, since an empty workflow key is valid.
  */
 function inCode(file: object): INamespace {
   const text = JSON.stringify(file)

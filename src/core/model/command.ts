@@ -49,7 +49,10 @@ export interface InvocationRequest {
   readonly flow: CallFlow | undefined;
 }
 
-/** A callee that the proposer resolved against the latest schema. */
+/**
+ * A handler's call of another handler, with its target, retention and flow control looked up in the
+ * latest schema before the call is written to the log.
+ */
 export interface ResolvedCall {
   readonly calleeId: InvocationId;
   readonly target: InvocationTarget;
@@ -73,13 +76,13 @@ export interface ReleaseSide {
   readonly release: string;
   readonly isNew: boolean;
   /**
-   * The sample in which the first caller of this call chain was counted, if a hash assigned that
-   * caller to the new or old deployment.
+   * Set if a hash assigned the first caller of this call chain to the new or old deployment. It
+   * says where the release's statistics counted that caller.
    */
   readonly draw?: ReleaseSample | undefined;
   /**
-   * The nearest caller up the call chain that waits for this call while it holds an object key or a
-   * singleton.
+   * The nearest caller up the call chain that holds an object's lock or a singleton while it waits
+   * for this call.
    */
   readonly blocker?: BlockingCaller | undefined;
 }
@@ -95,11 +98,14 @@ export interface BlockingCaller {
 }
 
 /**
- * Identifies the sample in which a gradual release counts an invocation, after a hash (the draw)
- * has assigned the invocation to the new or the old deployment.
+ * Says where an invocation counts in a gradual release's statistics. It applies to invocations that
+ * a hash assigned to the new or the old deployment.
  */
 export interface ReleaseSample {
-  /** Index of the entry in the release's history whose traffic share applied. */
+  /**
+   * The index, in the release's history, of the traffic share that was in effect when the
+   * invocation was assigned to a deployment.
+   */
   readonly step: number;
   readonly group: number;
 }
@@ -180,7 +186,10 @@ export type JournalCommand =
        */
       readonly kind: "permit";
       readonly request: PermitRequest;
-      /** A fresh id, which the handler receives as the id of its callee. */
+      /**
+       * The invocation id that the handler receives for this call. It is a placeholder, since a
+       * permit request starts no invocation.
+       */
       readonly calleeId: InvocationId;
       readonly invocationIdCompletionId: number;
       /** Undefined for a one-way call. */
@@ -220,7 +229,7 @@ export function canWriteState(handlerType: HandlerType): boolean {
 
 /**
  * Returns whether a call was made from an ingested record with an offset, such as a Kafka record.
- * Once the record is acknowledged, its sender cannot be told that the call was refused.
+ * Such a call has no sender left to hear of a refusal once the record is acknowledged.
  */
 export function isSourceRecord({
   invokedBy,

@@ -56,8 +56,8 @@ export interface InvocationMetadata {
    */
   readonly randomSeed: Uint64Halves | undefined;
   /**
-   * For a restart with a state check: the number of commands kept from the old journal. The
-   * invocation may start only if the object's state is still as those commands saw it.
+   * Set for a restart that must verify the object's state: the number of commands kept from the old
+   * journal. The invocation starts only if the state that they used is unchanged.
    */
   readonly checkedCommands?: number | undefined;
   /** The requested start time. Undefined if the invocation was to start immediately. */
@@ -93,8 +93,9 @@ export interface InvocationMetadata {
   /** The streams to notify when the invocation ends. */
   readonly streams?: readonly AttachedStream[] | undefined;
   /**
-   * Size of the Input entry, so that a start need not read the journal to count its bytes.
-   * Undefined before format 6, and after a restart, whose journal position has the size.
+   * The size of the Input entry, so that the journal's byte count can start without reading it.
+   * Undefined before data format 6, and for a restarted invocation, whose `JournalPosition` has the
+   * size.
    */
   readonly inputBytes?: number | undefined;
 }
@@ -103,8 +104,8 @@ export interface InvocationMetadata {
 export type ResponseSink =
   | {
       /**
-       * A client request that waits at the leader of Raft term `epoch`. If that term has passed,
-       * the client no longer waits there.
+       * A client request that waits for the result at the partition's leader. It is valid only
+       * during the Raft term `epoch`.
        */
       readonly kind: "request";
       readonly epoch: number;
@@ -129,8 +130,8 @@ export type ResponseSink =
       readonly runId?: InvocationId | undefined;
     }
   /**
-   * Refers to a separate row with further waiting callers, which keeps the row of a popular
-   * invocation small.
+   * A pointer to a separate row (a page) with more waiting callers. Pages keep the invocation's own
+   * row small when many callers wait.
    */
   | { readonly kind: "page"; readonly page: number };
 
@@ -152,7 +153,10 @@ export interface JournalPosition {
   /** Entry index of the last Output command; undefined before there is one. */
   readonly outputIndex: number | undefined;
   readonly eventCount: number;
-  /** Fingerprint of the last TransientError event since the last command, to drop repeats. */
+  /**
+   * The fingerprint of the last failed attempt (TransientError event) since the last command. It
+   * keeps a repeated failure from being stored again.
+   */
   readonly lastEvent: string | undefined;
 }
 
@@ -175,7 +179,10 @@ export interface InboxedStatus extends LiveStatus {
   readonly kind: "inboxed";
   readonly inboxedAtMs: number;
   readonly queue: InboxedPosition;
-  /** Set if the invocation has run before. It keeps the journal position, pin and start time. */
+  /**
+   * Set if the invocation ran before it was queued again: the journal position, pinned deployment
+   * and start time with which it continues.
+   */
   readonly resumed: StartedInvocationFields | undefined;
 }
 
@@ -199,7 +206,10 @@ export interface StartedInvocationFields {
 /** The invocation has been handed to the invoker. */
 export interface InvokedStatus extends LiveStatus, StartedInvocationFields {
   readonly kind: "invoked";
-  /** Log index of the record that handed the invocation over. It fences off earlier attempts. */
+  /**
+   * A fencing token: the log index of the record that handed the invocation to the invoker. Events
+   * of earlier attempts have another token, and are dropped.
+   */
   readonly token: number;
   /**
    * An operator requested a pause. The status becomes `paused` once a running step has had the
@@ -231,7 +241,7 @@ export interface CompletedStatus {
   readonly pin: DeploymentPin | undefined;
   /** Journal entries that are kept; 0 when none are. */
   readonly journalLength: number;
-  /** The journal's last `JournalPosition.bytes`. Undefined if no entries are kept. */
+  /** The stored size of the journal when the invocation ended. Undefined if no entries are kept. */
   readonly journalBytes?: number | undefined;
   readonly commandCount: number;
   readonly eventCount: number;

@@ -14,7 +14,10 @@ export interface InvocationTarget {
   readonly handler: string;
   /** Object or workflow key; undefined for plain services. May be the empty string. */
   readonly key: string | undefined;
-  /** Flow-control scope; part of the identity of state, locks, workflow and idempotency keys. */
+  /**
+   * The scope, usually a tenant. Limits apply per scope, and each scope has its own state, locks,
+   * workflow keys and idempotency keys.
+   */
   readonly scope: string | undefined;
 }
 

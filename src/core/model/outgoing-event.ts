@@ -1,5 +1,6 @@
 /**
- * Outgoing events are invocations: each destination is a virtual object that the nodes implement.
+ * Types and names for outgoing events. Each event is delivered by an invocation of a built-in
+ * virtual object, one per destination.
  */
 import type { InvocationMetadata } from "./invocation-status.ts";
 import type { InvocationTarget } from "./invocation-target.ts";

@@ -117,7 +117,10 @@ export interface NextDue {
 export interface ScheduleBackfill {
   /** The next due time of the range. */
   readonly dueMs: number;
-  /** When the backfill makes the call for `dueMs`, which is `everyMs` after its previous call. */
+  /**
+   * The time at which the backfill makes its next call, the one for `dueMs`. It is `everyMs` after
+   * the previous call.
+   */
   readonly wakeMs: number;
   /** The end of the range, inclusive. */
   readonly endMs: number;
@@ -148,19 +151,19 @@ export interface ResolvedScheduleCallee {
   /** The service requires a scope and the schedule has none, so each call fails. */
   readonly lacksScope?: boolean | undefined;
   /**
-   * True if the leader computes `flow` separately for each call, since key, input and headers
-   * depend on the due time. Without this flag, as in data format 5, all calls reuse the `flow` that
-   * was computed last.
+   * True if the leader computes the flow-control data (`flow`) anew for each call, since a call's
+   * key, input and headers depend on its due time. Otherwise, as in data format 5, each call reuses
+   * the last `flow`.
    */
   readonly isReadPerCall?: boolean | undefined;
   /**
-   * The due time of the one call for which `flow` and `problem` were computed. These per-call
+   * The due time to which `flow` and `problem` apply, if they were computed for a single call. Such
    * values are not stored in the schedule's row.
    */
   readonly readForMs?: number | undefined;
   /**
-   * The reason why the call for `readForMs` is invalid. That call fails without creating an
-   * invocation, where a client's call would get a 400.
+   * Why the call for the due time `readForMs` is invalid; a client would get a 400 for it. The call
+   * fails without creating an invocation.
    */
   readonly problem?: string | undefined;
 }
@@ -189,8 +192,8 @@ export interface ScheduleStatus {
   readonly callCount: number;
   readonly dueCallCount: number;
   /**
-   * An upper bound on the due times for which any schedule of this name has made a call. A call for
-   * a later due time cannot be a duplicate. Undefined if unknown.
+   * No schedule with this name has made a call for a due time later than this, so such a call
+   * cannot be a duplicate. Undefined if unknown.
    */
   readonly calledUpToMs: number | undefined;
   readonly failuresInRow: number;
@@ -274,8 +277,9 @@ export function scheduleWakeTimeOf(status: ScheduleStatus): number | undefined {
 }
 
 /**
- * Returns whether the call for a due time is certainly the first with its id, which saves looking
- * for a duplicate. Other callers can produce the same id only if the target has a key or a scope.
+ * Returns true if no invocation with the id of this scheduled call can exist yet, so that the
+ * duplicate check can be skipped. Never true for a target with a key or scope, where other callers
+ * can produce the same id.
  */
 export function isFirstCallForDueTime(
   { calledUpToMs }: ScheduleStatus,

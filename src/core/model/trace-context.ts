@@ -14,7 +14,10 @@ export interface SpanReference {
 export interface TraceContext extends SpanReference {
   /** The W3C `tracestate`; empty if there is none. */
   readonly state: string;
-  /** The span that sent the invocation. If set, the invocation starts a trace and has no parent. */
+  /**
+   * The span that sent the invocation as a one-way call. If set, the invocation starts a new trace
+   * that links to this span, and has no parent.
+   */
   readonly link?: SpanReference | undefined;
 }
 
@@ -31,7 +34,7 @@ const PRINTABLE = /^[\x20-\x7e]+$/;
 export function traceContextOf(parent: string, state: string): string | undefined {
   if (!TRACE_PARENT.test(parent)) return undefined;
   if (!PRINTABLE.test(state)) return parent;
-  // The newest members come first, so drop whole members from the end.
+  // Shorten a long `tracestate` by dropping whole entries from its end, where the oldest are.
   const isLong = state.length > STATE_LENGTH_MAX;
   const kept = isLong
     ? state.slice(0, Math.max(0, state.lastIndexOf(",", STATE_LENGTH_MAX)))

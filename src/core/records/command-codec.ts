@@ -294,7 +294,10 @@ const recordCodec: Codec<LogRecord> = message<LogRecord>({
 
 /** From this payload size on, a record gets a presized buffer, which avoids copying as it grows. */
 const LARGE_BYTES = 64 * 1024;
-/** Bytes that usually suffice for the rest of a record, beside its payload. */
+/**
+ * Extra bytes to allocate for a log record, in addition to its payload. They usually suffice for
+ * the other fields.
+ */
 const SPARE_BYTES = 4 * 1024;
 
 /**

@@ -24,9 +24,15 @@ import { journalCommandPayloadOf } from "./journal-command.ts";
 type Visit = (id: InvocationId) => void;
 
 interface CommandKind<Of> {
-  /** Bytes of the values that the command carries. Its record is larger by a few hundred bytes. */
+  /**
+   * Returns the size of the payloads in the command. The encoded log record is a few hundred bytes
+   * larger.
+   */
   readonly bytes: IfHasUserContents<Of, (command: Of) => number, ((command: Of) => number) | 0>;
-  /** Visits the invocations whose rows the command certainly reads, so that they load together. */
+  /**
+   * Calls `visit` for each invocation whose row the command is sure to read, so that those rows can
+   * be prefetched together.
+   */
   readonly rows: ((command: Of, visit: Visit) => void) | "none";
 }
 
@@ -162,7 +168,8 @@ export function importedBytesOf(row: ImportedRow): number {
 }
 
 function eventBytes(event: AttemptEvent): number {
-  // A record may hold the value twice: in the command's body, and in the decoded command.
+  // Count the payload twice, since a log record may hold it both in the command's wire body and in
+  // the decoded command.
   if (event.kind === "command") {
     const copyBytes = event.command.kind === "built-in" ? event.body.length : 0;
     return event.body.length + (journalCommandPayloadOf(event.command)?.length ?? copyBytes);

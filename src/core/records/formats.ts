@@ -21,8 +21,8 @@ const FIRST_FORMATS = {
   /** Clients can use the promises of workflows. */
   "outside-promises": 3,
   /**
-   * The partition store keeps auxiliary rows beside its tables, which the previous version would
-   * not keep up to date.
+   * The partition store keeps derived rows in addition to its tables. A node of the previous
+   * version would let them go stale.
    */
   "side-notes": 3,
   /** Log records identify the client request that created an invocation. */
@@ -30,8 +30,8 @@ const FIRST_FORMATS = {
   /** A pause lets a running step deliver its result. */
   "pauses-after-steps": 4,
   /**
-   * A change of a schedule neither loses nor adds a call. Log records that follow these rules have
-   * `isStrict`.
+   * Changing a schedule never drops a due call or causes an extra one. Log records that are applied
+   * under this rule have `isStrict`.
    */
   "strict-schedules": 4,
   /** Concurrency rules are stored in a separate row. */
@@ -83,8 +83,8 @@ const FIRST_FORMATS = {
    */
   landmarks: 5,
   /**
-   * The source streams that stand for a Kafka topic's partitions keep their names when the topic
-   * gets an id.
+   * When a broker upgrade gives a Kafka topic an id, a subscription keeps the stream names under
+   * which its offsets are stored.
    */
   "kept-stream-names": 5,
   /** All secrets in metadata documents are encrypted, each as a separate object. */
@@ -101,7 +101,10 @@ const FIRST_FORMATS = {
   "outbox-parameters": 5,
   /** Login sessions may have roles that are restricted to some services, scopes or keys. */
   "limited-sessions": 5,
-  /** Replacing a workflow's state can also remove its promises, if the workflow has no run. */
+  /**
+   * A request that replaces a workflow's state can also remove its promises, unless an invocation
+   * of the workflow's `run` handler exists.
+   */
   "cleared-promises": 5,
   /** Tokens may have a rate limit. */
   "token-rates": 5,
@@ -110,8 +113,8 @@ const FIRST_FORMATS = {
    */
   "certificate-roles": 5,
   /**
-   * The access folder may hold two certificate authorities with their keys, and nodes pick up a
-   * renewal.
+   * The certificate authority can be renewed: the access folder may hold two authorities with their
+   * keys, and nodes pick up the new one.
    */
   "authority-renewal": 5,
   /**
@@ -134,11 +137,20 @@ const FIRST_FORMATS = {
   "confined-scopes": 6,
   /** The calls of `stet.on-expiry` count against the limit of their handler. */
   "limited-expiry": 6,
-  /** A restart with another input takes its limit, cost and group from that input. */
+  /**
+   * If an invocation is restarted with a new input, its flow-control limit, cost and call group are
+   * computed from the new input.
+   */
   "limited-reruns": 6,
-  /** The index of objects reads Python's JSON, and marks state that it cannot read. */
+  /**
+   * The object index accepts the `NaN` and `Infinity` that Python writes into JSON, and marks
+   * fields whose state it cannot parse.
+   */
   "unreadable-state": 6,
-  /** A rule keeps the text of a pattern whose parts are stored as hashes. */
+  /**
+   * A flow-control rule whose pattern is stored with hashed parts also stores the pattern as its
+   * author wrote it.
+   */
   "written-patterns": 6,
   /**
    * Changes how calls wait:
@@ -157,8 +169,8 @@ const FIRST_FORMATS = {
    */
   "release-sides": 6,
   /**
-   * Signed links use a shorter encoding. A suspension also records what the handler awaited in
-   * earlier races.
+   * Signed links use a shorter encoding. A suspension also records the results that the handler had
+   * awaited in earlier races, such as `Promise.race`.
    */
   "short-links": 6,
   /** The leader computes the limit, cost and call group separately for each call of a schedule. */

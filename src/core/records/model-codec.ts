@@ -112,8 +112,8 @@ const callerCodec = union<InvokedBy>({
 });
 
 /**
- * The codec for an invocation's caller. Decoding omits the property `side` (of a gradual release)
- * when it is unset, as the state machine does. Few calls have one.
+ * The codec for an invocation's caller. If the rarely used `side` (of a gradual release) is unset,
+ * decoding leaves the property out, to match the objects that the state machine builds.
  */
 export const invokedByCodec: Codec<InvokedBy> = {
   ...callerCodec,

@@ -100,7 +100,9 @@ export const rememberedReplyCodec: Codec<RememberedReply> = message<RememberedRe
   reply: field(3, partitionReplyCodec),
 });
 
-/** A batch of client requests whose invocations have ended, in the order of their ends. */
+/**
+ * A stored batch of client requests whose invocations have ended, in the order in which they ended.
+ */
 export interface StoredEndedRequests {
   /** The time at which the last of the invocations ended, in milliseconds since the Unix epoch. */
   readonly timeMs: number;

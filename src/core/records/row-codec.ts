@@ -341,8 +341,9 @@ const storedRuleCodec = message<StoredRule>({
 });
 
 /**
- * Converts any kind of partition rule to the stored form of a concurrency limit, which every
- * version can read. A paused queue becomes a limit of zero, with a pattern that no scope can match.
+ * Converts a partition rule of any kind to its stored form, which looks like a concurrency limit so
+ * that every version can read it. For example, a paused queue becomes a limit of zero on a pattern
+ * that matches no scope.
  */
 function storedRule(rule: PartitionRule): StoredRule {
   switch (rule.kind) {

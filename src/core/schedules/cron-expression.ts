@@ -6,9 +6,9 @@ const DAYS = ["SUN", "MON", "TUE", "WED", "THU", "FRI", "SAT"];
 const fieldsOf = (expression: string) => expression.trim().split(/\s+/);
 
 /**
- * Converts a cron expression in AWS EventBridge's dialect, which ends with a year and has no
- * seconds, to the usual form. Returns undefined for other dialects. EventBridge always has `?` as
- * its day or weekday, where other six-field expressions have the hour or the month.
+ * Converts a cron expression from AWS EventBridge's dialect (no seconds, a year at the end) to the
+ * usual form. Returns undefined for other dialects. It recognizes EventBridge by the `?` in the
+ * third or fifth of six fields.
  */
 function withoutYear(expression: string): string | undefined {
   const plain = expression.replace(/^\s*cron\((.*)\)\s*$/, "$1");
@@ -46,7 +46,6 @@ export function findCronProblem(expression: string): string | undefined {
 /**
  * Returns whether a date must match both the day-of-month field and the weekday field. As in
  * crontab, both must match if either field begins with `*` or `?`; otherwise one match is enough.
- * So days 8-14 and every seventh weekday mean the second Sunday.
  */
 export function needsDayAndWeekdayMatch(expression: string): boolean {
   const fields = fieldsOf(expression);

@@ -65,8 +65,8 @@ function parseCron(expression: string, zone: string): Cron {
     timezone: zone,
     paused: true,
     domAndDow: needsDayAndWeekdayMatch(meant),
-    // At a daylight-saving change, treat a list of hours like a single hour: run a skipped time
-    // after the gap, and do not run a repeated time twice.
+    // At a daylight-saving change, a time with a fixed hour, or list of hours, runs exactly once:
+    // after the gap if it is skipped, and not again if it is repeated.
     fixedTimeRule: "no-wildcard",
   });
 }

@@ -12,8 +12,8 @@ import {
 import { firstDueTimeAfter, lastDueTimeUpTo } from "./due-times.ts";
 
 /**
- * The delay between the calls of an automatic backfill of missed due times. A backfill that an
- * operator requests always has a larger `everyMs`, which tells the two apart.
+ * The delay between calls when a schedule catches up on missed due times. This value also
+ * identifies such a backfill: one that an operator requests always has a larger `everyMs`.
  */
 const CATCH_UP_MS = 0;
 /** The most ranges of missed times that can wait for the end of a backfill. */
@@ -41,9 +41,9 @@ export function nextDueOf(definition: ScheduleDefinition, timeMs: number): NextD
 /**
  * Plans what a schedule has to do now. Each plan fires at most one due time, in order.
  *
- * If the wake time has been reached, the plan always changes it. That sets the next timer, and
- * prevents the plan from being applied twice.
- * @param isStrict all nodes understand the field `later` of a backfill
+ * Once the schedule's wake time is reached, the plan always has a different one. That sets the next
+ * timer, and prevents the plan from being applied twice.
+ * @param isStrict true if all nodes can store queued backfill ranges (`ScheduleBackfill.later`)
  */
 export function computeWakeUpPlan(
   status: ScheduleStatus,
@@ -81,8 +81,9 @@ function planNow(
 }
 
 /**
- * Plans a backfill of the due times in a range, or returns undefined if it has none. The new
- * backfill replaces one that a user requested earlier, but keeps pending missed times for later.
+ * Plans a backfill that an operator requests, or returns undefined if the range has no due times.
+ * It replaces an earlier requested backfill. With `isStrict`, missed due times that await catch-up
+ * are queued behind it.
  */
 export function planBackfill(
   { definition, backfill: before }: ScheduleStatus,
@@ -100,7 +101,8 @@ export function planBackfill(
 }
 
 /**
- * Builds a backfill that calls the missed times one after the other, whatever the overlap policy.
+ * Builds the backfill that catches up on missed due times. It makes their calls one after the
+ * other, whatever the overlap policy.
  */
 function catchUpWith([first, ...later]: readonly MissedDueTimeRange[], wakeMs: number) {
   if (first === undefined) return undefined;
@@ -148,8 +150,8 @@ function planDue(
       const missed = { dueMs, untilMs: lastMs };
       const plan = { ...actOn(definition, lastMs), firings: [] };
       if (backfill === undefined) return { ...plan, backfill: catchUpWith([missed], nowMs) };
-      // Another backfill is running over an earlier range, and the due times in between have
-      // already fired. With `isStrict`, queue the missed range separately; without it, extend the
+      // A backfill of an earlier range is still running. With `isStrict`, queue the missed range
+      // behind it, since the due times between the two have already fired. Otherwise extend the
       // running backfill.
       if (isStrict !== true) return { ...plan, backfill: { ...backfill, endMs: lastMs } };
       if (backfill.later.length === LATER_MAX) return { ...plan, missed };

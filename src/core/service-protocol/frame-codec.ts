@@ -66,7 +66,8 @@ export class FrameDecoder {
   }
 
   /**
-   * Removes and returns a copy of the chunk's unread bytes, for a reader that pauses after a frame.
+   * Takes the unread bytes of the current input chunk out of the decoder, as a copy. A reader that
+   * pauses after a frame uses this to keep them.
    */
   takeRest(): Uint8Array {
     const rest = copyBytes(this.#chunk, this.#position, this.#chunk.length);

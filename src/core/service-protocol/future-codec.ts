@@ -57,8 +57,8 @@ export function readFuture(reader: ByteReader, depthMax: number): Future | typeo
       if (future.nested === NO_FUTURES) future.nested = [];
       future.nested.push(child);
     } else if (tag === 0x28) {
-      // Decode a combinator from a later protocol version as `unknown`, which is safe because it
-      // resumes the handler earliest.
+      // Treat a combinator from a later protocol version as `unknown`. That is safe, since
+      // `unknown` resumes the handler no later than any other combinator would.
       future.combinator = COMBINATORS[reader.readUint32()] ?? "unknown";
     } else if (!readFutureLeaf(reader, tag, future)) reader.skip(tag);
   }

@@ -51,8 +51,8 @@ export function acceptRequest(
 ): Acceptance {
   const existing = turn.state.invocations.get(request.id);
   const isOwn = submission !== undefined && existing?.metadata.submission === submission;
-  // The sender of an ingested record would mistake the reply to a duplicate for an acknowledgement.
-  // So a record that was refused is always tried again, even if it repeats the same request.
+  // A retry of a refused request normally gets the stored refusal. An ingested record is admitted
+  // anew instead, since its sender would take the "duplicate" reply for an acknowledgement.
   const isNewTry = !isOwn || request.flow?.refusable !== undefined;
   if (existing?.kind === "completed" && wasRefused(existing) && isNewTry) {
     // A refused call does not use up its idempotency key or workflow key, so remove it and accept
@@ -130,7 +130,7 @@ function joinExisting(
     readonly request: InvocationRequest;
     readonly existing: InvocationStatus;
     readonly sink: DirectSink;
-    /** The request repeats the one that created the invocation. */
+    /** True if this request is a retry of the request that created the invocation. */
     readonly isOwn: boolean;
   },
 ): void {

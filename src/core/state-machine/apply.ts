@@ -66,8 +66,8 @@ export function apply(
   if (command.kind !== "check-digest") applyCommand(turn, command);
   rememberReply(turn, command, firstEffect);
   if (loopback.length > 1 && keepsLineages(state)) state.invocations.expect(eventIdsIn(loopback));
-  // Apply the messages that this partition has sent to itself, which may cause more. The loop ends,
-  // since a called handler sends nothing until an attempt runs.
+  // Apply the messages that this partition has sent to itself, including those added along the way.
+  // The loop ends, since a newly called handler sends nothing until its attempt runs.
   for (let i = 0; i < loopback.length; i++) applyOutboxMessage(turn, loopback[i] as OutboxMessage);
   if (state.limits.order.firstDue !== limitsDue) effects.push({ kind: "limits-due" });
 }
@@ -140,9 +140,9 @@ function applyCommand(turn: Turn, command: Exclude<Command, CommandOf<"check-dig
 }
 
 /**
- * Applies a log record that depends on other partitions. If those had already passed a backup cut,
- * this partition marks the cut just before the record, so that nothing before a cut depends on
- * anything after it.
+ * Applies a log record caused by other partitions. If they had already passed a backup cut (a
+ * consistent point across partitions), this partition first marks the same cut, so that nothing
+ * before the cut depends on anything after it.
  */
 function applyAfterCut(
   turn: Turn,

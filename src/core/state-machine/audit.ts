@@ -18,7 +18,7 @@ export interface AuditBatch {
 /** Identifies a node's batch of audit entries, so that a repeated batch has no effect. */
 export interface AuditBatchId {
   readonly nodeId: number;
-  /** Random name of this run of the node's process. */
+  /** A random id of the node's process, which changes with each restart. */
   readonly run: string;
   /**
    * The batch number, which restarts at 1 with each process. The node sends the next batch only
@@ -35,7 +35,10 @@ export interface BegunAuditedChange {
 }
 
 export interface AuditEntry {
-  /** The id under which the start of the operation was reported, if it was. */
+  /**
+   * The id of the earlier report that this operation had begun. Undefined if its start was not
+   * reported.
+   */
   readonly begunId: number | undefined;
   /** The audit entry, as the members of a JSON object without the braces. */
   readonly text: string;
@@ -87,7 +90,7 @@ export interface AuditTable {
   dropSegment(segment: AuditSegment): void;
   addEntry(number: number, line: string): void;
   source(nodeId: number): AuditSenderState | undefined;
-  /** Returns the sources of all nodes, ordered by node id. */
+  /** Returns the state kept for each node that has sent audit entries, ordered by node id. */
   sources(): readonly AuditSenderState[];
   putSource(source: AuditSenderState): void;
 }

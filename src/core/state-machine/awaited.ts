@@ -41,8 +41,8 @@ export function stateOfAwakeableOrPromise(
     if (found?.result !== undefined) return "answered";
   }
   if (status.kind === "completed") return "ended";
-  // Before the invocation starts, a promise can already store its result, but a signal would be
-  // lost.
+  // The invocation has not started. A promise can be completed already, but an awakeable cannot:
+  // its signal would be lost.
   if (!takesNotifications(status)) return signal === undefined ? "open" : "unknown";
   if (signal !== undefined && state.journals.index(id).notifications.has(signalKey(signal))) {
     return "answered";
@@ -79,7 +79,7 @@ export function findSignalEntry(
     entry.type === NOTIFICATION_TYPES.signal && readNotificationHead(entry.body).key === key
       ? entry
       : undefined;
-  // The first match fills the selection.
+  // With a limit of one byte, the search stops at the first matching entry.
   return journals.select(id, {
     filter: { name: `signal ${JSON.stringify(key)}`, keep },
     bytesMax: 1,
@@ -88,7 +88,7 @@ export function findSignalEntry(
 
 /**
  * Returns an error reply if the awakeable or promise can no longer be completed, and undefined if
- * it can. Commands that set `ifOpen` use it.
+ * it can. Commands with the flag `ifOpen` check this first.
  */
 export function refusalUnlessCompletable(
   state: PartitionState,

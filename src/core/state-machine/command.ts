@@ -112,8 +112,8 @@ export interface LimitRule extends RuleLimits {
 export interface PausedQueueRule {
   readonly kind: "pause";
   /**
-   * The pseudo limit path under which the queue's invocations wait: a prefix that no scope can
-   * have, followed by the queue's number.
+   * The path under which the paused queue's invocations wait, as if for a limit. It is a prefix
+   * that no scope can have, followed by the queue's number.
    */
   readonly path: string;
 }
@@ -133,7 +133,10 @@ export type PinChange =
       /** Protocol versions that the deployment supports, for the check against the pin. */
       readonly minProtocolVersion: number;
       readonly maxProtocolVersion: number;
-      /** Set when the caller named no deployment: an unpinned invocation just stays unpinned. */
+      /**
+       * If true, an invocation that is not pinned stays unpinned, and the command succeeds. Set
+       * when the caller did not name a specific deployment.
+       */
       readonly lenient: boolean;
     };
 
@@ -154,9 +157,9 @@ export type Command =
       /** The id was generated for this request: no earlier record contains it. */
       readonly isFresh?: boolean | undefined;
       /**
-       * Identifies the client request, and is equal in all its retries. Together with the
-       * invocation id, it tells a retry from a different request. Empty if the id alone suffices,
-       * and undefined in log records of format 3.
+       * Identifies the client request, so that a retry can be told from a different request for the
+       * same invocation id. Empty if the invocation id alone tells that. Undefined in log records
+       * of data format 3.
        */
       readonly submission?: string | undefined;
     }
@@ -208,8 +211,8 @@ export type Command =
       readonly signal: SignalId;
       readonly result: NotificationResult;
       /**
-       * Refuse the signal if the invocation has ended or already has it. Needs the feature
-       * `streams`.
+       * If true, the signal is refused if the invocation has ended or has already received it.
+       * Requires the format feature `streams`.
        */
       readonly ifOpen?: boolean | undefined;
       readonly requestId: RequestId | undefined;
@@ -248,8 +251,8 @@ export type Command =
        */
       readonly permits?: readonly Permit[] | undefined;
       /**
-       * Requests that reopen the stream writers that were left open in the steps kept from the old
-       * journal.
+       * The stream writers that the old journal's kept steps left open, as requests that reopen
+       * them for the new invocation.
        */
       readonly writers?: readonly StreamRequest[] | undefined;
       /** A result from the operator for one of the steps kept from the old journal. */
@@ -285,18 +288,21 @@ export type Command =
     })
   | { readonly kind: "update-rules"; readonly rules: readonly PartitionRule[] }
   /**
-   * A flow-control deadline is due. `idle` lists limit paths whose rate and budget counters may be
-   * empty, and so can be deleted.
+   * A flow-control deadline is due. `idle` lists limit paths whose rate and budget counters are
+   * deleted if they no longer count anything.
    */
   | {
       readonly kind: "wake-limits";
       readonly idle: readonly string[];
       /**
-       * Invocations that repeat their requests to limits (their tickets), in case the coordinating
-       * partition has lost them.
+       * Invocations that must send their tickets (requests for capacity) again, in case the limit's
+       * coordinator partition has lost them.
        */
       readonly claimants?: readonly InvocationId[] | undefined;
-      /** Flow-control tickets whose grant is sent again, in case their invocations have lost it. */
+      /**
+       * Granted tickets (requests for capacity) for which the coordinator must send the grant
+       * again, in case the invocation has lost it.
+       */
       readonly granted?: readonly string[] | undefined;
     }
   | {
@@ -311,7 +317,10 @@ export type Command =
        * services.
        */
       readonly held: readonly InvocationId[];
-      /** The invocations in `held` that were granted capacity but started no attempt with it. */
+      /**
+       * The invocations of still paused services (`held`) that were granted capacity under a limit,
+       * but started no attempt with it.
+       */
       readonly neverStarted: readonly InvocationId[];
     }
   | { readonly kind: "fire-schedules"; readonly turns: readonly ScheduleWakeUp[] }
@@ -321,7 +330,8 @@ export type Command =
       /** The revision that the command expects to replace: 0 for no schedule, undefined for any. */
       readonly expected: number | undefined;
       /**
-       * The current registration of the schedule's handler. Only commands with `isStrict` have it.
+       * The target, retention and flow control of the schedule's handler, as currently registered.
+       * Set only if the command has `isStrict`.
        */
       readonly callee?: ResolvedScheduleCallee | undefined;
     })
@@ -367,7 +377,8 @@ export type ScheduleChange =
       /** Due times that have passed since the pause began. */
       readonly missed?: MissedDueTimeRange | undefined;
       /**
-       * The current registration of the schedule's handler. Only commands with `isStrict` have it.
+       * The target, retention and flow control of the schedule's handler, as currently registered.
+       * Set only if the command has `isStrict`.
        */
       readonly callee?: ResolvedScheduleCallee | undefined;
     }
@@ -385,9 +396,9 @@ interface ScheduleOperation<Kind extends string> {
   readonly scheduleId: InvocationId;
   readonly requestId: RequestId | undefined;
   /**
-   * If true, a change of the schedule neither loses nor adds a call: a due time that has arrived
-   * still fires, and calls are counted. Log records from before format 4 lack the flag, and must be
-   * applied as they were then.
+   * If true, changing the schedule never drops a due call or causes an extra one: a due time that
+   * has arrived still fires, and calls are counted. Log records from before format 4 lack the flag,
+   * and are applied under the old rules.
    */
   readonly isStrict?: boolean | undefined;
   /** Equal in every try of one request, so that the request takes effect only once. */
@@ -406,5 +417,5 @@ export interface InvocationOperation<Kind extends string> {
 /** The command of one kind. */
 export type CommandOf<Kind extends Command["kind"]> = Extract<Command, { readonly kind: Kind }>;
 
-/** Re-exported for the commands that change a pin. */
+/** Re-exported for the commands that move an invocation to another deployment. */
 export type { DeploymentPin };

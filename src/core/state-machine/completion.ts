@@ -61,7 +61,8 @@ export function completeInvocation(turn: Turn, reported: InvocationEnding): void
   const ending = reported.status.metadata.seat ? checkBatchResult(turn, reported) : reported;
   const { id, status, result } = ending;
   const { metadata } = status;
-  // Check this first, since ending the invocation may delete its journal.
+  // Check now whether an expiry handler succeeded without being cancelled, since ending the
+  // invocation may delete the journal that shows this.
   const isDone = metadata.isExpiry === true && succeededWithoutCancel(turn, id, result);
   conclude(turn, ending);
   if (metadata.isExpiry === true) expireAfterHandler(turn, metadata, isDone);
@@ -122,12 +123,12 @@ export function completeRefused(
 ): void {
   const { metadata } = status;
   const { parts = [], isAwaited } = metadata.flow?.group ?? {};
-  // Do not retain a refused batch invocation: each call in the batch stores the refusal, and is
-  // retried separately.
+  // If the refused invocation was to run a batch, do not retain its result. Each call in the batch
+  // stores the refusal itself, and is retried separately.
   const isBatch = parts.length > 0 && hasWaitsFeature(turn.state);
   const completionMs = isBatch ? 0 : metadata.retention.completionMs;
-  // A caller that receives the refusal retries. Drop the journal, so that a restart cannot run the
-  // same input a second time.
+  // A caller that receives the refusal will send the call again. So drop the journal, or an
+  // operator's restart could run the same input a second time.
   const retention = isBatch || isAwaited ? { completionMs, journalMs: 0 } : metadata.retention;
   const refused = { ...status, metadata: { ...metadata, retention } };
   keepUnstarted(turn, id, refused, { result, isRefused: true });
@@ -143,8 +144,8 @@ function keepUnstarted(
   const { result } = outcome;
   leaveQueue(turn, id, status);
   if (metadata.isExpiry === true) expireAfterHandler(turn, metadata, false);
-  // A refused call's id can be reused immediately, so derive the ids of its outgoing events as for
-  // a call that never ran.
+  // Pass the waiting status for the outgoing events, so that they get their ids like those of any
+  // call that never ran. A refused call's id can be reused immediately.
   conclude(turn, endingWithoutRun(turn, id, status, outcome), { id, status, result });
   if (metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
   if (holdsKey(status)) releaseLock(turn, serviceInstanceKeyOf(metadata.target));
@@ -152,8 +153,9 @@ function keepUnstarted(
 }
 
 /**
- * Returns whether `completeRefused` ended the invocation. A call without a group counts as refused
- * if it came under a limit, and failed without running.
+ * Returns whether a limit or a call group refused the invocation. Only calls of a group store a
+ * flag for that. Any other call counts as refused if a limit applied to it and it failed without
+ * running.
  */
 export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): boolean {
   const byLimit = metadata.hasClaims === true && runningAtMs === 0 && result.kind === "failure";
@@ -163,8 +165,8 @@ export function wasRefused({ metadata, runningAtMs, result }: CompletedStatus): 
 function conclude(turn: Turn, ending: InvocationEnding, announced: EndedInvocation = ending): void {
   const { id, status, result, isRefused } = ending;
   const { metadata, sinks } = status;
-  // Detach from the streams before callers get the result, since they may then open the next stream
-  // writer.
+  // Detach the invocation from its streams before callers get the result, since a caller may then
+  // open its own writer on the same stream.
   if (metadata.streams !== undefined) detachFromStreams(turn, { id, metadata });
   appendCompletionToFeed(turn, id, metadata, result);
   sendEndEvents(turn, announced);
@@ -215,9 +217,9 @@ function forget(turn: Turn, { id, status, journal, result }: InvocationEnding): 
 }
 
 /**
- * Ends an invocation that never ran. As in Restate, nothing is retained, unless the call belongs to
- * a call group. There the result must be kept: otherwise a retry of a replaced call would in turn
- * replace the newer call.
+ * Ends an invocation that never ran. As in Restate, nothing is retained, except the result of a
+ * call in a debounce, batch or singleton. Without that result, the retry of a call that a newer
+ * call has replaced would replace the newer call in turn.
  */
 export function completeUnstarted(
   turn: Turn,
@@ -239,7 +241,7 @@ export function completeUnstarted(
   appendCompletionToFeed(turn, id, metadata, result);
   sendEndEvents(turn, { id, status, result });
   leaveQueue(turn, id, status);
-  // It may also hold permits: an invocation that was restarted as new inherits those of the
+  // Even a call that never ran may hold permits: a restarted invocation inherits those of the
   // original's journal, and holds them while it waits for its group or its key.
   if (metadata.hasClaims === true) releaseLimits(turn, id, metadata, "failure");
   if (holdsKey(status)) {
@@ -300,8 +302,8 @@ export function purgeResult(turn: Turn, id: InvocationId, status: CompletedStatu
   const { metadata, completedAtMs, result } = status;
   if (status.journalLength > 0) deleteStoredJournal(turn, id, status);
   turn.state.invocations.delete(id);
-  // Remember the result only if the invocation ended recently. Otherwise its callers have got the
-  // result or have already retried.
+  // If the invocation ended recently, its client may still retry the request, so keep the result
+  // for that retry. After `REPLY_RETENTION_MS`, no retry is expected.
   const mayBeRepeated = completedAtMs + REPLY_RETENTION_MS > turn.nowMs;
   if (mayBeRepeated) rememberEndedRequest(turn, id, { submission: metadata.submission, result });
   const { completionMs, journalMs } = metadata.retention;

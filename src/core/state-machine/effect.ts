@@ -58,8 +58,9 @@ export type Effect =
       readonly message: string;
     }
   /**
-   * A service's expiry queue has a new entry, due at `timeMs`. The time is 0 if the service's rule
-   * has changed, and undefined if one of its expiry handlers has ended.
+   * Tells the leader to check a service for expired objects. `timeMs` is the due time of a new
+   * expiry, 0 if the service's expiry rule has changed, or undefined if one of its expiry handlers
+   * has ended.
    */
   | { readonly kind: "objects-due"; readonly service: string; readonly timeMs: number | undefined }
   /** An object has expired. Only metrics use this. */
@@ -94,7 +95,7 @@ export type Effect =
   /** Stop whatever the invoker does for this invocation. */
   | { readonly kind: "abort"; readonly invocationId: InvocationId }
   | { readonly kind: "retry-now"; readonly invocationId: InvocationId }
-  /** Let only the running steps finish; the attempt ends with them. */
+  /** Tells the invoker to end the attempt as soon as its running steps have finished. */
   | {
       readonly kind: "end-after-step";
       readonly invocationId: InvocationId;
@@ -130,8 +131,8 @@ export type JournalEvent =
       readonly kind: "suspended";
       readonly awaiting: Future;
       /**
-       * Completions and signals that the handler awaited earlier as part of a race. Only signed
-       * links read them.
+       * Completions and signals that the handler awaited in earlier races, such as `Promise.race`.
+       * Only the code for signed links reads this.
        */
       readonly earlierRaces?: Future | undefined;
     };

@@ -61,7 +61,10 @@ type Identity = Pick<InvocationRequest, "id" | "target">;
 const RESULT_BYTES_MAX = 512 * 1024;
 const NO_RESULT = new Uint8Array(0);
 
-/** Caches the event rules of each rule list, which is read at every end and rarely changes. */
+/**
+ * Caches the event rules in each list of partition rules. They are needed whenever an invocation
+ * ends, and rarely change.
+ */
 const known = new WeakMap<readonly PartitionRule[], readonly EventRule[]>();
 
 /** The event rules among the rules of a partition. */
@@ -141,8 +144,8 @@ export function eventIdOf(
 }
 
 /**
- * Returns the ids of the events among the messages. Unlike fresh ids, they may exist already, and
- * must be looked up.
+ * Returns the invocation ids of the outgoing events among these messages, for prefetching. The ids
+ * are deterministic, so an invocation with such an id may already exist.
  */
 export function eventIdsIn(messages: readonly OutboxMessage[]): readonly InvocationId[] {
   return messages.flatMap((each) =>
@@ -151,8 +154,8 @@ export function eventIdsIn(messages: readonly OutboxMessage[]): readonly Invocat
 }
 
 /**
- * Returns the sender's scope to store with a new event. It is stored separately, since `invokedBy`
- * of a restarted event no longer names the sender.
+ * Returns the scope of the invocation that sends an outgoing event. The event stores it in a field
+ * of its own, since its `invokedBy` no longer names the sender after a restart.
  */
 export function senderScopeOf(turn: Turn, request: InvocationRequest): string | undefined {
   const { target, invokedBy } = request;
@@ -219,8 +222,8 @@ function identify(
 ): Identity {
   const { metadata } = status;
   const target = eventTargetOf(destination, eventKeyOf(turn, id, metadata));
-  // Without lineages, generate a unique event id: an invocation id can be reused after its
-  // retention, and so end more than once.
+  // Before the cluster's format has lineages (names that survive a restore), generate a unique
+  // event id. The invocation id would not do: it can be reused, and so end more than once.
   if (!keepsLineages(turn.state)) return { target, id: uniqueIdOf(turn, target, id) };
   const stableNotice = {
     ...notice,
@@ -231,8 +234,9 @@ function identify(
 }
 
 /**
- * Returns the ordering key of an event, which is part of the event's id: the object key, or else
- * the invocation's id or lineage. Receivers see the invocation id instead of a lineage.
+ * Returns the key by which an invocation's events are ordered: its object key, or else its id or
+ * lineage. The key is part of the event's id. Receivers never see a lineage; they get the
+ * invocation id.
  */
 function eventKeyOf(turn: Turn, id: InvocationId, metadata: InvocationMetadata): string {
   return metadata.target.key ?? (keepsLineages(turn.state) ? stableNameOf(id, metadata) : id);

@@ -33,8 +33,8 @@ interface Node {
 export class FutureTree {
   readonly #root: Node;
   /**
-   * The number of tree nodes that a finished child may have settled early, where only the SDK can
-   * tell whether it did.
+   * The number of tree nodes whose outcome only the SDK can determine, because a child that could
+   * settle the node early has finished with an unknown outcome.
    */
   #stops = 0;
   #size = 0;

@@ -15,7 +15,10 @@ import {
 import type { CommandOf, OperatorStepResult } from "./command.ts";
 import { readNotificationHead } from "./notification-head.ts";
 
-/** Commands whose result can be replaced, with the type of its notification. */
+/**
+ * Maps each journal command whose result an operator can replace to the type of the notification
+ * that carries the result.
+ */
 const RESULT_TYPES: ReadonlyMap<number, number> = new Map([
   [COMMAND_TYPES.run, NOTIFICATION_TYPES.run],
   [COMMAND_TYPES.call, NOTIFICATION_TYPES.call],

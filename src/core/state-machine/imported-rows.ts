@@ -15,7 +15,9 @@ export type ComparableImportedRow =
   | (OfObject & { readonly kind: "state"; readonly value: Uint8Array })
   | (OfObject & { readonly kind: "promise"; readonly result: InvocationResult })
   | ImportedInvocation
-  /** Continues the journal of an unfinished invocation at the index `from`. */
+  /**
+   * Further journal entries of an imported, unfinished invocation, starting at the index `from`.
+   */
   | {
       readonly kind: "entries";
       readonly id: InvocationId;
@@ -25,8 +27,8 @@ export type ComparableImportedRow =
     };
 
 /**
- * Rows that restore what invocations wait for. They are imported last, when all invocations exist:
- * first the open commands of journals, then `wake`.
+ * Imported rows that restore what invocations wait for. They are imported last, when all
+ * invocations exist: first the pending sleeps and awaits, then the `wake` rows.
  */
 export type ImportedWaitRow =
   | (OpenCommand & { readonly kind: "sleep"; readonly timeMs: number })
@@ -36,7 +38,10 @@ export type ImportedWaitRow =
       readonly targetId: InvocationId;
       readonly notificationType: number;
     })
-  /** Resumes a suspended invocation if it was ready to run, or has what it waits for. */
+  /**
+   * Resumes a suspended invocation if it was ready to run on the source server, or if the results
+   * that it awaits have arrived.
+   */
   | { readonly kind: "wake"; readonly id: InvocationId; readonly isReady: boolean };
 
 interface OfObject {
@@ -77,7 +82,7 @@ export interface ImportedInvocation {
 
 export type ImportedStage =
   | { readonly kind: "delayed" }
-  /** The invocation joins its key's queue, so the holder of the key must be imported first. */
+  /** The invocation waits for its key's lock, so the lock's holder must be imported first. */
   | { readonly kind: "queued" }
   | { readonly kind: "suspended"; readonly awaiting: Future }
   | { readonly kind: "paused" }

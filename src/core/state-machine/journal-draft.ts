@@ -25,7 +25,10 @@ import type { Turn } from "./turn.ts";
  */
 const REPEATS_UP_TO_EVENTS = 1_000;
 
-/** Working copy of a journal's position while one record extends it. */
+/**
+ * Appends to an invocation's journal while one log record is applied, and tracks the journal's new
+ * length and counters.
+ */
 export class JournalDraft {
   readonly #turn: Turn;
   readonly id: InvocationId;
@@ -115,7 +118,9 @@ export class JournalDraft {
     this.#notify(entryIndex, entry);
   }
 
-  /** Appends an event beside the journal. */
+  /**
+   * Appends an event, such as a transient error, to the event list that is stored with the journal.
+   */
   appendEvent(event: JournalEvent): void {
     this.#turn.state.journals.appendEvent(this.id, this.#eventCount++, {
       afterJournalEntryIndex: this.#length - 1,

@@ -32,7 +32,9 @@ export class JournalSelection {
   next: number;
   bytes: number;
 
-  /** @param begun a selection for the same query, which this one continues without changing it */
+  /**
+   * @param begun a partial selection for the same query to continue from; it is copied, not changed
+   */
   constructor(query: JournalQuery, begun?: JournalSelection) {
     this.#query = query;
     this.entries = begun?.entries.slice() ?? [];
@@ -47,9 +49,11 @@ export class JournalSelection {
   }
 
   /**
-   * Offers a run of entries. The run must not begin after `next`.
-   * @param first the index of the run's first entry
-   * @param detach copies an entry that the filter keeps, so that it does not keep its run in memory
+   * Adds the entries that the query selects from `run`, a sequence of consecutive journal entries.
+   * The sequence must not begin after the index `next`.
+   * @param first the index of the first entry in `run`
+   * @param detach copies an entry that the filter keeps, so that it does not keep all of `run` in
+   *   memory
    */
   add(run: readonly JournalEntry[], first: number, detach?: (entry: JournalEntry) => JournalEntry) {
     const { filter } = this.#query;

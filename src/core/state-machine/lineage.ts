@@ -25,7 +25,10 @@ import type { PartitionState } from "./partition-state.ts";
 import type { CallWithOffset, IngestBatch } from "./producers.ts";
 import type { Turn } from "./turn.ts";
 
-/** Turns lineages on. While the cluster has event destinations, this is the last of the rules. */
+/**
+ * The partition rule that turns on lineages: names of invocations that survive a restore. It is the
+ * last in the list of rules while the cluster has event destinations.
+ */
 export interface LineageRule {
   readonly kind: "lineage";
 }
@@ -61,8 +64,8 @@ export function lineageOf(id: InvocationId, metadata: InvocationMetadata): strin
   // must not use that lineage.
   if (lineage === undefined || restartedFrom !== undefined) return acceptanceOf(id, metadata);
   if (lineage !== BY_KEY) return lineage;
-  // The id cannot be reused during its retention, so the id plus the number of the retention period
-  // is unique.
+  // No other invocation can reuse this id within one retention time. So the id is unique together
+  // with the creation time, counted in whole retention periods.
   const { completionMs } = retention;
   return `${id}/${completionMs}#${Math.floor(createdAtMs / completionMs)}`;
 }
@@ -128,14 +131,17 @@ export function lineageOfFiring(
   if (cause === "trigger" || !keepsLineages(turn.state)) return undefined;
   const { completionMs } = retention;
   const isFirst = calledUpToMs !== undefined && dueMs > calledUpToMs;
-  // If the schedule had made an earlier call for this due time, it would still be retained, and
-  // this call would be deduplicated against it.
+  // True if any earlier call for this due time would still be retained. This call would then be
+  // deduplicated against it, so the two cannot send events under the same lineage.
   const wouldJoin = turn.nowMs < dueMs + completionMs && !hasPurgedSince(turn, dueMs);
   if (!isFirst && !wouldJoin) return undefined;
   return hashOf(`${id}/${completionMs}/${dueMs}/${definition.name}`);
 }
 
-/** Records that an operator has freed an id before the end of its retention. */
+/**
+ * Records that an operator has purged an invocation before the end of its retention, so that a
+ * later call can reuse its id.
+ */
 export function noteEarlyPurge(turn: Turn, metadata: InvocationMetadata): void {
   if (needsRetention(metadata)) turn.state.invocations.notePurge(metadata.createdAtMs);
 }
@@ -150,7 +156,7 @@ function hasPurgedSince({ state }: Turn, createdAtMs: number): boolean {
  */
 function needsRetention({ lineage, invokedBy, restartedFrom }: InvocationMetadata): boolean {
   if (lineage === undefined || restartedFrom !== undefined) return false;
-  // This also covers the calls of schedules, whose stored caller is `ingress`.
+  // The check for `ingress` also covers scheduled calls, which store `ingress` as their caller.
   return lineage === BY_KEY || invokedBy.kind === "ingress";
 }
 

@@ -33,7 +33,7 @@ export function appendFeedChange(turn: Turn, service: string, change: FeedChange
   changes.putHead(hasNewSegment ? trimChanges(turn, { ...head, segments }) : { ...head, segments });
 }
 
-/** Builds the row for a change that follows the position `end`. */
+/** Builds the change feed's next row. `end` is the position of the feed's current last row. */
 export function nextChangeRow(
   end: ChangePosition,
   change: FeedChange,
@@ -43,7 +43,10 @@ export function nextChangeRow(
   return { number: end.number + 1, mark, previousMark: end.mark, timeMs: nowMs, change };
 }
 
-/** Counts a row in the newest segment, or in a new one if that is full. */
+/**
+ * Adds a new change feed row to the totals of the feed's newest segment, or of a new segment if
+ * that is full. Returns the updated segments.
+ */
 export function countChangeInSegments(
   before: readonly ChangeSegment[],
   { number, mark, timeMs, change }: ChangeRow,

@@ -85,8 +85,8 @@ export function takesNotifications(
 }
 
 /**
- * Returns the journal position, pin and times of an invocation that has started, even if it waits
- * in a queue again.
+ * Returns the journal position, pinned deployment and timestamps of an invocation that has started,
+ * even if it is back in a queue.
  */
 export function startedFieldsOf(
   status: StartedStatus | ResumedInboxedStatus,

@@ -79,7 +79,9 @@ export type OutboxMessage =
   | {
       readonly kind: "continue-kill";
       readonly targetId: InvocationId;
-      /** The incarnation that is being killed. */
+      /**
+       * The log index at which the invocation to kill was accepted. It tells apart reuses of an id.
+       */
       readonly incarnation: number;
       /** The journal entries before this index have been processed. */
       readonly from: number;

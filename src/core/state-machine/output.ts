@@ -30,9 +30,10 @@ export function completeWithOutput(
 }
 
 /**
- * Returns whether an invocation failed because it was cancelled. That takes both the failure code
- * and the cancel signal: handlers also use the code otherwise, and a cancelled handler may fail for
- * another reason. Returns undefined for a success, or without `notesCancel`.
+ * Returns whether an invocation failed because it was cancelled. Both the cancellation's error code
+ * and the cancel signal are required: handlers also use that code for other errors, and a cancelled
+ * handler may fail for another reason. Returns undefined for a success, or unless `notesCancel` is
+ * set.
  */
 export function endedByCancel(
   turn: Turn,

@@ -8,7 +8,10 @@ import type {
 /** A partition's reply to a request. Refusals are replies too; only routing failures are thrown. */
 export type PartitionReply =
   | {
-      /** Replies to `call`, `attach-invocation` and `get-invocation-output`. */
+      /**
+       * An invocation's result: the reply to `call`, `attach-invocation` and
+       * `get-invocation-output`.
+       */
       readonly kind: "result";
       readonly invocationId: InvocationId;
       /** The target that ran. Undefined if nothing ran. */
@@ -23,14 +26,14 @@ export type PartitionReply =
       readonly isRefused?: boolean | undefined;
     }
   | {
-      /** Replies to `send`. */
+      /** The reply to `send`: the one-way call is accepted. */
       readonly kind: "submitted";
       readonly invocationId: InvocationId;
       readonly executionTimeMs: number | undefined;
       readonly status: "accepted" | "previously-accepted";
     }
   | {
-      /** Replies to `ingest`. */
+      /** The reply to `ingest`, a batch of calls from a source such as Kafka. */
       readonly kind: "ingested";
       /** The number of calls in the batch that were new. */
       readonly takenCount: number;
@@ -59,9 +62,12 @@ export type PartitionReply =
    * the batch was made.
    */
   | { readonly kind: "fenced" }
-  /** Replies to `attach-invocation`, `get-invocation-output` and operations on an invocation. */
+  /**
+   * The invocation does not exist. This is a reply to `attach-invocation`, `get-invocation-output`
+   * or an operation on an invocation.
+   */
   | { readonly kind: "not-found" }
-  /** Replies to `get-invocation-output`. */
+  /** The reply to `get-invocation-output` if the invocation has no result yet. */
   | { readonly kind: "not-completed" }
   /** The operation was carried out (HTTP 200). */
   | { readonly kind: "done" }

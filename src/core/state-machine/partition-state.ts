@@ -20,14 +20,17 @@ import type { PartitionReply } from "./partition-reply.ts";
 import type { ProducerTable } from "./producers.ts";
 import type { StreamTables } from "./streams/stream-rows.ts";
 
-/** Completion id (positive), negated signal index, or signal name. */
+/**
+ * Identifies a notification by a completion id (positive), a negated signal index, or a signal
+ * name.
+ */
 export type NotificationKey = number | string;
 /** Whether a notification counts as success or failure when futures are resolved. */
 export type NotificationOutcome = "success" | "failure";
 
 /**
- * The parts of a journal that applying a log record needs: its notifications, and rarely a single
- * entry.
+ * A view of a journal that avoids loading all of it: the outcomes of its notifications, and access
+ * to single entries, which is rarely needed.
  */
 export interface JournalIndex {
   /** The outcome of the first notification with each key. */
@@ -78,7 +81,7 @@ export interface PromiseStatus {
 export interface PromiseListener {
   readonly invocationId: InvocationId;
   readonly completionId: number;
-  /** The incarnation of the waiting invocation. */
+  /** The log index at which the waiting invocation was accepted. It tells apart reuses of an id. */
   readonly incarnation: number;
 }
 
@@ -188,8 +191,8 @@ export interface ObjectTables {
   clearState(instance: string): void;
   hasState(instance: string): boolean;
   /**
-   * Returns false only if the object has neither state nor promises. Unlike `hasState`, it reads
-   * only one row.
+   * A cheap check that reads only one row, unlike `hasState`. False guarantees that the object has
+   * neither state nor promises.
    */
   hasRows(instance: string): boolean;
   /**
@@ -239,7 +242,10 @@ export interface OutboxTable {
   truncate(upTo: number): void;
 }
 
-/** The position up to which this partition has applied the outbox of each other partition. */
+/**
+ * Stores, for each other partition, the sequence number of its last outbox message that this
+ * partition has applied.
+ */
 export interface DeliveredSequenceTable {
   /**
    * Returns the sequence number of the last message that was applied from the partition `producer`,
@@ -259,8 +265,8 @@ export interface ReplyTable {
 
 /**
  * Counts the used slots of concurrency limits, and stores first-in, first-out queues of waiting
- * invocations. Invocations wait here if their queue is paused, or for a limit while the cluster's
- * data format does not allow `flow-control`.
+ * invocations. These hold the invocations of paused queues, and also those that wait for a limit
+ * until the cluster enables the format feature `flow-control`.
  */
 export interface FlowTables {
   /**
@@ -270,8 +276,8 @@ export interface FlowTables {
   slotsInUse(path: string): number;
   setSlotsInUse(path: string, count: number): void;
   /**
-   * Lists the sub-counters of the counter `name`, in no particular order. Each counts the
-   * placeholders (slots reserved for deferred calls) of one call cost.
+   * Lists the names of the sub-counters of the counter `name`, in no particular order. Each counts
+   * the placeholder tickets of calls that wait for a budget with the same cost.
    */
   costedPlaceholders(name: string): readonly string[];
   /**
@@ -329,7 +335,7 @@ export interface PartitionState {
   isLocal(id: InvocationId): boolean;
   /** The next number of a partition-wide counter, from 1. It orders inboxes and limit queues. */
   nextSequence(): number;
-  /** Returns the partition's rules, which flow control, events and lineages share. */
+  /** Returns the partition's rules: one list of settings for flow control, events and lineages. */
   rules(): readonly PartitionRule[];
   setRules(rules: readonly PartitionRule[]): void;
   /**

@@ -29,7 +29,10 @@ export interface CallWithOffset {
   readonly request: InvocationRequest;
 }
 
-/** The next calls of one stream for one partition. An empty batch queries the highest offset. */
+/**
+ * The next calls from one source stream, such as a Kafka partition, to one Stet partition. An empty
+ * batch only queries the highest accepted offset.
+ */
 export interface IngestBatch extends Producer {
   readonly stream: string;
   /** Increases with each seek of this stream alone. */
@@ -86,23 +89,23 @@ export interface LowWatermark extends SourceStreamOffset {
 /** The highest offset of a stream that the partition has accepted. */
 export interface HighWatermark extends SourceStreamOffset {
   /**
-   * Key ranges whose accepted offset is below this watermark. Empty except after a restore that
-   * merged partitions. The first range that contains a key applies.
+   * The key ranges that have accepted less of the source stream than this watermark says. Empty
+   * except after a restore that merged partitions. If ranges overlap, the first applies.
    */
   readonly behind: readonly LaggingKeyRange[];
 }
 
 /**
- * After a restore that merged partitions: the keys of a former partition that had accepted less of
- * the source stream than the merged partition's highest offset.
+ * A key range that lags behind its partition's high watermark. It arises when a restore merges
+ * partitions that had accepted a source stream up to different offsets.
  */
 export interface LaggingKeyRange {
   /** The range of partition keys. Both ends are inclusive. */
   readonly start: bigint;
   readonly end: bigint;
   /**
-   * The first source offset whose calls are not duplicates for these keys. It is 0 if their former
-   * partition had accepted no call.
+   * The first source offset that this key range has not accepted; its calls below that are
+   * duplicates. It is 0 if the range had accepted no call before partitions were merged.
    */
   readonly nextOffset: number;
 }
@@ -140,9 +143,9 @@ export function sourceStreamProgressOf(
 ): StreamProgress | undefined {
   const row = rows.get(batch.subscriptionId);
   const isKnown = row?.epoch === batch.epoch;
-  // Reject the batch if its subscription has a newer epoch, or was deleted. A subscription without
-  // a row was deleted unless it is newer than the last `ProducerList`, which gave every
-  // subscription a row.
+  // Reject the batch if its subscription has a newer epoch, or was deleted. Applying the last
+  // `ProducerList` stored a row for every existing subscription, so a subscription without a row
+  // was deleted, unless its epoch is newer than that list.
   if (!isKnown && batch.epoch <= ((row ?? rows.get(PRODUCER_LIST_ROW))?.epoch ?? 0))
     return undefined;
   const present = isKnown ? row : { epoch: batch.epoch, streams: [], floors: [] };
@@ -216,7 +219,10 @@ export function withWatermark<Mark extends SourceStreamOffset>(
   return mark ? [...marks.filter(({ stream }) => stream !== mark.stream), mark] : marks;
 }
 
-/** Returns the offset below which a partition has all its calls of a stream, if it has one. */
+/**
+ * Returns the offset at which to resume reading a source stream: the partition has all its calls
+ * below it. Returns undefined if the watermarks give no such offset.
+ */
 export function resumeOffsetOf(
   mark: HighWatermark | undefined,
   lowWatermark: number | undefined,

@@ -93,8 +93,8 @@ function keptOf({ state }: Turn, failure: Failure): Failure | undefined {
   const { code, message, metadata, stacktrace } = failure;
   const isShort = message.length <= FAILURE_LENGTH_MAX;
   if (isShort && metadata === undefined && stacktrace === undefined) return failure;
-  // A grouped call that a limit has refused never ran. Store a short version of the refusal, so
-  // that a retry does not get the reply that the call has run.
+  // If the failure is a limit's refusal, remember a short version of it instead of dropping it.
+  // Otherwise a retry of a refused grouped call would be told that the call has run.
   const isRefusal =
     code === 429 && metadata?.[0]?.[0] === RETRY_AFTER_METADATA_KEY && hasWaitsFeature(state);
   return isRefusal ? failureOf(code, "Too many calls wait for a limit: try again") : undefined;

@@ -26,7 +26,9 @@ import type { Turn } from "./turn.ts";
 
 /** The most due times of one schedule that can wait for the end of a call. */
 const WAITING_MAX = 1_000;
-/** The number of recent results to keep. `PROBLEMS_MAX` older unsuccessful results are kept too. */
+/**
+ * The number of recent results that a schedule keeps, plus `PROBLEMS_MAX` older unsuccessful ones.
+ */
 const RESULTS_MAX = 10;
 const PROBLEMS_MAX = 10;
 const REASON_LENGTH_MAX = 500;
@@ -58,9 +60,9 @@ export function putSchedule(
 }
 
 /**
- * Returns the schedule's target handler without the flow-control data that was computed for one due
- * time. That data may be stale when a later log record starts the call, since the handler's
- * metadata may change.
+ * Returns the schedule's target handler in the form to store: without the flow-control options that
+ * were computed for one due time. Those may be stale by the time a later log record starts the
+ * call, since the handler's metadata may change.
  */
 function lasting({ callee }: ScheduleStatus): ResolvedScheduleCallee | undefined {
   if (callee?.readForMs === undefined) return callee;
@@ -317,8 +319,8 @@ export function stopScheduleAtCallsMax(status: ScheduleStatus): ScheduleStatus {
 export interface ScheduleWakeUp {
   readonly scheduleId: InvocationId;
   /**
-   * The schedule's incarnation and wake time when the plan was made. The plan is ignored if either
-   * has changed.
+   * The schedule's incarnation and wake time when the leader prepared this wake-up. The wake-up is
+   * ignored if either has changed since.
    */
   readonly incarnation: number;
   readonly wakeMs: number;
@@ -328,9 +330,12 @@ export interface ScheduleWakeUp {
   readonly missed: MissedDueTimeRange | undefined;
   readonly next: ScheduleStatus["next"];
   readonly backfill: ScheduleStatus["backfill"];
-  /** Calls that the schedule itself cancels do not count as failures; see `ScheduleOperation`. */
+  /**
+   * If true, calls that the schedule itself cancels do not count as failures; see
+   * `ScheduleOperation`.
+   */
   readonly isStrict?: boolean | undefined;
-  /** The revision of the definition that `callee` was read from. */
+  /** The revision of the schedule's definition from which the leader resolved `callee`. */
   readonly revision?: number | undefined;
   /** True if this wake-up only starts the call for the first queued due time. */
   readonly startsWaiting?: boolean | undefined;

@@ -33,7 +33,7 @@ export function addSink(
   added: DirectSink,
 ): readonly ResponseSink[] {
   if (sinks.length >= SINKS_MAX) return [storeSinkPage(turn, sinks), added];
-  // Drop the requests of earlier leaders, since their callers no longer wait.
+  // Drop the client requests that an earlier leader received, since those clients no longer wait.
   const waiting = sinks.filter((sink) => sink.kind !== "request" || sink.epoch === turn.epoch);
   return [...waiting, added];
 }

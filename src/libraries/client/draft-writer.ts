@@ -10,15 +10,15 @@ const QUEUED_BYTES_MAX = 16 * 1024 * 1024;
 /** The request timeout. It exceeds the 30 s that a node waits for a leader before it refuses. */
 const REQUEST_MS_MAX = 35_000;
 /**
- * The retries outlast a restart of about 20 s, so that a step need not repeat, say, a call to an
- * LLM.
+ * The retry policy for appends. It outlasts a server restart of about 20 s, so that the step need
+ * not repeat its work, such as a call to an LLM.
  */
 const RETRIES = { count: 14, firstMs: 50, maxMs: 2_000 };
 const REASON_CHARACTERS_MAX = 300;
 /**
- * The HTTP statuses after which `begin` must not be retried: the writer has ended, or its stream is
- * gone or full. A 401 is not among them, since it means that the configured address is another
- * cluster's.
+ * The HTTP statuses that make `begin` fail terminally: the writer has ended, or its stream is gone
+ * or full. A 401 is not terminal: it means that the configured address leads to another cluster,
+ * which an operator can fix.
  */
 const FINAL_FOR_BEGIN = [403, 404, 409, 413];
 /** Terminal statuses for an append: a message is invalid or too large. */

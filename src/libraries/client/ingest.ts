@@ -73,7 +73,10 @@ const PATH = "/stet.ingress.v1.Ingress/Ingest";
 const RECORDS_MAX = 1_024;
 const BYTES_MAX = 16 * 1024 * 1024;
 const BACKOFF = { firstMs: 50, maxMs: 5_000 };
-/** The client detects a silently dead server after the sum of both times, and then fails over. */
+/**
+ * gRPC keepalive settings. The client detects a dead server after the ping interval plus the
+ * timeout, and then fails over.
+ */
 const KEEPALIVE = { "grpc.keepalive_time_ms": 20_000, "grpc.keepalive_timeout_ms": 10_000 };
 /** The statuses for which a retry would fail in the same way. */
 const FINAL: readonly number[] = [
@@ -274,8 +277,8 @@ class Sender {
   }
 
   /**
-   * Drops the records up to `committedOffset`, and the locally refused records that directly
-   * follow.
+   * Removes the records up to `committedOffset` from the unconfirmed list, together with any
+   * directly following records that the client itself has refused.
    */
   #settle(committedOffset = -1): void {
     const isOpen = ({ offset, message }: Sent): boolean =>

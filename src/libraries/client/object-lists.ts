@@ -52,7 +52,7 @@ interface Serde<T> {
   deserialize(bytes: Uint8Array): T;
 }
 
-/** The context of a handler, or the address of the ingress. */
+/** The route by which objects are listed: a handler's context, or the address of the ingress. */
 export type ListSource =
   | {
       genericCall<Input, Output>(call: {

@@ -23,7 +23,7 @@ export const JSON_SERDE = {
   deserialize: <T>(bytes: Uint8Array): T => JSON.parse(new TextDecoder().decode(bytes)) as T,
 };
 
-/** No stream has this offset, so a read from it changes nothing and never waits. */
+/** An offset that no stream has. A read from it returns at once, and changes nothing. */
 const NO_OFFSET = "9000000000000000_0000000000000000";
 
 /** The name of the streamed step that each context is running. */
@@ -100,13 +100,14 @@ async function runStep<Message, T>(
   const { context, call, name } = step;
   const { begin } = await call<{ begin: string }>("open", { reset, keep }).catch(
     async (error: Error) => {
-      // A cancelled `open` call still opens the stream's writer, so abandon that writer. Do not do
-      // so after a refusal, when any open writer is not this step's.
+      // If `open` was cancelled, the stream has still opened this step's writer, so abandon it. If
+      // `open` was refused, do nothing: an open writer would belong to another step.
       if (isCancelled(error)) await call("abandon");
       throw error;
     },
   );
-  // The SDK does not abort a cancelled step, and the handler may keep running for a long time.
+  // Use our own abort signal, since the SDK does not abort a cancelled step, and the handler may
+  // keep running for a long time.
   const ending = new AbortController();
   const signal = AbortSignal.any([ending.signal, context.request().attemptCompletedSignal]);
   let written: Written<T>;
@@ -131,8 +132,8 @@ async function runStep<Message, T>(
 
 /**
  * Waits until the stream has opened this step's writer, by sending a dummy read that the stream
- * answers only afterwards. An invocation that is restarted from a journal prefix reopens its
- * writer, but runs the step without waiting for that.
+ * answers only afterwards. This is needed when an invocation is restarted from a journal prefix:
+ * its step may run before the writer has been reopened.
  */
 async function untilWriterIsKnown(call: Call): Promise<void> {
   await call("read", { offset: NO_OFFSET }).catch((error: Error) => {

@@ -37,8 +37,8 @@ const RECONCILE_MS = 1_000;
 /** The user is warned about a node that has not been reached for this long. */
 const WARN_AFTER_MS = 10_000;
 /**
- * The delay before warning about an unreached node that may yet be found: it has advertised no
- * address so far, or attempts through a load balancer are not yet backing off.
+ * A longer delay before warning about an unreached node, used while the node may still be found: it
+ * has not advertised an address yet, or the quick retries through a load balancer still run.
  */
 const WARN_AFTER_MS_LONG = 60_000;
 /**
@@ -47,9 +47,9 @@ const WARN_AFTER_MS_LONG = 60_000;
  */
 const SEARCH_AFTER_MS = 2_000;
 /**
- * Extra connections to try without backoff, per node of the cluster, to reach a missing node
- * through a load balancer. A random balancer misses the node in all of them less than once in 3,000
- * cases.
+ * The number of connections, per node of the cluster, that are tried without backoff to reach a
+ * missing node through a load balancer. The chance that a random balancer misses the node every
+ * time is about 1 in 3,000 at most.
  */
 const QUICK_SEARCHES_PER_NODE = 8;
 const SEARCH_BACKOFF = { firstMs: 500, maxMs: 60_000 };
@@ -194,7 +194,8 @@ export class ClusterLinks {
   }
 
   /**
-   * Returns the keys of the nodes that links reach. Links that only add capacity do not count.
+   * Returns the keys of the nodes to which this process has a working link. Overflow links, which
+   * only add capacity, do not count.
    *
    * @param isIgnored selects further links that do not count
    */
@@ -232,7 +233,8 @@ export class ClusterLinks {
   }
 
   /**
-   * Connects to a node's advertised address. If that fails, searches through the working addresses.
+   * Connects to a node's advertised address. If that fails, opens another connection to an address
+   * that works, in case a load balancer there routes it to the node.
    */
   #reach({ nodeId, ingress, cluster }: Member, maySearch: boolean): void {
     const advertised = this.#of("advertised").find((held) => held.ingress === ingress);

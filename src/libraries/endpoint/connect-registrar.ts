@@ -42,8 +42,8 @@ type Handlers = Pick<LocalHandlerMonitor, "areAvailable" | "served" | "onChange"
 /** The delay before a registration is retried. */
 const RETRY_MS = 2_000;
 /**
- * The most registration attempts while the node's discovery reaches other processes with the same
- * deployment name instead of this process.
+ * The most registration attempts. An attempt is repeated if the node's discovery request reached
+ * another process with the same deployment name but different handlers.
  */
 const OTHERS_MAX = 20;
 const OTHERS_DIFFER: AdminFailure = {
@@ -61,8 +61,8 @@ export class ConnectRegistrar {
   readonly #target: ReleaseRoleOptions;
   readonly #handlers: Handlers;
   /**
-   * The set of handlers, as JSON, that needs no further registration. Undefined if a gradual
-   * release has delayed their registration.
+   * The last set of local handlers, as JSON, whose registration got a final answer. Undefined if a
+   * gradual release has postponed the registration.
    */
   #settled: string | undefined;
   #isBusy = false;
@@ -76,9 +76,9 @@ export class ConnectRegistrar {
   }
 
   /**
-   * Resolves with a reason if this deployment name cannot be used for a canary. A canary checks
-   * before it connects, since under the old version's name it would immediately get that version's
-   * calls.
+   * Resolves with a reason if this deployment name cannot be used for a canary. Call it before
+   * dialling in: a canary that connects under the old version's name would immediately get that
+   * version's calls.
    */
   async checkName(): Promise<string | undefined> {
     const role = await this.#retry(() => findReleaseRole(this.#target, this.#handlers.served));
@@ -175,9 +175,9 @@ export class ConnectRegistrar {
   }
 
   /**
-   * Completes a first registration that starts no gradual release: registers again if the local
-   * handlers differ from the registered ones, or refuses if the name already had handlers that are
-   * missing here.
+   * Finishes the first registration if it starts no gradual release. Fails if the deployment name
+   * already existed with handlers that this process lacks. Otherwise registers again if the local
+   * handlers differ from the registered ones.
    */
   async #completeFirst(result: SuccessfulRegistration): Promise<AdminFailure | undefined> {
     const { name, print, warn } = this.#options;
@@ -240,8 +240,8 @@ export class ConnectRegistrar {
       if (served === this.#settled) break;
       const result = await this.#registerOwn();
       if (signal.aborted) break;
-      // During a gradual release, the local handlers first differed from the registered ones, and
-      // match them again. That needs no report.
+      // Report nothing if the local handlers changed during a gradual release, and have now changed
+      // back to the registered ones.
       const isBack =
         this.#settled === undefined && isCanaryOrOldSide(result) && !this.#differs(result.services);
       if (!isBack) this.#reportChange(result);
@@ -276,8 +276,8 @@ export class ConnectRegistrar {
   }
 
   /**
-   * Registers the local handlers. The node's discovery goes to the processes of this name in
-   * rotation, so this retries if another process with different handlers has responded.
+   * Registers the local handlers. The node sends discovery requests round-robin to all processes
+   * with this deployment name, so this retries if a process with other handlers has responded.
    */
   async #registerOwn(): Promise<RegistrationResult | FrozenReleaseRole> {
     const role = await findReleaseRole(this.#target, this.#handlers.served);

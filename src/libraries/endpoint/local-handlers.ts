@@ -107,8 +107,8 @@ export class LocalHandlerMonitor {
       this.#set(true, parsed?.ok === true ? listHandlers(parsed.manifest) : undefined);
     } catch (error) {
       const { code, message, retrySafe } = error as Problem;
-      // Handlers that were available stay so after a timeout. A protocol error makes them
-      // unavailable, since it means that a different server has the port.
+      // A timeout does not mark available handlers as unavailable. A protocol error does, since it
+      // means that a different server now listens on the port.
       const isOther = code === "CONNECT_FAILED" || code === "PROTOCOL_ERROR";
       const isAway = retrySafe === true || isOther || !this.#areAvailable;
       if (isAway) this.#set(false, this.#served, message);

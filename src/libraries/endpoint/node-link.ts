@@ -133,7 +133,8 @@ export class NodeLink {
     while (!this.#isClosed) {
       const { hasAnswered, problem } = await this.#follow();
       if (this.#isClosed) return;
-      // Proxies sometimes end healthy streams, so a node that has responded does not count as lost.
+      // If the node had responded on the stream that just ended, reconnect without reporting it as
+      // lost, since proxies sometimes end healthy streams.
       if (hasAnswered) retries = 0;
       else this.#lose(problem);
       await sleep(systemScheduler, backoffMs(RECONNECT_BACKOFF, retries++));

@@ -30,7 +30,7 @@ const STREAMS_MAX = 180;
  */
 const OPENING_MS_MAX = 300;
 const BACKOFF = { firstMs: 50, maxMs: 5_000 };
-/** The heartbeat interval. Proxies close idle streams, at the earliest usually after 30 seconds. */
+/** The heartbeat interval. It is below 30 seconds, the shortest idle timeout common in proxies. */
 const BEAT_MS = 20_000;
 const PATH = "/stet.deployment.v1.DialIn/Serve";
 
@@ -227,8 +227,8 @@ export class DialInStreamPool {
     if (counts === undefined) return;
     if (isBusy) counts.busyCount -= 1;
     else counts.idleCount -= 1;
-    // If a node's last stream ends while idle, the node has stopped or the load balancer routes
-    // elsewhere.
+    // Forget a node if its last stream has ended while idle: the node has stopped, or the load
+    // balancer now routes elsewhere.
     if (isBusy || counts.idleCount + counts.busyCount > 0) return;
     this.#countsByNode.delete(nodeId);
     this.#onChange();

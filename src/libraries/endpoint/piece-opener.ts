@@ -36,8 +36,8 @@ const BACKOFF = { firstMs: 2, maxMs: 500 };
 const IDLE_MS = 10_000;
 
 /**
- * Opens the requests that carry pieces of responses, each at the node that has the response's
- * stream. It uses a separate connection, since the streams may have used up the capacity of theirs.
+ * Opens the extra gRPC requests that carry the pieces of a long response to the node that awaits
+ * it. It uses a separate connection, since the dial-in connection may be at its stream limit.
  */
 export class ResponsePieceOpener {
   readonly #route: NodeRoute;

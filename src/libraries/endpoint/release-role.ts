@@ -19,8 +19,8 @@ interface Side {
 }
 
 /**
- * A deployment's role in a gradual release in which the process serves requests, but must not
- * change the registration.
+ * The roles in a gradual release in which this process still serves requests, but must not register
+ * its deployment again.
  */
 export type FrozenReleaseRole =
   | ({ readonly kind: "canary" } & Side)
@@ -28,8 +28,8 @@ export type FrozenReleaseRole =
   /** The deployment's release has ended without a promotion. */
   | { readonly kind: "rolled-back" }
   /**
-   * The deployment took part in a gradual release that was promoted, and another deployment now has
-   * its services.
+   * The deployment has been replaced: a gradual release was promoted, and the deployment `by` now
+   * serves its services.
    */
   | { readonly kind: "replaced"; readonly wasPromoted: boolean; readonly by: string };
 
@@ -44,8 +44,8 @@ export type ReleaseRole =
   | { readonly kind: "promoted" | "plain"; readonly services: readonly RegisteredServiceInfo[] };
 
 /**
- * The metadata that marks a deployment as having begun as a canary, since the nodes do not keep old
- * releases.
+ * The metadata that marks a deployment as having begun as a canary. It preserves that fact after
+ * the nodes have dropped the release from their list.
  */
 export const CANARY_METADATA = { started_as: "canary" } as const;
 
@@ -60,8 +60,8 @@ export async function findReleaseRole(
   options: ReleaseRoleOptions,
   served: ServedHandlers | undefined,
 ): Promise<ReleaseRole | AdminFailure> {
-  // Read the releases before the deployments, because that request makes the node fetch the latest
-  // registry.
+  // Read the releases first: that request makes the node fetch the latest registry, so the list of
+  // deployments is then up to date.
   const releases = await readReleases(options);
   if ("kind" in releases) return releases;
   const path = "/deployments";
@@ -76,7 +76,8 @@ export async function findReleaseRole(
     ({ state, services }) => state === "running" && services.some((name) => names.has(name)),
   );
   if (own === undefined) {
-    // A release outlasts its deployment, which an operator may remove while the process runs.
+    // An operator may have removed the deployment while this process runs. Its release is still
+    // listed, and shows whether it was rolled back.
     const state = releases.find(({ address }) => isOwn(address))?.state;
     const hasFailed = state === "rolled-back" || state === "superseded";
     return hasFailed ? { kind: "rolled-back" } : { kind: "unregistered", running };

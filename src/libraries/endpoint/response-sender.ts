@@ -11,8 +11,8 @@ const FRAME_BYTES = 16;
  */
 const WAITING_BYTES_MAX = 256 * 1024;
 /**
- * The longest time that the request for one piece of a response stays open, since the node does not
- * echo the main stream's heartbeats meanwhile.
+ * The longest time that the extra request for one piece of a response stays open. It is short
+ * because the node does not echo the main stream's heartbeats while a piece is open.
  */
 const PIECE_MS_MAX = 5_000;
 

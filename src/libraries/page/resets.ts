@@ -14,9 +14,9 @@ export function isReset(message: unknown): message is Reset {
 }
 
 /**
- * Appends the received messages to the result of an earlier call, and applies the resets among
- * them. Returns a new list, and changes neither argument. A reader that began in the middle of a
- * discarded draft drops all that it has of that draft.
+ * Returns the messages to show: `before` plus the newly received ones, minus those that resets
+ * retract. Changes neither argument. If a reset retracts more messages than the reader has, the
+ * list is emptied.
  */
 export function applyResets<Message>(
   before: readonly Message[],

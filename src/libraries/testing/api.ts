@@ -56,10 +56,9 @@ export interface TestServerOptions extends Omit<EndpointOptions, "services"> {
    */
   readonly fates?: Fates;
   /**
-   * A handler that is silent for this long, in real time, counts as hanging, and the server's time
-   * advances without waiting for it. The default is 2 s if the handler or its caller has a timeout
-   * and the process has no pending timer or connection. Otherwise a handler never counts as
-   * hanging.
+   * The real time after which a silent handler counts as hanging, so that the server's time
+   * advances without waiting for it. If unset, a handler counts as hanging after 2 s, but only if
+   * it or its caller has a timeout and the process has no pending timer or connection.
    */
   readonly hangsAfter?: Span;
   /** Flow-control rules that apply from the start. */
@@ -130,7 +129,8 @@ export interface ScopeOption {
 export type UntypedState = Record<string, unknown>;
 
 /**
- * Selects the type that the state declares, or the call's type argument if the state is untyped.
+ * The type of a state value: the type that `TState` declares, or the method's type argument if the
+ * state is untyped.
  */
 type Typed<TState, TOfState, TOfCall> = string extends keyof TState
   ? unknown extends TState[keyof TState]
@@ -184,8 +184,8 @@ export interface HandlerMessage {
   /** A readable description, such as `the result of the step "charge" of Payments/pay`. */
   readonly text: string;
   /**
-   * True if losing the message loses progress: it is a command for the journal, the result of a
-   * step, or the end of the handler.
+   * True if the message records progress: a journal command, the result of a step, or the end of
+   * the handler.
    */
   readonly isStep: boolean;
   /** The error and its protocol code, if the message reports that the attempt has failed. */

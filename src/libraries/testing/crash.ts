@@ -8,8 +8,8 @@ import { ResponseGate } from "./response-gate.ts";
 export interface CrashPoint {
   readonly text: string;
   /**
-   * Which of the messages with this description to lose, counted from 1. A position among all
-   * messages would vary, since handlers run concurrently.
+   * The occurrence of the message `text` to lose, counted from 1. An index among all messages would
+   * vary from run to run, since handlers run concurrently.
    */
   readonly count: number;
   /**
@@ -21,9 +21,8 @@ export interface CrashPoint {
 }
 
 /**
- * A margin for the timeout after which held responses are released. The timeout is twice
- * `CrashPoint.afterMs` plus this, counted in timer ticks so that a stalled process does not use it
- * up.
+ * The test's responses are held back for at most twice `CrashPoint.afterMs` plus this margin. The
+ * time is counted in timer ticks, so that a stalled process does not use it up.
  */
 const SPARE_MS = 1_000;
 const TICK_MS = 20;
@@ -44,8 +43,9 @@ export class CrashInjector {
   #timer: NodeJS.Timeout | undefined;
 
   /**
-   * @param inVain the sequence numbers of the test's requests whose responses must not be held.
-   *   Holding them timed out in an earlier run, since the handler waits for the test
+   * @param inVain the sequence numbers of the test's requests whose responses must not be held
+   *   back:
+   *   holding them timed out in an earlier run, because the handler was waiting for the test
    */
   constructor(point: CrashPoint, inVain: Set<number>) {
     this.#point = point;

@@ -22,7 +22,7 @@ const JOURNAL_MISMATCH = 570;
 /** The timeout of a scenario. Without a fault, a scenario takes a fraction of this. */
 const SCENARIO_MS_MAX = 20_000;
 const RUNS = 20;
-/** Among this many step messages, on average one is lost and one is late. */
+/** Of this many messages that record progress, on average one is lost and one is delayed. */
 const FAULT_ONE_IN = 6;
 
 /**

@@ -25,7 +25,7 @@ export function replaceDate(): void {
   if (users !== 1) return;
   if (globalThis.Date !== TestDate) outerDate = globalThis.Date;
   globalThis.Date = TestDate;
-  // Libraries recognise a date by `value.constructor === Date`.
+  // Keep `value.constructor === Date` true, since libraries recognise dates that way.
   RealDate.prototype.constructor = TestDate;
 }
 
@@ -44,7 +44,8 @@ export function realNowMs(): number {
 }
 
 /**
- * Returns how far a clock is ahead of the time that handlers see, if the test has mocked `Date`.
+ * Returns how far a test server's clock is ahead of the mocked `Date` that handlers see. Returns 0
+ * if the test has not mocked `Date`.
  */
 export function offsetFromMockedDateMs(clock: Clock): number {
   return globalThis.Date === TestDate

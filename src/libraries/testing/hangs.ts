@@ -10,9 +10,9 @@ import { hasPendingWork } from "./stay-awake.ts";
 /** The real time after which a silent handler counts as slow, and may be hanging. */
 export const SLOW_HANDLER_MS = 2_000;
 /**
- * The milliseconds and polls for which all handlers must be silent before the waiting ones are
- * asked to suspend. Asking earlier could hit a handler that is entering a step, which would then
- * miss that step's timeout.
+ * Once all handlers have been silent for this many milliseconds and polls, the waiting handlers are
+ * asked to suspend. An earlier request could reach a handler that is just entering a step, and make
+ * it miss that step's timeout.
  */
 const ASK_AFTER = { ms: 3, looks: 5 };
 /** The most callers up the chain that are searched for a timeout. */
@@ -28,7 +28,10 @@ interface Silence {
   silentMs: number;
   looks: number;
   hasTimeout?: boolean;
-  /** The handler has a timeout, and the process had no pending work that could end its step. */
+  /**
+   * True if the silent handler has a timeout, and the process had no pending work that could finish
+   * the handler's step.
+   */
   isStuck?: boolean;
 }
 
@@ -41,8 +44,8 @@ export class HangDetector {
   /** The test's `hangsAfter` option. */
   readonly afterMs: number | undefined;
   /**
-   * Listeners that are called when a handler keeps reading the clock without sending a message. It
-   * may do so in a loop that never yields.
+   * Listeners that are called when a handler keeps reading the clock without sending a message, as
+   * in a busy-wait loop that never yields.
    */
   readonly onWatched = new Set<() => void>();
   readonly #note: (text: string) => void;
@@ -95,8 +98,8 @@ export class HangDetector {
   #hangs(attempt: TrackedInvocation, silence: Silence): boolean | undefined {
     const { silentMs, hasTimeout, isStuck } = silence;
     if (silentMs <= (this.afterMs ?? SLOW_HANDLER_MS)) return false;
-    // An attempt in the phase `ready` counts as hanging: it waits for a slot or for an abandoned
-    // handler to end, which takes advancing the clock.
+    // A silent attempt in the phase `ready` counts as hanging. It waits for a slot or for an
+    // abandoned handler to end, and that happens only if the clock advances.
     if (this.afterMs !== undefined || attempt.status().phase === "ready") return true;
     return hasTimeout === false ? false : isStuck;
   }

@@ -90,8 +90,8 @@ class OwnStream implements RequestStream {
   /** Signals to the handler that its attempt is over, as a closed connection would. */
   readonly #abort = new AbortController();
   /**
-   * Keeps the request alive, since its signal stops following `#abort` once it is
-   * garbage-collected.
+   * Holds a reference to the request: if it were garbage-collected, aborting `#abort` would no
+   * longer fire the request's signal.
    */
   readonly #request: Request;
   #body: ReadableStreamDefaultController<Uint8Array> | undefined;

@@ -54,8 +54,8 @@ export class RestateContainer implements ContainerSetup {
 }
 
 /**
- * Renames `RESTATE_…` settings to `STET_…`, since the test server's `STET_…` defaults would
- * override them.
+ * Renames `RESTATE_…` settings to `STET_…`. Otherwise the test server's `STET_…` defaults would
+ * take precedence over the suite's settings.
  */
 function withOwnPrefix(settings: TestSettings): TestSettings {
   return Object.fromEntries(

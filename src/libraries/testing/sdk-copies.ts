@@ -58,8 +58,8 @@ export async function loadSdkClientsPackage(
     .flatMap(foldersAbove)
     .map((above) => join(above, "node_modules", SDK_CLIENTS_PACKAGE))
     .find((each) => manifestOf(each) !== undefined);
-  // A missing clients package is no error: `stet test-server` is a script that can import nothing
-  // and needs no clients.
+  // Tolerate a missing clients package, since `stet test-server` cannot import packages and needs
+  // no clients.
   return folder === undefined ? own() : importFrom<typeof Clients>(folder, ".").catch(own);
 }
 
@@ -89,7 +89,8 @@ async function findSdk(service: Service): Promise<Omit<SdkCopy, "services">> {
 function hasMade(sdk: SdkModule, service: Service): boolean {
   const own = handlersOf(sdk.service({ name: "x", handlers: { x: async () => undefined } }));
   const marks = own.flatMap(Object.getOwnPropertySymbols);
-  // A value without any symbol is not a handler. The SDK reports that error itself.
+  // Let values without any symbol pass: they are not handlers, and the SDK reports that error
+  // itself.
   return handlersOf(service).every((handler) => {
     const found = Object.getOwnPropertySymbols(handler);
     return found.length === 0 || found.some((mark) => marks.includes(mark));

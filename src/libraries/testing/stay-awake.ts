@@ -7,8 +7,8 @@ const IDLE_KINDS = ["PipeWrap", "TTYWrap", "MessagePort", "TCPServerWrap"];
 
 let ownTimers = 0;
 /**
- * The ports of all test servers. A connection to one of them is the test's, and is not pending
- * work.
+ * The ports of all test servers. Connections to them come from the test itself, so `hasPendingWork`
+ * ignores them.
  */
 const ownPorts = new Set<readonly number[]>();
 

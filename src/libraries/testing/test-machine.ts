@@ -109,8 +109,8 @@ export class TestMachine {
   }
 
   /**
-   * Stops the node, and interrupts handlers immediately. A node would wait seconds for them, on a
-   * clock that may be stopped.
+   * Stops the node, and interrupts running handlers immediately. A normal shutdown would wait
+   * several seconds for them, on a test clock that may be stopped.
    */
   async close(): Promise<void> {
     await this.#ports?.dismissCallers();

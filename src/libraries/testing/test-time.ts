@@ -9,8 +9,8 @@ interface Pending {
 /** The longest delay that `setTimeout` supports. Longer timers are armed again. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 /**
- * The origin of the monotonic clock, rounded so that it and the wall clock both count whole
- * milliseconds. A jump to a given time then reaches that time on both.
+ * The wall-clock time at which the monotonic clock is zero, rounded to whole milliseconds so that a
+ * jump to a given time reaches it exactly on both clocks.
  */
 const ORIGIN_MS = Math.floor(performance.timeOrigin);
 

@@ -17,7 +17,8 @@ const POLL_MS_MAX = 20;
 /** The longest time that handlers may keep running while the test waits for them to settle. */
 const SETTLE_TIMEOUT_MS = 30_000;
 /**
- * `next-timer` skips at most this many expiry checks in which no object expires, and then stops.
+ * The most expiry checks without an expiring object that `advance("next-timer")` skips before it
+ * returns.
  */
 const IDLE_TURNS_MAX = 1_000;
 const NEVER = Number.POSITIVE_INFINITY;
@@ -98,8 +99,8 @@ export class ServerTimeControl implements TimeControl {
   }
 
   /**
-   * Advances to the next timer. An object's expiry check does not count as a timer if the object
-   * has been written again or is in use.
+   * Advances the clock to the next timer or the next expiry of an object. It continues past expiry
+   * checks in which nothing expires, because the object was written again or is in use.
    */
   async #passToTimer(reason: object): Promise<void> {
     const { doneCount } = this.#expiry();
@@ -166,7 +167,8 @@ export class ServerTimeControl implements TimeControl {
       (first, attempt) => Math.min(first, attempt.status().nextRetryAtMs ?? NEVER),
       NEVER,
     );
-    // The deadline of a retry may be a millisecond later than the time in its status.
+    // Take the later of the retry time in the attempt's status and the invoker's deadline, since
+    // the deadline may be a millisecond later.
     return Math.min(this.#nextStoredMs(), Math.max(retryMs, this.#nextDeadlineMs()));
   }
 

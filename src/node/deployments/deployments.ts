@@ -41,8 +41,8 @@ export class DeploymentClients {
   /** Connects to a webhook receiver, under the same outbound rules as for deployments. */
   readonly connectTo: (origin: string) => Transport;
   /**
-   * Provides the transports to built-in deployments, which deliver events. Undefined until there
-   * are any.
+   * Provides the transports to the built-in deployments that deliver outgoing events. Undefined
+   * until such a deployment exists.
    */
   builtIn: Pick<EventService, "transportTo" | "concurrencyOf"> | undefined;
   /** Answers calls of `stet.objects`. It is set before partitions start. */

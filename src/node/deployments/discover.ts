@@ -14,7 +14,10 @@ import { revealUri } from "#runtime/schema/index";
 
 /** The maximum size of a discovery response. */
 const DISCOVERY_BYTES_MAX = 16 * 1024 * 1024;
-/** The timeout allows for a deployment that starts on demand, and holds the request meanwhile. */
+/**
+ * The discovery timeout. It is long because a deployment that starts on demand answers only after
+ * its cold start.
+ */
 const DISCOVERY_TIMEOUT_MS = 60_000;
 
 /** The options with which requests other than invocations identify this cluster to a deployment. */

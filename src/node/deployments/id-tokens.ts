@@ -9,7 +9,7 @@ import { IdTokenTransport, type Transport } from "#runtime/invoker/index";
 import type { GoogleAuthSettings } from "#runtime/schema/index";
 import type { NodeOptions } from "../options.ts";
 
-/** The most tokens that new transports can share. Beyond that, the whole cache is cleared. */
+/** The most Google ID tokens that are cached. Beyond that, the whole cache is cleared. */
 const TOKENS_MAX = 1_000;
 
 /**

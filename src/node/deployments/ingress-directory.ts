@@ -20,16 +20,20 @@ const RETRY_MS = 1_000;
  */
 const REPEAT_MS = 20_000;
 
-/** The address that one generation of a node has reported. It may change when the node restarts. */
+/**
+ * The ingress address that a node has reported. It holds for one generation of the node, that is,
+ * until the node restarts.
+ */
 interface AdvertisedIngress {
   readonly generation: number;
   readonly ingress: string | undefined;
 }
 
 /**
- * Tracks the running nodes and their ingress addresses, but only while a process follows that list.
+ * Tracks the running nodes and their ingress addresses, but only while a handler process that has
+ * dialled in subscribes to that list.
  *
- * Older versions without this service cannot respond, so their address stays empty.
+ * Nodes of older versions cannot answer the query, so their address stays empty.
  */
 export class IngressDirectory {
   readonly #cluster: ClusterParts;

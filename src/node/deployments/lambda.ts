@@ -36,7 +36,10 @@ export class LambdaTransportFactory {
     };
   }
 
-  /** @param connect creates the transport to the Lambda service */
+  /**
+   * Creates the transport to one Lambda function.
+   * @param connect creates the transport to the Lambda service
+   */
   transportTo(
     { uri: arn, region }: LambdaAddress,
     { assumeRoleArn, compression }: LambdaSettings,

@@ -26,14 +26,14 @@ export async function openAuthentication(parts: NodeParts) {
   const { certificateRoles } = parts.configuration.admin;
   const hasRoles = Object.keys(certificateRoles).length > 0;
   const certificates = hasRoles ? [certificateAuthenticator(certificateRoles, world.clock)] : [];
-  // Tokens come first, since they identify a caller more precisely than the connection's
-  // certificate.
+  // These authenticators are tried in order. OIDC tokens come before certificates, since a token
+  // identifies the caller more precisely than the connection's certificate.
   const others = [...(oidc?.authenticators ?? []), ...certificates];
   const isClosed = parts.isProduction === true && others.length === 0;
   const onChange = (hasTokens: boolean) =>
     reportUnauthenticatedIngress(parts, hasTokens || isClosed || others.length > 0);
   const tokens = await TokenRegistry.open({ documents, clock: world.clock, logger, onChange });
-  // With any authenticator besides tokens, the admin port refuses anonymous clients.
+  // If `authenticators` is not empty, the admin port refuses anonymous clients.
   const services = {
     tokens,
     oidc,

@@ -72,8 +72,9 @@ async function recordRestore(
 }
 
 /**
- * Reads from the metadata how this cluster was restored. That is known once the partition table
- * exists, and never describes an earlier restore, since backups omit these documents.
+ * Reads from the metadata how this cluster was restored, if it was. The answer is reliable once the
+ * partition table exists. It never describes an earlier restore, since backups omit the documents
+ * about restores.
  */
 async function readRestore(metadata: Cluster["metadata"]): Promise<AuditedRestore | undefined> {
   const cluster = await readRestoreOrigin(metadata);

@@ -90,7 +90,7 @@ async function watchCertificates(parts: NodeParts): Promise<() => void> {
 
   const { tls, node } = configuration;
   const folder = new AccessFolder(tls.accessFolder);
-  // Nodes of one machine share a certificate, which the first of them renews.
+  // The nodes of one machine share a certificate, and only the machine's first node renews it.
   const isOwner = tls.certFile === folder.pathOf("certificate") && isPrimaryNodeOfMachine(node);
   const { clock, scheduler } = world;
   const renew = (certificate: string) => callAuthority(cluster, { certificate });

@@ -59,9 +59,9 @@ export async function readEncryptionKeys(
 }
 
 /**
- * Periodically encrypts secrets that are still stored in plaintext: they were written before the
- * cluster had keys and data format 5, or by a node that had not learned of those yet. It reads only
- * documents that have changed.
+ * Periodically encrypts secrets that are still stored in plaintext. Those were written before the
+ * cluster had keys and data format 5, or by a node that did not know of the keys or the format yet.
+ * Only documents that have changed are read.
  *
  * @returns a function that stops it
  */

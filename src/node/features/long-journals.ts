@@ -8,7 +8,7 @@ import type { NodeParts } from "../feature.ts";
 
 /** The most handlers for which a node reports a long journal. */
 const HANDLERS_MAX = 10;
-/** A request to Lambda has the journal in base64. */
+/** The largest journal that fits into a request to Lambda, which encodes it in base64. */
 const LAMBDA_JOURNAL_BYTES_MAX = (LAMBDA_PAYLOAD_BYTES_MAX / 4) * 3;
 
 /** Reports the notice `JOURNAL_LONG` for the partitions that this node leads. */
@@ -26,7 +26,10 @@ export function openLongJournalNotices({
   };
 }
 
-/** Counts a replay towards the notice, in the partition that has started it. */
+/**
+ * Records the size of a journal replay in the invocation's partition, for the notice
+ * `JOURNAL_LONG`.
+ */
 export function noteJournalReplay(host: PartitionHost, replay: StartedReplay): void {
   const { invocationId: id, bytes, isLambda } = replay;
   const { store } = host.view(host.partitionOf(id));
@@ -41,8 +44,8 @@ export function noteJournalReplay(host: PartitionHost, replay: StartedReplay): v
 }
 
 /**
- * Returns one finding for each handler. It names the handler's oldest long journal, so that it does
- * not change while others overtake that one. The text has no key, scope or id, since `/health`
+ * Returns one finding for each handler with long journals. It describes the oldest journal rather
+ * than the longest, so that it stays stable. The text has no key, scope or id, since `/health`
  * shows it to clients without a token.
  */
 function findingsOf(journals: readonly LongJournal[]): readonly ConditionFinding[] {

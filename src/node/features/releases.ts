@@ -60,7 +60,8 @@ export function openReleases(parts: ReleaseAnnouncerParts & { registrySync: Node
 }
 
 /**
- * Returns the running releases that came with a restore, and that no operator has confirmed since.
+ * Returns the running gradual releases that this cluster inherited through a restore, and that no
+ * operator has confirmed since.
  */
 export async function findRestoredReleases(
   { cluster, registry }: NodeParts,
@@ -69,8 +70,8 @@ export async function findRestoredReleases(
   const foreign = releases.filter(
     (each) => isReleaseRunning(each) && each.chosenIn !== registry.fingerprint,
   );
-  // A release that an older version started does not record its cluster, and so always looks
-  // foreign. Also check that this cluster was restored.
+  // Also check that this cluster was restored: a release started by an older Stet version does not
+  // record its cluster, and so always seems to come from another.
   return foreign.length > 0 && (await readRestoreOrigin(cluster.metadata)) !== undefined
     ? foreign
     : [];

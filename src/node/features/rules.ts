@@ -52,7 +52,8 @@ async function awaitLimits(
   { host, world, cluster }: NodeParts,
   timeoutMs: number,
 ): Promise<readonly number[]> {
-  // Leaders that run the previous version cannot answer this query.
+  // Do not wait before the format `flow-control` is enabled: leaders of an older version cannot
+  // answer the query.
   if (!formatAllows(cluster.format, "flow-control")) return [];
   const giveUpAtMs = world.clock.monotonicMs() + timeoutMs;
   const leftMs = (): number => giveUpAtMs - world.clock.monotonicMs();
@@ -63,7 +64,8 @@ async function awaitLimits(
         ...query,
         leaderTimeoutMs: Math.max(POLL_MS, leftMs()),
       });
-      // Compare with the newest limits, since another write may have superseded this one.
+      // Compare with this node's newest limits, since a later write may have replaced those that
+      // the caller waits for.
       return answer !== undefined && decodeJson(answer) === digestOf(host.rules.known ?? []);
     } catch (error) {
       if (error instanceof ServerError) return false;
@@ -80,8 +82,8 @@ async function awaitLimits(
 const digests = new WeakMap<readonly PartitionRule[], string>();
 
 /**
- * Hashes the rules for limits, objects and pauses. It omits time zone offsets, which differ between
- * nodes around New Year.
+ * Hashes the rules for limits, objects and pauses. It omits the budgets' time zone offsets, which
+ * can differ between nodes around the turn of the year.
  */
 function digestOf(all: readonly PartitionRule[]): string {
   const known = digests.get(all);

@@ -12,8 +12,8 @@ import type { NodeRules } from "./rules.ts";
 /** The engine's property that estimates its number of rows. */
 const ROW_COUNT = "rocksdb.estimate-num-keys";
 /**
- * A store with more rows, about 50,000 invocations, counts as large. A smaller index builds in
- * seconds.
+ * A store with more rows than this, about 50,000 invocations, counts as large. The SQL index of a
+ * smaller store builds in seconds, and so can wait for the first query.
  */
 const ROWS_MANY = 200_000;
 /**
@@ -68,7 +68,7 @@ export async function openSql(parts: NodeParts & { rules: NodeRules }): Promise<
     isSecret,
     keys: () => keys?.secrets,
     sqlIndex:
-      // A node without an admin port gets no queries.
+      // Keep no SQL index without a folder, or without an admin port, since no queries arrive then.
       folder === undefined || configuration.admin.listener.listenMode === "none"
         ? undefined
         : {

@@ -33,7 +33,8 @@ function keyMaker({ signingKeys, cluster, keys, logger }: NodeParts): () => void
   let isBusy = false;
   return () => {
     if (signingKeys.generation !== undefined || isBusy) return;
-    // A cluster that is about to encrypt must not store the keys in plaintext first.
+    // Wait until streams are enabled. If the cluster is about to turn on encryption, also wait for
+    // that, so that the signing keys are never stored in plaintext.
     if (!formatAllows(cluster.format, "streams") || keys?.encryption.isActive === false) return;
     isBusy = true;
     void signingKeys

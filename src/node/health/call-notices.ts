@@ -11,7 +11,10 @@ interface Reported {
   readonly service: string;
   /** The service's metadata, as JSON, when the notice was reported. */
   readonly metadata: string;
-  /** The service's contract when the notice was reported. Every change creates a new object. */
+  /**
+   * The service's contract when the notice was reported. It is compared by identity, since every
+   * change of a contract creates a new object.
+   */
   readonly contract: object | undefined;
 }
 

@@ -29,8 +29,8 @@ export async function findClockDifference(
       const theirsMs = await fetchPeerTime(calls, nodeId);
       const respondedAtMs = clock.nowMs();
       if (theirsMs === undefined) return undefined;
-      // The peer read its clock between request and response, so only an offset beyond that
-      // interval counts.
+      // The peer read its clock at some time between our request and its response, so count only
+      // how far its reading lies outside that interval.
       return Math.max(0, theirsMs - respondedAtMs) + Math.min(0, theirsMs - requestedAtMs);
     }),
   );

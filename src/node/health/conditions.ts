@@ -26,7 +26,7 @@ export interface WatchedNode {
   readonly world: Pick<NodeWorld, "clock" | "scheduler" | "watchProcess">;
 }
 
-/** Checks that are expensive or call other nodes run less often. */
+/** The intervals, in ticks of one second, of the checks that are expensive or call other nodes. */
 const TICKS_PER_LEADER_CHECK = 3;
 const TICKS_PER_PROCESS_CHECK = 10;
 const TICKS_PER_CLOCK_CHECK = 60;

@@ -3,7 +3,10 @@ import type { ConditionCode, Conditions } from "#core/conditions/condition-table
 import type { DecryptedContentCaches, DeploymentId, InvocationId } from "#core/model/index";
 import type { FinishedAttempt, InvokerObserver } from "#runtime/invoker/index";
 
-/** Maps the documented codes of failures that a handler did not cause to their conditions. */
+/**
+ * Maps the error codes of failures that lie with the deployment, such as being unreachable, to the
+ * health condition that each raises.
+ */
 const CODES: ReadonlyMap<string | undefined, ConditionCode> = new Map([
   ["RT0010", "DEPLOYMENT_UNREACHABLE"],
   ["RT0012", "DEPLOYMENT_REFUSES"],

@@ -40,7 +40,10 @@ export interface NodeHealth {
   readonly metadata_server_status: string;
   readonly partition_table_version: number;
   readonly problems: readonly HealthProblem[];
-  /** Conditions that may be intended. Omitted if there are none. */
+  /**
+   * Informational conditions, which the operator may have caused on purpose. Omitted if there are
+   * none.
+   */
   readonly notices?: readonly HealthProblem[];
   /** Missing unless the cluster makes backups. */
   readonly backup?: BackupHealth;

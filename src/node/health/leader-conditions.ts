@@ -11,8 +11,8 @@ const REPORT_SERVICE = "cluster.report";
 export type LeaderCheckDependencies = Pick<Cluster, "calls" | "membership">;
 
 /**
- * Returns the partitions whose leader is unreachable from this node, although a reachable node
- * follows that leader. Sends no requests while all nodes are alive.
+ * Returns the partitions whose leader this node cannot reach, although another node, which it can
+ * reach, reports following that leader. Sends no requests while all nodes are alive.
  */
 export async function findUnreachableLeaders({
   membership,

@@ -4,8 +4,8 @@ import type { Cluster, NodeReport } from "#cluster";
 
 const METRICS_SERVICE = "node.metrics";
 /**
- * The timeout for fetching another node's metrics. A node that misses it is starting or down, and
- * other nodes report the latter.
+ * The timeout for fetching the metrics of another node of this machine. A node that does not answer
+ * in time is starting, or is down and reported as such by other nodes.
  */
 const METRICS_MS_MAX = 2_000;
 /**

@@ -7,8 +7,8 @@ import type { HttpRequest, HttpResponse } from "#platform/listener/http-server";
 import type { NodePortsOptions } from "../world.ts";
 
 /**
- * The most host names in a join request. The length is checked before the elements, since each
- * invalid element creates an error.
+ * The most host names in a join request. The count is checked before the names are validated, since
+ * each invalid name would allocate an error.
  */
 const HOSTS_MAX = 1_000;
 
@@ -32,7 +32,7 @@ export async function handleJoin(
   const body = await readBody(request);
   if (body !== undefined && body.length > UNTHROTTLED_BODY_BYTES) {
     const turn = awaitFirstBodyTimeSlice(true);
-    // A joining node retries after status 503.
+    // Refuse with status 503 if too many requests wait. The joining node then retries.
     if (turn === undefined) return end(response, 503, "This node is busy with other requests");
     await turn;
   }

@@ -85,8 +85,8 @@ export function reportUnauthenticatedIngress(
 
 /** Returns the open ports that must be closed before the node counts as protected. */
 function findUnprotected(configuration: StetConfiguration): readonly PortName[] {
-  // A protected node requires tokens on its admin port, so that port counts as closed if it also
-  // requires TLS.
+  // Count the admin port as authenticated if it requires TLS, since the node will also require
+  // tokens there once no other port is open.
   const open = findUnauthenticatedPorts(configuration, configuration.admin.requiresTls);
   return open.filter((name) => name !== "ingress");
 }
@@ -114,16 +114,16 @@ export function protectionOptionsOf(
   hasFlag: boolean,
 ): Pick<NodeOptions, "isProduction" | "wantsProtection"> {
   const wantsProtection = hasFlag || configuration.tls.isProtectionRequired === true;
-  // Require authentication on the admin port only if the node is otherwise protected, for
-  // compatibility with the first versions that had `--production`.
+  // Require authentication on the admin port only if no port stays open anyway. This keeps setups
+  // working that used `--production` with the first versions that had it.
   const isProduction = wantsProtection && findUnprotected(configuration).length === 0;
   return { isProduction, wantsProtection };
 }
 
 /**
- * Reports the open ports of a node that runs with `--production` but does not require TLS yet. Also
- * records in a file, for the next start, whether other nodes still lack a certificate. Returns a
- * function that stops watching.
+ * Reports the unauthenticated ports of a node that runs with `--production` but does not require
+ * TLS yet. Also maintains a marker file that tells the next start whether other nodes still lack a
+ * certificate. Returns a function that stops watching.
  */
 export function watchUnauthenticatedPorts(
   { configuration, conditions, logger, wantsProtection = false }: NodeOptions,
@@ -131,8 +131,8 @@ export function watchUnauthenticatedPorts(
 ): () => void {
   const { tls, node } = configuration;
   const file = join(tls.accessFolder, PEERS_WITHOUT_TLS_FILE);
-  // Even without `--production`, keep watching if an earlier start left the marker file for peers
-  // without certificates, so that it is removed once obsolete.
+  // Even without `--production`, keep watching if the marker file `PEERS_WITHOUT_TLS_FILE` exists,
+  // so that it is removed once all nodes have a certificate.
   if (!wantsProtection && (tls.mode === "off" || !existsSync(file))) return () => undefined;
   const isReported = wantsProtection && tls.isProtectionRequired !== false;
   const open = isReported ? findUnprotected(configuration) : [];

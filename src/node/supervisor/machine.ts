@@ -78,11 +78,11 @@ class Machine {
     const wanted = worker.threadCount;
     const count = Math.max(wanted, before.present);
     this.#refuseExistingFolders(numbersBetween(before.present, wanted));
-    // Store the lower of the old and new `wanted` node counts until `#adjust` has reactivated the
-    // nodes whose removal had begun. If this start crashes before that, the next start reactivates
-    // them.
+    // Do not store a higher `wanted` count yet. `#adjust` must first reactivate the nodes whose
+    // removal had begun, and after a crash the next start finds those by the lower count.
     this.#counts.write({ present: count, wanted: Math.min(wanted, before.wanted) });
-    // A surplus node without data was being removed, or never started, so it is not started.
+    // Start a surplus node only if it has a data folder. Without one, it is already being removed
+    // or has never run.
     const leaving = numbersBetween(wanted, count);
     const withData = leaving.filter((index) => existsSync(workerFolderOf(node, index)));
     const indexes = [...numbersBetween(0, wanted), ...withData];
@@ -159,9 +159,9 @@ class Machine {
       const isOver = () => this.#isStopping || this.#leaving.has(worker.index);
       if (isOver()) return exitCode;
       if (!running.wasReady && pauseMs === 0 && end.signal === null && isWanted) {
-        // The node failed at its first start and has logged why, so a restart would fail again:
-        // stop all nodes of the machine. This does not apply to a surplus node that is about to be
-        // removed, which must not block the others.
+        // The node failed at its first start and has logged why. A restart would fail again, so
+        // stop all nodes of the machine. Surplus nodes, which are about to be removed, never get
+        // here: their failure must not stop the others.
         this.#stop();
         return exitCode || 1;
       }

@@ -104,13 +104,13 @@ export class NodeCountChange {
   }
 
   /**
-   * Removes a drained node. Its folder is renamed before it leaves the cluster, so that after any
-   * interruption a folder with a node's name still belongs to a cluster member.
+   * Removes a drained node. It renames the node's folder before it removes the node from the
+   * cluster, so that a crash never leaves a regular node folder whose node is not a member.
    */
   async #remove(index: number): Promise<void> {
     const { node, first, stop, isStopping } = this.#options;
-    // Check again: a replica may have been moving here when the node seemed empty, and may now be
-    // the only copy.
+    // Disable the node and wait again until it is empty. A replica may have been moving to it
+    // during the first check, and may now be the only copy.
     await this.#setStates([index], "disabled");
     await this.#untilEmpty([index]);
     if (isStopping()) return;
@@ -138,7 +138,8 @@ export class NodeCountChange {
     return nodes.filter(({ nodeName, machine }) => {
       const index = byName.get(nodeName);
       if (index === undefined) return false;
-      // If nodes of an older version have edited the list, it may lack the `machine` field.
+      // An older Stet version may have dropped the `machine` field from the list. Then the node
+      // counts as ours if its data is on this machine.
       return machine === undefined ? this.#hasData(index) : machine === node.nodeName;
     });
   }

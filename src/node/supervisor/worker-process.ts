@@ -46,8 +46,7 @@ export class WorkerProcess {
     const parameters = [...process.execArgv, program, ...words, "--machine-part"];
     const child = spawn(process.execPath, [...parameters, JSON.stringify(worker)], {
       stdio: ["ignore", "inherit", "inherit", "ipc"],
-      // A terminal signals all processes of its session, but only the parent should get that
-      // signal.
+      // Detach the child, so that a terminal's signals, such as Ctrl-C, reach only the parent.
       detached: true,
     });
     return new WorkerProcess(child);
@@ -125,10 +124,11 @@ export class ParentProcessLink {
       if (order.kind === "stop") resolve();
       else void this.#answer(order);
     });
-    // A service manager may signal every process. The parent also forwards its own stop signal.
+    // Stop gracefully on these signals too, since a service manager may send them to every process
+    // and not only to the parent.
     for (const signal of ["SIGTERM", "SIGINT"] as const) process.on(signal, () => resolve());
-    // The parent handles these signals. By default, SIGHUP ends a process and SIGUSR1 opens its
-    // debugger.
+    // Ignore these signals, which the parent handles. By default, SIGHUP would end this process and
+    // SIGUSR1 would open its debugger.
     for (const signal of ["SIGHUP", "SIGUSR1"] as const) process.on(signal, () => undefined);
   }
 

@@ -75,8 +75,8 @@ export function configureWorker(
       folderName: workerNameOf(node.folderName, index),
       forceNodeId: undefined,
       autoProvision: false,
-      // Further nodes join through the first node, and wait however long it restores or replays. If
-      // the first node gives up, the machine stops.
+      // The machine's other nodes join through its first node, and wait without a timeout while
+      // that node restores or replays. If the first node gives up, the whole machine stops.
       initializationTimeoutMs: Number.POSITIVE_INFINITY,
       seedAddresses: [urlOfHostAndPort(node.listener.host, nodePort), ...node.seedAddresses],
       listener: withoutSocket(portBehind(node.listener, index - 1)),
@@ -89,7 +89,7 @@ export function configureWorker(
         : { ...shared.ingress.listener, listenMode: "none" },
     },
     admin: { ...admin, listener: { ...admin.listener, listenMode: "none" } },
-    // Further nodes never restore: they join the first node's cluster.
+    // Only the machine's first node restores from snapshots. The others join its cluster.
     snapshots: { ...snapshots, restore: "off" },
   };
 }
@@ -100,7 +100,10 @@ function shareOf<T extends number | undefined>(total: T, count: number): T {
 
 type Listener = StetConfiguration["node"]["listener"];
 
-/** Only the first node has Unix sockets, since clients expect them in its folder. */
+/**
+ * Returns a listener without its Unix socket. Only a machine's first node has Unix sockets, since
+ * clients expect them in that node's folder.
+ */
 function withoutSocket(listener: Listener): Listener {
   return { ...listener, listenMode: "tcp" };
 }

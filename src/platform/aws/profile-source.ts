@@ -46,7 +46,8 @@ export function profileSource(
   const profile = profiles.byName.get(name);
   if (profile === undefined) throw unusable(name, `is not in ${profiles.filePaths}`);
   const keys = keysOf(name, profile);
-  // A profile with keys ends the chain, so it may name itself as its `source_profile`.
+  // A source profile that has keys supplies them directly. This check precedes the check for
+  // cycles, so such a profile may name itself as its `source_profile`.
   if (keys !== undefined && users.length > 0) return keys;
   if (users.includes(name)) {
     throw unusable(name, `is its own source_profile: ${[...users, name].join(" → ")}`);

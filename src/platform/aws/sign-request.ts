@@ -55,7 +55,8 @@ export function signRequest(
 }
 
 /**
- * Returns the query of a presigned URL, with which anyone may GET the root of `host` for `seconds`.
+ * Returns the query parameters of a presigned URL. Anyone who has the URL may send `GET /` to
+ * `host` until `seconds` have passed.
  */
 export function presignQuery(
   wanted: {

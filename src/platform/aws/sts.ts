@@ -67,7 +67,7 @@ async function callSts(
     ...fields,
     Version: "2011-06-15",
     RoleArn: roleArn,
-    // The default is Restate's session name, which trust policies may require.
+    // Default to the session name that Restate uses, since IAM trust policies may require it.
     RoleSessionName: sessionName || `restate-${Math.floor(nowMs / 1_000)}`,
     ...(durationSeconds ? { DurationSeconds: durationSeconds } : {}),
   });

@@ -14,17 +14,17 @@ export interface ConfigurationFile {
 export const NO_CONFIGURATION_FILE: ConfigurationFile = { text: undefined, notices: [] };
 
 /**
- * Matches the descriptions of flags and variables that configure only this server, unlike shared
- * variables such as HTTP_PROXY.
+ * Matches a setting's `origin` if it is a flag or a `STET_` or `RESTATE_` variable, as opposed to a
+ * variable that other programs share, such as HTTP_PROXY.
  */
 const OWN_ORIGIN = /^flag |^environment variable (?:STET|RESTATE)_/;
 
 /**
- * Reads the file in the encoding in which it was saved.
+ * Reads the configuration file, and detects its text encoding.
  *
- * A failed save or a failed template can leave an empty file. That would start a new, empty node
- * instead of the configured node, so it is refused. If flags or variables also configure the
- * server, an empty file may be mounted on purpose, and causes only a warning.
+ * An empty file is refused: it may come from a failed save or template, and would start a new,
+ * empty node instead of the configured one. If flags or variables also configure the server, an
+ * empty file may be mounted on purpose, and causes only a warning.
  * @throws {ConfigurationError} if the file cannot be read, or cannot be decoded without guessing
  */
 export function readConfigurationFile(

@@ -11,7 +11,10 @@ import type { FileValues } from "./schema.ts";
 export type StetConfiguration = ReturnType<typeof toConfiguration>;
 export type FeatureConfiguration = StetConfiguration["features"];
 
-/** Gives parsed and inherited file values the names and shape that components use. */
+/**
+ * Converts the parsed values of the file, after inheritance between sections, to the configuration
+ * object that components use.
+ */
 export function toConfiguration(values: FileValues, autoThreads = 1, memoryBytes = Infinity) {
   const { threads } = values.worker;
   const threadCount = Math.max(1, threads === "auto" ? autoThreads : threads);
@@ -43,7 +46,7 @@ export function toConfiguration(values: FileValues, autoThreads = 1, memoryBytes
       contractsFolder: values.ingress["contracts-dir"],
       kafkaClusters: values.ingress["kafka-clusters"] ?? [],
       http2StreamsMax: values.ingress["http2-max-concurrent-streams"],
-      // If undefined, there is a short delay when the cluster has other nodes, and none otherwise.
+      // If undefined, a stopping node delays its shutdown briefly, unless it is the only node.
       shutdownDelayMs: values.ingress["shutdown-delay"],
     },
     admin: toAdmin(values),
@@ -131,8 +134,8 @@ function toTls(values: FileValues) {
     lifetimeMs: values.tls["certificate-lifetime"],
     accessFolder: accessFolderOf(values),
     joinToken: values["join-token"],
-    // If undefined, the node starts even with ports that need no authentication, and with
-    // --production reports them.
+    // If undefined, the node may start with unauthenticated ports. With --production, it reports
+    // those ports as a problem.
     isProtectionRequired: values["require-protection"],
   };
 }
@@ -262,11 +265,12 @@ function toBackup({ backup, worker }: FileValues) {
     archiveIntervalMs: backup.continuous ? backup["archive-interval"] : undefined,
     keptCount: backup["keep-last"],
     keptMs: backup["keep-for"],
-    // Take all access settings from one section: one store's key must not be sent to another's
-    // endpoint.
+    // Take all bucket access settings from `[backup]`, or else all from `[worker.snapshots]`, so
+    // that one store's key is never sent to the other's endpoint.
     ...(Object.values(access).some(Boolean) ? access : toBucket(worker.snapshots)),
-    // Backups inherit the encryption settings of snapshots separately from the access settings, so
-    // that setting encryption does not move backups to another endpoint.
+    // Inherit the encryption settings from `[worker.snapshots]` independently of the access
+    // settings, so that setting only encryption in `[backup]` does not change the backups'
+    // endpoint.
     ...toEncryption(Object.values(own).some(Boolean) ? backup : worker.snapshots),
   };
 }
@@ -316,7 +320,7 @@ function toInvoker(values: FileValues, memoryScale: number) {
     memoryBytesMax: Math.floor(invoker["memory-limit"] * (isDefaultMemory ? memoryScale : 1)),
     awaitedFutureDepthMax: invoker["max-awaited-future-depth"],
     connectTimeoutMs: invoker["connect-timeout"],
-    // 0 disables pings.
+    // An interval of 0 disables HTTP/2 keep-alive pings.
     keepAliveIntervalMs: invoker["http2-keep-alive-interval"],
     keepAliveTimeoutMs: invoker["http2-keep-alive-timeout"],
     streamsPerConnectionMax: invoker["http2-streams-per-connection-limit"],
@@ -344,7 +348,7 @@ function toRaft({ raft }: FileValues) {
     electionTicks: raft["election-ticks"],
     heartbeatTicks: raft["heartbeat-ticks"],
     logSegmentBytes: raft["log-segment-size"],
-    // 0 turns balancing off.
+    // An interval of 0 turns off the balancing of leaders across nodes.
     leaderBalanceIntervalMs: raft["leader-balance-interval"],
     drainTimeoutMs: raft["drain-timeout"],
     replicaDeadAfterMs: raft["replica-dead-after"],

@@ -3,8 +3,8 @@ import type { FileValues } from "./schema.ts";
 import { fileSchema } from "./schema.ts";
 
 /**
- * Prints effective values as a TOML file that loads to the same configuration, but for secrets:
- * their settings print them as `***` (`secret-leaf.ts`).
+ * Prints the effective values as a TOML file that loads to the same configuration, except that
+ * secrets print as `***` (`secret-leaf.ts`).
  */
 export function dumpConfiguration(values: FileValues): string {
   return stringify(withoutUnset(fileSchema.encode(values)));

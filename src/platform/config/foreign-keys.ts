@@ -1,4 +1,4 @@
-/** Judges the keys that Stet does not use as written: former spellings and unsupported settings. */
+/** Decides how the node reacts to outdated spellings of keys and to unsupported settings. */
 import { parseByteSize } from "./byte-size.ts";
 import { parseDurationMs } from "./duration.ts";
 import type { Setting } from "./layers.ts";
@@ -45,14 +45,14 @@ export const RENAMED_KEYS: ReadonlyMap<string, string> = new Map([
   `).map((key): [string, string] => [key, `worker.invoker.${key}`]),
 ]);
 
-/** Storage settings that the section of each of Restate's databases used to take. */
+/** Matches the RocksDB settings that older Restate versions accepted in each database's section. */
 const STORAGE_KNOB = new RegExp(
   "^((worker|worker\\.storage|log-server|metadata-server|bifrost\\.local)\\.)?" +
     "(always-commit-in-background|rocksdb-(write-buffer-size|max-total-wal-size|" +
     "batch-wal-flushes|max-open-files|max-successive-merges))$",
 );
 
-/** Names that were spelled with underscores until 0.9, and have dashes today. */
+/** Matches keys with underscores from before Restate 0.9, which are now spelled with dashes. */
 const RESPELLED = new RegExp(
   "^(aws_(profile|assume_role_external_id)|" +
     "worker\\.invoker\\.((abort|inactivity)_timeout|message_size_(limit|warning)))$",
@@ -73,7 +73,10 @@ export interface OtherSettings {
   read(key: string): unknown;
 }
 
-/** Finds the row that covers all values of a key; `undefined` for keys that are unknown or used. */
+/**
+ * Returns the row of `UNSUPPORTED_SETTINGS` that applies to a key whatever its value, or
+ * `undefined` if the key is unknown or supported.
+ */
 export function findIgnoredKey(key: string): IgnoredKeys | undefined {
   return findRow(key)?.row;
 }
@@ -89,7 +92,8 @@ export function judgeSetting(setting: Setting, others: OtherSettings): Verdict |
   if (match === undefined) return undefined;
   const { row, name } = match;
   const { successor, reason, risk, advice } = row;
-  // A table, such as a retry policy, gets one message. It names the key as the user wrote it.
+  // Report an unsupported table, such as a retry policy, once: shorten the key to the table's name,
+  // in the user's spelling.
   const key = row.impact === "refused" ? setting.key : setting.key.slice(0, name.length);
   const noEffect = `"${key}" has no effect`;
   if (row.harmlessValues?.get(name)?.some((value) => isSameValue(setting.value, value))) {
@@ -112,7 +116,7 @@ export function judgeSetting(setting: Setting, others: OtherSettings): Verdict |
 
 interface Match {
   readonly row: IgnoredKeys;
-  /** The key of the row that matches. */
+  /** The key in the row of `UNSUPPORTED_SETTINGS` that has matched the setting. */
   readonly name: string;
 }
 
@@ -146,7 +150,8 @@ function findFormerSpelling(written: string): Match | undefined {
   const moved = key
     .replace(/^metadata-store\./, "metadata-server.")
     .replace(/^worker\.(?=rocksdb-)/, "worker.storage.");
-  // The release notes of Restate 1.7 put experimental flags under `common`, which no version reads.
+  // Recognize experimental flags under `common`. The release notes of Restate 1.7 put them there,
+  // although no version reads that section.
   const flag = /^common\.(experimental-.*)/.exec(key)?.[1];
   const isFlag = flag !== undefined && (findKnownKey(flag) ?? findRow(flag)) !== undefined;
   if (!isFlag && findRow(moved) === undefined && !STORAGE_KNOB.test(moved)) return undefined;

@@ -45,8 +45,8 @@ const NOT_KEYS = new Set([
 ]);
 
 /**
- * Variables of the CLI. The manual tells users to export them, and to start nodes in the same
- * shell.
+ * Matches the CLI's environment variables, which a node must not mistake for settings. Users often
+ * export them in the shell in which they start nodes.
  */
 const CLI_VARIABLES =
   /^RESTATE_((ADMIN|INGRESS)_URL|AUTH_TOKEN|ENVIRONMENT|HOST(_SCHEME)?|CLI_CONFIG(_HOME)?)$/;

@@ -38,8 +38,8 @@ export interface ConfigurationSources extends ConfigurationContext {
    */
   readonly omits?: ((key: string) => boolean) | undefined;
   /**
-   * Gives a package's default settings (presets) the precedence that they had in older packages, to
-   * find where those stored their data.
+   * Set only to find the data of an older image or Helm chart: loads the package's default settings
+   * (presets) with the precedence that they had in that older package.
    */
   readonly formerRank?: FormerPresetPrecedence | undefined;
   /** The number of nodes for `worker.threads = "auto"`. The default is 1. */
@@ -92,7 +92,7 @@ export function loadConfiguration(sources: ConfigurationSources): LoadedConfigur
   const sorted = sortKeys([...readFlagLayer(sources.defaults ?? {}), ...kept, ...flags]);
   const isRequired = isTrue(sorted.used.get("require-protection")?.value);
   const production = sources.production === true || isRequired;
-  // `jitless`: compiling a parser would take longer than this single use.
+  // Use zod's `jitless` mode, since compiling a parser would take longer than this single parse.
   const parsed = fileSchema.safeParse(nest(sorted.used, production), { jitless: true });
   if (!parsed.success) {
     sorted.problems.push(...parsed.error.issues.map((issue) => describe(issue, sorted.used)));
@@ -147,8 +147,8 @@ function noticesOfRoles({ roles, "metadata-client": client }: FileValues): Confi
 }
 
 /**
- * Reports keys that one layer sets twice, to different values. It omits the values, which may be
- * secret.
+ * Warns about keys that one source, such as the environment, sets under two spellings with
+ * different values. The warning omits the values, which may be secret.
  */
 function noticesOfSpellings(
   layer: readonly Setting[],
@@ -188,8 +188,8 @@ function omit(settings: readonly Setting[], { omits }: ConfigurationSources) {
 }
 
 /**
- * Warns about values that contain the mask for secrets. Users save a dump as their file, and the
- * node would then use the asterisks as the secret.
+ * Warns about values that contain `***`, which `--dump-config` prints for secrets. If a user saves
+ * a dump as the configuration file, the node would use the asterisks as the secret.
  */
 function noticesOfHidden(used: ReadonlyMap<string, Setting>): ConfigurationNotice[] {
   const text = `has ${SECRET_MASK}, which --dump-config prints for a secret: put the secret there`;
@@ -225,7 +225,7 @@ function printAt(values: FileValues, key: string): string {
 interface SortedKeys {
   /** The last setting of every key that the schema knows. */
   readonly used: ReadonlyMap<string, Setting>;
-  /** The verdicts on those of them that have no effect. */
+  /** The verdicts on the keys in `used` that the schema accepts, but that have no effect. */
   readonly unread: ReadonlyMap<string, Verdict>;
   readonly notices: ConfigurationNotice[];
   readonly problems: string[];
@@ -249,11 +249,12 @@ function sortKeys(settings: readonly Setting[]): SortedKeys {
     const { key } = setting;
     const verdict = judgeSetting(setting, others);
     if (verdict?.impact === "refused") {
-      // A later layer may override the value of a supported key.
+      // A refused value of a supported key is no error if a later source, such as a flag, overrides
+      // it.
       const isOverridden = findKnownKey(key) !== undefined && others.read(key) !== setting.value;
       if (!isOverridden) problems.push(verdict.message);
     } else if (verdict !== undefined && hasNoEffect(key)) {
-      // The schema still checks and prints such a value.
+      // The key has no effect, but keep it, so that the schema validates it and the dump prints it.
       used.set(key, setting);
       unread.set(key, verdict);
     } else if (verdict !== undefined) {

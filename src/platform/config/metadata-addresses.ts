@@ -3,13 +3,14 @@
  * deployment could otherwise read.
  */
 export const CLOUD_METADATA_ADDRESSES: readonly string[] = [
-  // Link-local: AWS, Azure, Google, Oracle and most others.
+  // The link-local ranges, in which AWS, Azure, Google, Oracle and most others serve metadata.
   "169.254.0.0/16",
   "fe80::/10",
-  // AWS and Google over IPv6.
+  // The IPv6 addresses of the metadata services of AWS and Google.
   "fd00:ec2::254",
   "fd20:ce::254",
-  // Alibaba, the VM agent endpoint of Azure, and older Oracle machines.
+  // Alibaba's metadata service, Azure's VM agent endpoint, and the service of older Oracle
+  // machines.
   "100.100.100.200",
   "168.63.129.16",
   "192.0.0.192",

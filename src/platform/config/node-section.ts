@@ -30,7 +30,7 @@ const replication = settingCodec(
   REPLICATION_SYNTAX_HINT,
   (value) => {
     const isTable = typeof value === "object" && value !== null;
-    // In a variable, the counts of a table are texts.
+    // Strip the quotes, since the counts in a table from an environment variable are strings.
     const written = isTable ? JSON.stringify(value).replaceAll('"', "") : String(value);
     const copies = parseReplicationSetting(written);
     if (copies === undefined) throw new ValueError(REPLICATION_SYNTAX_HINT, value);

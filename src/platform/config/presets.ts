@@ -7,15 +7,15 @@ import type { Setting } from "./layers.ts";
 export const PRESET_PREFIX = "STET_PRESET_";
 
 /**
- * The precedence that a package's default settings (presets) had in older packages, which set them
- * as `STET_` variables: above everything except flags and other `STET_` variables, or above
- * everything except flags.
+ * The precedence that the default settings (presets) of an older image or Helm chart had. Both
+ * values override the file. `below-own-variables` yields to flags and the user's `STET_` variables,
+ * and `below-flags` only to flags.
  */
 export type FormerPresetPrecedence = "below-own-variables" | "below-flags";
 
 /**
- * Maps the key of a preset to a user's key that it would override. The preset is dropped if the
- * user sets that key.
+ * Maps the key of a package's default (preset) to a different key that it would override. If the
+ * user sets that other key, the preset is dropped.
  */
 const HIDES: ReadonlyMap<string, string> = new Map([["advertised-address", "advertised-host"]]);
 
@@ -42,13 +42,14 @@ export function withPresets(
 }
 
 /**
- * Returns the precedences that this environment's presets may have had. Empty if it has no presets.
+ * Returns the precedences that the package's default settings (presets) may have had in older
+ * packages. Empty if the environment has no presets.
  */
 export function formerPresetPrecedencesOf(environment: object): readonly FormerPresetPrecedence[] {
   const names = Object.keys(environment).filter((name) => name.startsWith(PRESET_PREFIX));
   if (names.length === 0) return [];
-  // A preset node name indicates the Helm chart or the Compose file. Their variables also override
-  // the user's from `envFrom` and `env_file`, so either precedence is possible.
+  // Only the Helm chart and the Compose file preset a node name. Their older versions overrode even
+  // `STET_` variables that the user set in `envFrom` or `env_file`, so try both precedences.
   const namesNode = names.includes(`${PRESET_PREFIX}NODE_NAME`);
   return namesNode ? ["below-own-variables", "below-flags"] : ["below-own-variables"];
 }

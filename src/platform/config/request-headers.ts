@@ -25,12 +25,15 @@ export function toRequestHeaders(configured: Headers | undefined, clusterName: s
   return { clusterName: named?.[1].reveal() ?? clusterName, headers };
 }
 
-/** Warns about headers that cannot be sent. They stop no start, since 0.4.0 has accepted them. */
+/**
+ * Warns about configured headers that cannot be sent. They are not errors, since version 0.4.0
+ * accepted them.
+ */
 export function noticesOfUnsentHeaders(configured: Headers = {}): ConfigurationNotice[] {
   return Object.entries(configured).flatMap((header) => {
     const problem = findProblem(header);
     if (problem === undefined) return [];
-    // An invalid name may be a whole header line, with its secret.
+    // Do not print an invalid header name: it may be a whole header line that includes a secret.
     const key = NAME.test(header[0]) ? `${KEY}.${header[0]}` : KEY;
     return [{ level: "warn", key, message: `"${key}" is not sent: ${problem}`, weakens: true }];
   });
@@ -39,7 +42,8 @@ export function noticesOfUnsentHeaders(configured: Headers = {}): ConfigurationN
 function findProblem([name, value]: SecretHeader): string | undefined {
   if (!NAME.test(name)) return "one of its names is not valid for a header";
   if (RESERVED.has(name)) return "the node sets this header itself";
-  // The default is the cluster's name, which may have any characters.
+  // Accept any value for the cluster-name header: it defaults to the cluster's name, which may have
+  // any characters.
   if (name === CLUSTER_NAME_HEADER || VALUE.test(value.reveal())) return undefined;
   return "its value has a line break, or another character that is not printable ASCII";
 }

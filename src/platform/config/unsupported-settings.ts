@@ -1,7 +1,7 @@
 /**
- * The one table of the settings that Stet does not keep: those of Restate, from 0.x on, and some of
- * its own that nothing reads. `foreign-keys.ts` applies it. `test/tidy/configuration.test.ts`
- * demands a row in `docs/differences.md` for each key that is refused or changes behaviour.
+ * The table of the settings that Stet ignores or refuses: those of Restate since 0.x, and a few
+ * unused ones of its own. `foreign-keys.ts` applies it. `test/tidy/configuration.test.ts` demands a
+ * row in `docs/differences.md` for each key that is refused or changes behaviour.
  */
 
 /**
@@ -25,11 +25,11 @@ export interface UnsupportedSettings {
   readonly only?: (value: unknown) => boolean;
   /** Says why the key has no effect. */
   readonly reason?: string;
-  /** Says what happens instead. */
+  /** The part of the message that says how the node behaves, given that it ignores the setting. */
   readonly risk?: string;
   /** The current key that replaces these keys. If it is set, they are harmless. */
   readonly successor?: string;
-  /** Says what Stet offers. The function can read the values of other keys. */
+  /** The advice on what to use in Stet instead. As a function, it can read other settings. */
   readonly advice?: string | ((read: (key: string) => unknown) => string);
 }
 

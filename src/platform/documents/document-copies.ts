@@ -8,7 +8,10 @@ export interface DocumentCopyReport {
    * described in a sentence.
    */
   readonly pending: readonly string[];
-  /** Locations that may hold an older version, and to which the cluster does not write. */
+  /**
+   * Backup or snapshot locations that the cluster does not update, and that may therefore hold an
+   * older version of the document.
+   */
   readonly notReached: readonly string[];
 }
 

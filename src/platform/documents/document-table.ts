@@ -24,7 +24,8 @@ const ON_RESTORE = {
   "access/signing-keys": "newest",
   "access/sessions": "dropped",
 } as const satisfies {
-  // Backups use the prefix `schema/` to find the documents that are restored to a point in time.
+  // A document that is restored to a point in time must have the prefix `schema/`, by which backups
+  // find it.
   readonly [name: `schema/${string}`]: "moment" | "merged" | "newest";
   readonly [name: `access/${string}`]: "newest" | "dropped";
 };
@@ -45,16 +46,17 @@ type NameWith<Policy> = {
 
 export type MergedOnRestoreDocumentName = NameWith<"merged">;
 
-/** The name of a document whose newest version backups keep. */
+/**
+ * The name of a document of which backups keep the newest version, whatever the point in time of a
+ * restore.
+ */
 export type LatestBackedUpDocumentName = NameWith<"newest" | "merged">;
 
 export const LATEST_BACKED_UP_DOCUMENTS = (Object.keys(ON_RESTORE) as DocumentName[]).filter(
   (name): name is LatestBackedUpDocumentName => ["newest", "merged"].includes(ON_RESTORE[name]),
 );
 
-/**
- * Whether a restore uses only the newest version of a document, so that no other version is saved.
- */
+/** Whether a restore always uses a document's newest version. Backups then save no older ones. */
 export function restoresNewestVersion(name: string): boolean {
   return ON_RESTORE[name as DocumentName] === "newest";
 }

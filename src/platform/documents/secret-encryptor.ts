@@ -54,7 +54,10 @@ export interface SecretCodec<Content> {
  */
 type StoredSecret = string | { readonly encrypted: string };
 
-/** The documents whose secrets data format 4 already encrypts, as strings with a marker. */
+/**
+ * The documents whose secrets are encrypted even in data format 4, which stores each ciphertext as
+ * a string with a marker.
+ */
 const WITH_TEXTS: ReadonlySet<DocumentName> = new Set([
   "schema/events",
   "schema/kafka-clusters",
@@ -85,7 +88,8 @@ export class SecretEncryptor {
   }
 
   codecFor<Content>(name: DocumentName, mapSecrets: SecretMapper<Content>): SecretCodec<Content> {
-    // The stored form has the same shape as the content, with a `StoredSecret` for each secret.
+    // Reuse `mapSecrets` for the stored form, which has the same shape as the content, with a
+    // `StoredSecret` for each secret.
     const convert = mapSecrets as (content: unknown, change: (value: never) => unknown) => Content;
     return {
       read: (stored) => convert(stored, (value: StoredSecret) => this.#read(name, value)),

@@ -39,7 +39,8 @@ export interface DocumentFormat<Content> {
    */
   settle?(content: Content): Content;
   /**
-   * Returns the size that counts against `bytesMax`, if that is more than the document's length.
+   * Returns the size to count against `bytesMax`. It is needed only for documents that count as
+   * larger than their encoded length.
    */
   weigh?(contents: Uint8Array): number;
   /**
@@ -97,7 +98,9 @@ export class VersionedDocument<Content> {
   #written: { readonly encoded: Uint8Array; readonly content: Content } | undefined;
   #announced: Announced | undefined;
   #isReading = false;
-  /** The last content in which `renew` has found no secret to re-encrypt. */
+  /**
+   * The last content in which `renew` found nothing to re-encrypt. It need not be checked again.
+   */
   #settled: Content | undefined;
   #unwatch: () => void = () => undefined;
 
@@ -130,7 +133,7 @@ export class VersionedDocument<Content> {
         error,
       });
     });
-    // The watch first delivers the current document.
+    // Wait for the watch's first callback, which delivers the current document.
     let first: Promise<void> | undefined;
     this.#unwatch = this.#store.watch(this.#format.name, (changed) => {
       const accepted = this.#accept(changed?.version ?? 0, changed?.contents);

@@ -21,7 +21,7 @@ import { credentialTypeOf, type KeyFile, TOKEN_URL, textIn, urlIn } from "./key-
 
 /** The service account that a credentials file impersonates. */
 export interface Impersonation {
-  /** The account's `:generateAccessToken` method. */
+  /** The URL of the `:generateAccessToken` API method for the service account. */
   readonly url: URL;
   readonly delegates: unknown;
   /** Supplies the tokens of the identity that may impersonate the account. */

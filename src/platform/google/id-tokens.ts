@@ -26,12 +26,14 @@ import { ALLOW_HTTP, credentialTypeOf, findDefaultKeyFile } from "./key-file.ts"
 
 export interface IdTokenRequest {
   readonly audience: string;
-  /** The service account to impersonate. If omitted, the token names that of the credentials. */
+  /**
+   * The service account to impersonate. If omitted, the token is for the credentials' own account.
+   */
   readonly serviceAccount?: string | undefined;
 }
 
 export interface IdToken extends AccessToken {
-  /** The service account that the token names, if it says so. */
+  /** The email address of the token's service account, if the token includes it. */
   readonly email?: string | undefined;
 }
 
@@ -60,7 +62,8 @@ export async function mintIdToken(
     return await impersonate({ url, source, delegates: undefined }, audience, host);
   }
   if (file === undefined) {
-    // Only the full format has the account's email address, which Identity-Aware Proxy requires.
+    // Request the token format `full`: only it includes the account's email address, which
+    // Identity-Aware Proxy requires.
     const resource = `identity?${new URLSearchParams({ audience, format: "full" })}`;
     return await metadataSource(resource, (request) => fetchIdToken(request, host), host)();
   }
@@ -98,7 +101,10 @@ async function impersonate(
   return await fetchIdToken(request, host, "token").catch(withAdvice(advice));
 }
 
-/** @param field the JSON field with the token. If omitted, the whole body is the token. */
+/**
+ * Sends a request, and parses the ID token in the response.
+ * @param field the JSON field with the token. If omitted, the whole body is the token.
+ */
 async function fetchIdToken(
   request: CredentialServiceRequest,
   host: CredentialDependencies,

@@ -23,8 +23,8 @@ export interface KeyFile {
 export const ALLOW_HTTP = "GOOGLE_ALLOW_HTTP";
 export const TOKEN_URL = "https://oauth2.googleapis.com/token";
 /**
- * The only supported universe domain. Sovereign clouds have other addresses, and no token service
- * for keys.
+ * The only supported universe domain (Google's term for a separate cloud). Sovereign clouds have
+ * other addresses, and no service that exchanges keys for tokens.
  */
 const UNIVERSE = "googleapis.com";
 
@@ -67,7 +67,10 @@ export function readNamedKeyFile(
   );
 }
 
-/** @throws CredentialsError */
+/**
+ * Parses the JSON of a credentials file.
+ * @throws CredentialsError
+ */
 export function parseKeyFile(text: string, name: string): KeyFile {
   const fields = parseJsonFields(text);
   if (Object.keys(fields).length > 0) return { fields, name };
@@ -88,14 +91,20 @@ export function credentialTypeOf({ fields, name }: KeyFile): unknown {
   return fields["type"] ?? ("private_key" in fields ? "service_account" : undefined);
 }
 
-/** @throws CredentialsError if the field is missing */
+/**
+ * Returns a string field of a credentials file.
+ * @throws CredentialsError if the field is missing
+ */
 export function textIn({ fields, name }: KeyFile, field: string): string {
   const value = fields[field];
   if (typeof value === "string" && value !== "") return value;
   throw new CredentialsError(`Cannot use ${name}: it has no ${field}`);
 }
 
-/** @throws CredentialsError if the field is no URL, or one without TLS */
+/**
+ * Returns a URL field of a credentials file.
+ * @throws CredentialsError if the field is not a URL, or lacks TLS
+ */
 export function urlIn(file: KeyFile, field: string, host: CredentialDependencies): URL {
   const text = field === "token_uri" && !file.fields[field] ? TOKEN_URL : textIn(file, field);
   return requireTls(parseServiceUrl(text, `The ${field} in ${file.name}`), ALLOW_HTTP, host);

@@ -9,9 +9,9 @@
 
 import { ConnectionFault, HTTP2_ERROR } from "./protocol.ts";
 
-/** Unproductive frames that are always fine within one interval. */
+/** The number of frames without data, such as pings, that a peer may always send per interval. */
 const ALLOWANCE = 2000;
-/** The largest allowance that a peer can accumulate, in intervals. */
+/** A peer can save up at most this many intervals' allowance of frames without data. */
 const INTERVALS_MAX = 10;
 const INTERVAL_MS = 1000;
 

@@ -165,7 +165,8 @@ export class FrameReceiver<Head> implements FrameSink {
       case FRAME.PUSH_PROMISE:
         throw protocolError("PUSH_PROMISE frame, which is not allowed here");
       default:
-        // Unknown types are extensions: ignored, but not without limit.
+        // Ignore frames of unknown types, which are extensions, but count them against the flood
+        // guard.
         this.guard.spend();
     }
   }

@@ -68,7 +68,10 @@ export class HeaderBlockWriter {
     this.#writeText(value);
   }
 
-  /** @throws InvalidHeadError if the field is not allowed or the block becomes too large */
+  /**
+   * Appends a header field with a literal value.
+   * @throws InvalidHeadError if the field is not allowed or the block becomes too large
+   */
   writeField(name: string, value: string): void {
     if (!VALID_VALUE.test(value)) {
       throw new InvalidHeadError(`Value of header "${name}" has characters that are not allowed`);

@@ -15,7 +15,10 @@ import { ConnectionFault, HTTP2_ERROR } from "./protocol.ts";
 const ENTRY_OVERHEAD_BYTES = 32;
 /** The default size of the dynamic table, which every peer may use without negotiation. */
 const TABLE_BYTES_MAX = 4096;
-/** An integer that needs a larger shift than this is rejected as an attack. */
+/**
+ * Bounds the length of HPACK's variable-length integers: one whose decoding needs a larger bit
+ * shift is rejected as an attack.
+ */
 const INTEGER_SHIFT_MAX = 28;
 
 interface TableEntry {

@@ -72,7 +72,10 @@ function buildTree(): Int32Array {
   return children;
 }
 
-/** One transition per node and four bits: at most one symbol ends within four bits. */
+/**
+ * Builds the decoding table, with a transition for each tree node and each four bits of input. A
+ * transition emits at most one symbol, since no code is shorter than five bits.
+ */
 function buildTransitions(children: Int32Array): Uint32Array {
   const transitions = new Uint32Array(NODE_COUNT * 16);
   for (let start = 0; start < NODE_COUNT; start += 1) {

@@ -33,13 +33,19 @@ export interface ByteRange {
 
 export class OutputBuffer {
   #block: Buffer = Buffer.allocUnsafeSlow(BLOCK_BYTES);
-  /** Bytes of the block before this offset are already in `#chunks`, or were taken. */
+  /**
+   * The offset in the current block at which the pending bytes begin. Earlier bytes are already in
+   * `#chunks`, or were returned by `take`.
+   */
   #start = 0;
   #position = 0;
   #chunks: Uint8Array[] = [];
   #chunkBytes = 0;
   #free: Buffer[] = [];
-  /** Full blocks that `#chunks` refers to. `take` moves them to `#taken` until `release`. */
+  /**
+   * Full memory blocks that cannot be reused yet, since `#chunks` still refers to them. `take`
+   * moves them to `#taken`, and `release` frees them.
+   */
   #retired: Buffer[] = [];
   #taken: Buffer[] = [];
   /**

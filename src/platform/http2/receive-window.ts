@@ -8,7 +8,10 @@
 
 import { DEFAULT_WINDOW_BYTES } from "./protocol.ts";
 
-/** Unread streams may hold this many windows of data before they slow down the connection. */
+/**
+ * Streams that are not being read may buffer this many connection windows of data. Beyond that,
+ * their bytes are no longer credited, which slows the whole connection.
+ */
 const LENT_WINDOWS_MAX = 4;
 /** The window never grows if the round trip is shorter than this. */
 const GROWTH_ROUND_TRIP_MS_MIN = 5;

@@ -6,8 +6,8 @@ export const UNTHROTTLED_BODY_BYTES = 1024;
 const SHORT_MS = 2;
 const PAUSE_MS_MAX = 50;
 /**
- * Bounds the queue, since each entry holds its request in memory even after the client has
- * disconnected.
+ * The most requests that may wait for a time slice. Each holds memory while it waits, even if its
+ * client has disconnected.
  */
 const WAITING_MAX = 1_000;
 const ANONYMOUS_WAITING_MAX = 100;

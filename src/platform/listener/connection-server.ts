@@ -28,8 +28,8 @@ export interface PortServers extends Readonly<Record<HttpProtocol, ConnectionAcc
 /** Serves one protocol on accepted connections, and shuts them down gracefully. */
 export interface ConnectionServer extends ConnectionAcceptor {
   /**
-   * Makes each response from now on close its connection. Idle connections stay open if closing
-   * them could lose a request.
+   * Begins a graceful shutdown: from now on, each connection closes after its next response. Idle
+   * connections stay open if closing them could lose a request.
    */
   retire(): void;
   /** Closes idle connections now, and the other connections after their responses. */

@@ -1,7 +1,7 @@
 /**
  * Reads and writes an accepted socket without the buffers, objects and callbacks that Node's
- * streams make for each message. Both need internals of Node. Where those are missing, and under
- * TLS, the socket is used as a stream.
+ * streams make for each message. This relies on Node's internals. If those are missing, or the
+ * socket uses TLS, it falls back to the stream.
  */
 import { writeSync } from "node:fs";
 import type { Socket } from "node:net";

@@ -98,8 +98,8 @@ export class HttpServer implements PortServers {
     // Use the idle timeout as the keep-alive timeout too, since proxies keep connections for a
     // minute or longer.
     this.#http1.keepAliveTimeout = IDLE_TIMEOUT_MS;
-    // Node tracks connections only after `listening`, but this server never listens: `Listener`
-    // does.
+    // Emit `listening` by hand: Node tracks a server's connections only after that event, and this
+    // server gets its sockets from `Listener` instead of listening itself.
     this.#http1.emit("listening");
     this.http1 = {
       accept: (socket, first, connection) => {

@@ -36,7 +36,7 @@ export function pushBackReadBytes(socket: Socket, first: Buffer): Socket {
   // Pause the socket so that it buffers the pushed-back bytes instead of emitting them. The HTTP/2
   // server takes over that buffer with the socket.
   socket.pause();
-  // A session does not notice when its client half-closes, so the socket must close itself then.
+  // Close the socket when the client half-closes, since an HTTP/2 session does not notice that.
   socket.allowHalfOpen = false;
   socket.unshift(first);
   // Some proxies use HTTP/2 over TLS without ALPN, which `node:http2` would refuse.

@@ -42,14 +42,17 @@ const KEEP_ALIVE_PROBE_MS = 60_000;
 const BACKLOG = 1_024;
 const SHORT_TURN_MS = 1;
 const SHORT_TURN_WAIT_MS = 500;
-/** A stopping port closes after this time without a new connection, or after `QUIET_WAIT_MS`. */
+/**
+ * A stopping port closes once no connection has arrived for this long, and at the latest after
+ * `QUIET_WAIT_MS`.
+ */
 const QUIET_MS = 100;
 const QUIET_WAIT_MS = 500;
 const SEARCH_PAUSE_MS = 250;
 /** The time within which even distant clients finish a TLS handshake. */
 const HANDSHAKE_MS = 1_000;
 /**
- * If a listener has no capacity for a new connection, it closes idle ones: at most this share of
+ * The most idle connections that a full listener closes at once to admit new ones, as a share of
  * its connection limit.
  */
 const YIELDING_SHARE = 0.01;
@@ -119,7 +122,7 @@ export class Listener {
   #servers: PortServers;
   #openedCount = 0;
   #lastOpenedMs = Number.NEGATIVE_INFINITY;
-  /** While `stopAccepting` waits, the new connections that are read only after it. */
+  /** The connections that arrive while `stopAccepting` waits. They stay unread until it is done. */
   #unread: Socket[] | undefined;
   #searchAgainAtMs = 0;
   #whenEmpty: (() => void)[] = [];
@@ -200,8 +203,9 @@ export class Listener {
   }
 
   /**
-   * Closes the listening sockets right after an event-loop iteration without a new connection. More
-   * may have arrived during a long iteration, so a busy node first waits a while for a short one.
+   * Closes the listening sockets when the accept queue is likely empty: right after an event-loop
+   * iteration without a new connection. A long iteration proves little, so a busy node waits a
+   * bounded time for a short one.
    */
   async #closeServers(): Promise<void> {
     if (this.#accepting.length === 0) return;
@@ -278,8 +282,8 @@ export class Listener {
   /** Closes some of the longest idle connections, and returns how many. */
   #closeIdle(): number {
     const nowMs = performance.now();
-    // Pause after a fruitless search: it is slow with many connections, and an immediate retry
-    // finds nothing.
+    // Do not search for idle connections again soon after finding none, since the search is slow
+    // with many connections.
     if (nowMs < this.#searchAgainAtMs) return 0;
     const silent = [...this.#silent].map(([each, sinceMs]) => ({
       idleMs: nowMs - sinceMs,

@@ -11,7 +11,8 @@ import { PORTS, type PortName } from "./ports.ts";
 /** The folder in which a port creates its Unix socket, and the logger for a failure to do so. */
 export interface UnixSocketOptions {
   /**
-   * The data directory. This process has locked it, so leftover sockets belong to no other process.
+   * The data directory, in which the socket is created. This process has locked it, so a leftover
+   * socket there can safely be removed.
    */
   readonly directory: string;
   readonly logger: Logger;
@@ -105,7 +106,7 @@ export class Port<Listeners extends Listenable> {
       if (Buffer.byteLength(path) > socketPathBytesMax) {
         throw new Error(`its path is longer than ${socketPathBytesMax} bytes`);
       }
-      // A process that was killed leaves its sockets behind.
+      // Remove any socket file that a killed process has left behind.
       rmSync(path, { force: true });
       await this.listener.listen({ path });
       this.#socketUrl = `unix:${path}`;

@@ -30,7 +30,8 @@ export const PORTS = {
     socketName: "streams.sock",
     setting: "streams.bind-address",
     silenceMsMax: 60_000,
-    // This port is public, so it must leave file descriptors for the other ports and the stores.
+    // The streams port is public, so cap its share of file descriptors to leave enough for the
+    // other ports and the stores.
     filesShare: 0.15,
     connectionsMin: 1,
     connectionsMax: 65_536,

@@ -73,7 +73,8 @@ export class StartupServer implements PortServers {
     const { protocol, first, connection, timer } = waiting;
     clearTimeout(timer);
     this.#waiting.delete(socket);
-    // Resume first, since the server may pause again. An HTTP/2 session reads the socket itself.
+    // Resume the socket before the HTTP/1 server gets it, since that server may pause it again. An
+    // HTTP/2 session needs no resume, because it reads the socket itself.
     if (protocol === "http1") socket.resume();
     servers[protocol].accept(socket, first, connection);
   }

@@ -9,8 +9,8 @@ export interface StreamedResponse {
    */
   parts(signal: AbortSignal): AsyncIterable<Uint8Array>;
   /**
-   * Wraps the wait for a slow client: `drained` resolves when it can take more. A rejection aborts
-   * the response.
+   * An optional hook around each wait for a slow client, for example to add a timeout. `drained`
+   * resolves when the client can take more. If the hook rejects, the response is aborted.
    */
   readonly untilDrained?: (drained: Promise<void>) => Promise<void>;
   /**

@@ -6,7 +6,7 @@ import { LIST_PERMISSION } from "./s3-protocol.ts";
 
 export interface AccessDeniedProbeOptions {
   readonly store: Pick<ObjectStore, "put" | "delete">;
-  /** Whether an existing object can be read. */
+  /** Tries to read an object that is known to exist, and returns whether that is permitted. */
   canRead(key: string): Promise<boolean>;
   /** If true, nothing may be written, not even a probe object. */
   readonly isReadOnly: boolean;
@@ -27,7 +27,7 @@ const FORBIDDEN =
 /**
  * Determines whether an S3 "access denied" means that the object is missing. Without the permission
  * to list, S3 responds the same for a missing object as for a forbidden one. So this writes a probe
- * object beside it: if the probe can be read, the denied object is missing.
+ * object into the same folder: if the probe can be read, the denied object is missing.
  */
 export class AccessDeniedProbe {
   readonly #options: AccessDeniedProbeOptions;

@@ -36,7 +36,7 @@ type Connection = Readonly<Record<string, string | undefined>>;
 
 const ALLOW_HTTP = "AZURE_ALLOW_HTTP";
 const RESOURCE = "https://storage.azure.com";
-/** Microsoft publishes this account, which every emulator has. */
+/** The well-known account name and key of Azure's storage emulators. They are not secret. */
 const EMULATOR = {
   accountname: "devstoreaccount1",
   accountkey:
@@ -146,7 +146,8 @@ function findCredentials(
     firstSetEnvVariable(host, "AZURE_STORAGE_SAS_KEY", "AZURE_STORAGE_SAS_TOKEN") ??
     connection["sharedaccesssignature"];
   if (shared === undefined) return cached(managedIdentity(host));
-  // A plus sign is part of the signature's Base64, not an encoded space.
+  // Escape plus signs before parsing: in a SAS token they are part of the Base64 signature, not
+  // encoded spaces.
   const signature = Object.fromEntries(new URLSearchParams(shared.replaceAll("+", "%2B")));
   if ("sig" in signature && "sv" in signature) return { signature };
   throw new CredentialsError("The SAS token has to be the query alone, with sv= and sig=");

@@ -10,7 +10,7 @@ import {
 
 export interface ConfiguredStoreDependencies extends Omit<ObjectStoreDependencies, "readFile"> {
   readonly configuration: StetConfiguration;
-  /** A simulation can replace the function that opens stores. */
+  /** The node's environment, in which a simulation can replace the function that opens stores. */
   readonly world: { readonly openObjectStore?: (destination: string) => ObjectStore };
 }
 

@@ -48,7 +48,7 @@ export class DirectoryStore implements ObjectStore {
     if (bytes === undefined) return undefined;
     return {
       bytes,
-      // Hashed lazily, since readers of large objects never need the version.
+      // Compute the version, a hash of the bytes, lazily: readers of large objects never need it.
       get version() {
         return versionOf(bytes);
       },

@@ -48,7 +48,10 @@ export function findGoogleAccess(host: CredentialDependencies): GoogleAccess {
   };
 }
 
-/** The variables of the object store come before the application default credentials. */
+/**
+ * Finds the credentials file. The `GOOGLE_SERVICE_ACCOUNT…` variables take precedence over the
+ * application default credentials.
+ */
 function findKeyFile(host: CredentialDependencies): KeyFile | undefined {
   const inline = firstSetEnvVariable(host, "GOOGLE_SERVICE_ACCOUNT_KEY");
   if (inline !== undefined) return parseKeyFile(inline, "GOOGLE_SERVICE_ACCOUNT_KEY");

@@ -56,7 +56,7 @@ export class GoogleStore extends BucketStore {
     const request: StoreRequest = {
       method: "POST",
       key: name,
-      // Generation 0 stands for a missing object.
+      // `ifGenerationMatch=0` makes the write succeed only if the object does not exist.
       query: {
         uploadType: "multipart",
         ...(replaces && { ifGenerationMatch: replaces.version ?? "0" }),
@@ -151,8 +151,8 @@ function isMissing(reply: StoreReply): boolean {
 }
 
 /**
- * Whether a write's condition failed. Organization policies also cause 412, but name their
- * constraint.
+ * Whether a write's condition failed. A violated organization policy also causes status 412, but is
+ * told apart by the constraint that its message names.
  */
 function isConflict(reply: StoreReply): boolean {
   return reply.status === 412 && !/constraint|orgPolicy/i.test(replyTextOf(reply));

@@ -28,7 +28,9 @@ export interface PutOptions {
 export interface ObjectStore {
   /** The store's URL for display, without secrets. */
   readonly location: string;
-  /** True if the store runs in virtual time, which does not wait for work in other threads. */
+  /**
+   * True if the store is part of a simulation, whose virtual clock does not wait for other threads.
+   */
   readonly isSimulated?: boolean;
   /**
    * Writes an object as a whole; resolves with its version when it is durable.
@@ -61,7 +63,7 @@ export function escapeUrlPath(path: string): string {
   return path.replace(/[%#?\\]/g, encodeURIComponent);
 }
 
-/** The error for an object that is larger than what was written. */
+/** The error for an object that exceeds the largest size that Stet can have written for it. */
 export function objectTooLargeError(key: string, bytesMax: number): ServerError {
   const message = `"${key}" cannot be used: it has more than ${bytesMax} bytes`;
   return new ServerError("SNAPSHOT_DAMAGED", message, { details: { key } });

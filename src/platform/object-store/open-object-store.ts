@@ -181,9 +181,8 @@ function keyOf({ section = SNAPSHOTS }: ObjectStoreSettings, key: string): strin
 }
 
 /**
- * Builds the error for a store endpoint without TLS. It names the variable that allows HTTP as well
- * as the setting, since the endpoint may come from the AWS variables, and a command may have no
- * configuration file.
+ * Builds the error for a store endpoint without TLS. It names both the setting that allows HTTP and
+ * the matching environment variable, since a CLI command may run without a configuration file.
  */
 function notEncrypted({ origin }: URL, field: string): ServerError {
   const variable = `STET_${field.toUpperCase().replaceAll(".", "__").replaceAll("-", "_")}`;

@@ -47,12 +47,13 @@ async function mustWrite(
   version: string | undefined,
 ): Promise<string> {
   const text = version === undefined ? "Written to test conditions." : "Replaced to test them.";
-  // Skip the condition for a store in a local directory. It refuses a conditional write while
-  // another node's probe holds the folder's lock, which would look like a fault.
+  // Write without a condition to a `file:` store. Such a store refuses a conditional write while
+  // another node's probe holds the folder's lock, which would be mistaken for a fault.
   if (store.location.startsWith("file:")) return await store.put(key, Buffer.from(text));
   const written = await tryWrite(store, key, text, version);
   if (written !== undefined) return written.version;
-  // If a response was lost, the retried write conflicts with its own first attempt.
+  // Check whether the write succeeded after all: if its response was lost, the retry conflicts with
+  // the first attempt.
   const found = await store.get(key, PROBE_BYTES_MAX);
   if (found !== undefined && Buffer.from(text).equals(found.bytes)) return found.version;
   const condition = version === undefined ? "If-None-Match" : "If-Match";

@@ -73,8 +73,9 @@ export function s3FailureOf(reply: StoreReply, advice: string | undefined): Stor
 }
 
 /**
- * Whether a denial may just mean that the object is missing. S3 then names no permission, or only
- * the permission to list. A message about encryption keys implies that the object exists.
+ * Whether an "access denied" may just mean that the object is missing. In that case S3's message is
+ * generic, or names only the permission to list. Other messages, such as about encryption keys, are
+ * real denials.
  */
 export function isAmbiguousAccessDenied(reply: StoreReply): boolean {
   const message = messageOf(reply);

@@ -61,8 +61,8 @@ export class S3Store extends BucketStore {
         headers: {
           "content-length": `${bytes.length}`,
           [BODY_HASH_HEADER]: sha256,
-          // Buckets with object lock require this checksum. The hash in the signature does not
-          // count.
+          // Send the checksum in its own header, which buckets with object lock require even though
+          // the signature already covers the hash.
           "x-amz-checksum-sha256": Buffer.from(sha256, "hex").toString("base64"),
           ...this.#encryptionHeaders,
           ...condition,
@@ -85,9 +85,9 @@ export class S3Store extends BucketStore {
 
   /**
    * Replaces an object with `If-Match`. Some versions of Ceph, and services built on it, return
-   * quoted ETags but match only unquoted ones. The unquoted form is tried only after the correct
-   * version was refused, since another service might ignore it as malformed, and overwrite the
-   * object.
+   * quoted ETags but match only unquoted ones. So this falls back to the unquoted ETag, but only if
+   * the quoted one was refused although it is current: another service might ignore an unquoted
+   * ETag, and overwrite the object.
    */
   async #replace(
     key: string,

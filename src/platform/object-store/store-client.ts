@@ -197,8 +197,8 @@ export class StoreClient {
   ): Promise<StoreReply> {
     const { method, key, body, replyBytesMax = SMALL_REPLY_BYTES_MAX } = request;
     const url = new URL(this.#options.endpoint.origin);
-    // Error responses have an explanatory body, even accepted ones such as 404, so they get a
-    // separate limit.
+    // Apply `replyBytesMax` only to successful responses. Errors, even expected ones such as 404,
+    // have an explanatory body that may exceed it, so they get a fixed limit.
     const answerBytesMax = (status: number) =>
       hasSuccessStatus({ status }) ? replyBytesMax : SMALL_REPLY_BYTES_MAX;
     const bounds = { timeoutMs: SILENCE_MS_MAX, timesSilenceOnly: true, answerBytesMax };

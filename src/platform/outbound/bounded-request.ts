@@ -15,7 +15,9 @@ export interface OutboundRules {
 export interface BoundedRequest {
   readonly method: string;
   readonly url: URL;
-  /** Replaces the URL's path and query, and is sent verbatim, whereas a URL would resolve `..`. */
+  /**
+   * Overrides the path and query of `url`. It is sent verbatim, whereas `URL` would resolve `..`.
+   */
   readonly path?: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | string | undefined;
@@ -96,7 +98,8 @@ function exchange(request: BoundedRequest, agent: Agent): Promise<BoundedRespons
     timeout: timeoutMs,
   });
   let answerSoFar: (() => BoundedResponse) | undefined;
-  // Reject directly, since Node reports the end of a request only once it has a connection.
+  // Reject here instead of in the `close` handler: Node reports that a destroyed request has ended
+  // only once the request has a connection.
   const fail = (reason: string, isTooLarge = false): void => {
     reject(
       answerSoFar
@@ -105,13 +108,14 @@ function exchange(request: BoundedRequest, agent: Agent): Promise<BoundedRespons
     );
     outgoing.destroy();
   };
-  // If a name has several addresses, the connection error has no message.
+  // Fall back to the error's code: the message is empty if all of a host's addresses have failed.
   const onError = ({ message, code = "the connection has failed" }: NodeJS.ErrnoException) =>
     fail(message || code);
   const onTimeout = () => fail(`it has not answered within ${timeoutMs / 1_000} s`);
   const timer = request.timesSilenceOnly ? undefined : setTimeout(onTimeout, timeoutMs).unref();
   outgoing.on("timeout", onTimeout).on("error", onError);
-  // Node closes the request without an error if the response switches to another protocol.
+  // Fail if the request closes without a response. Node emits no error when the server switches to
+  // another protocol.
   outgoing.on("close", () => answerSoFar ?? fail("it has closed the connection without an answer"));
   outgoing.on("response", (response) => {
     const { statusCode: status = 0, headers } = response;

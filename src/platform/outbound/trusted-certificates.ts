@@ -74,7 +74,7 @@ function readFolder(folder: string): string[] {
   }
 }
 
-/** A missing or unreadable file contributes no certificates. */
+/** Returns the text of a file, or "" if it is missing or unreadable. */
 function readText(path: string): string {
   try {
     return readFileSync(path, "latin1");

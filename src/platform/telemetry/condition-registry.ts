@@ -30,7 +30,7 @@ const SUBJECTS_MAX = 1_000;
  * that responses stay small.
  */
 const LISTED_MAX = 10;
-/** If a condition recurs within this time, the log treats it as never having cleared. */
+/** If a condition clears and recurs within this time, the log shows one continuous condition. */
 const QUIET_MS = 10_000;
 /** The interval at which conditions with a pending state change are checked. */
 const CHECK_INTERVAL_MS = 1_000;
@@ -232,15 +232,15 @@ export class ConditionRegistry implements Conditions {
 
 function isShown(each: TrackedCondition, nowMs: number): boolean {
   const { lastsMs = 0, holdsMs } = KINDS[each.code];
-  // For a condition that is reported as separate events (it has `holdsMs`), measure the duration up
-  // to the last event, not up to now.
+  // Some kinds of conditions (those with `holdsMs`) are reported as one-off events. For those,
+  // measure the duration up to the last event, not up to now.
   const lastMs = holdsMs === undefined ? nowMs : each.lastReportMs;
   return each.clearedAtMs === undefined && lastMs - each.reportedAtMs >= lastsMs;
 }
 
 /**
- * Whether to log a condition as an error. Errors require an operator, so they are logged when the
- * alert fires.
+ * Whether to log a condition at error level. That level means that an operator must act, so it is
+ * used only once the condition has lasted long enough for its alert to fire.
  */
 function isUrgent(each: TrackedCondition, nowMs: number): boolean {
   const afterMs = urgentAfterMs(each.code);

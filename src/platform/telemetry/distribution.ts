@@ -3,7 +3,10 @@ import type { Summary } from "#base/metric";
 
 /** Sixteen buckets per doubling, so a quantile is at most 6.25 % off. */
 const MANTISSA_BITS = 4;
-/** Values from 2^-24 (60 ns, as seconds) to 2^40; others count in the outermost bucket. */
+/**
+ * The buckets cover values from 2^-24 (60 ns, if the unit is seconds) to 2^40. Values outside that
+ * range count in the first or last bucket.
+ */
 const EXPONENT_MIN = -24;
 const EXPONENT_MAX = 40;
 const EXPONENT_BIAS = 1_023;
@@ -33,7 +36,8 @@ export class Distribution implements Summary {
 
   observe(value: number): void {
     float[0] = value;
-    // Little-endian: the second word holds sign, exponent and the top of the mantissa.
+    // Derive the bucket from the double's high 32 bits (`words[1]` on little-endian machines),
+    // which hold the sign, the exponent and the top of the mantissa.
     const bucket = ((words[1] ?? 0) >>> (20 - MANTISSA_BITS)) - BUCKET_FIRST;
     const index = bucket < 0 ? 0 : bucket < BUCKET_COUNT ? bucket : BUCKET_COUNT - 1;
     const buckets = this.#present;

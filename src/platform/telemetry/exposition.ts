@@ -26,8 +26,8 @@ export async function printFamilies(
       value,
     }));
     const metric = { name, help, type, values, aggregator: "sum" };
-    // The registry prints any object with a name and `get`, but its types allow only its own
-    // classes.
+    // The cast is safe: the registry prints any object with a name and `get`, although its types
+    // allow only its own classes.
     registry.registerMetric({ name, get: async () => metric } as unknown as Parameters<
       typeof registry.registerMetric
     >[0]);

@@ -1,6 +1,6 @@
 export type LogFormat = "pretty" | "compact" | "json";
 
-/** A line as it is written in JSON. */
+/** The structure of a log line in the JSON format. */
 export interface LogLine {
   readonly timestamp: string;
   readonly level: string;

@@ -15,7 +15,10 @@ export interface LogOutputOptions {
 export const LOG_BUFFER_BYTES_MAX = 1024 * 1024;
 /** The largest atomic write to a pipe. Several nodes of a machine write to the same pipe. */
 const PIPE_BYTES_MAX = 4_096;
-/** Bounds of the retry backoff. A slow reader needs a short delay, but a full disk does not. */
+/**
+ * Bounds of the backoff before a failed log write is retried. A slow reader soon takes more, but a
+ * full disk stays full for long.
+ */
 const RETRY_MS = 20;
 const RETRY_MS_MAX = 1_000;
 

@@ -94,8 +94,8 @@ const LEVEL_NUMBERS = [Number.POSITIVE_INFINITY, 50, 40, 30, 20, 10];
 /** The state that all loggers of a process share. */
 interface LoggerRoot {
   /**
-   * All child loggers derive from this root, since pino would repeat `target` in a child of a
-   * child.
+   * The root pino logger. Every logger is a direct child of it, since pino would print the field
+   * `target` twice in a child of a child.
    */
   readonly sink: pino.Logger;
   readonly filter: LogFilter;

@@ -2,11 +2,14 @@ import { createHistogram, performance, type RecordableHistogram } from "node:per
 import { backgroundScheduler } from "#async/timers";
 import { delayAlignedToSecondMs } from "#base/next-second";
 
-/** The sampling interval of a busy event loop. It is short enough to catch a missed heartbeat. */
+/**
+ * The interval at which the lag of a busy event loop is sampled. It is short enough to detect
+ * stalls that would delay a heartbeat.
+ */
 const BUSY_PAUSE_MS = 100;
 /**
- * An event loop with a utilization below this counts as idle: it cannot have missed a heartbeat in
- * that second.
+ * An event loop whose utilization is below this counts as idle: it cannot have stalled long enough
+ * to delay a heartbeat.
  */
 const IDLE_SHARE_MAX = 0.1;
 

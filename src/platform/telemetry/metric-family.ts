@@ -150,8 +150,7 @@ export class SummarySeries extends Distribution implements Summary, MetricSeries
   readonly #maxLabels: readonly string[];
 
   /**
-   * @param maxLabels the values of the `quantile` label that the maximum is exported with, one
-   *   sample for each
+   * @param maxLabels the maximum is exported once for each of these values of the `quantile` label
    */
   constructor(maxLabels: readonly string[] = ["1"]) {
     super();

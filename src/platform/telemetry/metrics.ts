@@ -26,8 +26,9 @@ export interface MetricsOptions {
 }
 
 /**
- * All metrics of a node, by the component that feeds them. Components take what they need as
- * counters, gauges and summaries of `cluster/base`; only the composition root sees this object.
+ * All metrics of a node, grouped by the component that feeds them. Only the code that assembles the
+ * node sees this object. Components get single counters, gauges and summaries, as the interfaces of
+ * `cluster/base`.
  */
 export type Metrics = ReturnType<typeof createMetrics>;
 

@@ -32,7 +32,7 @@ export function addProcessMetrics(registry: MetricRegistry, version: string): vo
     const { user, system } = process.cpuUsage();
     return (user + system) / 1e6;
   });
-  // Restate's dashboards read memory usage under the names of its allocator.
+  // Export memory usage under the `jemalloc_` names, which Restate's dashboards read.
   read("gauge", "jemalloc_resident_bytes", "Resident memory.", process.memoryUsage.rss);
   read("gauge", "jemalloc_allocated_bytes", "Memory that the program uses.", () => {
     const { heapUsed, external } = process.memoryUsage();
@@ -55,8 +55,8 @@ export function addProcessMetrics(registry: MetricRegistry, version: string): vo
 
 function addEventLoopMetrics(registry: MetricRegistry): void {
   const lag = measureLoopLag();
-  // The totals of earlier scrapes. Quantiles cover only the time since the last scrape, but totals
-  // accumulate.
+  // The sum and count of the lag samples from earlier scrapes. Quantiles restart at each scrape,
+  // but the sum and count must keep growing.
   const past = { sum: 0, count: 0 };
   registry.observe({
     name: "restate_eventloop_lag_seconds",

@@ -1,5 +1,6 @@
 /**
- * Returns quantiles of the values, with the labels that Restate uses for gauges over partitions.
+ * Returns the quantiles 0.5, 0.9, 0.99 and 1.0 of the values, each with its label. These are the
+ * labels of Restate's gauges that summarize all partitions.
  */
 export function quantilesOf(values: readonly number[]): (readonly [readonly string[], number])[] {
   const sorted = values.toSorted((left, right) => left - right);

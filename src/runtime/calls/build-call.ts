@@ -62,8 +62,8 @@ export interface RetentionAndFlow {
   readonly retention: Retention;
   readonly flow: CallFlow | undefined;
   /**
-   * The reason to refuse the call, if it is invalid. If there is no caller to notify now, the
-   * call's limit or call group refuses it later.
+   * The reason why the call is invalid, if it is. If no caller is waiting to be told, the call is
+   * submitted anyway, and its limit or call group refuses it later.
    */
   readonly problem: string | undefined;
 }
@@ -109,7 +109,7 @@ function readFlow(entry: HandlerEntry, call: IncomingCall): ParsedCallFlow | und
   const found = declared && withCallGroup(declared, entry, call);
   const { refusable } = CALL_ENTRY_POINTS[call.wayIn];
   if (refusable === "until-start" || !entry.allowsWaits()) return found;
-  // Set `refusable` even if the handler declares no flow control, since a rule may limit the call's
-  // scope.
+  // Record until when a limit may refuse the call (`refusable`), even if the handler declares no
+  // flow control, since a rule may still limit the call's scope.
   return { flow: { cost: [], ...found?.flow, refusable }, problem: found?.problem };
 }

@@ -43,7 +43,10 @@ export interface HandlerFlowContext {
   readonly reportUnreadable: TemplateFailureReporter;
 }
 
-/** The flow control of a call. `problem` quotes no value, since it may be stored unencrypted. */
+/**
+ * A call's limit, cost and priority, and the `problem` if any of them is invalid. That message
+ * quotes no user data, since it may be stored unencrypted.
+ */
 export interface ParsedCallFlow {
   /** An unreadable cost appears as `UNREADABLE_COST`, and an invalid priority is left out. */
   readonly flow: CallFlow;

@@ -33,8 +33,8 @@ export type CallGroupInputs = Pick<
 };
 
 /**
- * A decoder that lets neither invalid UTF-8 nor a byte order mark pass as JSON, since a batch
- * concatenates its calls' JSON lists as bytes.
+ * A UTF-8 decoder that rejects invalid bytes and keeps a byte order mark, so that JSON parsing
+ * fails on either. A batch concatenates its calls' JSON lists as bytes, so each must be clean.
  */
 const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -60,19 +60,20 @@ export function withCallGroup(
   const fields = name && readName(name, input, source.reportUnreadable);
   if (name !== undefined && fields === undefined) return { flow: found.flow, problem };
   const hasKey = name?.some((part) => typeof part !== "string" && part.kind === "key") === true;
-  // Whether the call group is limited to the call's object key. A named singleton never is, so that
-  // its group id stays as in data format 5: a call from that format may run forever.
+  // Whether the call group is confined to the call's object key. A singleton with a name template
+  // never is: its group id must stay as in data format 5, since a call from then may still be
+  // running.
   const staysInKey = isBatch || name === undefined || (hasKey && policy.mode === "debounce");
   const isOfKey = (staysInKey && isExclusive(target) && source.allowsWaits()) || undefined;
   const key = isOfKey || (name === undefined && !isWorkflowRun(target)) ? target.key : undefined;
   const kind = policy.mode === "debounce" ? "debounce" : "singleton";
-  // Calls in a call group share results and cancel each other, except in mode `refuse`. So if the
-  // group spans object keys, a caller whose token is restricted to some keys is grouped only with
-  // callers that have the same keys.
+  // Calls in a group share results or cancel each other, except in mode `refuse`. To keep that from
+  // crossing a token's restriction to certain object keys, group such a caller only with callers
+  // that have the same restriction.
   const spansKeys = key !== target.key && !hasKey && policy.mode !== "refuse";
   const keys = spansKeys ? allowedKeyPatterns(tokenLimits, target) : undefined;
-  // A batch's id includes the key and the limit, since the one invocation that runs the batch has
-  // only one of each.
+  // Include the object key and the limit in a batch's group id, since a batch runs as one
+  // invocation, which can have only one key and one limit.
   const id = isBatch
     ? groupIdOf(target, ["batch", fields, found.flow.limit, limitKey])
     : groupIdOf({ ...target, key }, keys ? [kind, fields, keys] : [kind, fields]);
@@ -99,8 +100,9 @@ function readName(
 }
 
 /**
- * Returns the length of a JSON list, or undefined if the payload is not one. A payload that is too
- * large to share a batch is only scanned, not parsed, since it cannot corrupt other calls' input.
+ * Returns the number of items in a JSON list, or undefined if the payload is not a list. A payload
+ * so large that it gets a batch of its own is not fully validated, since it cannot corrupt other
+ * calls' input.
  */
 function lengthOf(payload: Uint8Array): number | undefined {
   if (payload.length > BATCH_BYTES_MAX) return countJsonItems(payload);

@@ -21,9 +21,9 @@ export interface CallIdInputs {
   /** Ignored for a workflow run, since the workflow key already identifies the run. */
   readonly idempotencyKey: string | undefined;
   /**
-   * Whether the caller may miss the outcome. A call without an idempotency key then gets a
-   * generated one, unless it goes to a workflow, so that the outcome is retained and a retry inside
-   * the cluster cannot run the call twice.
+   * True if the response to the call may get lost. A call without an idempotency key then gets a
+   * generated one, unless it goes to a workflow, so that its result is retained and a retry inside
+   * the cluster cannot run it twice.
    */
   readonly mayMissOutcome: boolean;
 }

@@ -2,7 +2,7 @@
 import { assertPresent } from "#base/assert";
 import { deriveInvocationId, type InvocationId } from "#core/model/index";
 
-/** The run of a workflow, or the request with an idempotency key; neither need exist. */
+/** Identifies an invocation, which need not exist, by its workflow key or its idempotency key. */
 export type InvocationLookupKey =
   | {
       readonly kind: "workflow";

@@ -1,6 +1,6 @@
 /**
- * The scope that a handler's command gets from its invocation. The journal keeps the command as the
- * handler wrote it, since SDKs compare it on replay.
+ * Determines the scope that a handler's command inherits from its invocation. The journal keeps the
+ * command as the handler wrote it, since SDKs compare it on replay.
  */
 
 import {
@@ -37,9 +37,9 @@ export function stripStreamScopePrefix(key: string, scope: string | undefined): 
 
 /**
  * Returns the stream that a call of `stet.streams` addresses, or an error message without user
- * data. The call's key may include the scope, since not every SDK can set a scope on its generic
- * call. A handler that is confined to its own scope cannot do that, since keys are often built from
- * user input.
+ * data. The call's key may name a scope, since not every SDK can set one on a generic call. For a
+ * handler that is confined to its own scope, the key never selects another, since keys are often
+ * built from user input.
  */
 export function streamAddressOfCall(
   { key, scope: named }: CallRequest,
@@ -63,8 +63,8 @@ function checked(address: StreamAddress): StreamAddress | string {
 }
 
 /**
- * Returns the scope in which a handler finds a workflow run or an idempotent call: the scope that
- * its own call to that service would get.
+ * Returns the scope in which a handler's attach looks for a workflow run or an idempotent call. It
+ * is the scope that a call from this handler to that service would get.
  */
 export function scopeOfAttach(
   schema: SchemaView,

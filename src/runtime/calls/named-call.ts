@@ -13,11 +13,14 @@ export interface NamedCall {
 }
 
 /**
- * The ingress's checks of payload size and handler input, for payloads that reach a journal by
- * another path than a call.
+ * Applies the ingress's checks of payload size and handler input to payloads that enter a journal
+ * without being sent as a call.
  */
 export interface PayloadRules {
-  /** @throws ServerError `PAYLOAD_TOO_LARGE` */
+  /**
+   * Checks a payload against the size limit.
+   * @throws ServerError `PAYLOAD_TOO_LARGE`
+   */
   checkSize(payload: Uint8Array): void;
   /**
    * Returns the content type of an input: the given one, or else the one that the handler takes.

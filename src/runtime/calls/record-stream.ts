@@ -64,8 +64,8 @@ export class RecordStream<Refusal> {
   #hasUpdates = false;
   #isEnded = false;
   /**
-   * Set when the stream stops accepting records, with the reason. `isCut` is true once it has
-   * dropped a record for that reason.
+   * Set when the stream stops accepting records. `error` is the reason, and `isCut` becomes true
+   * once a later record has been dropped.
    */
   #stop: { readonly error: unknown; isCut: boolean } | undefined;
   #failure: { readonly error: unknown } | undefined;

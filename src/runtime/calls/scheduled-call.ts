@@ -25,8 +25,8 @@ export interface ScheduleCalleeDependencies {
 
 /**
  * Resolves the handler that a schedule calls. Returns undefined if it is not registered, or if the
- * presence of a key does not match its service type.
- * @param dueMs undefined for a record that starts no call
+ * call lacks a key that the service needs, or has one that it does not.
+ * @param dueMs the due time of the call, or undefined if the log record starts no call
  */
 export function resolveScheduleCallee(
   { schema, encryption, format }: ScheduleCalleeDependencies,
@@ -48,8 +48,8 @@ export function resolveScheduleCallee(
     const { flow, problem } = buildRetentionAndFlow(entry, contents, { hasIdempotencyKey: true });
     return { flow, problem };
   };
-  // In storage format 5, any log record may start the schedule's waiting calls, with the flow
-  // control that was read last. So always read it.
+  // In storage format 5, read the flow-control options even without a due time: any log record may
+  // start the schedule's queued calls, with the options that were read last.
   if (!formatAllows(format, "read-firings")) return { ...callee, flow: read(dueMs ?? 0).flow };
   return {
     ...callee,
@@ -66,8 +66,8 @@ function readable(call: ScheduledCallee, encryption: Encryption | undefined): Sc
   try {
     return { ...call, headers, payload: decryptor.value(call.payload) };
   } catch (error) {
-    // Templates find no values in a damaged payload. That must fail only this call, not its
-    // partition.
+    // If the payload cannot be decrypted, pass it on as it is. Templates then find no values in it,
+    // which fails only this call and not the partition.
     if (hasCode(error, "SEALED_DATA_DAMAGED")) return { ...call, headers };
     throw error;
   }

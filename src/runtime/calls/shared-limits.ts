@@ -3,9 +3,9 @@ import { type SchemaView, templateToGlob } from "#runtime/schema/index";
 import type { IsSharedLimit } from "#security/permissions/rule-visibility";
 
 /**
- * Returns a test for whether a limit in some handler's metadata can begin with a given name. A
- * limit that begins with `{scope}` is left out, since only the calls of that scope count against
- * it.
+ * Returns a predicate that tells whether a name can be the first component of a limit path in any
+ * handler's metadata. Paths that begin with `{scope}` are ignored, since only one scope's calls
+ * count against them.
  */
 export function sharedLimitMatcher(schema: SchemaView): IsSharedLimit {
   const patterns = new Set<string>();

@@ -1,6 +1,7 @@
 /**
- * The ways in which a call reaches Stet, and what a refusal means for each. In all of them, a call
- * that Stet has confirmed either runs, or its sender gets the reason why not.
+ * The table of entry points by which a call reaches Stet, with the point up to which a limit may
+ * refuse the call. For all of them, a call that Stet has confirmed either runs, or its sender
+ * learns why not.
  *
  * `buildCall` looks up a row here. `docs/flow-control.md` has the same rows, and one test sends the
  * same calls through each of them (`test/integration/ways-in/`).

@@ -102,8 +102,8 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
    */
   keepsLimitSlots = false;
   /**
-   * Set to the open stream while operations on it are buffered in `pendingCalls`, until this node
-   * has confirmed that it still leads; see `late-grants.ts`.
+   * The open stream, if operations on it are being held back in `pendingCalls` until this node has
+   * confirmed that it is still the leader; see `late-grants.ts`.
    */
   heldStream: AttemptStream | undefined;
 
@@ -140,11 +140,12 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
   /** Operations that arrived while the journal was being read, to run once the stream is open. */
   pendingCalls: ((stream: AttemptStream) => void)[] = [];
 
-  // Fields of `Deadline`, written by `Deadlines`.
+  // This object's entry in the invoker's timer heap. Only `Deadlines` writes these fields.
   dueMs = 0;
   heapIndex = NOT_SCHEDULED;
 
-  // Fields of `SlotWaiter`, written by `SlotQuota` and `DeploymentOutages`.
+  // This object's links in a queue of waiting invocations. Only `SlotQuota` and `DeploymentOutages`
+  // write these fields.
   line: IntrusiveQueue<SlotWaiter> | undefined = undefined;
   before: SlotWaiter | undefined = undefined;
   behind: SlotWaiter | undefined = undefined;
@@ -177,12 +178,16 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
     this.#driver.onRetryDue(this);
   }
 
-  /** Passes a call on to the stream, or keeps it for the stream that is about to open. */
+  /**
+   * Runs an operation on the attempt's stream, or buffers it if the stream is held back or about to
+   * open.
+   */
   onStream(call: (stream: AttemptStream) => void): void {
     const { stream } = this;
     if (stream === undefined && this.phase !== "starting") return;
     if (stream !== undefined && stream !== this.heldStream) call(stream);
-    // An attempt that waits for memory reads the journal afterwards, with all its notifications.
+    // Buffer the operation, unless the attempt still waits for memory: it then reads the journal
+    // later, and finds all notifications there.
     else if (this.memory?.granted === undefined) this.pendingCalls.push(call);
   }
 
@@ -191,7 +196,7 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
     this.memory = undefined;
   }
 
-  /** Drops the calls and the memory of an attempt that ends before or with its stream. */
+  /** Drops the buffered stream operations and frees the reserved memory, when an attempt ends. */
   leaveAttempt(): void {
     this.pendingCalls = [];
     this.freeMemory();
@@ -256,8 +261,8 @@ export class ActiveInvocation implements Deadline, SlotWaiter {
 
   #printedPhase(): InvocationAttemptStatus["phase"] {
     if (this.holdsSlot) return "running";
-    // An invocation that waits for its limits without a known failure, as after a leader change,
-    // shows as ready.
+    // Show `ready` rather than `backing-off` if the invocation waits for its flow-control limits
+    // but has no known failure, as after a leader change.
     if (this.limits?.isAsking === true && this.lastFailure === undefined) return "ready";
     return this.phase === "ready" || this.phase === "following" ? "ready" : "backing-off";
   }

@@ -88,8 +88,8 @@ export interface AttemptInput {
    */
   readonly shownId?: InvocationId | undefined;
   /**
-   * Says how to encrypt the attempt's events, and is passed back with each report of them.
-   * Undefined if the target's scope is enough for that.
+   * The context with which the attempt's events are encrypted. The invoker passes it back with each
+   * report. Undefined if the target's scope alone determines the encryption.
    */
   readonly owner?: EncryptionContext | undefined;
 }
@@ -116,8 +116,8 @@ export interface InvokerHost {
   /** The partition that this host leads. */
   readonly partitionId: number;
   /**
-   * Reads the input of an attempt, consistent with every notification pushed before. Synchronous if
-   * the data is in memory.
+   * Reads the input of an attempt. Its journal includes every notification that the host has
+   * already passed to `notify`. Synchronous if the data is in memory.
    */
   readInput(invocationId: InvocationId): AttemptInput | Promise<AttemptInput>;
   /** Returns whether `readInput` and `readState` would not read from the disk now. */
@@ -150,8 +150,8 @@ export interface InvokerHost {
    */
   onLeftInStore?(): void;
   /**
-   * Called when a handler reports that it waits. No event records that; `status` shows what it
-   * awaits.
+   * Called when a handler reports that it is waiting. This produces no attempt event;
+   * `Invoker.status` shows what the handler awaits.
    */
   onAwaiting(invocationId: InvocationId): void;
 }
@@ -211,8 +211,8 @@ export interface Invoker {
   /** Drops every invocation of a partition that lost leadership. */
   abortAll(host: InvokerHost): void;
   /**
-   * Retries an invocation without waiting for its backoff. Returns false if it neither backs off
-   * nor has a failure that is being stored.
+   * Retries an invocation without waiting for its backoff. Returns false unless the invocation is
+   * backing off, or its failure is still being stored.
    */
   retryNow(invocationId: InvocationId): boolean;
   status(invocationId: InvocationId): InvocationAttemptStatus | undefined;

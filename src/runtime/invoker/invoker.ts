@@ -52,7 +52,10 @@ import { FailureLog } from "./retries/failure-log.ts";
 import { DeploymentOutages } from "./retries/outages.ts";
 import { RepeatedSuspensions } from "./retries/repeated-suspensions.ts";
 
-/** Bounds the running handlers reported to a new leader, which waits only for those. */
+/**
+ * The most still-running handlers that this node reports to a partition's new leader. The new
+ * leader waits only for the reported ones to end.
+ */
 const BUSY_HANDLERS_MAX = 10_000;
 
 /** Interval between two checks of whether an invocation suspected of a crash can run alone. */
@@ -296,7 +299,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
 
   endAfterStep(invocationId: InvocationId, token: HandoverToken): void {
     const active = this.#wake(invocationId);
-    // If the invocation is gone, its last report is already in flight.
+    // Do nothing if the invocation has left the invoker: its last report is already on its way to
+    // the partition.
     if (active?.token !== token) return;
     if (active.stream !== undefined) {
       active.stream.askToSuspend();
@@ -394,7 +398,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   repeatAttempt(invocationId: InvocationId): void {
     const active = this.#wake(invocationId);
     if (active?.phase !== "recording" && active?.phase !== "backing-off") return;
-    // The retry may start immediately and carries the failure count, so correct the count first.
+    // Subtract the failure from the counts first, since the retry may start immediately and sends
+    // the failure count to the handler.
     active.budgetUsed--;
     active.failuresSinceEntry = Math.max(0, active.failuresSinceEntry - 1);
     this.retryNow(invocationId);
@@ -437,7 +442,8 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
   #retry(active: ActiveInvocation): void {
     this.#deadlines.cancel(active);
     active.unreachableAtMs = undefined;
-    // An invocation whose first attempt was only delayed is already admitted by its limits.
+    // Ask the flow-control limits only before a real retry. They have already admitted a first
+    // attempt that was merely delayed.
     const mustAsk = !active.isHeldBack && this.#isLimited(active);
     active.isHeldBack = false;
     active.nextRetryAtMs = undefined;

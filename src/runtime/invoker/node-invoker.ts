@@ -24,8 +24,8 @@ export interface NodeInvoker extends Invoker {
    */
   reportApplied(invocationId: InvocationId, token: HandoverToken): void;
   /**
-   * Counts bytes of reports that wait for the log. The invoker reads less from deployments until
-   * `releaseReports`.
+   * Counts the bytes of reported events that wait to be written to the log against the invoker's
+   * memory. The invoker reads less from deployments until `releaseReports` frees them.
    */
   holdReports(bytes: number): void;
   releaseReports(bytes: number): void;
@@ -40,9 +40,9 @@ export interface NodeInvoker extends Invoker {
    */
   windDown(): Promise<void>;
   /**
-   * Returns the invocations that run or are about to, except those that report that they wait or
-   * are backing off.
-   * @param asksToSuspend also asks their handlers to suspend, which they do if they only wait. A
+   * Returns the invocations that are running or about to run. Omits those whose handler reports
+   * that it is waiting, and those that back off.
+   * @param asksToSuspend also asks their handlers to suspend, which only waiting handlers do. A
    *   handler in a step is not asked, since it could then no longer be notified of a timeout.
    */
   atWork(asksToSuspend: boolean): readonly TrackedInvocation[];

@@ -29,7 +29,10 @@ const ENCRYPTED_BYTES_MAX = 64 * 1024 * 1024;
  * in one partition.
  */
 export const ENCRYPTED_SCAN_BOUNDS = { rowsMax: ENCRYPTED_ROWS_MAX, bytesMax: ENCRYPTED_BYTES_MAX };
-/** Bounds on the scan while an index is built. Beyond them, the list uses the incomplete index. */
+/**
+ * Limits on the scan of object state that answers a listing while the index is being built. If the
+ * state exceeds them, the listing uses the incomplete index.
+ */
 const BUILDING_SCAN = { rowsMax: 5_000, bytesMax: 8 * MEBIBYTE };
 
 export interface ObjectListInspectorOptions {
@@ -78,8 +81,8 @@ export function createObjectListInspector(options: ObjectListInspectorOptions): 
         unreadable: await findObjectWithInvalidJson(context, query),
       };
     });
-    // A field may have been dropped from the index during the read, with its entries. The result is
-    // then incomplete.
+    // The result is incomplete if an indexed field was dropped, along with its index entries,
+    // during the read.
     const isIntact = service.fields.every(({ number }) =>
       serviceNow()?.fields.some((field) => field.number === number),
     );

@@ -5,12 +5,15 @@ import type { IndexValue } from "#core/model/services/object-settings";
 import { encodeIndexValue } from "#runtime/partition-store/rows/index-keys";
 
 /**
- * A page ends with the object whose key and values take it past this size, so that it fits into a
- * journal.
+ * Size limit of a page of listed objects, in characters of keys and values, so that the page fits
+ * into a journal. The object that crosses the limit is the page's last.
  */
 const PAGE_CHARACTERS_MAX = 1_000_000;
 
-/** A range of encoded values or positions, from `from` inclusive to `to` exclusive. */
+/**
+ * A range of index keys (encoded field values, or objects' sort positions), from `from` inclusive
+ * to `to` exclusive.
+ */
 export interface IndexBounds {
   readonly from: string;
   readonly to: string;
@@ -58,7 +61,10 @@ export interface PartitionListResponse {
    * encrypted state exceeded the bounds of a scan.
    */
   readonly state: "complete" | "building" | "incomplete" | "too-large";
-  /** One object that may match, but whose state for a filtered field is not JSON. */
+  /**
+   * An example of an object that the filters could not be checked on, because its state for a
+   * filtered field is not JSON.
+   */
   readonly unreadable?: { readonly instance: string; readonly source: string } | undefined;
 }
 
@@ -72,7 +78,7 @@ export function isWithinBounds(text: string, { from, to }: IndexBounds): boolean
   return text >= from && text < to;
 }
 
-/** Returns the part of the bounds that remains after a scan has passed a position. */
+/** Narrows an index range to the part that a scan has yet to read after the position `last`. */
 export function boundsAfterPosition(
   last: string,
   { from, to }: IndexBounds,

@@ -23,8 +23,8 @@ const PAGE_MAX = 1_000;
 export const LIST_PAGE_SIZES = { usual: 50, max: PAGE_MAX };
 const EVERYTHING: IndexBounds = { from: "\0", to: "\xff" };
 /**
- * The size limit of a list query's JSON. It is large because a cursor contains a key, which may be
- * as long as the path of a call.
+ * The size limit of a list query's JSON. It is large because the query's cursor contains an object
+ * key, which may be as long as a call's URL path.
  */
 export const LIST_QUERY_BYTES_MAX = 128 * 1024;
 

@@ -28,8 +28,8 @@ export interface StateScanContext {
   readonly partitionId: number;
   readonly reader: KeyValueReader;
   /**
-   * Maximum of state values to read, over all services in the range, and of their bytes including
-   * keys.
+   * Limits of the scan: the number of state values that it reads, of any service in the key range,
+   * and their bytes including keys.
    */
   readonly bounds: { readonly rowsMax: number; readonly bytesMax: number };
   /**
@@ -93,7 +93,10 @@ function prefixOf(partitionId: number, space: string): Uint8Array {
   return space === NO_SCOPE || space === ALL_SCOPES ? table : scopePrefix(table, space);
 }
 
-/** Returns an object's values and position, or undefined if it is of another service or scope. */
+/**
+ * Returns an object's field values and sort position, or undefined if the object is not of the
+ * queried service and scope.
+ */
 function examine(
   context: StateScanContext,
   query: PartitionListQuery,

@@ -27,7 +27,10 @@ import {
  * the response is a short page with a cursor.
  */
 const WALKED_MAX = 10_000;
-/** If a filter leaves at most this many objects, they are read and sorted. */
+/**
+ * If a filter matches at most this many objects, the search may read them all and sort them in
+ * memory, instead of walking the sort field's index.
+ */
 const SORTED_MAX = 1_000;
 const PAGE = 1_000;
 /**
@@ -49,8 +52,9 @@ export interface IndexSearchContext {
 }
 
 /**
- * Walks the index of the sort field. If its first entries do not fill the page, matches are rare,
- * so the search tries whether one of the filters has few enough entries to read and sort them all.
+ * Finds a page of matching objects by walking the index of the sort field. If the first entries do
+ * not fill the page, the search looks for a filter with so few matches that it can read and sort
+ * them all.
  */
 export async function searchIndex(
   context: IndexSearchContext,
@@ -140,7 +144,8 @@ async function readPositions(
 }
 
 /**
- * Reads the objects at these positions, which may be of any field, and returns those that match.
+ * Reads the objects that these index entries (of any field) point to, and returns those that match
+ * the query.
  */
 async function readObjects(
   { store, reader, service }: IndexSearchContext,

@@ -196,7 +196,9 @@ export function numberOfInvocationKey(key: Uint8Array): number {
   return readUint32(key, TABLE_PREFIX_BYTES + ID_BYTES);
 }
 
-/** Key of a row that sorts by time (8 bytes) and is named by the rest. */
+/**
+ * Builds the key of a row that sorts by time: the table's prefix, the time (8 bytes), and `rest`.
+ */
 function timedKey(prefix: Uint8Array, timeMs: number, rest: Uint8Array): Uint8Array {
   const key = allocateFromSharedChunk(TABLE_PREFIX_BYTES + 8 + rest.length);
   key.set(prefix);

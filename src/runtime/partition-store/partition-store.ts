@@ -73,7 +73,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
   readonly changes: ChangeFeedRows;
   /** Types of the journal entries that the current record has appended. The caller empties it. */
   readonly appendedTypes: number[] = [];
-  /** While it is set, the store adds the id of each invocation that a record changes. */
+  /** If set, collects the ids of the invocations that log records change. */
   changedIds: Set<InvocationId> | undefined;
   /** Notified of the changes that records make, while this replica produces trace spans. */
   watcher: TableWatcher | undefined;
@@ -290,7 +290,7 @@ export class PartitionStore implements PartitionState, RecordObservers {
     return this.#tables.dirtyCount + (this.#metadata.isDirty ? 1 : 0);
   }
 
-  /** Makes the next flush write, even if nothing has changed. */
+  /** Forces the next flush to write to the engine, even if nothing has changed. */
   requireWrite(): void {
     this.#metadata.isDirty = true;
   }

@@ -88,7 +88,7 @@ export interface StoredInvocation {
 
 /** The outbox is read in small pages, since large messages may follow many small ones. */
 const OUTBOX_ROWS_MAX = 64;
-/** Entries that are decrypted at a time. */
+/** Number of journal entries that are decrypted in one batch. */
 const OPENED_ENTRIES = 2_000;
 /** The number of journal rows per read, when a journal is read backwards. */
 const LATEST_CHUNKS = 4;
@@ -111,7 +111,10 @@ export interface ScopeFilter {
 
 /** Decrypts the user data in stored rows. */
 export interface ContentDecryptor {
-  /** Decrypts a status for lists, except for a successful result, which lists do not show. */
+  /**
+   * Decrypts an invocation's status for a listing. A successful result stays encrypted, since
+   * listings do not show it.
+   */
   listed(status: InvocationStatus): InvocationStatus;
   status(status: InvocationStatus): InvocationStatus;
   entry(entry: JournalEntry): JournalEntry;
@@ -370,8 +373,8 @@ export class PartitionTables {
     const start = after === undefined ? prefix : prefixEnd(instancePrefix(prefix, after));
     let last: string | undefined;
     for await (const { key, value } of this.#largeRows(start, end)) {
-      // A value from before encryption may look encrypted by chance. The reader then returns it
-      // unchanged.
+      // A plaintext value may look encrypted by chance. Decrypting returns such a value unchanged,
+      // which tells the two apart.
       const isEncrypted =
         encryptedKindOf(value) !== undefined && this.#contents?.value(value) !== value;
       if (value.length === 0 || isEncrypted) continue;

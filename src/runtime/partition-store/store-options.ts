@@ -15,7 +15,10 @@ export interface FlushedLogRange {
 
 /** A listener for all invocation rows that a store writes. */
 export interface InvocationWriteListener extends RowWriteListener<InvocationStatus> {
-  /** Called after `onWritten` for all rows of a write. It may add rows to the batch. */
+  /**
+   * Called once per write, after `onWritten` was called for each of its rows. It may add rows to
+   * the batch.
+   */
   onCollected(batch: WriteBatch, write: FlushedLogRange): void;
 }
 

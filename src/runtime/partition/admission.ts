@@ -25,9 +25,9 @@ const TURN_MS = 120;
  */
 const QUOTA = { first: 256, min: 32, max: 1_024, shrinkMax: 0.5, grow: 1.2 };
 /**
- * Invocations start only at the `TRICKLE` rate while the unapplied log records exceed this multiple
- * of the start quota. Those records may all commit together, and each replica would then apply them
- * in one long event loop iteration.
+ * While the unapplied log records exceed this many times the start quota (invocations per event
+ * loop iteration), starts slow down to the `TRICKLE` rate. Those records may all commit together,
+ * and applying them would block each replica's event loop.
  */
 const WINDOW_QUOTAS = 16;
 /**
@@ -110,8 +110,8 @@ class OverloadDetector {
     if (length > 0 && this.#passedMs < CHECK_MS) return;
     const count = length > 0 ? (this.#started * LONG_MS) / this.#passedMs : 0;
     this.#longCount = Math.min(Math.max(count, LONG_COUNT_MIN), WAITING_MAX);
-    // During an overload, refusals keep the queue just below `#longCount`. So the overload ends
-    // only when the queue is below half of that.
+    // During an overload, refusing calls keeps the queue just below the length that counts as long.
+    // So the overload ends only when the queue is below half of that length.
     if (2 * length < this.#longCount) this.#badChecks = 0;
     else if (length >= this.#length) this.#badChecks++;
     this.#length = length;
@@ -189,8 +189,8 @@ export class AdmissionControl {
   }
 
   #enter(queue: AdmissionQueue, count: number, bytes: number): Promise<void> | undefined {
-    // While a queue may still start invocations in this iteration, it has no waiters, so this
-    // caller overtakes none.
+    // A queue with credit left in this event loop iteration has no waiters, so starting now
+    // overtakes nobody.
     if (queue.credit > 0) {
       queue.credit -= count;
       // Measure the event loop iteration only once half the quota is used, which is rare under

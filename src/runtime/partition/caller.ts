@@ -27,8 +27,8 @@ export function waitingCallerOfSignal(signal: AbortSignal): WaitingCaller {
 }
 
 /**
- * Wraps a caller so that a disconnect is reported only after `acceptMs`. That gives a leader time
- * to accept the request. After it, the request is no longer resent to another leader.
+ * Wraps a caller so that its disconnect is reported `acceptMs` late. That gives a leader time to
+ * accept the request; after that time, the request is no longer resent to another leader.
  */
 export function withDelayedAbandon(
   caller: WaitingCaller,

@@ -56,8 +56,8 @@ export type PartitionRequest =
       readonly signal: SignalId;
       readonly result: NotificationResult;
       /**
-       * If true, the reply is `already-completed` or `not-found` unless a handler can still receive
-       * the result.
+       * If true, the result is delivered only if a handler can still receive it. Otherwise the
+       * reply is `already-completed` or `not-found`.
        */
       readonly ifOpen?: boolean | undefined;
     }
@@ -107,14 +107,17 @@ export type PartitionRequest =
       /** The complete new state, sorted or not; keys that are not listed are deleted. */
       readonly state: readonly (readonly [key: string, value: Uint8Array])[];
       /**
-       * Timeout for the outcome, `done` or `state-changed`, which is known once the patch has
-       * passed the object's inbox. The reply is `accepted` instead after this timeout, after a
+       * How long to wait for the outcome (`done` or `state-changed`) of a state change, which first
+       * queues in the object's inbox. The reply is just `accepted` after this timeout, after a
        * leader change, and while a cluster upgrade is unfinished.
        */
       readonly waitMs?: number | undefined;
       /** Like `waitMs`, but without a timeout. Nodes of the previous version send this. */
       readonly awaitsOutcome?: boolean | undefined;
-      /** Id of the workflow's run. If that run does not exist, its promises are removed too. */
+      /**
+       * For a workflow, the invocation id of its run. If no such invocation exists, the request
+       * also removes the workflow's promises.
+       */
       readonly promisesOf?: InvocationId | undefined;
     }
   | {
@@ -228,7 +231,7 @@ export interface InvocationRow {
   readonly pinnedDeploymentId: DeploymentId | undefined;
   readonly pinnedProtocolVersion: number | undefined;
   readonly journalSize: number;
-  /** Undefined if the journal began before format 6. */
+  /** The journal's size in bytes. Undefined if the journal began before storage format 6. */
   readonly journalBytes?: number | undefined;
   readonly journalCommandsSize: number;
   readonly awaiting: import("#core/model/index").Future | undefined;
@@ -309,7 +312,10 @@ export type StreamRow = import("#core/state-machine/streams/stream-rows").Stream
 export interface StreamMessageRow {
   readonly scope: string | undefined;
   readonly name: string;
-  /** The offset after the append that wrote this message. `part` is its position in that append. */
+  /**
+   * The stream offset just after the append that wrote this message. `part` is the message's index
+   * within that append.
+   */
   readonly next: import("#core/model/index").StreamOffset;
   readonly part: number;
   readonly state: "committed" | "pending" | "discarded" | "reset";

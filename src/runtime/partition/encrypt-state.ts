@@ -20,8 +20,8 @@ const SLICE_MS = 2_000;
  */
 const CALL_MS = 500;
 /**
- * Rewriting a larger state would stall the partition. The object's handlers encrypt such state as
- * they write each value.
+ * Objects with more state than this are skipped, since rewriting it would stall the partition.
+ * Their values are encrypted only when handlers write them again.
  */
 const STATE_BYTES_MAX = 4 * 1024 * 1024;
 

@@ -29,7 +29,10 @@ const BACKLOG_RECORDS_MAX = 20_000;
 /** Byte equivalents of `FLUSH_RECORDS` and `BACKLOG_RECORDS_MAX`. */
 const FLUSH_BYTES = 16 * 1024 * 1024;
 const BACKLOG_BYTES_MAX = 64 * 1024 * 1024;
-/** Batches up to this size are exempt from `BACKLOG_BYTES_MAX`, so large ones do not delay them. */
+/**
+ * Applying a batch of records up to this size does not wait at `BACKLOG_BYTES_MAX`, so that large
+ * batches do not delay small ones.
+ */
 const SMALL_BYTES_MAX = 64 * 1024;
 
 /**

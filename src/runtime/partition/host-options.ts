@@ -39,8 +39,8 @@ export interface PartitionHostOptions extends Pick<LeaderServices, "tracer" | "b
   /** Replaces this node's replica, which has diverged, with a new one. Retried if it rejects. */
   rebuildReplica?(partitionId: number): Promise<void>;
   /**
-   * Returns the index up to which the object store covers a partition's log, or undefined if
-   * compaction does not wait for the object store.
+   * Returns the log index up to which a partition is saved in the object store, or undefined if log
+   * compaction need not wait for that.
    */
   archivedIndex?(partitionId: number): number | undefined;
   /** Returns the storage format in which records may be written. Defaults to the newest. */

@@ -102,8 +102,8 @@ function startedDetails(status: InvocationStatus) {
 }
 
 /**
- * An invocation that waits for a slot for its first attempt is already stored as `invoked`. This
- * function reports it as not started.
+ * Returns the introspection fields of an invocation that has not started. That includes one that is
+ * already stored as `invoked`, but still waits for a slot for its first attempt.
  */
 function pendingDetails(status: InvocationStatus) {
   const details = startedDetails(status);

@@ -6,14 +6,17 @@ export interface BackloggedReplica {
   /** Records that the replica has proposed as leader and not yet applied. */
   readonly unappliedCount: number;
   /**
-   * A stuck replica refuses new calls. It clears the flag when it applies a record or stops
-   * leading.
+   * True while the replica refuses new calls because its proposals do not commit. The replica
+   * clears the flag when it applies a record or stops leading.
    */
   isStuck: boolean;
 }
 
 const CHECK_MS = 500;
-/** A leader with a backlog is stuck after this many checks in which only other partitions moved. */
+/**
+ * A leader with unapplied records counts as stuck after this many checks in which it applied
+ * nothing while other partitions did.
+ */
 const STUCK_CHECKS = 6;
 
 interface Seen {

@@ -90,8 +90,8 @@ export class LogCompaction {
   }
 
   async #compactIfDue(): Promise<void> {
-    // Retry first: since the last compaction, snapshots in the object store may have covered
-    // records that were kept for it.
+    // First retry compacting the records that were kept for lack of a snapshot in the object store.
+    // A newer snapshot may cover them by now.
     if (this.#heldBytes > 0) this.#cut();
     const { replicas, compactionBytes = COMPACTION_BYTES } = this.#options;
     let bytes = 0;

@@ -65,9 +65,9 @@ function missingInstances(records: Records, store: PartitionStore): string[] {
 }
 
 /**
- * Marks the randomly generated invocation ids in a command as new, which saves reading rows that
- * cannot exist. Only this log record creates an invocation with such an id. Messages that were
- * already applied are recognized by their sequence number and skipped.
+ * Tells the store that the randomly generated invocation ids in a command have no rows yet, which
+ * saves reading them. Only this log record can create those invocations. Messages that were applied
+ * before are recognized by their sequence number and skipped.
  */
 function markMinted(command: Command, store: PartitionStore): void {
   if (command.kind === "invoke") {

@@ -186,7 +186,8 @@ export class PartitionHost implements PartitionClient, InspectorClient {
       watches,
       notes: new ChangeNotes({
         engine,
-        // A simulated node has no SQL index that outlives it, so it needs no session id.
+        // An engine without a directory, as in simulations, has no SQL index that survives a
+        // restart, so it needs no session id.
         session: engine.directory === undefined ? "" : this.#mintId(),
         isAllowed: () => formatAllows(this.#format(), "side-notes"),
       }),

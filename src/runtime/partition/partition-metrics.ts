@@ -32,7 +32,7 @@ export interface PartitionMetrics {
 
 /** Returns the metric label for a failed request. */
 export function requestOutcomeOfError(error: unknown): PartitionRequestOutcome {
-  // The request was carried out; only its caller left.
+  // An aborted request counts as completed: its caller left, but it was still carried out.
   if (hasCode(error, "REQUEST_ABORTED")) return "completed";
   const isRefused = hasCode(error, "PARTITION_OVERLOADED") || hasCode(error, "STORAGE_FULL");
   return isRefused ? "overloaded_error" : "routing_error";

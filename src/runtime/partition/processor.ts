@@ -324,8 +324,8 @@ export class PartitionProcessor implements StateMachine {
     // Avoid encoding a large record that the log would refuse. For a small record, the log itself
     // reports the reason for a refusal.
     if (payloadBytes > LARGE_PROPOSAL_BYTES && !log.hasCapacity(payloadBytes)) return "overloaded";
-    // Use the wall clock as it is, even if it has jumped back. Due times are compared with times
-    // that callers and timers take from the same clock, and a delay must not get shorter.
+    // Stamp the record with the wall clock even if that has jumped back. Callers and timers use the
+    // same clock, so a monotonic timestamp could shorten a delay.
     const record: LogRecord = { timeMs: this.#options.services.clock.nowMs(), command };
     const data = encodeRecord(record, payloadBytes, this.#options.services.format());
     // Register the proposal first, because a Raft group with a single voter may commit it
@@ -408,9 +408,9 @@ export class PartitionProcessor implements StateMachine {
   }
 
   /**
-   * Returns the trace if this replica should make spans. Only the leader does, starting at its
-   * election, because the previous leader may not have applied its own last records. If it has,
-   * those spans are exported twice, with the same ids.
+   * Returns the trace if this replica should make spans: as the leader, and also for recent records
+   * while it catches up after its election, since the previous leader may not have applied those.
+   * If it did, the spans are exported twice, with the same ids.
    */
   #traceOfLeader(newest: LogRecord | undefined): RecordTrace | undefined {
     if (this.#trace === undefined || this.isLeader) return this.#trace;

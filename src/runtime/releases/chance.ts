@@ -1,4 +1,7 @@
-/** Computes how likely it is that equally good code looks as bad as the new side of a release. */
+/**
+ * Computes the probability that a release's new deployment looks as bad as it does by chance,
+ * although its code is as good as the old.
+ */
 import {
   isNewDeploymentCell,
   type ReleaseTally,
@@ -10,8 +13,8 @@ import {
 
 const SEARCH_STEPS = 60;
 /**
- * Upper end of the search for the Chernoff bound's parameter. It is divided by the largest absolute
- * excess of a group over the common rate.
+ * Upper end of the search for the parameter that minimizes the Chernoff bound. It is scaled: the
+ * search divides it by the largest deviation of a hash group from its expected count.
  */
 const SLOPE_MAX = 200;
 

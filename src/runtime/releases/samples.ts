@@ -1,6 +1,7 @@
 /**
- * One set of calls over which the old and the new deployment of a gradual release are compared: one
- * step, one handler or all, and either the whole step or the recent minutes.
+ * A sample is a set of calls over which a gradual release compares its old and new deployment. It
+ * covers one step of the release, one handler or all, and either the whole step or only the recent
+ * minutes.
  */
 import type { ReleaseStats } from "#core/api-types/releases";
 import type { Release } from "#runtime/schema/release";

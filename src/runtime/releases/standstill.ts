@@ -17,8 +17,8 @@ const STUCK_FACTOR = 2;
  */
 const MISSED_CALLS_MIN = 30;
 /**
- * A standstill of the new deployment counts only if the probability that as many calls fail in a
- * row on the old deployment is below this value.
+ * Significance level for a standstill (no call succeeds on the new deployment). It counts only if
+ * as many consecutive failures on the old deployment would be less likely than this.
  */
 const STANDSTILL_CHANCE = 0.001;
 /**
@@ -86,8 +86,9 @@ export function findBlockingCall(
       const queue = queueOf({ handler, progress });
       const peers = all.filter((each) => queueOf(each) === queue);
       if (peers.some((each) => (each.progress?.movedAtMs ?? 0) > sinceMs + SKEW_MS)) continue;
-      // Skip if calls on the old deployment are stuck too. For a virtual object, skip if the old
-      // deployment has any calls, since the two deployments can then be compared.
+      // Do not blame the new deployment if calls on the old one are stuck too. For a virtual
+      // object, skip this check if the old deployment has any calls at all, since the usual
+      // comparison then works.
       const count = blocks === "key" ? "calls" : "stuck";
       if (peers.reduce((sum, { whole }) => sum + sumTallyCounter(whole, false, count), 0) > 0)
         continue;

@@ -76,9 +76,9 @@ export function sumTallies(tallies: readonly ReleaseTally[]): ReleaseTally {
 }
 
 /**
- * Raises each cell's `calls` to at least the number of calls that ended or failed. The start of
- * such a call may be missing from the tally: it was before the recent minutes, or on a node that
- * has restarted since.
+ * Raises each cell's count of started `calls` to at least the number that ended or failed. A start
+ * is missing from the tally if it preceded the counted minutes, or was counted on a node that has
+ * restarted since.
  */
 export function withUncountedStarts(tally: ReleaseTally): ReleaseTally {
   for (let cell = 0; cell < TALLY_CELL_COUNT; cell++) {
@@ -113,13 +113,19 @@ export function releaseSideStatsOf(tally: ReleaseTally, isNew: boolean): Release
  * all nodes.
  */
 export interface ReleaseCohort {
-  /** Index of the change in the release's history that set the share. */
+  /**
+   * The release step in which the calls began, as an index into the release's history of traffic
+   * shares.
+   */
   readonly step: number;
   readonly handler: string;
   readonly whole: ReleaseTally;
   /** The counts of the last one to two minutes. */
   readonly recent: ReleaseTally;
-  /** Nodes of version 0.4.0 omit this field, and count a call as a success when it suspends. */
+  /**
+   * Counts and times of suspended and blocking calls. Nodes of version 0.4.0 omit this field, and
+   * count a call as a success when it suspends.
+   */
   readonly progress?: CohortProgress;
 }
 

@@ -26,8 +26,8 @@ const STEPS_KEPT = 4;
 /** Handlers beyond this number are counted together, as `OTHER_HANDLERS_LABEL`. */
 const HANDLERS_MAX = 64;
 /**
- * Most handlers that are counted separately if their calls block other calls. It exceeds
- * `HANDLERS_MAX`, since a single such call can trigger a rollback.
+ * Replaces `HANDLERS_MAX`, the limit on separately counted handlers, for handlers whose calls block
+ * other calls. It is higher, since a single such call can trigger a rollback.
  */
 const BLOCKERS_MAX = 256;
 export const OTHER_HANDLERS_LABEL = "other handlers";
@@ -67,8 +67,8 @@ class OpenTrial implements ReleaseTrial {
   readonly #info: ReleaseTrialInfo;
   readonly #counts: CohortCounts;
   /**
-   * The progress counters of the handler whose call blocks other calls while this attempt runs.
-   * Undefined if no call does.
+   * Set if this attempt belongs to a call that blocks others (it holds a key or singleton), or to
+   * that call's callee: the progress counters of the blocking call's handler.
    */
   readonly #blocker: CohortProgress | undefined;
   readonly #clock: Clock;
@@ -146,8 +146,8 @@ class OpenTrial implements ReleaseTrial {
   /** Records progress when a blocking call has ended, or has continued after a failure. */
   #unblock(result: AttemptResult): void {
     const { isFirst, isRetry, handler, blocker } = this.#info;
-    // The end of a callee counts as progress only after its first attempt, since the callee may
-    // then have been paused.
+    // The end of the blocking call itself counts as progress. The end of its callee counts only in
+    // a later attempt than the first, since that callee may have been paused.
     const hasEnded = result !== "suspended" && (blocker?.handler === handler || !isFirst);
     if (this.#blocker === undefined || !(isRetry || hasEnded)) return;
     this.#blocker.movedAtMs = this.#clock.nowMs();

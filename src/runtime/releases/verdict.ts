@@ -36,8 +36,8 @@ const CLEAR_CHANCE = { whole: 1e-6, recent: 1e-8 };
 /** The significance level at which a difference makes the release wait, without a rollback. */
 const DOUBTFUL_CHANCE = 0.01;
 /**
- * Stet warns once this many calls have failed on the new deployment, provided that at most one call
- * has not failed. That call may still be running.
+ * Stet warns that all calls on the new deployment fail once this many have failed. One further call
+ * without a failure is tolerated, since it may still be running.
  */
 const WARNING_CALLS_MIN = 5;
 const GO_ON = "To go on without them, set the next step or promote";
@@ -152,9 +152,9 @@ function advanceOrWait(
 }
 
 /**
- * Checks that enough calls of a handler have ended. Fast calls alone must not complete a step,
- * since slow calls may fail only at their end. So `callsMin` calls must have ended, or half of the
- * handler's calls if that is fewer. The same rule applies separately to calls that suspend.
+ * Returns what a release step still waits for if too few of a handler's calls have ended, since
+ * slow calls may fail only at their end. `callsMin` calls must have ended, or half of the handler's
+ * calls if that is fewer. The same rule applies separately to calls that suspend.
  */
 function findUnended({ figures, cohorts }: ReleaseSample, callsMin: number): readonly string[] {
   const total = (count: "suspended" | "endedLater") =>

@@ -1,6 +1,6 @@
 /**
- * Checks that new code which waits after the last step waits for the same signals as the recorded
- * call.
+ * Part of the replay check: if the new code waits after the last recorded step, checks that it
+ * waits for the same signals as the recorded call did.
  */
 import { isDeepStrictEqual } from "node:util";
 import {
@@ -66,8 +66,8 @@ function awaitedSignals({ awaiting, entries }: RecordedCall): readonly SignalId[
     const latest = new Set(signalsBehindSteps(entries));
     return signals.filter((signal) => !(typeof signal === "string" ? latest : arrived).has(signal));
   }
-  // If an awaited notification has arrived, a running handler may have continued without reporting
-  // it, so its awaited signals are unknown.
+  // A running handler may have moved on, without reporting it, once something that it awaited has
+  // arrived. Its awaited signals are then unknown, so return none.
   const hasArrived =
     signals.some((signal) => arrived.has(signal)) ||
     ids.some((id) => id.kind !== "signal" && awaiting.completions.includes(id.completionId));

@@ -54,14 +54,16 @@ export function failsOnOldCode(
   }: { readonly journalLength: number; readonly difference: ReplayDifference },
   old: OldCodeFailure | undefined,
 ): boolean {
-  // The old code has made progress since its failure.
+  // The old failure is irrelevant if the call has made progress since: its journal has grown, or it
+  // is waiting.
   if (old?.journalLength !== journalLength || awaiting !== undefined) return false;
   const isMismatch = old.error_code === JOURNAL_MISMATCH;
   const hasThrown =
     old.restate_doc_error_code === HANDLER_ERROR && old.related_command_index === undefined;
   if (!isMismatch && !hasThrown) return false;
   if (old.error_message === difference.message) return true;
-  // Messages may contain times or ids, so a failure of the same kind also counts.
+  // The two error messages may differ only in times or ids, so also accept a failure of the same
+  // kind.
   const throwsAtEnd = difference.hasThrown === true && difference.step === undefined;
   return isStopped === true && (isMismatch || throwsAtEnd);
 }

@@ -45,7 +45,8 @@ export interface RecordedCall {
 }
 
 /**
- * The guard: a step that no handler takes, so any step after the recorded journal mismatches it.
+ * A dummy step that is appended to a replayed journal. No handler takes it, so the SDK reports a
+ * mismatch as soon as the handler goes beyond the recorded steps.
  */
 const GUARD: JournalEntry = {
   type: COMMAND_TYPES.completeAwakeable,

@@ -13,8 +13,8 @@ import {
 import type { AwaitedNotifications, RecordedCall } from "./recorded-call.ts";
 
 /**
- * Runs a SQL query on a cluster and returns the rows. `payload` names a column: the query rejects
- * if the cluster withholds its value, which the matching `…_length` column reveals.
+ * Runs a SQL query on a cluster and returns the rows. If `payload` names a column, rejects when the
+ * cluster hides that column's value from this client; its `…_length` column reveals that.
  */
 export type QueryRows = <T>(query: string, payload?: string) => Promise<readonly T[]>;
 
@@ -121,7 +121,7 @@ export async function findCallsToReplay(
     const serviceType = SERVICE_TYPES[row.target_service_ty] ?? "service";
     const target = {
       serviceType,
-      // The handler type has no effect on a replay.
+      // Any handler type will do, since it has no effect on a replay.
       handlerType: "shared" as const,
       service: row.target_service_name,
       handler: row.target_handler_name,

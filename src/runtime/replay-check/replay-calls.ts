@@ -19,8 +19,9 @@ import type { ReplayDifference, ReplayVerdict } from "./verdict.ts";
 export interface ReplayRequest extends Omit<ReplayCallSelection, "services" | "alsoDeployment"> {
   readonly ask: QueryRows;
   /**
-   * The calls, schedules and subscriptions that still need a handler, as counted by a node. For
-   * those without recorded steps, the check only verifies that the new code has their handler.
+   * The calls, schedules and subscriptions that depend on each handler, as a node has counted them.
+   * Those without recorded steps cannot be replayed, so the check only verifies that the new code
+   * has their handler.
    */
   readonly needs?: readonly CodeDependents[] | undefined;
   /** The deployment that is registered at the address of the new code, if there is one. */
@@ -78,7 +79,7 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
   const journalOf = (id: InvocationId) =>
     readJournal(ask, id, journalBytesMax).catch(skipIfTooLong);
   const choice = choiceOf(request);
-  // One extra call shows whether the sample leaves any out.
+  // Fetch one call more than requested, to find out whether any are left out.
   const oneMore = { ...choice, count: choice.count + 1 };
   const found = choice.services.length === 0 ? [] : await findCallsToReplay(ask, oneMore);
   const calls = found.slice(0, choice.count);

@@ -16,8 +16,8 @@ interface Outcome extends Pick<ReplayProblem, "example" | "count"> {
 interface Collected {
   calls: number;
   /**
-   * The problems that the new code causes, by `ReplayFinding.sort`. `old` has those of calls that
-   * also fail without the new code.
+   * The problems that the new code causes, keyed by `ReplayFinding.sort`, which groups equal
+   * problems. `old` lists the problems of calls that also fail on their old code.
    */
   readonly problems: Map<string, ReplayProblem>;
   readonly old: Map<string, ReplayProblem>;

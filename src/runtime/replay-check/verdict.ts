@@ -44,10 +44,10 @@ const WAITS = "The handler now waits before this step, for something that had no
 /**
  * Replays a call and decides whether the new code takes the same steps.
  *
- * A handler that reaches the guard has repeated all steps. If the SDK blames a recorded step, that
- * step is the difference. Otherwise the handler waited or threw, and further replays find the first
- * step that it does not reach. A handler that waits after the last step passes, unless it ignores a
- * signal of the recorded call.
+ * A handler that reaches the guard (a dummy step after the last recorded one) has repeated all
+ * steps. If the SDK reports a mismatch at a recorded step, that step is the difference. Otherwise
+ * the handler waited or threw, and further replays find the first step that it does not reach. A
+ * handler that waits after the last step passes, unless it ignores a signal of the recorded call.
  */
 export async function judgeReplay(call: RecordedCall, rehearse: Rehearse): Promise<ReplayVerdict> {
   const steps = replayStepsOf(call.entries);
@@ -88,9 +88,9 @@ export function toReplayDifference(
 }
 
 /**
- * Finds the first step that the handler does not reach, by binary search. The SDK does not report
- * where a handler waits or throws. But if the guard replaces a step, the handler hits the guard
- * exactly when it reaches that step.
+ * Finds the first step that the handler does not reach, by binary search, since the SDK does not
+ * report where a handler waits or throws. Each probe replaces one step with a dummy step (the
+ * guard), and checks whether the SDK reports a mismatch there.
  */
 async function findStepNotReached(count: number, rehearse: Rehearse): Promise<number | undefined> {
   const reaches = async (step: number): Promise<boolean> => isAtGuard(await rehearse(step), step);

@@ -4,9 +4,9 @@ import type { SchemaSnapshot } from "./schema-snapshot.ts";
 import type { ResolvedDeployment, ResolvedHandler, SchemaView } from "./types.ts";
 
 /**
- * A view of the registry for calls that were accepted earlier. Their callers were promised a
- * result, so these calls still resolve to a deployment that had their handler, even if new calls
- * can no longer use it.
+ * A view of the registry for calls that were accepted before their deployment or handler was
+ * removed. Their callers were promised a result, so they still resolve to a deployment that had the
+ * handler.
  */
 export class AcceptedCallsSchemaView implements SchemaView {
   readonly version: number;

@@ -81,8 +81,9 @@ export function bindFlowToContract(
       const { steps, field } = found.input(path);
       return field?.type === "number" ? { steps, field } : { steps };
     }),
-    // Keep no field type for paths into the result. The handler writes its result itself, so a 0
-    // there is a real value, not a protobuf default that Stet filled in.
+    // Paths into the result get no field type, which would make a 0 count as missing. The handler
+    // writes its result itself, so a 0 there is a real value, not a protobuf default that Stet
+    // filled in.
     used: used && bindUnits(used, (path) => ({ steps: found.result(path).steps })),
     group: group && { ...group, name: group.name && bindAll(group.name) },
   };
@@ -141,8 +142,8 @@ function checkAmount({ type }: ContractField): string | undefined {
 }
 
 /**
- * Returns a warning for a protobuf bool or enum field whose default value counts as missing,
- * although callers probably mean it as a real value.
+ * Warns about a template field that is a protobuf bool or enum without `optional`. Its default
+ * value, such as false, counts as missing, although callers probably mean it as a real value.
  */
 function checkName({ type, hasPresence, defaultValue }: ContractField): string | undefined {
   const isMeant = type === "bool" || (type === "enum" && !UNSET_NAME.test(defaultValue));

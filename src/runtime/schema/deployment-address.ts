@@ -53,7 +53,10 @@ const DEFAULT_PORTS: Readonly<Record<UrlScheme, number>> = {
  * Captures the scheme, host with port, path and query of a URI. Skips user info and the fragment.
  */
 const ABSOLUTE = /^(https?|grpcs?|dial-in):\/\/(?:[^/?#]*@)?([^/?#]+)(\/[^?#]*)?(\?[^#]*)?/i;
-/** The region becomes part of a host name, so it must not be able to name another domain. */
+/**
+ * Matches a qualified Lambda function ARN, and captures its region. The region's pattern is strict
+ * because it becomes part of a host name, and must not be able to name another domain.
+ */
 const FUNCTION_ARN =
   /^arn:aws[a-z-]*:lambda:([a-z]+(?:-[a-z]+)+-\d+):\d{12}:function:[\w.-]{1,256}:[\w$.-]{1,128}$/;
 

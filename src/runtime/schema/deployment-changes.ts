@@ -217,7 +217,8 @@ export function updateDeployment(
   };
   if (update.isOverwriting) {
     requireNotInRelease(document, present);
-    // A service that the update adds can make this deployment the old side of a release.
+    // Check again with the new services: an added one may be part of a running gradual release,
+    // which would make this its old deployment.
     requireNotInRelease(withDeployment(document, deployment), deployment);
   }
   return withRegistered(document, deployment);
@@ -275,7 +276,8 @@ export function deleteDeployments(
       removedAtMs: nowMs,
     }),
   );
-  // Remove all deployments in one step, since partitions never see the intermediate revisions.
+  // Carry the expiry settings over once, after removing all the deployments. The revisions that
+  // would be the latest in between never take effect.
   return carryOverExpirySettings(document, {
     ...document,
     deployments: document.deployments.filter((other) => !gone.has(other)),

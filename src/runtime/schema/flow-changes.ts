@@ -1,10 +1,13 @@
-/** Finds the changes of flow control that do not apply to calls accepted before the change. */
+/**
+ * Finds the changes to handlers' flow-control metadata that affect only new calls, while unfinished
+ * calls keep the old values.
+ */
 
 import type { StoredHandler, StoredService } from "./schema-document.ts";
 import type { SchemaSnapshot } from "./schema-snapshot.ts";
 import { flowDeclarationsOf, handlerFlowOf } from "./service-flow.ts";
 
-/** A handler whose unfinished calls keep their earlier values of some metadata. */
+/** A handler whose flow-control metadata has changed in a way that affects only new calls. */
 export interface FlowControlChange {
   readonly service: string;
   readonly handler: string;
@@ -46,8 +49,8 @@ function valuesOf(service: StoredService, handler: StoredHandler) {
 
 function differences(old: Values, now: Values): readonly string[] {
   const differs = (name: keyof Values) => JSON.stringify(old[name]) !== JSON.stringify(now[name]);
-  // Adding a constant `stet.limit`, which reads no field of a call, is not reported: it also
-  // applies to calls accepted earlier.
+  // Do not report the addition of a constant `stet.limit` (one that reads no field of a call),
+  // since it applies to unfinished calls too.
   const isFixed = now.named?.flat().every((part) => typeof part === "string") === true;
   return [
     ...(differs("named") && (old.named !== undefined || !isFixed) ? ["stet.limit"] : []),

@@ -21,9 +21,9 @@ export function withoutOperatorSettings(
 }
 
 /**
- * Copies an operator's expiry settings to the service revisions that a registry change makes the
- * latest. If the change brings back an earlier revision with a shorter expiry time, the current
- * expiry time is kept as a setting.
+ * Copies the object expiry settings that an operator made to each service revision that becomes the
+ * latest. If an earlier revision with a shorter expiry time becomes the latest again, the current
+ * time is kept, so that no state expires early.
  *
  * @throws ServerError `INVALID_ARGUMENT` if a registration lacks the `on_expiry` handler that an
  *   operator set
@@ -39,8 +39,8 @@ export function carryOverExpirySettings(
     const old = earlier.get(name)?.service;
     if (old === service || old?.type !== "virtual-object" || service.type !== old.type) continue;
     const carried = withSettingsOf(old, service);
-    // An earlier revision also comes back if a deployment is replaced by one that lacks the
-    // service.
+    // An already registered revision becomes the latest again if the newer deployment is removed,
+    // or replaced by one that lacks the service.
     const isBack = known.has(service);
     if (!isBack) requireHandler(carried);
     const kept = isBack ? withLongerTime(carried, old) : carried;
@@ -56,9 +56,8 @@ export function carryOverExpirySettings(
 }
 
 /**
- * Copies the expiry settings of `old` to `service`. If Stet kept the expiry time through a
- * rollback, only to protect state, that time is dropped once the new revision keeps state at least
- * as long.
+ * Copies the expiry settings of `old` to `service`. An expiry time that Stet itself had kept to
+ * protect state (`isTimeKept`) is dropped if the new revision keeps state at least as long.
  */
 function withSettingsOf(old: StoredService, service: StoredService): StoredService {
   const carried = withSettings(service, old.options);

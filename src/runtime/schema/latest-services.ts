@@ -23,8 +23,8 @@ export function newestRevisionsOf(
 }
 
 /**
- * Returns the deployments that can be the latest of a service: all except those with an unpromoted
- * release.
+ * Returns all deployments except those whose gradual release is running or has ended without
+ * promotion.
  */
 export function stableDeploymentsOf({ deployments }: SchemaDocument): readonly StoredDeployment[] {
   return deployments.filter(({ isHeld }) => isHeld !== true);

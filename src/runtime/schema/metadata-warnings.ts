@@ -122,8 +122,9 @@ function findLonelyNames(service: StoredService): readonly string[] {
 }
 
 /**
- * Returns a warning for each template field that may not read the value that it appears to read.
- * Also warns about a fixed `stet.group`, and about a limit that an expiry call cannot fill in.
+ * Warns about each template field in a service's flow-control metadata that may read another value
+ * than its author expects. Also warns about a `stet.group` that is a fixed text, and about a limit
+ * whose fields an expiry handler's call lacks.
  */
 export function findAmbiguousTemplateFields(service: StoredService): readonly string[] {
   const hasScopeRule = declaredScopeRule(service) !== undefined;
@@ -159,8 +160,8 @@ export function findAmbiguousTemplateFields(service: StoredService): readonly st
 }
 
 /**
- * Warns about a `stet.group` that is a fixed text, such as a field without its braces. The calls of
- * unrelated callers would then share a result.
+ * Warns about a `stet.group` that is the same text for all calls, for example because the braces
+ * around a field were forgotten. The calls of unrelated callers would then share a result.
  */
 function findFixedGroups(service: StoredService): readonly string[] {
   return flowDeclarationsOf(service).flatMap(({ name, texts: { group = ALL_KEYS } }, at) => {

@@ -60,7 +60,8 @@ function readSettings(service: StoredService): ObjectSettings {
   const fields = read("index", parseIndexFields) ?? [];
   const handler = read("on_expiry", (text) => readHandler(service, text));
   const afterMs = read("expires_after", parseExpiresAfter);
-  // If `on_expiry` is invalid, state does not expire, since that handler was meant to see it first.
+  // If `on_expiry` names no valid handler, turn expiry off, since that handler was meant to see the
+  // state before it is deleted.
   const lacksHandler =
     handler === undefined && objectSettingText(service, "on_expiry") !== undefined;
   const expiresAfterMs = lacksHandler ? undefined : afterMs;

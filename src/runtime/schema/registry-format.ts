@@ -92,8 +92,8 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
   }
 
   /**
-   * Whether to write each deployment as a separate document. Also true if such documents exist
-   * already, since another node may have seen the end of the upgrade first.
+   * Whether to write each deployment as a separate document: true if the cluster's format allows
+   * it, or if another node, which learned of the upgrade first, has already written such documents.
    */
   get #hasParts(): boolean {
     const { format } = this.#options;
@@ -120,7 +120,7 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
 
   /**
    * Finds deployment documents that have unencrypted secrets and that the registry does not
-   * reference. Either a node failed to delete them, or a node is registering them right now.
+   * reference. They are left over from a failed deletion, or belong to a registration in progress.
    */
   async findExposed(): Promise<readonly string[]> {
     const exposed: string[] = [];
@@ -195,11 +195,10 @@ export class RegistryDocumentFormat implements DocumentFormat<SchemaDocument> {
   }
 
   /**
-   * Deletes those of the named documents that the latest registry does not reference.
+   * Deletes the given deployment documents, except those that the latest registry references.
    *
-   * The check is needed because a write can be reported as failed although it succeeded: its
-   * response was lost, and another change followed before the retry. The registry then does
-   * reference that write's documents.
+   * A write that was reported as failed may have succeeded, if its response was lost and another
+   * change followed before the retry. Its documents must then stay.
    */
   async removeUnnamed(names: readonly string[]): Promise<void> {
     const latest = await this.#options.documents.getLatest(this.name);

@@ -107,8 +107,8 @@ export function startRelease(
     ...withDeployment(document, { ...deployment, isHeld: true }),
     releases: [...(document.releases ?? []), release],
   };
-  // Compute the promotion even if it is not used, so that a release that could not be promoted is
-  // refused now.
+  // Always try the promotion, even if its result is discarded, so that a release that could never
+  // be promoted is refused at its start.
   const reason = "No other deployment has its services";
   const promoted = applyReleaseDecision(
     started,
@@ -195,8 +195,8 @@ export function adjustRelease(
   const present = requireRelease(document, id);
   requireRunning(present);
   const to = requested.percent ?? requested.steps?.[0];
-  // After a restore, an operator confirms that the release should continue only by setting its
-  // traffic share or steps. Changing a threshold does not confirm it.
+  // Record this cluster's fingerprint only if the operator sets the traffic share or steps. That
+  // confirms a release that came from a restore; changing a threshold does not.
   const chosenIn = to === undefined ? present.chosenIn : fingerprint;
   const release = { ...present, policy: policyOf(present.policy, requested), chosenIn };
   const changed = withRelease(document, release);

@@ -108,8 +108,8 @@ function compare(service: StoredService, old: StoredService | undefined): readon
 }
 
 /**
- * Reports a service that is no longer confined to its scope. Unlike other settings, confinement
- * depends on the deployment that a call runs on, so it changes before the promotion.
+ * Reports a service whose new revision drops `stet.scope = "confined"`. Other settings change at
+ * the promotion, but this one takes effect immediately for calls on the new deployment.
  */
 function compareConfinement(own: StoredService, old: StoredService): readonly Difference[] {
   if (!declaredScopeRule(old)?.isConfined || declaredScopeRule(own)?.isConfined) return [];
@@ -142,8 +142,9 @@ function compareHandlers(
 }
 
 /**
- * Compares the settings that apply when a call is accepted, which is before the call is assigned to
- * the old or the new deployment.
+ * Reports if a service's or handler's `stet.*` metadata or visibility differ between the old and
+ * the new deployment. These settings apply before a call is assigned to either, so they change only
+ * at the promotion.
  */
 function compareSettings(
   name: string,

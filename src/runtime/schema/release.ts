@@ -26,7 +26,10 @@ export const DEFAULT_RELEASE_POLICY: ReleasePolicy = {
 
 export interface ReleaseChange {
   readonly atMs: number;
-  /** The state and share after the change. */
+  /**
+   * The release's state after this change. `percent` is the new deployment's traffic share after
+   * it.
+   */
   readonly state: ReleaseState;
   readonly percent: number;
   readonly by: "operator" | "stet";

@@ -176,8 +176,8 @@ function ruleAfter(
   const changed = names.filter((name) => !isDeepStrictEqual(content[name], present[name]));
   if (changed.length === 0) return present;
   const rule = { ...present, ...content };
-  // These fields do not affect enforcement, so the version that preconditions compare stays the
-  // same.
+  // Keep the rule's version if only fields changed that do not affect enforcement, so that other
+  // writers' version preconditions still hold.
   if (changed.every((name) => ["description", "set", "written"].includes(name))) return rule;
   return { ...rule, version: present.version + 1, lastModifiedMs: nowMs };
 }

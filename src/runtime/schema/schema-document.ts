@@ -20,8 +20,8 @@ export interface StoredService extends ManifestService {
   /** The names of the options that an operator has set since the revision was registered. */
   readonly operatorOptions?: readonly string[] | undefined;
   /**
-   * Set if Stet itself kept the longer `expires_after` when an earlier revision came back, rather
-   * than an operator setting it.
+   * Set if `expires_after` comes from Stet, not from an operator: when this earlier revision became
+   * the latest again, Stet kept the longer time of the revision that it replaced.
    */
   readonly isTimeKept?: true | undefined;
   readonly handlers: readonly StoredHandler[];

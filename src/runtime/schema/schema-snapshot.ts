@@ -92,7 +92,10 @@ export class SchemaSnapshot implements SchemaView {
   readonly #latest = new Map<string, ResolvedService>();
   /** The latest revisions and the built-in services, by service name. */
   readonly #callable = new Map<string, ResolvedService>();
-  /** The revisions of running releases. */
+  /**
+   * The new revision of each service that is in a running gradual release, with that release, by
+   * service name.
+   */
   readonly #candidates = new Map<string, readonly [ResolvedService, Release]>();
   /**
    * For each service in a running release, its latest revision plus the handlers that the release
@@ -171,9 +174,9 @@ export class SchemaSnapshot implements SchemaView {
    * Returns a handler with its effective settings, and with its templates bound to its protobuf
    * contract.
    *
-   * An earlier version may have stored `stet.scope = "confined"`, which has no effect until the
-   * cluster upgrade is finished. Finishing the upgrade creates no new snapshot, and callers cache
-   * the handler, so `scopeRule` is a getter.
+   * `stet.scope = "confined"` has no effect until the cluster upgrade is finished. Until then,
+   * `scopeRule` is a getter, since callers cache the handler and finishing the upgrade creates no
+   * new snapshot.
    */
   #inForce(stored: ResolvedHandler | undefined): ResolvedHandler | undefined {
     const handler = this.contracts === undefined ? stored : this.#withContract(stored);
@@ -206,7 +209,8 @@ export class SchemaSnapshot implements SchemaView {
     target: Pick<ResolvedHandler, "service" | "handler">,
   ): HandlerContractLookups | undefined {
     const { service, handler } = target;
-    // A call that was accepted earlier may have a handler that the latest revision lacks.
+    // Add the call's own handler to the list: the latest revision may have dropped it since the
+    // call was accepted.
     const handlers = () => [...new Set([...this.handlerNames(service), handler])];
     return this.contracts?.get(service)?.messagesOf(handler, handlers());
   }

@@ -48,8 +48,8 @@ export function findScopeProblems(service: StoredService): readonly string[] {
 }
 
 /**
- * Returns the scope rule of a service's latest revision. No rule applies while nodes of earlier
- * versions may take calls.
+ * Returns the `stet.scope` rule of a service's latest revision. Returns undefined until the
+ * cluster's format allows flow control, since earlier versions do not enforce the rule.
  */
 export function scopeRuleOf(schema: SchemaView, service: string): ScopeRule | undefined {
   const [handler = ""] = schema.handlerNames(service);

@@ -69,7 +69,8 @@ function modify(
         ? service.isTimeKept
         : undefined,
   };
-  // Invalid metadata that an earlier version stored must not block other changes.
+  // Refuse only new problems: invalid metadata that an earlier version stored must not block other
+  // changes.
   const known = findServiceMetadataProblems(service);
   const problem = findServiceMetadataProblems(modified).find((each) => !known.includes(each));
   if (problem !== undefined) throw new ServerError("INVALID_ARGUMENT", problem);

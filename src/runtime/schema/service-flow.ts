@@ -64,8 +64,9 @@ function declaredTexts(metadata: StoredHandler["metadata"], options: StoredServi
 }
 
 /**
- * Returns a handler's declaration, without the fields that an operator overrides on its service.
- * The handler keeps its own concurrency and rate unless the operator's value is empty.
+ * Returns a handler's flow-control metadata, without the fields that an operator has overridden on
+ * its service. An override of concurrency or rate removes the handler's own value only if the
+ * override is empty.
  */
 function handlerDeclarationOf(
   { options }: StoredService,

@@ -25,14 +25,15 @@ export interface ReleaseSplit {
 }
 
 /**
- * The deployment (old or new) and the counter group that a gradual release has assigned by hash to
- * an invocation, or to the first caller in its call chain.
+ * The result of assigning an invocation in a gradual release: its deployment (old or new), and the
+ * hash group in which it is counted. Both come from a hash of the invocation, or of the first
+ * caller in its call chain.
  */
 export interface ReleaseSideAssignment {
   readonly deploymentId: DeploymentId;
   /**
-   * Index of the change in the release's history whose traffic share applied, or -1 if the
-   * deployment was not chosen by hash.
+   * The release step whose traffic share applied, as an index into the release's history. It is -1
+   * if the deployment was not chosen by hash.
    */
   readonly step: number;
   readonly group: number;

@@ -36,8 +36,9 @@ export interface HandlerOptions extends ServiceOptions {
   /** The state keys that the Start message carries. If undefined, it carries the whole state. */
   readonly preloadedStateKeys?: readonly string[] | undefined;
   /**
-   * The inactivity timeout that the handler or service has set. In request-response mode,
-   * `inactivityTimeoutMs` is 0, but running steps still get this timeout.
+   * The inactivity timeout as the handler or service has set it. Kept for request-response
+   * deployments, whose `inactivityTimeoutMs` is forced to 0 while running steps still get this
+   * timeout.
    */
   readonly ownInactivityTimeoutMs?: number | undefined;
   readonly retryPolicy: RetryPolicy;
@@ -54,7 +55,10 @@ export interface ResolvedHandler {
   readonly options: HandlerOptions;
   readonly inputRules: readonly InputRule[];
   readonly output: OutputRule;
-  /** Undefined unless the handler or its service declares flow control. */
+  /**
+   * The handler's flow-control settings, such as its limit and cost. Undefined unless the handler
+   * or its service declares any.
+   */
   readonly flow?: HandlerFlow | undefined;
   /**
    * The service's `stet.scope` setting, or undefined if it has none. It applies only once the
@@ -153,8 +157,8 @@ export interface SchemaView {
    */
   readonly allowsWaits?: (() => boolean) | undefined;
   /**
-   * Reports a template that found no value. It is part of the view, so that every entry point that
-   * evaluates templates can report.
+   * Called when a metadata template finds no value in a call. It is part of the view so that all
+   * code that evaluates templates can reach it.
    */
   readonly onUnreadable?: ((value: MissingTemplateValue) => void) | undefined;
   /** Changes with every change of the registry; caches key on it. */

@@ -1,11 +1,11 @@
 /**
- * Finds limit paths and cost units that appear only in the flow-control rules, or only in the
- * metadata of handlers.
+ * Finds limit paths and cost units that appear only in the flow-control rules or only in handlers'
+ * metadata, and so are probably typos.
  *
- * A rule can apply through a handler's limit, a call's scope, or a permit, and metadata shows only
- * the first of these. So if no handler's limit starts with a rule's first path component, the rule
- * may be meant for a scope, and any handler's cost may count against it. An operator marks a rule
- * as meant for permits by writing "permit" in its description.
+ * A rule can also apply through a call's scope or a permit, which metadata does not show. So a rule
+ * whose first path component starts no handler's limit may be meant for a scope, and any handler's
+ * cost may count against it. An operator marks a rule as meant for permits by writing "permit" in
+ * its description.
  */
 import type { HandlerFlow } from "#core/model/flow/flow-metadata";
 import { findScopeNameProblem } from "#core/model/ids/scope-name";
@@ -45,8 +45,8 @@ interface Use {
 /** The handlers whose costs may count against a rule. */
 interface Reach {
   /**
-   * Whether some handler's limit path begins with the rule's first component literally, rather than
-   * with a template field.
+   * True if some handler's limit path starts with the same literal name as the rule's pattern. A
+   * match through `*` or a template field does not count.
    */
   readonly isNamed: boolean;
   readonly uses: readonly Use[];
@@ -59,8 +59,8 @@ const WORDS_FOR_CALLS = "r rq req request call invocation start run job hit op t
   .flatMap((word) => [word, `${word}s`]);
 const FACTORS: Readonly<Record<string, string>> = { k: "000", m: "000000", b: "000000000" };
 /**
- * Bounds the search for a misspelled name, which compares the name with the first path component of
- * each rule.
+ * When suggesting a correction for a misspelled limit, its name is compared with the first path
+ * components of at most this many rules.
  */
 const COMPARED_ROOTS_MAX = 500;
 const FOR_PERMITS = /permit/i;
@@ -194,8 +194,8 @@ function adviseOn(unit: string, text: string, costed: readonly string[]) {
 }
 
 /**
- * Finds a similar name. A short name must match by prefix or case, since two typos would turn any
- * short name into any other.
+ * Finds the known name that `name` is probably a typo of. Names of up to three characters must
+ * match by prefix or apart from case, since they are all within two typos of each other.
  */
 function findSimilar(name: string, known: readonly string[]): string | undefined {
   const isShort = (each: string) => Math.min(each.length, name.length) <= 3;
@@ -244,8 +244,9 @@ function rulesCounting({ levels }: Use, unit: string | undefined): readonly Stor
 }
 
 /**
- * Warns about a cost in a unit that no rule counts. Other handlers may use the rule's unit, while
- * this handler misspells it and escapes the rule.
+ * Warns if a handler's `stet.cost` uses a unit that none of its rules counts, probably a
+ * misspelling. The rule may look fine, since other handlers use its unit, while this handler
+ * escapes it.
  */
 function checkCost(
   use: Use,
@@ -254,8 +255,8 @@ function checkCost(
   const counted = use.levels.flatMap(({ counting }) => [...counting.keys()]);
   const lacking = counted.filter((unit) => !use.cost.includes(unit));
   return use.cost.flatMap((unit) => {
-    // If the handler's cost uses none of the units that its rules count, it escapes all of those
-    // rules, so suggest any of their units.
+    // Fallback for the suggestion if no unit is spelled similarly: when the handler uses none of
+    // the units that its rules count, suggest the first of those.
     const [any] = counted.some((each) => unitsOf(use).includes(each)) ? [] : lacking;
     const meant = counted.includes(unit) ? undefined : (findSimilar(unit, lacking) ?? any);
     const rules = rulesCounting(use, meant).filter((rule) => !reported.has(rule));

@@ -23,7 +23,10 @@ export function findServicesChangedByUpgrade(
   });
 }
 
-/** Before format 5, no `stet.*` metadata has any effect. */
+/**
+ * Describes the service's metadata that has no effect in storage format `format`, but will after
+ * the upgrade. Before format 5, that is all `stet.*` metadata.
+ */
 function effectsOf(service: StoredService, format: number): readonly MetadataEffect[] {
   if (!formatAllows(format, "flow-control")) return describeEffectiveSettings(service, undefined);
   const rule = declaredScopeRule(service);

@@ -50,7 +50,10 @@ const OF_COMPLETION = {
   ...{ awakeable: "sign_1…", ...OF_WORKFLOW, promise: "approval" },
   ...{ from_body: true, max_bytes: 1000, title: "Ship order 7?", button: "OK", expires_in: "7d" },
 };
-/** An example parameter for each action. Only the members of the example are allowed. */
+/**
+ * An example of the JSON parameter for each action of a signed link. A request may use only the
+ * members that its example has.
+ */
 const EXAMPLES: Readonly<Record<LinkAction, ParameterMembers>> = {
   resolve: { ...OF_COMPLETION, value: "approved" },
   reject: { ...OF_COMPLETION, reason: "declined" },
@@ -264,8 +267,8 @@ export function linkTargetName(target: LinkTarget): string {
 }
 
 /**
- * Returns the response for the creator of a link. The path ends in a word, so that email programs
- * do not cut off its end.
+ * Builds the response to a request for a signed link: its path and expiry time. The path ends in
+ * the action's name, so that email programs do not cut off the token's last characters.
  */
 export function toLinkReply({ action, expiresAtMs }: LinkGrant, token: string) {
   const path = `/${LINKS_SERVICE}/${token}/${action}`;

@@ -46,8 +46,9 @@ export interface StreamReadOptions {
   /** The longest time to wait for data if there is nothing to read. */
   readonly waitMs: number;
   /**
-   * The `born` value of the previous page, which identifies the stream that a reader follows. If it
-   * is set, this node's replica may serve the read, although it can lag behind the leader.
+   * Identifies the incarnation of the stream that the reader has followed so far, as the previous
+   * page gave it. If it is set, this node's replica may serve the read, although it can lag behind
+   * the leader.
    */
   readonly born?: number | undefined;
   /** If true, the read does not extend the stream's TTL. */
@@ -57,8 +58,8 @@ export interface StreamReadOptions {
 /** An append or a reset, in the form that readers receive. */
 export interface StreamPageChunk extends StreamMessages {
   /**
-   * The `hash` part of the stream offset after this append. In the view `all`, the offset's
-   * `position` counts up from the page's `from`.
+   * The hash in the stream offset that follows this append. An offset is a position and a hash; in
+   * the view `all`, positions count up from the page's `from`.
    */
   readonly after: number;
   /** Set only for a reset: the number of messages that readers must discard. */
@@ -198,8 +199,8 @@ export class StreamService {
     } catch (error) {
       if (!hasCode(error, "PARTITION_NOT_LEADER")) throw error;
     }
-    // The replica may be stale, disconnected or gone, so only the leader can confirm that there is
-    // nothing to read.
+    // Ask the leader. The local replica may be stale, disconnected or gone, so it cannot confirm
+    // that there is nothing to read.
     const waitMs = Math.max(0, Math.floor(read.waitMs - (clock.monotonicMs() - startedAtMs)));
     return host.ask(STREAM_QUERY, { partitionId, ...read, waitMs }, signal);
   }

@@ -122,8 +122,8 @@ export function admitCall(
     const text = `${describeMissingScope(target.service)}, and the call has none`;
     throw new IngressError("SCOPE_REQUIRED", text);
   }
-  // Check the scope here. The partition would refuse the call too, but only after later ingested
-  // records have been submitted.
+  // Refuse a call to a scope that no longer accepts calls right here. The partition would refuse it
+  // too, but by then an ingest stream may have submitted later records.
   const problem = problemOfScope?.(scope);
   if (problem !== undefined) throw new IngressError(problem.code, problem.message);
   return { entry, key, scope, idempotencyKey, target };

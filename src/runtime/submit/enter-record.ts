@@ -24,7 +24,10 @@ export function refusedRecord(offset: number, { code, message }: IngressError): 
   return { offset, code, message: message.slice(0, MESSAGE_CHARACTERS_MAX) };
 }
 
-/** Errors that the record itself causes. Retrying such a record would block all later records. */
+/**
+ * Error codes for which an ingested record is refused for good. The record itself causes them, so
+ * retrying it would only block all later records.
+ */
 const FINAL_CODES: readonly ErrorCode[] = ["KEY_DESTROYED", "INVALID_ARGUMENT", "LIMIT_EXCEEDED"];
 
 /**

@@ -15,14 +15,18 @@ interface NodeRecords {
 
 /** Most records that a node remembers, for all its senders together. */
 const RECENT_MAX = 50_000;
-/** Half the time that a group's coordinator partition waits for a preceding record. */
+/**
+ * How long an admitted record is remembered: half the time that a call group's coordinator waits
+ * for a record's predecessor to arrive.
+ */
 const RECENT_MS = SOURCE_ORDER_LIMITS.waitMs / 2;
 
 const nodes = new WeakMap<object, NodeRecords>();
 
 /**
- * The last record that one sender has admitted to each call group. All senders of a node share one
- * bound, however many streams are open. A record whose predecessor is forgotten does not wait.
+ * Remembers the last ingested record that one sender has admitted to each call group, so that the
+ * next record can wait for it and keep its order. Once it is forgotten, the next record does not
+ * wait. All senders of a node share one size limit.
  */
 export class RecentRecords {
   readonly #records: NodeRecords["records"];

@@ -35,8 +35,8 @@ interface IdStatus {
   /** Whether an invocation has this id, which makes a record with the same id a duplicate. */
   readonly isTaken: boolean;
   /**
-   * The id of the invocation with the queried id, or of the invocation that runs for the queried
-   * call group. Undefined if it has ended.
+   * The unfinished invocation that has the queried id, or that runs for the queried call group.
+   * Undefined if there is none.
    */
   readonly unfinishedId?: InvocationId | undefined;
 }
@@ -55,12 +55,12 @@ export const RECORD_GATE_INSPECTORS: Readonly<Record<string, Inspector>> = {
 };
 
 /**
- * Refuses ingested records that could not succeed by waiting, before they become durable.
+ * Checks ingested records, such as Kafka messages, before they become durable.
  *
- * A durable record waits for its limits and its call group instead of being refused, since its
- * sender has moved on. So the gate refuses two cases in advance: a cost that can never fit a limit,
- * and a call to a busy singleton in the mode `refuse`. It also gives each record its position in
- * its call group.
+ * Once durable, a record waits for its limits and its call group instead of being refused, since
+ * its sender has moved on. So the gate refuses two cases in advance: a cost that can never fit a
+ * limit, and a call to a busy singleton in the mode `refuse`. It also gives each record its
+ * position in its call group.
  *
  * Each sender has its own gate. The gate does nothing until the cluster has storage format 6.
  */
@@ -94,8 +94,8 @@ export class RecordGate {
   }
 
   /**
-   * Whether this gate recently admitted a record for the same singleton, on which the result of
-   * `findRefusal` then depends.
+   * Whether this gate recently admitted another record for the same singleton. If so, `findRefusal`
+   * depends on that record's outcome.
    */
   followsRecent(request: InvocationRequest): boolean {
     return this.#recent.get(refusingSingletonIdOf(request)) !== undefined;
@@ -123,16 +123,16 @@ export class RecordGate {
   ): SourceRecordPosition | undefined {
     const group = dueGroupOf(request);
     const isOrdered = group?.mode !== "refuse";
-    // A call group of a single object key needs no positions: its calls go to the group's own
-    // partition, and so keep their order.
+    // A call group that belongs to one object key needs no record positions: its calls go straight
+    // to the group's partition, and so arrive in order.
     if (group === undefined || (isOrdered && group.isOfKey === true)) return undefined;
     const key = isOrdered ? `${group.id}/${this.#hashOf(source)}` : group.id;
     const recent = this.#recent.get(key);
     // If the source is read again from an earlier offset, the record has no predecessor to wait
     // for.
     const last = recent !== undefined && recent.offset < offset ? recent : undefined;
-    // Without times, the group compares only offsets. An old record that is sent again after a
-    // newer one has joined then does not count as the newer of the two.
+    // Add a timestamp only if the source may reuse offsets. Otherwise the group orders records by
+    // offset alone, so a resent old record never counts as newer.
     const sentMs = this.#mayReuseOffsets ? Math.floor(this.#clock.nowMs()) : 0;
     const chainMs = last?.chainMs ?? sentMs;
     this.#recent.set(key, { id: request.id, offset, chainMs });

@@ -12,8 +12,8 @@ export interface AuditFields {
   /** The object of the request. Its parts are printed with slashes between them. */
   readonly target?: readonly AuditValue[];
   /**
-   * This field name is reserved, because `verify-chain.ts` recognizes restore entries by it, also
-   * in earlier versions.
+   * Forbidden as a field name, since `verify-chain.ts`, also in earlier versions, recognizes the
+   * entry for a restore by its `operation`.
    */
   readonly operation?: never;
   /** All other fields become the `details` of the entry. */

@@ -20,8 +20,8 @@ export interface AuditLogOptions extends AuditQueueOptions {
 /** The information about a request that is available when it has ended. */
 export interface AuditResponseInfo extends PrintedAuditFields {
   /**
-   * The identity that signed in or out. If it is set, the request gets an audit entry although it
-   * requires no authentication.
+   * The identity that this request signed in or out. If it is set, the request is audited even
+   * though it needs no authentication.
    */
   readonly identity?: AuditEvent["identity"];
   /** The error code of the response. */

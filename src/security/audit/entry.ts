@@ -60,8 +60,8 @@ export interface AuditedRestore {
 }
 
 /**
- * Returns the JSON members of the entry for a restore. `target` sums up the restore, since lists
- * and SQL show that member.
+ * Returns the JSON members of the audit entry for a cluster restore. The member `target` holds a
+ * summary of the restore, since lists and SQL show it.
  */
 export function auditRestoreJson(restore: AuditedRestore, timeMs: number, node: number): string {
   const { source, location, moment, cluster } = restore;
@@ -98,8 +98,8 @@ export function auditOutcomeJson({ result, error, count }: AuditOutcome): string
 }
 
 /**
- * Control characters that JSON leaves unescaped, plus the line and paragraph separators, at which
- * the verification in earlier versions would stop.
+ * Characters to escape in an audit entry: the control characters that JSON leaves unescaped, and
+ * the line and paragraph separators, which break verification in earlier versions.
  */
 const CONTROLS = /[\u007F-\u009F\u2028\u2029]/g;
 

@@ -21,8 +21,8 @@ export async function auditNodeJoin(
       target,
       address: connection.remoteAddress,
     };
-    // Only a successful join, which needs a token, is audited without a rate limit, since anyone
-    // may send a join request.
+    // Audit a successful join without a rate limit, since it needs a token. Anyone can cause a
+    // refused join, so those are rate limited below.
     return await log.record(
       event,
       () => certificate,

@@ -24,7 +24,7 @@ export function createToolCallAuditor(
   };
   return {
     carryOut({ operation, connection, request }, run) {
-      // The flag can be trusted: a service that does not support dry runs has already refused a
+      // Trust the request's dry-run flag: a service without dry runs has already refused any
       // request that sets it.
       const isDryRun = request["isDryRun"] === true;
       // Every `stet` command sends a dry run of provisioning to find a cluster member. Do not audit

@@ -34,7 +34,10 @@ export class AuditChainVerifier {
   #count = 0;
   readonly #known: KnownAuditPosition | undefined;
   #fault: AuditChainViolation | undefined;
-  /** Set if the log has a different entry at the known position. */
+  /**
+   * Set if the audit log's entry at the position that an earlier verification saw (`#known`) has
+   * changed.
+   */
   #replaced: AuditChainViolation | undefined;
   #undoneBy: AuditRow | undefined;
   #restoredAtMs: number | undefined;
@@ -47,8 +50,8 @@ export class AuditChainVerifier {
   }
 
   /**
-   * The number and hash of the entry before the first verified entry, as derived from that entry's
-   * `number` and `previous`.
+   * The number and hash of the entry that precedes the verified range, taken from the first
+   * verified entry's `number` and `previous`.
    */
   get start(): AuditPosition | undefined {
     return this.#first;
@@ -73,8 +76,8 @@ export class AuditChainVerifier {
   }
 
   /**
-   * The restore entry that explains why the log lacks the known position. It is no proof: anyone
-   * who can rewrite the log can add such an entry.
+   * The entry of a cluster restore that explains why the log has lost the position that an earlier
+   * verification saw. It is no proof: anyone who can rewrite the log can add such an entry.
    */
   get undoneBy(): AuditRow | undefined {
     const isMissing = (this.#known?.number ?? 0) > (this.#last?.number ?? 0);
@@ -102,8 +105,8 @@ export class AuditChainVerifier {
       const isNew = timeMs > (known?.restoredAtMs ?? -1);
       if (isNew && this.#isKnownAfter(row)) this.#undoneBy ??= row;
     } else if (row.result !== "unknown") {
-      // Entries with the result `unknown` are skipped. They carry their start time, which may be
-      // from the previous cluster.
+      // Take the time only from entries of finished requests. An entry with the result `unknown`
+      // carries its start time, which may be from before the restore.
       this.#earliestMs = Math.min(this.#earliestMs ?? timeMs, timeMs);
     }
   }
@@ -111,8 +114,8 @@ export class AuditChainVerifier {
   /** Whether the known position is later than the moment that a restore went back to. */
   #isKnownAfter({ number, restored_moment: moment = "" }: AuditRow): boolean {
     if (this.#known === undefined) return false;
-    // Compare the times too: if an earlier version restored the cluster, the restore entry is
-    // written only at the upgrade, after other new entries.
+    // Entry numbers are not enough, so compare times too: after a restore by an earlier version,
+    // the restore entry is written only at the upgrade, behind newer entries.
     return this.#known.number >= number || (this.#earliestMs ?? 0) > Date.parse(moment);
   }
 

@@ -11,7 +11,8 @@ export interface RequestCredentials {
   readonly headers: Pick<IncomingHttpHeaders, "authorization" | "cookie">;
   readonly connection: ConnectionInfo;
   /**
-   * For the audit log: the object of the request, such as an invocation id, and the request's id.
+   * The object of the request, such as an invocation id. Like `requestId`, it is only for the audit
+   * log.
    */
   readonly target?: string | undefined;
   readonly requestId?: string | undefined;

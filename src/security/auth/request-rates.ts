@@ -2,7 +2,8 @@ import type { Clock } from "#base/clock";
 import type { Rate } from "#security/permissions/rate";
 
 /**
- * Tolerance for rounding, which can make the intervals of a period add up to more than the period.
+ * Tolerance for floating-point error. Without it, the intervals between a period's allowed requests
+ * could add up to slightly more than the period.
  */
 const ROUNDING_MS = 1e-5;
 /** The most clients to track. Beyond that, the clients that have been idle longest are evicted. */
@@ -12,8 +13,8 @@ const CLIENTS_MAX = 100_000;
 export class RequestRateLimiter {
   readonly #clock: Clock;
   /**
-   * For each client, the time at which its requests would end if they were spaced evenly. The most
-   * recently active client is last.
+   * For each client, the time at which its token bucket is full again. The most recently active
+   * client is last.
    */
   readonly #busyUntilMs = new Map<string, number>();
 

@@ -69,7 +69,8 @@ export class TokenRegistry {
   }
 
   #findByHash(secret: string): StoredToken | undefined {
-    // Avoid hashing the tokens of identity providers, which also arrive with every request.
+    // Skip secrets without Stet's prefix, such as identity providers' tokens, which would otherwise
+    // be hashed on every request.
     if (!secret.startsWith(TOKEN_PREFIX)) return undefined;
     const token = this.#byHash.get(hashSecret(secret));
     if (token !== undefined) this.#bySecret.set(secret, token);

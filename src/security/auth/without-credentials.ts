@@ -17,7 +17,8 @@ const OWN_TOKEN = /^Bearer +(stet_\S*)/i;
 /** Matches the console's cookies, which browsers send to all ports of its host. */
 const OWN_COOKIE = /^\s*stet-(?:token|name|sign-in|problem)=/;
 /**
- * No credential is shorter than this, and a shorter text could appear in other headers by chance.
+ * The minimum length of a secret that is searched for in all headers. No credential is shorter, and
+ * a shorter text could match by chance.
  */
 const SECRET_LENGTH_MIN = 32;
 

@@ -20,7 +20,10 @@ export const ACCESS_FILES = {
   invitations: "invitations.json",
   certificate: "node.crt",
   key: "node.key",
-  /** The progress of the last join, which is needed because a join token works only once. */
+  /**
+   * The file with the progress of this node's last join. A retry needs it, because a join token
+   * works only once.
+   */
   join: "join.json",
 } as const;
 
@@ -61,7 +64,8 @@ export class AccessFolder {
     const draft = `${path}.new`;
     const mode = PUBLIC.has(file) ? 0o644 : 0o600;
     writeFileSync(draft, text, { mode, flush: true });
-    // A temporary file left by an interrupted write would otherwise keep its old mode.
+    // Set the mode explicitly: if an interrupted write has left the temporary file behind, it keeps
+    // its old mode.
     chmodSync(draft, mode);
     renameSync(draft, path);
     // Sync the folder too: other nodes rely on this write, even after a power failure.

@@ -40,7 +40,10 @@ const PEM_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]+-----END [A-Z ]*PRIVATE 
 const PURPOSE = "The authorities of a Stet cluster\n";
 const STEPS: readonly AuthorityRenewalStep[] = ["trusting", "switching", "none"];
 
-/** Returns the name of the authority of a generation. */
+/**
+ * Returns the name of the cluster's n-th certificate authority. Each renewal starts a new
+ * generation.
+ */
 export function authorityName(generation: number): string {
   return generation === 1 ? NAME : `${NAME} ${generation}`;
 }
@@ -110,9 +113,9 @@ export function signAuthorityAnnouncement(
 }
 
 /**
- * Returns the announced certificate authorities if they are a later step of the CA renewal, and are
- * signed by a CA that this node trusts. A node's signature is not enough, since a stolen node could
- * then never be locked out.
+ * Returns the certificate authorities in an announcement if they are a later step of the CA
+ * renewal, and a CA that this node trusts has signed it. Accepting a node's signature instead would
+ * let a stolen node keep itself trusted.
  */
 export function verifyNewerAuthorities(
   present: Authorities,

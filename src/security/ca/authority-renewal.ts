@@ -28,8 +28,8 @@ export interface AuthorityRenewalOptions {
    */
   isAllowed(): boolean;
   /**
-   * Queries all nodes, including this one, for the authorities that they trust. The nodes first
-   * apply the announcement, if there is one.
+   * Asks all nodes, including this one, which certificate authorities they trust. If an
+   * announcement (a signed list of authorities) is given, they adopt it first.
    */
   askNodes(announcement: AuthorityAnnouncement | undefined): Promise<readonly NodeTrustResponse[]>;
 }
@@ -147,8 +147,8 @@ export class AuthorityRenewal {
   }
 
   /**
-   * Checks that a CA renewal may start over because the new CA's key is lost. No node may have that
-   * key, or a certificate issued with it.
+   * Throws unless the new CA's key is really lost, so that the renewal may start over: no node may
+   * have that key, or a certificate issued with it.
    */
   async #requireKeyLost(held: Held): Promise<void> {
     const answers = await this.#options.askNodes(signAuthorityAnnouncement(held, held.key));

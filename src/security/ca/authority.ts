@@ -56,7 +56,7 @@ interface Invitation {
 
 const DAY_MS = 86_400_000;
 const ROOT_LIFETIME_MS = 3_650 * DAY_MS;
-/** The clocks of other nodes may be behind by this much. */
+/** Certificates are backdated by up to this much, since the clocks of other nodes may be behind. */
 const SKEW_MS = 300_000;
 const SECRET_BYTES = 24;
 const INVITATIONS_MAX = 1_000;
@@ -93,7 +93,8 @@ export class CertificateAuthority {
     const { folder, clock } = options;
     const root = await createAuthority(1, clock);
     const authority = new CertificateAuthority(options, root);
-    // Reuse the node's key, so that the node can start no matter where this is interrupted.
+    // Reuse the node's private key, so that its key and certificate files match even if a crash
+    // interrupts the writes below.
     const key = folder.read("key") ?? generatePrivateKeyPem();
     const request = await createCertificateRequest(key, node.name);
     const certificate = await authority.#issue(request, { ...node, kind: "node" });
@@ -211,8 +212,8 @@ export class CertificateAuthority {
     const { clock, lifetimeMs, revokedAtMs } = this.#options;
     const nowMs = clock.nowMs();
     const earlyMs = nowMs - Math.min(SKEW_MS, lifetimeMs / 10);
-    // Certificate times are in whole seconds, and a new certificate must begin after the
-    // revocation.
+    // Start a second after the name's last revocation at the earliest. Certificate times are in
+    // whole seconds, and the new certificate must not count as revoked.
     const fromMs = Math.max(earlyMs, ...names.map((name) => (revokedAtMs(name) ?? 0) + 1_000));
     return { fromMs, untilMs: nowMs + lifetimeMs };
   }

@@ -32,8 +32,8 @@ export interface CertificateClusterContext {
   /** Undefined while this node runs without a certificate. */
   readonly revocations: RevocationRegistry | undefined;
   /**
-   * Reads the revocation list while the node has no certificate. A restored cluster has such a list
-   * before it has certificates.
+   * Reads the revocation list while this node has no certificate yet. That is needed in a restored
+   * cluster, which has the list before it has certificates.
    */
   readRevocations?(): Promise<RevocationRegistry>;
   /** URL of the node port. */

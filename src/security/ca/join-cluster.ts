@@ -65,7 +65,8 @@ export async function joinWithToken(options: JoinWithTokenOptions): Promise<void
   const giveUpAtMs = performance.now() + timeoutMs;
   for (;;) {
     try {
-      // During a renewal, two authorities follow the certificate; the first has issued it.
+      // The response is this node's certificate, followed by its issuer and, during a CA renewal,
+      // by the other authority.
       const [own, ...authorities] = splitCertificates(
         await ask(token, JSON.stringify(joinRequest)),
       );

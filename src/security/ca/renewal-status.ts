@@ -65,8 +65,8 @@ export function describePendingNodes({ nodes }: Pick<AuthorityRenewalStatus, "no
 }
 
 /**
- * Describes what a node still lacks for the current step of the CA renewal. A node that is a step
- * ahead lacks nothing, since this node may hold a copy of the CA key and have missed that step.
+ * Describes what a node still lacks for the current step of the CA renewal. A node that is already
+ * a step further lacks nothing: the node that asks may itself have missed that step.
  */
 function findLack({ step, all, issuer, oldest, newest }: Authorities, { trusted }: NodeTrust) {
   const known = new Set(trusted.map(({ fingerprint }) => fingerprint));

@@ -1,9 +1,9 @@
 /**
  * Drops the caches of decrypted contents when the key of a scope is destroyed.
  *
- * A node that has dropped its caches can refill them from a node that still has the key. So each
- * node that discards the key makes all nodes drop their caches, and after the last such node
- * nothing remains.
+ * One drop is not enough, since a cache can be refilled from a node that still has the key. So
+ * whenever a node discards the key, all nodes drop their caches again. The last such drop leaves
+ * nothing.
  */
 import { decodeJson, encodeJson } from "#base/json-bytes";
 import type { Cluster } from "#cluster";
@@ -14,8 +14,8 @@ const SERVICE = "encryption.drop-caches";
 const TIMEOUT_MS = 2_000;
 
 /**
- * A message saying that these nodes have removed the first `destroyedCount` destroyed encryption
- * keys from memory.
+ * A message that the nodes `nodeIds` have discarded destroyed encryption keys from memory.
+ * `destroyedCount` says how many, in order of destruction.
  */
 interface Followed {
   readonly destroyedCount: number;
@@ -29,8 +29,8 @@ export class DecryptedCacheDropper {
   readonly #keys: Keys;
   readonly #cluster: Pick<Cluster, "calls" | "membership">;
   /**
-   * For each node, the number of destroyed encryption keys that it had removed from memory when
-   * this node last dropped its caches.
+   * For each node, how many destroyed encryption keys it is known to have discarded. This node
+   * drops its caches whenever a count rises.
    */
   readonly #counts = new Map<number, number>();
 
@@ -83,7 +83,10 @@ export class DecryptedCacheDropper {
     return others.filter((_, i) => answers[i]?.status === "rejected");
   }
 
-  /** Drops the caches only once for each node and key, since a drop also aborts running queries. */
+  /**
+   * Drops the caches if the message reports a key that a node has newly discarded. Repeated
+   * messages are ignored, since a drop also aborts running queries.
+   */
   #drop({ destroyedCount, nodeIds }: Followed): void {
     const advanced = nodeIds.filter((nodeId) => (this.#counts.get(nodeId) ?? 0) < destroyedCount);
     if (advanced.length === 0) return;

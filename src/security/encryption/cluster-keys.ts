@@ -167,8 +167,9 @@ export class ClusterKeys {
   }
 
   /**
-   * @throws ServerError `KEYS_UNKNOWN` before `whenCertain` resolves, since contents might be
-   *   stored unencrypted
+   * The cluster's current encryption.
+   * @throws ServerError `KEYS_UNKNOWN` before `whenCertain` resolves, so that nothing is stored
+   *   unencrypted by mistake
    */
   get encryption(): Encryption {
     if (!this.#knowsKeys) throw keysUnknownError();
@@ -184,8 +185,8 @@ export class ClusterKeys {
   }
 
   /**
-   * The scopes whose keys were destroyed, in order of destruction, whether or not the receipt is
-   * complete.
+   * The scopes whose keys were destroyed, in order of destruction. Includes those whose destruction
+   * receipt is still a draft.
    */
   get destroyedScopes(): readonly string[] {
     return this.#keyDocument?.destroyed.map(({ scope }) => scope) ?? [];
@@ -275,11 +276,11 @@ export class ClusterKeys {
   }
 
   /**
-   * Destroys the keys of a scope, and signs the receipt once the backups have dropped them too.
-   * Repeating the call returns the same receipt.
+   * Destroys the keys of a scope, and signs a receipt for that once the backups have dropped them
+   * too. Repeating the call returns the same receipt.
    *
-   * @param dropCaches takes the nodes that may still have the key, and adds the nodes that may have
-   *   stale caches
+   * @param dropCaches gets the nodes that may still have the key, and returns them plus those that
+   *   may still cache decrypted data
    * @throws ServerError `KEYS_NOT_CHANGED`, `INVALID_ARGUMENT`, `BACKUP_PENDING`
    */
   async destroy(

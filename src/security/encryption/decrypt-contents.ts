@@ -119,7 +119,8 @@ export class ContentDecryptor {
   }
 
   /**
-   * @throws ServerError `KEY_DESTROYED` if the key for any part of the stored input was destroyed
+   * Checks that a stored input can still be decrypted.
+   * @throws ServerError `KEY_DESTROYED` if the key for any part of it was destroyed
    */
   requireInput({ body }: JournalEntry): void {
     const { headers, payload } = decodeInput(body);
@@ -242,9 +243,9 @@ function kindOfInput(payload: Uint8Array): number {
 }
 
 /**
- * Returns the name of the schedule that made a call, if any. The state machine adds the name and
- * the due time as the last two headers, unencrypted. If a handler passes them on, both are
- * encrypted.
+ * Returns the name of the schedule that made a call, if any. A schedule's call has its name and due
+ * time as the last two headers, unencrypted. Copies that a handler has forwarded are encrypted, and
+ * do not count.
  */
 function scheduleNameIn(headers: readonly Header[]): string | undefined {
   const [name, due = ""] = headers.at(-1) ?? [];

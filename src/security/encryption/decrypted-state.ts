@@ -18,9 +18,9 @@ type TableDecryptors<Table> = [WithContents<Table>] extends [never]
 type Method = (...parameters: never[]) => unknown;
 
 /**
- * Maps each table of the partition state to its decryptors, so that a new table does not compile
- * until it has an entry. A method of `PartitionState` itself that returns user contents never
- * compiles, and must move to a table.
+ * Requires an entry for each table of the partition state that says how to decrypt it, so that a
+ * new table does not compile without one. User contents must be read through a table: a method of
+ * `PartitionState` that returns them is a compile error.
  */
 type Decryptors = {
   readonly [Name in keyof PartitionState as PartitionState[Name] extends Method
@@ -38,7 +38,7 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
       },
     },
     journals: {
-      // Readers use the index only for the ids and types of entries.
+      // The journal's index needs no decryption: readers use only its ids and entry types.
       index: "stored",
       // The query's filter and size bound apply to the encrypted entries.
       select: (id, query) => journals.select(id, query).map((entry) => decryptor.entry(entry)),
@@ -48,7 +48,7 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
       },
     },
     objects: {
-      // Readers use an inbox only for ids and counts.
+      // An inbox needs no decryption: readers use only its ids and counts.
       inbox: "stored",
       inboxHead: "stored",
       stateValue: (instance, key) => {
@@ -74,9 +74,9 @@ function decryptorsOf(state: PartitionState, decryptor: ContentDecryptor): Decry
         return status && decryptor.schedule(status);
       },
     },
-    // Only the state machine reads the contents of groups.
+    // Call groups stay encrypted, since only the state machine reads their contents.
     groups: { get: "stored" },
-    // Readers of streams decrypt on their own node.
+    // Streams stay encrypted here, since their readers decrypt them on their own node.
     streams: { head: "stored", chunks: "stored" },
     endedRequests: { find: "stored" },
     replies: { find: "stored" },

@@ -102,8 +102,8 @@ export class ContentEncryptor {
   }
 
   /**
-   * Encrypts the stream's data with the key of the stream's scope, and the response with the
-   * caller's key.
+   * Encrypts a handler's request to a stream: the data with the key of the stream's scope, and the
+   * prepared response with the key of the handler's scope.
    */
   streamRequest(request: StreamRequest): StreamRequest {
     const stream = new ContentEncryptor(this.#encryptor, request.address.scope);
@@ -151,8 +151,8 @@ export class ContentEncryptor {
   }
 
   /**
-   * Encrypts the message deterministically, since the state machine compares messages to merge
-   * repeated failures into one event.
+   * Encrypts an attempt's failure. Its message is encrypted deterministically, since the state
+   * machine compares messages to merge repeated failures into one event.
    */
   #cause(cause: AttemptFailure): AttemptFailure {
     const { message: text } = cause.failure;
@@ -194,7 +194,8 @@ export class ContentEncryptor {
       command = { ...command, request: this.#builtIn(command.request) };
     if ("call" in command && "call" in unencrypted) {
       const { call } = unencrypted;
-      // An event without a scope uses its sender's key, and so is lost if that key is destroyed.
+      // If a call publishes an event without a scope, encrypt it with the sender's key. The event
+      // is then lost if that key is destroyed.
       const { scope = isEventService(call.target.service) ? this.#scope : undefined } = call.target;
       const callee =
         scope === this.#scope ? this : new ContentEncryptor(this.#encryptor, scope, this.#series);

@@ -53,7 +53,10 @@ export class Encryption {
     return this.#encryptor.hasKey(scope) ? undefined : keyDestroyedError(scope);
   }
 
-  /** @throws ServerError `KEY_DESTROYED` */
+  /**
+   * Checks that a scope's encryption key has not been destroyed.
+   * @throws ServerError `KEY_DESTROYED`
+   */
   requireKey(scope: string | undefined): void {
     const problem = this.problemOf(scope);
     if (problem !== undefined) throw problem;

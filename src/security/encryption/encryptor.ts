@@ -34,7 +34,10 @@ const KIND_BYTE = ENCRYPTED_MARK_BYTES - 1;
 const SESSION_BYTES = 8;
 const NONCE_END = HEAD_BYTES + 12;
 const TAG_BYTES = 16;
-/** The number of nonces with one random prefix. No nonce may be used twice. */
+/**
+ * The most nonces that are made by counting up under one random prefix, so that no nonce is used
+ * twice.
+ */
 const NONCES_MAX = 2 ** 32;
 /**
  * The number of recently encrypted contents to cache, since the same node decrypts most of them
@@ -55,15 +58,18 @@ const TEXT_PREFIX = "sealed:";
 /**
  * Encrypts and decrypts single values.
  *
- * It decrypts a field only as a whole, and only as the kind of content that the field holds. Before
- * the cluster began to encrypt, users may have stored bytes that begin with the prefix of encrypted
- * values. Such bytes lack a valid authentication tag, and are returned unchanged.
+ * A value is decrypted only as a whole, and only as the kind of content that the caller expects.
+ * Plaintext from before the cluster began to encrypt may happen to begin with the prefix of
+ * encrypted values. It lacks a valid authentication tag, and is returned unchanged.
  */
 export class Encryptor {
   readonly #keys: KeyRing | undefined;
   readonly #recent: (Uint8Array | undefined)[] = new Array(RECENT_COUNT);
   readonly #recentEncrypted: (Uint8Array | undefined)[] = new Array(RECENT_COUNT);
-  /** Whether every value with the encryption mark must have been encrypted by this cluster. */
+  /**
+   * True if the cluster has no plaintext from before encryption, so every value with the prefix of
+   * encrypted values must really be encrypted.
+   */
   readonly #isAllEncrypted: boolean;
   readonly #head = new Uint8Array(HEAD_BYTES);
   /** The nonce: this session's random bytes, followed by a counter. */
@@ -80,7 +86,10 @@ export class Encryptor {
     this.#nonce.set(randomBytes(SESSION_BYTES));
   }
 
-  /** Whether new contents of a scope can be decrypted again, that is, its key was not destroyed. */
+  /**
+   * False if the scope's key was destroyed, so that anything encrypted for the scope now would be
+   * unreadable.
+   */
   hasKey(scope: string | undefined): boolean {
     return this.#keys === undefined || this.#keys.ofScope(scope).key !== undefined;
   }
@@ -260,8 +269,8 @@ export class Encryptor {
   }
 
   /**
-   * Looks up a recently encrypted value by its nonce counter. Anyone can predict the counter, so
-   * the kind and the tag must match too.
+   * Returns the cached plaintext of a recently encrypted value, found by the counter in its nonce.
+   * The counter is predictable, so the kind and the authentication tag must match too.
    */
   #findRecent(encrypted: Uint8Array): Uint8Array | undefined {
     let count = 0;
@@ -327,8 +336,8 @@ function bytesOfText(text: string): Buffer {
 }
 
 /**
- * Derives a nonce from the value and its series name, for deterministic encryption. Different
- * values under one key get different nonces. The empty series name is only for texts.
+ * Derives a nonce from a value by HMAC, for deterministic encryption: equal values with the same
+ * `series` label get the same nonce, and others do not. Only texts may use the empty label.
  */
 function nonceFrom(key: KeyObject, series: string, plain: Uint8Array): Uint8Array {
   const hmac = createHmac("sha256", key);

@@ -112,7 +112,10 @@ export function activateKeys(document: KeyDocument, isFromStart: boolean): KeyDo
   return { ...document, isActive: true, secrets: { ...document.secrets, isFromStart } };
 }
 
-/** @param masters must include the master key that the document names */
+/**
+ * Encodes the key document, with its secrets encrypted under the master key.
+ * @param masters must include the master key that the document names
+ */
 export async function encodeKeyDocument(
   { secrets, ...fields }: KeyDocument,
   masters: readonly MasterKey[],

@@ -72,8 +72,9 @@ export class KeyRing {
   }
 
   /**
-   * Returns the scope whose key has this number, if it is the empty scope or this node has the
-   * scope's key cached. A user cannot guess such a number.
+   * Returns the scope that a key number belongs to, if this node has that scope's key cached; it
+   * always has the empty scope's. Users cannot guess such a number, so a match shows that this
+   * cluster made it.
    */
   scopeOf(number: Buffer): string | undefined {
     this.ofScope("");

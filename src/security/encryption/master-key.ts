@@ -78,8 +78,8 @@ function commandKey(command: readonly string[]): MasterKey {
     Buffer.from(await run(command, "unwrap", wrapped), "base64");
   const wrap = async (plain: Buffer) => {
     const wrapped = await run(command, "wrap", plain.toString("base64"));
-    // Check now that unwrapping works. The node keeps the key in memory, and would otherwise notice
-    // only at its next start that the key is lost.
+    // Check now that the program can unwrap the key again. The node keeps the key in memory, so it
+    // would otherwise notice a failure only at its next start, when the key is lost.
     if (plain.equals(await unwrap(wrapped))) return wrapped;
     throw new Error(
       `encryption.master-key-command: "${command[0]} … unwrap" does not return the key that ` +

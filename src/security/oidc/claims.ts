@@ -77,8 +77,8 @@ function textsOf(claim: unknown): readonly string[] {
     if (typeof value === "boolean" || Number.isSafeInteger(value)) return [String(value)];
     if (typeof value !== "object" || value === null || Array.isArray(value)) return [];
     const members = Object.entries(value);
-    // An object like `{ name: "staff", admin: true }` describes one group, and is not a set of
-    // roles.
+    // Read an object's keys as roles only if all its values are booleans or objects. `{ name:
+    // "staff", admin: true }` describes one group instead.
     if (!members.every(([, each]) => typeof each === "boolean" || typeof each === "object"))
       return [];
     return members.filter(([, each]) => isGranted(each)).map(([key]) => key);

@@ -12,8 +12,8 @@ export function chooseClientAuth(
   if (method === "post" || (method === undefined && isOffered === false)) {
     return ClientSecretPost(secret);
   }
-  // The library also escapes dots and dashes, which Google does not decode. Other providers accept
-  // both forms.
+  // Build the Basic header here, since the OAuth library would also escape dots and dashes, which
+  // Google does not decode. Other providers accept both forms.
   return (_server, { client_id: id }, _body, headers) => {
     const pair = `${encodeURIComponent(id)}:${encodeURIComponent(secret)}`;
     headers.set("authorization", `Basic ${btoa(pair)}`);

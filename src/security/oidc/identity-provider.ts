@@ -143,7 +143,8 @@ export class IdentityProvider {
     const { title } = this.settings;
     const options = { cause: error };
     if (error instanceof errors.JWTExpired) {
-      // Report a wrong audience first, since a fresh token of the same kind would not help.
+      // If an expired token also has the wrong audience, report that instead, since renewing the
+      // token would not help.
       if (!isForAudience(error.payload, audience))
         return wrongAudienceError(error.payload, audience, title);
       const endedAt = new Date(Number(error.payload.exp) * 1_000).toISOString();

@@ -19,8 +19,9 @@ const GRANTS_MAX = 100;
 /** The claims in which providers name the client that requested a token. */
 const CLIENT_CLAIMS = ["client_id", "azp", "appid", "cid"];
 /**
- * Zitadel's claim with the user's roles in the project of the client that requested the token. That
- * client may request any audience, so the audience alone does not make these roles trustworthy.
+ * The claim in which Zitadel lists a user's roles in the project of the OAuth client that requested
+ * the token. Any client may request this cluster's audience, so these roles count only if the
+ * client is trusted too.
  */
 const ZITADEL_ROLES = "urn:zitadel:iam:org:project:roles";
 
@@ -71,8 +72,8 @@ export function findMissingClaim(claims: OidcClaims, settings: PersonSettings): 
 }
 
 /**
- * Takes the name from the configured claim, then from `sub`, which is unique. Some tokens of
- * programs have only a client id.
+ * Returns the caller's name: the configured claim, or else `sub`, which is unique, or else the
+ * client id, which is all that some programs' tokens have.
  */
 function nameOf(claims: OidcClaims, settings: PersonSettings): string {
   const paths = [...new Set([settings.nameClaim, "sub", ...CLIENT_CLAIMS])];
@@ -106,7 +107,8 @@ function trustedValues(
 
 /** Returns the reason not to trust the values of a claim, or undefined if they are trusted. */
 function findDoubt(claims: OidcClaims, path: string, settings: PersonSettings): string | undefined {
-  // With some providers, users can enter any email address. Some providers send false as a string.
+  // Distrust an unverified email address, since some providers let users enter any. Compare as
+  // text, since some send "false" as a string.
   if (path === "email" && claimValuesOf(claims, "email_verified").includes("false")) {
     return "email_verified is false";
   }
@@ -119,8 +121,8 @@ function findDoubt(claims: OidcClaims, path: string, settings: PersonSettings): 
 }
 
 /**
- * Whether the settings trust the OAuth client that requested the token: they require a client
- * claim, name that client, or name all of the token's audiences.
+ * Whether the token was requested by a trusted OAuth client. That is so if `required-claims` checks
+ * the client, if the settings name the token's client, or if they name all of its audiences.
  */
 function isOfOwnClient(claims: OidcClaims, settings: PersonSettings): boolean {
   if (CLIENT_CLAIMS.some((name) => settings.requiredClaims?.[name] !== undefined)) return true;

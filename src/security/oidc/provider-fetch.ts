@@ -13,7 +13,10 @@ export type ProviderFetch = (url: string, init?: Init) => Promise<Response>;
 
 /** The timeout for a whole response. */
 const ANSWER_MS_MAX = 10_000;
-/** Key sets and discovery documents have only a few kilobytes. */
+/**
+ * The size limit of a provider's response. Key sets and discovery documents have only a few
+ * kilobytes.
+ */
 const ANSWER_BYTES_MAX = 1024 * 1024;
 
 /**

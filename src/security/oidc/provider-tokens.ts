@@ -33,7 +33,10 @@ export function providerTokenAuthenticator(
   providers: readonly IdentityProvider[],
   clock: Clock,
 ): Authenticator {
-  /** Keyed by the whole header, since hashing it would be too slow for handler calls. */
+  /**
+   * Caches verified tokens. The key is the whole header rather than a hash, since hashing on every
+   * handler call is too slow.
+   */
   const verified = new Map<string, Verified>();
 
   const verify = async (token: string, header: string): Promise<VerifiedIdentity> => {
@@ -65,8 +68,9 @@ export function providerTokenAuthenticator(
 }
 
 /**
- * Finds a token that claims to be for this cluster and would give a role here. Its signature and
- * expiry are not checked: calls must not wait for a provider, and no handler needs a forged token.
+ * Finds a provider's token for this cluster in an `authorization` header, if it would give a role
+ * here, so that it can be kept from handlers. Signature and expiry are not checked: calls must not
+ * wait for a provider, and removing a forged token does no harm.
  */
 export function findProviderToken(
   providers: readonly ProviderSettings[],

@@ -42,7 +42,9 @@ const SESSIONS_MAX_PER_PERSON = 10;
 const KIND = "session_";
 
 const BYTES_MAX = 1024 * 1024;
-/** Leaves space for the document's JSON around the sessions. */
+/**
+ * The most bytes of all sessions together: the document's size limit, less the JSON around them.
+ */
 const SESSION_BYTES_MAX = BYTES_MAX - 100;
 
 const patterns = z.array(z.string()).optional();

@@ -195,8 +195,8 @@ export class SignInService {
       const standard = await normalizeDeviceResponse(response);
       const answer = await processDeviceAuthorizationResponse(server, client, standard).catch(
         (error: unknown) => {
-          // Providers use many error codes for a client that may not use device sign-in, even
-          // `invalid_client`.
+          // Take any OAuth error to mean that this client may not use device sign-in. Providers use
+          // many codes for that, even `invalid_client`.
           throw error instanceof ResponseBodyError ? noDevices(provider, reasonOf(error)) : error;
         },
       );
@@ -279,7 +279,8 @@ export class SignInService {
     if (lacking !== undefined) {
       const about = { subject: String(signed.sub), lacking };
       userInfo = await this.#fetchUserInfo(provider, tokens, about).catch((error: unknown) => {
-        // Ignore the error: the refusal from `personOf` explains what to do about too many groups.
+        // If the provider left the claim out because the user has too many groups, ignore this
+        // error. `personOf` then refuses the sign-in with better advice.
         if (isClaimOmitted(signed, lacking)) return {};
         throw error;
       });

@@ -37,8 +37,8 @@ type IngressOperationName = keyof typeof TABLE;
 /** The operations of the ingress. An HTTP path and a gRPC method may map to the same operation. */
 export const INGRESS_OPERATIONS = Object.fromEntries(
   Object.entries(TABLE).map(([name, row]) => {
-    // Token restrictions cannot be checked when a handler connects to Stet (dial-in), since the
-    // calls that it will serve are known only later.
+    // The operation `serve`, by which a handler connects to Stet (dial-in), cannot enforce a
+    // token's restrictions, since the calls that it will serve are known only later.
     const keepsLimits = name !== "serve";
     return [name, { port: "ingress", name, ...row, keepsLimits }];
   }),

@@ -52,8 +52,8 @@ export function mayUseOperation(roles: readonly Role[], operation: Operation): b
     if (port !== onlyPort || definition.reads?.includes(subject) === false) return false;
     if (changes === "everything") return true;
     if (subject === "audit") return false;
-    // The role `caller` sees only results of calls that it can name, and no state, so it may not
-    // read the change feed.
+    // Deny the change feed to a role that is limited to one port (`caller`). It may see only the
+    // results of calls that it can name, and no state.
     if (subject === "changes" && definition.port !== undefined) return false;
     if (access === "read" || withholdsPayloads === true) return true;
     // A role that may change an area of the API may also read all of it, including payloads.

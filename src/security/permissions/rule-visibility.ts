@@ -1,8 +1,9 @@
 /**
  * Decides which flow-control rules and usage counters a restricted token may see.
  *
- * The first component of a rule's or limit's path names either a scope, or a limit that the calls
- * of all tenants share. If a name is both, the token for that scope must see neither.
+ * The first component of a rule's or limit's path names either a scope, or a limit that all tenants
+ * share. If a scope has the name of a shared limit, its token must not see that path, which
+ * includes other tenants' calls.
  */
 import type { AccessPatterns } from "#core/model/security/role-names";
 import {
@@ -37,8 +38,9 @@ export function seesLimit(
 }
 
 /**
- * Whether a token may see a flow-control rule. The path components after the first may name users,
- * so a token that is restricted to some keys or services sees only rules in which they are `*`.
+ * Whether a token may see a flow-control rule. A pattern's components after the first may name
+ * users, so a token that is restricted to some keys or services sees a rule only if all those
+ * components are `*`.
  */
 export function seesRule(
   limits: TokenRestrictions | undefined,

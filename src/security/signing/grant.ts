@@ -19,8 +19,8 @@ export type SignedGrant =
       readonly expiresAtMs: number;
     })
   /**
-   * Lets a handler's step begin drafts (uncommitted appends) on a stream. The token is stored in a
-   * journal, so it lasts until the stream writer ends.
+   * Lets a handler's step begin drafts (uncommitted appends) on a stream. The token has no expiry
+   * time, since it is stored in a journal; it is valid until its stream writer ends.
    */
   | (StreamAddress & { readonly kind: "writer"; readonly writer: string })
   /**
@@ -43,8 +43,8 @@ export const DEFAULT_LINK_VALUES = {
 } as const satisfies Record<LinkAction, string | undefined>;
 
 /**
- * The target of a link that is encoded by `short-grant.ts`. It has the id of a workflow's
- * invocation instead of the workflow's names.
+ * The target of a signed link in its compact encoding (`short-grant.ts`). A workflow is identified
+ * by its invocation id instead of its name and key.
  */
 export interface ShortLinkTarget {
   readonly invocationId: InvocationId;
@@ -76,8 +76,8 @@ export interface LinkGrant {
   readonly action: LinkAction;
   readonly target: LinkTarget;
   /**
-   * The scope that the invocation must have, with "" for no scope. It is set if a confined handler
-   * creates a link to an id.
+   * The scope that the link's target invocation must have, with "" for no scope. Set if a handler
+   * that is confined to its scope creates the link from an id.
    */
   readonly within?: string | undefined;
   /** The value as JSON, or the message of the failure. */

@@ -1,4 +1,7 @@
-/** The compact encoding of a link's grant, for providers that keep only 255 characters of a URL. */
+/**
+ * The compact encoding of a signed link's grant (its permission), for third-party services that
+ * keep only 255 characters of a URL.
+ */
 import {
   bool,
   bytes,

@@ -29,7 +29,7 @@ interface Keys {
   readonly shared: Secret;
   /**
    * The key that signs the URL paths through which handlers' steps write to streams. It is never
-   * rotated, since running steps could then never finish.
+   * rotated, since that would invalidate the paths that running steps need to finish.
    */
   readonly steps: Secret;
 }

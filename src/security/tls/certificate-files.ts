@@ -51,7 +51,8 @@ export function readCertificateFile(
   if (all.length === 0) throw refusal(describe(blocks, binary, file));
   const whole = all.filter(({ bytes }) => bytes !== undefined);
   const plain = whole.filter(({ label }) => !label.startsWith("TRUSTED"));
-  // A bundle in OpenSSL's own form may also list authorities that must not be trusted.
+  // Prefer plain CERTIFICATE blocks. OpenSSL's TRUSTED CERTIFICATE blocks may also mark authorities
+  // as distrusted, so use at most the first of those.
   const found = plain.length > 0 ? plain : whole.slice(0, 1);
   if (found.length === 0) throw refusal("It is damaged or cut off");
   if (found.length < all.length) {
@@ -102,7 +103,8 @@ function readParts(setting: string, file: string): { blocks: readonly Block[]; b
     const { code } = cause as NodeJS.ErrnoException;
     throw new Error(`Cannot read "${setting}", "${file}": ${code}`, { cause });
   }
-  // Kubernetes secrets encode the whole file in Base64, and some consoles omit the markers.
+  // Decode a file that is entirely Base64, such as a Kubernetes secret, or PEM that a web console
+  // has stripped of its BEGIN and END lines.
   const binary = decodeBase64(asciiOf(bytes)) ?? bytes;
   return { blocks: blocksOf(asciiOf(binary)), binary };
 }
@@ -121,7 +123,8 @@ function blocksOf(text: string): readonly Block[] {
   const active = found.filter(([, , body = ""]) => !COMMENTED_OUT.test(body));
   return active.map(([, label = "", body = "", end]) => ({
     label,
-    // A dash in the body is the remnant of a damaged marker.
+    // Treat a block as truncated if it has no END line, or if its body has a dash, which is left
+    // from a damaged BEGIN or END line.
     bytes: end && /^[^-]+$/.test(body) ? (decodeBase64(body) ?? Buffer.alloc(0)) : undefined,
     isEncrypted: label.startsWith("ENCRYPTED") || body.includes("4,ENCRYPTED"),
   }));

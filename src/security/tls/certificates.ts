@@ -98,8 +98,8 @@ export class NodeCertificates {
   }
 
   /**
-   * Closes the connections of tools whose authority is no longer trusted. Connections between nodes
-   * stay open: they began while it was trusted, and the nodes have new certificates by now.
+   * Closes the connections of tools whose certificate authority is no longer trusted. Connections
+   * between nodes stay open, since those nodes have got certificates from the new authority by now.
    */
   #endDistrusted(before: TlsCredentials, next: TlsCredentials): void {
     const isOf = ({ ca = [] }: TlsCredentials) => {

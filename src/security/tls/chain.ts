@@ -3,8 +3,8 @@ import type { X509Certificate } from "node:crypto";
 import { hasIssued } from "#security/ca/authorities";
 
 /**
- * Warn at most this long before expiry. Some issuers' certificates last 90 days, and are renewed
- * after 60.
+ * Warn at most this long before a certificate expires. An earlier warning could precede routine
+ * renewal: some certificates last 90 days, and are renewed after 60.
  */
 const WARNING_MS_MAX = 14 * 86_400_000;
 /**
@@ -37,9 +37,8 @@ export function certificateChainOf(
 }
 
 /**
- * Returns the first certificate to expire among those that expire soon. It checks this node's chain
- * and the other trusted authorities, but skips such an authority if it has already expired or was
- * renewed.
+ * Returns the certificate that expires first, if it expires soon. It checks this node's chain, and
+ * the other trusted authorities unless they have already expired or were renewed.
  *
  * @param certificates this node's certificate, followed by its intermediates
  */

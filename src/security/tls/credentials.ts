@@ -87,9 +87,9 @@ export function tlsOptionsOf({ cert, key, ca, anchors = ca }: TlsCredentials) {
 }
 
 /**
- * Returns the authorities as trust anchors. OpenSSL trusts an issuing authority without its root
- * only if it is marked as trusted. `allowPartialTrustChain` would have the same effect, but Node's
- * servers ignore it. An authority whose issuer is also listed stays unmarked, so that the issuer's
+ * Returns the authorities as PEM, with each intermediate CA whose issuer is not listed marked as
+ * trusted. OpenSSL needs that mark to accept an intermediate without its root, since Node's servers
+ * ignore `allowPartialTrustChain`. Other authorities stay unmarked, so that their issuers'
  * constraints apply.
  */
 function anchorsOf(authorities: readonly X509Certificate[], now: Date): readonly string[] {

@@ -40,8 +40,8 @@ export function createLinkSecurity(options: LinkSecurityOptions): LinkSecurity {
           checkServerIdentity: (_host, certificate) => {
             const trust = trustIn(certificate);
             if (trust === "tool") return new Error("Its certificate is for tools, not for nodes");
-            // Nodes on the same machine connect through a loopback address, which no certificate
-            // has.
+            // Skip the host name check for a loopback address: nodes on the same machine connect
+            // through it, and no certificate lists it.
             if (trust === "node" || isLoopback(host)) return undefined;
             return checkServerIdentity(host, certificate);
           },

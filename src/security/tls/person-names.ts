@@ -7,9 +7,8 @@ import { certificateNamesOf, SERVER_AUTH_OID } from "./trust.ts";
 
 /**
  * Returns a function that reads the names in the client certificate of a user or program. That
- * function returns undefined unless a CA of the cluster issued the certificate. It also ignores
- * certificates of nodes and other servers, and a certificate with embedded roles whose names would
- * map to an additional role.
+ * function returns undefined if no CA of the cluster issued the certificate, if it belongs to a
+ * node or another server, or if it has embedded roles and its names would add another.
  */
 export function createClientNameReader(
   trustIn: (certificate: PeerCertificate) => ConnectionTrust,

@@ -63,8 +63,8 @@ export async function watchOwnCertificateAcceptance(
     checked = checked.then(async () => {
       clearTimeout(again);
       const refusal = await findCertificateRefusal(certificates.current, options);
-      // Only warn: other nodes do not use TLS with this node yet, and the certificate may be meant
-      // only for clients.
+      // In the mode `allow`, only log a warning: other nodes do not use TLS with this node yet, and
+      // the certificate may be meant only for clients.
       if (mode === "allow" && !requiresCertificate) {
         const text = 'With tls.mode = "prefer", other nodes would not accept this certificate';
         if (refusal !== undefined) logger.warn(text, { reason: refusal });

@@ -72,8 +72,8 @@ export function createCertificateHolderFinder({
     const before = known.get(connection);
     if (before !== undefined) return before;
     const certificate: PeerCertificate | null = connection.getPeerCertificate();
-    // A closed connection no longer has its certificate. It must not be treated as a certificate
-    // without a role, which is an admin.
+    // A closed connection no longer has its certificate, so give it no roles. It must not be
+    // mistaken for a certificate that names no role, which counts as an admin.
     if (!certificate?.raw) return { name: "", roles: [], lacksRole: false };
     const holder = holderOf(certificate);
     known.set(connection, holder);

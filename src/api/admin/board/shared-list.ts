@@ -17,7 +17,10 @@ export interface SharedListOptions {
   onChange(): void;
 }
 
-/** The stored document. Fields that only a newer version knows are preserved. */
+/**
+ * The JSON form of the list in its metadata document. Fields that only a newer version knows are
+ * preserved.
+ */
 interface Stored<Entry> {
   readonly formatVersion: number;
   readonly entries: readonly Entry[];
@@ -83,7 +86,8 @@ export class SharedList<Entry> {
   }
 
   close(): void {
-    // Close the document only after it has opened, because its watch starts only then.
+    // Wait until the document has opened before closing it. Its watch starts only then, and would
+    // otherwise keep running.
     const close = () => this.#document.close();
     this.#opening?.then(close, close);
   }

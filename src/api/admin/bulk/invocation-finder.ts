@@ -27,8 +27,8 @@ export class InvocationFinder {
   readonly #onlyRuns: boolean;
 
   /**
-   * @param client cancels a count when the client disconnects. An operation that has begun
-   *   continues without the client.
+   * @param client aborts when the client disconnects, which cancels a count of matching invocations
+   *   but not a bulk operation that has begun
    * @throws AdminError on nodes without an index
    */
   constructor(index: QueryRunner | undefined, client?: AbortSignal, { onlyRuns = false } = {}) {

@@ -12,15 +12,21 @@ import type { InvocationSelection } from "./selection.ts";
 /** The number of invocations that are fetched per page. */
 const PAGE = 10_000;
 const CONCURRENCY_MAX = 64;
-/** The rate limiter makes up for at most this much lost time, which bounds bursts. */
+/**
+ * A bulk operation that has fallen behind its rate catches up by at most this much time, which
+ * bounds bursts.
+ */
 const BEHIND_MS_MAX = 100;
-/** The rate limiter skips waits shorter than this, and adds them to its next wait. */
+/**
+ * The shortest pause with which a bulk operation limits its rate. Shorter pauses are skipped, and
+ * added to the next pause.
+ */
 const WAIT_MS_MIN = 5;
 /** The maximum number of failed invocation ids that an operation keeps. */
 export const FAILED_IDS_MAX = 10_000;
 /**
- * An operation's status includes a filter that selects its failed invocations only if at most this
- * many have failed.
+ * If at most this many invocations have failed, an operation's status includes a filter that lists
+ * them.
  */
 const SHOWN_MAX = 100;
 /**

@@ -20,7 +20,10 @@ export interface OperationPreviewOptions {
   readonly requestFor: (id: InvocationId) => InvocationOperationRequest;
 }
 
-/** A stand-in for any invocation id, since refusals do not depend on the id. */
+/**
+ * A placeholder id for predicting an operation's outcome, which does not depend on the invocation's
+ * id.
+ */
 const ANY_ID = "inv_" as InvocationId;
 
 export async function countSelectedInvocations(

@@ -74,8 +74,8 @@ const createToken = route({
       .regex(NAME, "has 1 to 100 letters, digits, or . _ @ + -")
       .refine(isSafePathSegment, "no URL could name it to revoke it"),
     roles: z.array(z.enum(ROLE_NAMES)).min(1).max(ROLE_NAMES.length),
-    // The token's rate limit goes inside `limits`, because nodes of earlier versions refuse an
-    // unknown field there, but would silently ignore it elsewhere.
+    // The token's rate limit is a field of `limits`, so that nodes of earlier versions refuse it.
+    // Anywhere else, they would silently ignore it.
     limits: z
       .strictObject({ services: patterns, scopes: patterns, keys: patterns, rate: rateText })
       .optional(),
@@ -144,8 +144,8 @@ const revokeToken = route({
       requireCopiesCurrent(await copies.follow("access/tokens"), done);
     };
     await tokens.remove(name, query.open).catch(async (error: unknown) => {
-      // The token may be missing because this request is a retry. Still report an error if the
-      // backups do not contain the revocation yet.
+      // An earlier try of this request may have revoked the token already. Even then, report an
+      // error if the backups do not contain the revocation yet.
       if (hasCode(error, "NOT_FOUND")) await whenFollowed(`"${name}" is revoked or unknown`);
       throw error;
     });

@@ -60,7 +60,8 @@ export const ALL_ROUTES: readonly Route[] = [
   getDeploymentRightsRoute,
   deploymentDependentsRoute,
   registerDeploymentRoute,
-  // Must precede the routes that would mistake "bulk-delete" for a deployment id.
+  // The bulk-delete route must precede the routes that would mistake "bulk-delete" for a deployment
+  // id.
   bulkDeleteDeploymentsRoute,
   getDeploymentRoute,
   updateDeploymentRoute,

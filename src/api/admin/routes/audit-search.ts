@@ -3,9 +3,9 @@ import type { AuditStore } from "#runtime/partition/index";
 
 export interface AuditSearchOptions {
   readonly limit: number;
-  /** Only entries with a lower number are returned. */
+  /** Only audit entries with a lower sequence number than this are returned. */
   readonly before?: number | undefined;
-  /** Only entries with a higher number are returned. */
+  /** Only audit entries with a higher sequence number than this are returned. */
   readonly after?: number;
   readonly sinceMs: number;
   readonly access?: AuditRow["access"] | undefined;

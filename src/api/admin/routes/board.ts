@@ -24,10 +24,13 @@ const KNOWN_DAYS_MAX = 365;
 const LINK = /^(?:[a-z][a-z-]*(?:\/(?!(?:\.|%2e){1,2}(?:[/?]|$))[^\s/\\?#]+)*)?(?:\?[^\s#]*)?$/i;
 const about = { subject: "board", tag: "console", refusesBodyIn: "json" } as const;
 
-/** @throws AdminError if the name is not valid */
+/**
+ * Validates a name from a request, and returns it.
+ * @throws AdminError if the name is not valid
+ */
 function checkedName(field: string, name = ""): string {
   const isFine = name.length <= NAME_LENGTH_MAX && /^(?!\s)[^\p{Cc}]+(?<!\s)$/u.test(name);
-  // HTTP clients remove "." and ".." from URL paths.
+  // Refuse the names "." and "..", which HTTP clients remove from URL paths.
   if (isFine && name !== "." && name !== "..") return name;
   throw invalidField(
     field,

@@ -53,7 +53,10 @@ export const callHandlerRoute = route({
 
 const HEADER_NAME = /^[a-z0-9!#$%&'*+.^_`|~-]+$/;
 
-/** @throws AdminError for an invalid header name */
+/**
+ * Converts a call's headers to pairs with lower-case names.
+ * @throws AdminError for an invalid header name
+ */
 function headersOf(headers: Readonly<Record<string, string>> = {}) {
   return Object.entries(headers).map(([written, value]) => {
     const name = written.toLowerCase();

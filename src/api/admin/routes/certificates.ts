@@ -23,7 +23,7 @@ const route = createRouteBuilder<CertificateServices>();
 
 const DEFAULT_LIFETIME_MS = 3_600_000;
 const about = { subject: "everything", tag: "access", access: "change" } as const;
-/** The common name of a certificate has at most 64 characters. */
+/** Schema of a certificate's name. It becomes the common name, which has at most 64 characters. */
 const name = z.string().regex(/^[\w.@+-]{1,64}$/, "has 1 to 64 letters, digits, or . _ @ + -");
 
 const roles = z

@@ -95,8 +95,8 @@ const operatorServices: readonly Route[] = [...NODE_RPC_SERVICES.values()]
   );
 
 /**
- * Returns the route options that mirror the service's declaration for the node port: body size and
- * dry run.
+ * Returns the body schema, size limit and dry-run flag of the admin route for an RPC service, as
+ * that service declares them for the node port.
  */
 function bodyOptionsOf(service: string) {
   const { hasDryRun, isLarge } = TOOL_REQUEST_SPECS.get(service) ?? {};

@@ -80,8 +80,8 @@ async function findView(
 ): Promise<InvocationView> {
   for (let polls = 1; ; polls++) {
     const view = await fetchInvocationView(id, inspection);
-    // After an attempt ends, it takes a moment until the log records what the invocation awaits.
-    // Poll until then.
+    // Poll while the invocation seems to wait only for a slot: after an attempt ends, the log takes
+    // a moment to record what the handler awaits.
     const isBetween = view.waiting_for.some(({ kind }) => kind === "slot");
     if (!isBetween || polls === POLLS_MAX) return view;
     await pause(POLL_INTERVAL_MS);

@@ -42,7 +42,9 @@ const about = { tag: "event", refusesBodyIn: "json" } as const;
 
 type DeadLetterRow = DeadLetter & { readonly id: InvocationId };
 
-/** An Output command, in the JSON form of the `sys_journal` table. */
+/**
+ * The journal command that holds a handler's result, in the JSON form of the `sys_journal` table.
+ */
 interface OutputJson {
   readonly Command?: { readonly Output: { readonly result: { readonly Failure?: FailureJson } } };
 }

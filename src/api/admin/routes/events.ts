@@ -89,7 +89,10 @@ const destinationSchema = z.strictObject({
   retention: duration(MINUTE_MS, 365 * DAY_MS),
 });
 
-/** @throws AdminError if the name is not valid */
+/**
+ * Returns the name in the request's path, after validating it.
+ * @throws AdminError if the name is not valid
+ */
 function newName({ name = "" }: Readonly<Record<string, string>>): string {
   if (NAME.test(name)) return name;
   throw invalidField("name", "expected up to 64 letters, digits, - and _");
@@ -241,8 +244,8 @@ const rotateSecret = route({
     const { events, clock, copies } = services;
     const eventService = await events();
     const changed = await eventService.rotateSecret(params["name"] ?? "", { secret, overlapMs });
-    // Unlike a revocation, a secret rotation must not fail with `BACKUP_PENDING` while backups lag,
-    // because only this response shows the new secret.
+    // If the backups lack the new secret, report that in the response instead of failing with
+    // `BACKUP_PENDING`, because only this response shows the secret.
     const { pending } = await copies.follow("schema/events");
     const behind = pending.length > 0 && { backups_pending: pending };
     return {

@@ -19,8 +19,8 @@ export const findObjectsRoute = createRouteBuilder<AdminServices & ObjectListSer
   method: "POST",
   path: "/stet/object-lists/{service}",
   operationId: "find_objects",
-  // Filters and sort order reveal the values, so roles that may not read payloads get no list at
-  // all.
+  // Listing needs the right to read payloads, since filters and sort order reveal the objects'
+  // indexed values.
   access: "read-payloads",
   subject: "state",
   keepsLimits: true,

@@ -93,8 +93,8 @@ export const limitUsageRoute = createRouteBuilder<AdminServices & LimitUsageServ
           )
         : undefined;
     const history = await limitUsage.history();
-    // A rule's original, unhashed pattern may name users of another tenant, so tokens with access
-    // restrictions do not get it.
+    // Show a rule's pattern in its original, unhashed form only to unrestricted tokens, since it
+    // may name users of another tenant.
     const named = limits === undefined ? rules.view().rules : [];
     const texts = new Map(named.map(({ pattern, written }) => [pattern, written]));
     const usage: LimitUsage = {

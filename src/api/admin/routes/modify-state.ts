@@ -12,8 +12,8 @@ import { describeValue } from "../shape-problem.ts";
 
 const WAIT_MS_MAX = 60_000;
 /**
- * Matches the user agent of Restate's CLI, which reports a 202 as "accepted" and times out after 13
- * s.
+ * Matches the user agent of Restate's CLI. It shows a 202 as "accepted" and times out after 13 s,
+ * so it gets an error if the state change still waits after 10 s.
  */
 const COMMAND_LINE = /^restate-cli\//;
 const COMMAND_LINE_WAIT_MS = 10_000;
@@ -42,7 +42,8 @@ const valueSchema = z
   .describe("Bytes as numbers, or a string taken as UTF-8");
 
 /**
- * `z.record` drops the key `__proto__`, so such names get an extra underscore while it parses them.
+ * Matches `__proto__` with two or more leading underscores. These state keys get an extra
+ * underscore during parsing, because `z.record` drops the key `__proto__`.
  */
 const PROTO_NAME = /^_{2,}proto__$/;
 
@@ -117,8 +118,8 @@ export const modifyStateRoute = route({
     }
     const key = body.object_key;
     const scope = scopeOf(body.scope ?? undefined);
-    // Only writes need the scope, so that an object created before the service required a scope can
-    // still be cleared.
+    // Require the scope only for writing state, not for clearing it: the object may have been
+    // created before its service required a scope.
     if (state.length > 0 && lacksScope(registry.view(), { service, scope })) {
       const text = `Nothing was written: ${describeMissingScope(service)}, so name one`;
       throw new AdminError("SCOPE_REQUIRED", text);

@@ -103,8 +103,8 @@ export const registerDeploymentRoute = route({
       plan,
       async (isDryRun) => {
         const done = await registry.registerDeployment(registration, isDryRun);
-        // Stet may promote a deployment that is held for a gradual release without confirmation, so
-        // forecast object expiry as if it were promoted.
+        // A deployment in a gradual release may later be promoted automatically, so forecast the
+        // expiry of objects as if it were promoted now.
         const { id, isHeld } = done.deployment;
         const snapshot = isHeld ? registry.ifPromoted(done.snapshot, id) : done.snapshot;
         return { ...done, snapshot, stored: done.snapshot };
@@ -119,7 +119,7 @@ export const registerDeploymentRoute = route({
 });
 
 interface Registered extends Outcome, Pick<RegisteredDeployment, "expiry"> {
-  /** The registry before the request. */
+  /** The registry of services and deployments as it was before this registration. */
   readonly before: SchemaSnapshot;
 }
 

@@ -81,7 +81,10 @@ export const replayCheckRoute = route({
   },
 });
 
-/** The deployment may have been removed while its calls go on, so it need not be registered. */
+/**
+ * Parses `from_deployment`, which limits the check to one deployment's calls. The id need not be
+ * registered, since a removed deployment may still have calls.
+ */
 function onlyDeploymentOf({ from_deployment: id }: z.output<typeof bodySchema>) {
   if (id === undefined) return undefined;
   const parsed = parseDeploymentId(id);

@@ -102,8 +102,8 @@ export const rerunInvocationRoute = route({
 });
 
 /**
- * Checks that the object's state still matches what the journal steps that a rerun keeps have read
- * or written.
+ * A rerun keeps the first steps of a journal. This checks that the object's state still matches
+ * what those steps read or wrote.
  *
  * @param checksAtStart whether the leader compares again when the rerun acquires the object's lock
  * @throws AdminError if the state has changed, or a change cannot be ruled out
@@ -118,7 +118,8 @@ async function requireSameState(
     partitionId,
     ...query,
   }).catch((error: unknown) => {
-    // A leader that runs the previous version does not support this query.
+    // During an upgrade, tolerate an unavailable partition: its leader may run the previous
+    // version, which does not support this query.
     if (checksAtStart || toAdminError(error)?.code !== "PARTITION_UNAVAILABLE") throw error;
   });
   const kept = answer === undefined ? undefined : decodeJson<RerunStateComparison>(answer);

@@ -34,8 +34,8 @@ const route = createRouteBuilder<Services>();
  */
 const FOLLOW_WAIT_MS = 8_000;
 /**
- * Shorter wait for requests that succeed even if partitions lag, because their clients expect
- * success once a rule is stored.
+ * The shorter wait for partitions to apply a rule change, for requests that succeed even if it
+ * times out. Their clients expect success once the rule is stored.
  */
 const BRIEF_FOLLOW_WAIT_MS = 2_000;
 const SET_NAME = /^[^\p{C}]{1,200}$/u;

@@ -14,8 +14,8 @@ import { type Route, route } from "../route.ts";
 const PROTOCOL = ["x-restate-serdes-protocol", "v1"] as const;
 
 /**
- * The OpenAPI summary and the request headers for decoding a stored value to JSON, and for encoding
- * JSON to a stored value.
+ * The OpenAPI summary and request headers of the two conversions: `decode` (stored value to JSON)
+ * and `encode` (JSON to stored value).
  */
 const DIRECTIONS = {
   decode: {

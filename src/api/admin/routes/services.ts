@@ -38,9 +38,9 @@ const about = {
 } as const;
 
 /**
- * Returns the source of the effective settings and warnings that are shown with each service.
- * Flow-control rules are left out for a client with access restrictions, which sees only some rules
- * and services.
+ * Returns the object that reports each service's effective settings and warnings. For a client with
+ * access restrictions it leaves out flow-control rules, since that client sees only some rules and
+ * services.
  */
 function reportsFor(identity: Identity, { rules }: AdminServices, snapshot: SchemaSnapshot) {
   const seesAll = clientVisibilityOf(identity).limits === undefined;

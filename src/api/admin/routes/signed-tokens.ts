@@ -51,8 +51,8 @@ const text = z.string().optional();
 const expiresIn = text.describe("Such as 90m or 7d; an hour if left out, and at most 366 days");
 /**
  * The permission needed to sign stream tokens and links. Operators have it, since they can already
- * read all payloads and complete awakeables and promises. A token that appends needs the right to
- * call as well.
+ * read all payloads and complete awakeables and promises. Signing a token that may append to a
+ * stream also needs the right to call handlers.
  */
 const minting = { access: "change", subject: "invocations", keepsLimits: true } as const;
 
@@ -225,8 +225,8 @@ function limitExpiry(
   { clock }: Services,
 ): number {
   if (clock.nowMs() < expiresAtMs) return Math.min(wantedMs, expiresAtMs);
-  // An identity provider's token is accepted for a minute after it expires, to allow for clock
-  // skew.
+  // An expired token can get this far, since an identity provider's token is accepted for another
+  // minute to allow for clock skew.
   const text = "The token has expired, and so would anything that it signs. Get a new token";
   throw new AdminError("TOKEN_EXPIRED", text);
 }

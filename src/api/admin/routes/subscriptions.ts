@@ -61,8 +61,8 @@ const create = route({
   replies: { 201: "The subscription, with the options that were filled in" },
   errors: [400, 409, 422],
   bodySize: "lists",
-  // `handle` adds the subscription's source to the audit entry, after its password has been
-  // removed.
+  // Leave the subscription's source out of these audit details, since it may contain a password.
+  // `handle` adds it without the password.
   records: ({ body }) => ({ sink: body.sink, options: Object.keys(body.options ?? {}) }),
   async handle({ body: { id, source, sink, options } }, { subscriptions }) {
     const request = { id: id ?? undefined, source, sink, options: options ?? {} };

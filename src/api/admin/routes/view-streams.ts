@@ -51,8 +51,8 @@ export interface StreamViewServices {
 const route = createRouteBuilder<AdminServices & StreamViewServices>();
 const about = { subject: "state", keepsLimits: true, tag: "stream" } as const;
 /**
- * A stream can have any name, so names get a separate path prefix that cannot collide with other
- * routes.
+ * The path of the routes for a single stream. The `by-name` segment keeps stream names, which can
+ * be anything, from colliding with other routes.
  */
 const ONE = "/stet/streams/by-name/{stream}";
 const PAGE_DEFAULT = 100;
@@ -169,8 +169,8 @@ const viewStream = route({
     if (found === undefined) throw refused(streamNotFoundRefusal(address));
     const stream = decodeJson<StreamDetails>(found);
     if (request.identity.limits === undefined) return { status: 200, json: stream };
-    // For a token with access restrictions, `partitions` finds only the invocations that the token
-    // may see. Hide the ids of all others.
+    // Hide the ids of invocations that the restricted token may not see. `partitions` enforces the
+    // token's restrictions, so it does not find those invocations.
     const ifSeen = async (id: string | null) => {
       const progressQuery = { invocationId: id as InvocationId, known: undefined };
       return id !== null && (await partitions.progress(progressQuery)) !== undefined ? id : null;

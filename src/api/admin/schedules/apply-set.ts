@@ -17,8 +17,8 @@ export interface DeclaredScheduleSet {
   readonly set: string;
   readonly bodies: readonly ScheduleBody[];
   /**
-   * Allows taking schedules from other sets, and deleting all stored schedules of this set if none
-   * of them is declared.
+   * Overrides two safety checks: the set may take over schedules from other sets, and may replace
+   * all of its stored schedules with different ones.
    */
   readonly isReplacing: boolean;
 }

@@ -59,7 +59,7 @@ function printInput({ call }: ScheduleDefinition): Partial<ScheduleBody> {
   const { payload, dueMember, headers } = call;
   const text = decoder.decode(payload);
   const isNamed = headers.some(([name, value]) => name === "content-type" && value === JSON_TYPE);
-  // A body may have the JSON content type without being valid JSON.
+  // Check that the payload really is JSON, since its content type does not guarantee that.
   const isTyped = isNamed && isJson(text);
   const others = headers.filter(([name]) => !isTyped || name !== "content-type");
   const rest = {

@@ -221,8 +221,8 @@ function checkDueTimes({ timing, startMs, endMs }: ScheduleDefinition, nowMs: nu
   if (startMs !== undefined && endMs !== undefined && endMs < startMs) {
     throw invalidField("end", "it is before the start");
   }
-  // Fast path: a schedule without start or end is valid if it has a future due time. Other
-  // schedules are checked below, and may have only past due times.
+  // Fast path: a schedule without start or end is valid if it has a future due time. The checks
+  // below also accept schedules whose due times are all in the past.
   if (
     startMs === undefined &&
     endMs === undefined &&

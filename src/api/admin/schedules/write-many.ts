@@ -6,7 +6,10 @@ import { toAdminError } from "../error-mapping.ts";
 
 /** Maximum concurrent requests. Concurrency lets partitions batch their disk writes. */
 const CONCURRENCY_MAX = 128;
-/** A write that an overloaded partition refuses is retried for half a minute. */
+/**
+ * The most tries of a schedule write that an overloaded partition refuses. They add up to half a
+ * minute.
+ */
 const TRIES_MAX = 300;
 const TRY_AGAIN_MS = 100;
 

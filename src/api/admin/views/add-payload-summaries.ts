@@ -54,7 +54,9 @@ export async function addPayloadSummaries(
   return { ...list, invocations };
 }
 
-/** The cast is safe, because the index took this value from an invocation id. */
+/**
+ * Returns a list row's invocation id. The cast is safe, because the SQL index holds only valid ids.
+ */
 function idOf({ id }: ListedInvocation): InvocationId {
   return id as InvocationId;
 }

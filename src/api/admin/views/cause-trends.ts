@@ -6,15 +6,19 @@
 import type { InvocationSummary, ProblemCause } from "#core/api-types/lists";
 
 const MINUTE_MS = 60_000;
-/** A trend compares now with this many minutes ago. */
+/** A failure cause's trend compares its current count with that of this many minutes ago. */
 const TREND_MINUTES = 5;
 /** A cause of terminal failures gets the trend "over" after this long without a new failure. */
 const OVER_MS = 30 * MINUTE_MS;
-/** A count must change by more than this fraction to be a trend. */
+/**
+ * A failure cause counts as growing or recovering only if its number of invocations has changed by
+ * more than this fraction.
+ */
 const SHARE_MIN = 0.05;
 /**
- * A failure rate is growing once it has risen by more than this factor, and recovering once it has
- * fallen by more than the factor's square. Rates vary more than counts.
+ * A failure cause is growing if its failure rate has risen by more than this factor, and recovering
+ * if the rate has fallen by more than the factor squared. The threshold is high because rates
+ * fluctuate more than counts.
  */
 const RATE_FACTOR = 1.5;
 const RATE_DIFFERENCE_MIN = 3;

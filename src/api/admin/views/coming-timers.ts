@@ -2,7 +2,7 @@
 import type { InspectedPartition } from "#runtime/partition/index";
 
 export interface SleepCountsQuery {
-  /** Start of the first minute. */
+  /** The start of the first minute for which sleeps are counted, in epoch milliseconds. */
   readonly fromMs: number;
   readonly minutes: number;
 }
@@ -14,7 +14,10 @@ export interface UpcomingSleepCounts {
 }
 
 const MINUTE_MS = 60_000;
-/** Most partitions have few timers that are due soon, so pages start small and grow. */
+/**
+ * The sizes of successive pages of timers to read. They start small, since most partitions have few
+ * timers that are due soon.
+ */
 const PAGES = [16, 256, 1_000, 1_000, 1_000, 1_000, 1_000];
 
 export async function countSleepsByEndMinute(

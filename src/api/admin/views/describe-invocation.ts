@@ -141,7 +141,8 @@ function describeFailing(invocation: DescribedInvocation, nowMs: number): Parts 
   const limit = invocation.waiting_for.find((wait) => wait.kind === "limit");
   const isHeld = limit !== undefined && limit.step_index === null;
   const isWaiting = next !== null && timeOf(next) > nowMs;
-  // `tries` is counted by the node that runs the invocation, and only since that node started.
+  // `tries` may be too low or null: only the node that runs the invocation counts it, and only
+  // since that node started.
   const failed = (isWaiting || isHeld || tries === null ? tries : tries - 1) ?? 1;
   return [
     strong(failed > 1 ? `Try ${failed} failed` : "Failing"),

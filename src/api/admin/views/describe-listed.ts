@@ -108,7 +108,7 @@ export function removedDeploymentIds({ document }: SchemaSnapshot): readonly str
 }
 
 /**
- * Creates the cache of the errors for which invocations were paused, by failure cause. An entry
+ * Creates a cache that maps each failure cause to the error that paused its invocations. An entry
  * stays valid until another invocation is paused for that cause.
  */
 const newExplained = () => ({ errors: new Map<string, string | null>() });
@@ -121,7 +121,7 @@ async function inspect(
   inspection: InspectorClient,
   listed: readonly string[],
 ): Promise<ReadonlyMap<string, ListRowDescription>> {
-  // The cast is safe, because the index took these values from invocation ids.
+  // The cast is safe, because the SQL index holds only valid invocation ids.
   const ids = listed.slice(0, INSPECTED_MAX) as InvocationId[];
   const found = new Map<string, ListRowDescription>();
   const byPartition = Map.groupBy(ids, (id) => inspection.partitionOf(id));

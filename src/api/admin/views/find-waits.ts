@@ -90,8 +90,8 @@ export function findInvocationWaits(inspected: InspectedInvocation): InvocationW
     case "suspended":
       return awaited(inspected, wait, reason.awaiting);
     case "invoked":
-      // The partition state does not show that a cluster-wide pause holds back a call that has no
-      // flow-control limit. Only the leader tracks that, so check `isHeld`.
+      // Check `isHeld` for a cluster-wide pause. For a call without a flow-control limit, only the
+      // leader's memory shows that pause, not the partition state.
       if (inspected.isHeld?.(status.metadata.target.service)) return one({ kind: "release" });
       return duringAttempt(inspected, wait, attemptOf(id)) ?? one({ kind: "slot" });
   }
@@ -115,9 +115,9 @@ function duringAttempt(
 }
 
 /**
- * Returns what the handler still awaits: the uncompleted parts of the future that it reported.
- * Without a future, returns the `run` steps in progress. If there are none and the handler's
- * protocol version reports no futures, returns all open steps.
+ * Returns the operations that the handler still awaits, from the tree of awaited results (`future`)
+ * that it reported. Without that report, returns the `run` steps in progress or, if there are none
+ * and the handler's protocol version has no such reports, all open steps.
  */
 function awaited(
   inspected: InspectedInvocation,
@@ -164,8 +164,8 @@ function keyOf(signal: number | string): number | string {
 }
 
 /**
- * True if any one result completes the awaited future (as in a race), false if all are needed. The
- * cancel signal is ignored. If that leaves only one nested future, that future decides.
+ * True if the handler awaits any one of several results (as in a race), false if it awaits all. The
+ * cancel signal is ignored, and a future that only wraps another is judged by the inner future.
  */
 function needsOne({ combinator, completions, signals, namedSignals, nested }: Future): boolean {
   const own = [

@@ -99,8 +99,8 @@ class PageEvents {
     this.#id = id;
     this.#from = from;
     this.#inspection = inspection;
-    // Steps are built from the whole journal, so read it from the start even if the client has a
-    // part.
+    // Read the journal from the start even if the client already has some entries, since steps are
+    // built from the whole journal.
     const known = { incarnation: from.incarnation, entryCount: 0, mark: undefined };
     this.#follower = new ProgressFollower(partitions, id, known);
     this.#reader = new StepReader(id);

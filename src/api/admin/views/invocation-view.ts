@@ -103,8 +103,8 @@ export async function viewInvocation(
     const holderId = wait?.kind === "lock" ? (wait.holder?.id as InvocationId) : undefined;
     const holder = holderId && viewFieldsOf(state, holderId, known);
     const isCounted = (fields.tries ?? 0) >= eventCountOf(state, id);
-    // A node counts an invocation's tries only since the node started, but the console lists all
-    // failed attempts. Leave out a count that is lower than that list.
+    // Leave `tries` out of the status sentence if it is lower than the number of failed attempts
+    // that the console lists. A node counts tries only since it started.
     const described = isCounted ? fields : { ...fields, tries: null };
     const sentence = describeInvocation(described, { nowMs, holder });
     const status = state.invocations.get(id);
@@ -114,8 +114,8 @@ export async function viewInvocation(
 }
 
 /**
- * Parses in advance, in chunks, the journal that the view will need: the invocation's own, or that
- * of the invocation that holds the object lock for which it waits.
+ * Parses the journal that an invocation's view needs, ahead of time and in chunks. If the
+ * invocation waits for an object lock, that is the lock holder's journal, and otherwise its own.
  */
 async function readAhead(partition: InspectedPartition, id: InvocationId): Promise<void> {
   const workingId = await partition.read((state) => {

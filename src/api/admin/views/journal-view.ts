@@ -68,11 +68,11 @@ export async function viewJournal(
 }
 
 /**
- * Calls `visit` for each step from the index `from` on, and again when the step gets a result. Only
- * the first call has the step's input.
+ * Calls `visit` for each journal step from the index `from` on, and again when the step gets a
+ * result. Only the first call has the step's input.
  *
- * @param visit returns false if it needs no further steps. The journal is then read on only for the
- *   recorded results of earlier steps.
+ * @param visit returns false if it needs no further steps. It is then still called with the results
+ *   of the steps that it has seen.
  */
 export async function visitSteps(
   partition: InspectedPartition,

@@ -10,7 +10,7 @@ import { payloadPreviewOf } from "./payload-preview.ts";
 
 export interface RerunStateQuery {
   readonly id: InvocationId;
-  /** Index of the last journal entry that is kept. */
+  /** Index of the last journal entry that the rerun keeps. */
   readonly from: number;
 }
 

@@ -8,12 +8,15 @@ import type { InspectedPartition } from "#runtime/partition/index";
 export type KeyQueue = Float64Array;
 
 export const EMPTY_KEY_QUEUE: KeyQueue = new Float64Array(0);
-/** The store keeps queues up to this length in memory anyway. Longer queues are counted on disk. */
+/**
+ * Lock queues up to this length are read from the store's memory, which holds them anyway. Longer
+ * queues are counted on disk.
+ */
 const SHORT_MAX = 1_000;
 const COUNTED_MAX = 1_000_000;
 /**
- * Milliseconds for which a counted queue is cached, per entry in the queue. This is about 30 times
- * the 3 µs that counting an entry takes.
+ * A long lock queue is cached for this many milliseconds per waiting call. That is about 30 times
+ * the 3 µs that counting one call takes.
  */
 const KEPT_MS_EACH = 0.1;
 const KEPT_MS_MAX = 30_000;

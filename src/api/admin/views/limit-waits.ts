@@ -71,8 +71,8 @@ export async function findQueuePositions(
     if (wait !== undefined) tickets.push(...ticketsOf(wait).slice(0, TICKETS_MAX));
   }
   const positions = await queryTicketPositions(coordinators, tickets);
-  // A node of an earlier version reports only that the client's token is restricted, not how. Then
-  // no other call may be named.
+  // If the query comes from a node of an earlier version, it says that the client's token is
+  // restricted, but not how. Then reveal no ids of other calls.
   const mayName = hidesPlaces !== true || limits !== undefined;
   const groups = mayName
     ? await unlessUnavailable(findRunners(coordinators, seats, limits))

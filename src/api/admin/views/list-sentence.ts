@@ -18,7 +18,10 @@ export function toListRowSentence(
   };
 }
 
-/** The part before a waiting time is the word that introduces it, so that is left out too. */
+/**
+ * Cuts a status sentence off before its waiting time, and before the word that introduces that
+ * time.
+ */
 function beforeWaitingTime(parts: readonly SentencePart[]): readonly SentencePart[] {
   const index = parts.findIndex(({ is }) => is === "since");
   return index < 1 ? parts : parts.slice(0, index - 1);

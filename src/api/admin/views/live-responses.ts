@@ -47,7 +47,10 @@ export interface LongPollClient {
  * response goes to clients.
  */
 interface Pace {
-  /** If the response has cached counts, the time until newer counts are available. */
+  /**
+   * Milliseconds until the SQL index has newer counts. Set only if the response contains cached
+   * counts.
+   */
   readonly renew_in_ms?: number;
   /**
    * Time that the computation waited for other queries, or for routine updates of the SQL index. It
@@ -59,7 +62,10 @@ interface Pace {
 interface ComputedResponse extends LongPollResponse {
   /** Sequence number of the computation. A response with a higher number is more recent. */
   readonly order: number;
-  /** Number of changes that had been noted when the computation began. */
+  /**
+   * The number of cluster changes that the cache had seen when this response's computation began. A
+   * higher count later means that the response is stale.
+   */
   readonly changeCount: number;
   readonly costMs: number;
   readonly staleAtMs: number;
@@ -100,8 +106,8 @@ const CHANGES_PACE_MS = 200;
 const CLIENTS_MAX = 256;
 const TOPICS_MAX = 64;
 /**
- * A query counts as in use for this long after its last client, since clients poll again
- * immediately or not at all.
+ * A long-poll query counts as in use for this long after its last client has left. Clients poll
+ * again immediately or not at all.
  */
 const USED_MS = 2_000;
 const UNUSED_MS = 10_000;
@@ -199,8 +205,8 @@ export class LongPollCache {
       client.signal.addEventListener("abort", () => resolve(undefined), { once: true });
     });
     try {
-      // If no client has polled this query lately, the cached response may be stale, and so may the
-      // client's.
+      // If no client has polled this query lately, refresh the response first: both the cached copy
+      // and the client's may be stale.
       if (!isKept) await Promise.race([this.#makeSince(topic, orderAtRequest), left]);
       while (!isOver.aborted) {
         const { latest } = topic;
@@ -246,8 +252,8 @@ export class LongPollCache {
   }
 
   /**
-   * Resolves with a response that is still current, or whose computation has a higher sequence
-   * number than `order`. Starts a computation if necessary.
+   * Resolves with a query's response that is up to date, or that was computed after the computation
+   * numbered `order`. Starts a computation if there is no such response.
    */
   async #makeSince(topic: Topic, order: number): Promise<ComputedResponse> {
     const { latest } = topic;

@@ -12,7 +12,10 @@ export interface ObjectExpiryQuery {
   readonly service: string;
   /** Idle time after which an object expires. If null, the objects are only counted. */
   readonly expiresAfterMs: number | null;
-  /** The paging cursor: the `next` of the previous response, which names an object instance. */
+  /**
+   * The paging cursor: the last object that the previous page scanned, as returned in its `next`.
+   * Null for the first page.
+   */
   readonly after: string | null;
 }
 
@@ -28,9 +31,9 @@ const READ_ROWS = 500;
 const ANSWER_ROWS_MAX = 10_000;
 
 /**
- * Returns the time from which an object counts as idle. If the object was in use when it was due to
- * expire, or its expiry handler failed, it is queued for expiry again, which restarts its idle
- * time.
+ * Returns the time from which an object counts as idle: the latest of `sinceMs`, its last write,
+ * and when it was last queued for expiry. It is queued again if it was in use when due, or its
+ * expiry handler failed.
  */
 function idleSinceMs(sinceMs: number, times: ObjectExpiryTimes | undefined): number {
   return Math.max(sinceMs, times?.writtenAtMs ?? 0, times?.queuedAtMs ?? 0);
@@ -53,8 +56,8 @@ export async function countExpiringObjects(
   { nowMs }: { readonly nowMs: number },
 ): Promise<ObjectExpiryResponse> {
   const row = await partition.read((state) => state.catalogue.services().get(service));
-  // Objects' writes are not timestamped while the service has no expiry setting, so assume that
-  // their idle time starts now.
+  // If the service has no expiry setting yet, its objects have no write timestamps, so count their
+  // idle time from now.
   const sinceMs = row?.expiresAfterMs === undefined ? nowMs : row.sinceMs;
   const tables = await partition.tables();
   const later = [...EXPIRY_FORECAST_BUCKETS.map(() => 0), 0];

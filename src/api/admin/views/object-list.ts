@@ -14,11 +14,14 @@ import type { KeyQueueCache } from "./key-queue.ts";
 
 export interface ObjectPageQuery {
   readonly service: string;
-  /** Prefix of the key. */
+  /** Only objects whose key starts with this prefix are listed. */
   readonly prefix: string;
   /** If null, objects of all scopes and objects without a scope are listed. */
   readonly scope: string | null;
-  /** The paging cursor: the `next` of the previous response, which names an object instance. */
+  /**
+   * The paging cursor: the last object that the previous page scanned, as returned in its `next`.
+   * Null for the first page.
+   */
   readonly after: string | null;
   readonly limit: number;
   /** The access restrictions of the client's token. */

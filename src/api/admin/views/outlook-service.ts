@@ -71,8 +71,8 @@ interface Audited {
 type Failing = readonly FailingSchedule[] | undefined;
 
 /**
- * The cached results that all unrestricted clients share. They contain the error messages of
- * schedules.
+ * The cached overview of upcoming work, and the cached failing schedules. Only unrestricted clients
+ * share them, since they contain the error messages of schedules.
  */
 interface Shared {
   whole?: {

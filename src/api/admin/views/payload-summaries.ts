@@ -23,7 +23,10 @@ import type { InspectorContext } from "./invocation-view.ts";
 
 export interface PayloadSummaryQuery {
   readonly ids: readonly InvocationId[];
-  /** Search patterns for each payload. The summary shows the text around a match. */
+  /**
+   * The text patterns that the user searched for, in the input and in the result. The summary shows
+   * the text around a match.
+   */
   readonly searched: Readonly<Record<"input" | "result", readonly TextPattern[]>>;
 }
 
@@ -37,16 +40,22 @@ type AboutSource = LabelledInputPath & { readonly contract?: ContractPath };
 
 /** Business fields are extracted only from inputs up to this size. */
 const PARSED_BYTES_MAX = 256 * 1024;
-/** Larger inputs take milliseconds to parse, so the reader yields to the event loop after each. */
+/**
+ * After parsing an input larger than this, which takes milliseconds, the reader yields to the event
+ * loop.
+ */
 const QUICK_BYTES_MAX = 16 * 1024;
-/** Bytes of each payload that are searched: slightly more than the index searches. */
+/**
+ * A search for an excerpt covers this many bytes at the start of each payload, slightly more than
+ * the SQL index covers.
+ */
 const TEXT_BYTES = 5 * 1024;
 const PREVIEW_CHARACTERS = 200;
 const VALUE_CHARACTERS = 80;
 const CHARACTERS_BEFORE = 12;
 /**
- * Matches a JSON member's name and the short start of its value, so that an excerpt can begin with
- * the name.
+ * Matches a JSON field name shortly before a search hit, so that the excerpt around the hit can
+ * begin with that name.
  */
 const MEMBER = /"[\w -]{1,30}"\s*:\s*\[?"?[^"{,]{0,20}$/;
 /**

@@ -23,8 +23,8 @@ const ROLLBACK_SHOWN_MS = 24 * 3_600_000;
  */
 const SAME_MS = 5_000;
 /**
- * Audited operations whose changes are already listed from other data, each with the kind of change
- * that it makes.
+ * Maps each kind of recent change to the audit log operations that cause it. These changes are
+ * already listed from other data, so their audit entries are not listed again.
  */
 const DESCRIBED: readonly (readonly [RecentChange["kind"], RegExp])[] = [
   ["deployment", /^(create|delete)_deployment/],

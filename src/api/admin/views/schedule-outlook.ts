@@ -9,8 +9,8 @@ const MINUTE_MS = 60_000;
 const NEXT_MAX = 5;
 const FAILING_MAX = 20;
 /**
- * Maximum due times computed for one response. A due time of a cron expression counts as
- * `CRON_COST`.
+ * The most due times of schedules that are computed for one response. Each due time of a cron
+ * schedule counts `CRON_COST` times.
  */
 const BUDGET = 20_000;
 const CRON_COST = 50;

@@ -4,14 +4,14 @@ import type { FilterCondition, InvocationSortOrder, TextField } from "#core/filt
 import type { AdminServices } from "../admin-services.ts";
 
 interface Search {
-  /** Values that these fields must match exactly. */
+  /** Exact-match filters of the search: the required value for each text field. */
   readonly names: Readonly<Partial<Record<TextField, string>>>;
   readonly others: readonly FilterCondition[];
   readonly sort: InvocationSortOrder;
   readonly limit: number;
 }
 
-/** Maximum wait for the index while it is being built. */
+/** How long a search waits for the SQL index of invocations while that index is being built. */
 const INDEX_TIMEOUT_MS = 2_000;
 
 interface Found extends Pick<InvocationList, "invocations"> {

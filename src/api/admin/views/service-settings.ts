@@ -82,8 +82,8 @@ export function listServiceSettings(
 }
 
 /**
- * Returns whether to show a setting that is unset. Operators may set an expiry on any virtual
- * object, and an expiry handler once it has an expiry.
+ * Whether to list a service setting even though it is unset: `expires_after` for any virtual
+ * object, and `on_expiry` once the service has an expiry.
  */
 function isOffered(service: ServiceRevision["service"], key: string): boolean {
   if (key === "on_expiry") return objectSettingsOf(service).expiresAfterMs !== undefined;

@@ -28,8 +28,8 @@ export function causesOfStalls(
   schema: SchemaView,
 ): readonly ProblemCause[] {
   const isShared = limits && sharedLimitMatcher(schema);
-  // A call group's count may cover all keys of its service, so the token needs the right to list
-  // the service.
+  // Whether the token may see a stall's count of waiting calls. For a call group, that needs the
+  // right to list the service's objects, since the count may cover all keys.
   const seesCount = ({ kind, name, oldest: { target } }: Pick<Stall, "kind" | "name" | "oldest">) =>
     limits === undefined ||
     isShared === undefined ||

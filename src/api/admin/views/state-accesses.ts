@@ -5,10 +5,10 @@ import type { InvocationId, InvocationStatus } from "#core/model/index";
 import type { InspectedPartition } from "#runtime/partition/index";
 import { hasNoJournal, visitSteps } from "./journal-view.ts";
 
-/** A state value, or its beginning. */
+/** A value of an object's state, which may be truncated to save memory. */
 export interface HeldValue {
   value: Uint8Array | undefined;
-  /** The size of the whole value, if `value` may be only its beginning. */
+  /** The size of the whole value in bytes. Set if `value` may be truncated. */
   bytes?: number | undefined;
 }
 
@@ -27,14 +27,16 @@ export interface StateAccess extends HeldValue {
 /** The size of a short preview. */
 export const LITTLE_BYTES = 120;
 /**
- * The bytes of values that are held for each end of a journal. Values in between get a short
- * preview, since a response shows the state before an invocation and its last writes.
+ * State values are kept up to this many bytes at the start of a journal, and as many at its end.
+ * Values in between are cut to a short preview, since a response shows the state before an
+ * invocation and its last writes.
  */
 const END_BYTES_MAX = 8 * 1024 * 1024;
 
 /**
- * Returns the accesses that an invocation made itself, without those that a restart copied, and the
- * number and size of its steps. Returns undefined if its journal is not retained.
+ * Returns an invocation's reads and writes of state, and the number and size of its journal steps.
+ * Accesses that a restart copied from an earlier invocation are left out. Returns undefined if the
+ * journal is not retained.
  */
 export async function readStateAccesses(
   partition: InspectedPartition,

@@ -79,9 +79,9 @@ export async function viewStateHistory(
   const ownAccesses = (await readStateAccesses(partition, id, { status, previewBytes }))?.accesses;
   const [startMs, endMs] = [startedAtOf(status) ?? NEVER, endOf(status) ?? NEVER];
   const { before, after, isWhole } = await readOthers(partition, query, { startMs, endMs });
-  // An access in the invocation's start millisecond counts as earlier, since the object's lock can
-  // change hands within a millisecond. Other invocations' accesses count as concurrent only for a
-  // shared handler, which holds no lock.
+  // Sort other invocations' state accesses into earlier, concurrent and later. An access in this
+  // invocation's start millisecond is earlier, since the lock can change hands that fast. Accesses
+  // are concurrent only if this invocation is of a shared handler, which holds no lock.
   const isEarlier = ({ atMs }: StateAccess) => atMs <= startMs;
   const isDuring = ({ atMs }: StateAccess) => isShared(status) && atMs <= endMs;
   const earlier = before.filter(isEarlier);

@@ -11,17 +11,23 @@ const NOTHING = { text: null, bytes: 0 };
 
 type Cell = ReturnType<typeof cellOf>;
 
-/** A step with the beginnings of its payloads, which does not keep the journal in memory. */
+/**
+ * A journal step whose input and result are cut to short previews, so that it does not keep the
+ * journal's payloads in memory.
+ */
 export interface StepPreview extends Omit<Step, "input" | "result" | "failure"> {
   readonly failure: { readonly code: number; readonly message: string } | undefined;
   readonly input: Cell;
   readonly result: Cell;
 }
 
-/** Makes the previews of the steps that one `StepReader` returns. */
+/** Converts the journal steps of one `StepReader` to previews with truncated payloads. */
 export class StepPreviewer {
   readonly #previewBytes: number;
-  /** The inputs of the steps that the reader may return again, with their results. */
+  /**
+   * The input preview of each step. It is kept because the reader returns a step again when the
+   * step gets its result.
+   */
   readonly #inputs = new WeakMap<Step, Cell>();
 
   /** @param previewBytes bytes of each payload that are shown */
@@ -29,7 +35,10 @@ export class StepPreviewer {
     this.#previewBytes = previewBytes;
   }
 
-  /** Returns a step's preview, and takes its input away, since the reader keeps open steps. */
+  /**
+   * Returns a step's preview, and clears `step.input` to free its memory, since the reader keeps
+   * unfinished steps.
+   */
   take(step: Step): StepPreview {
     const input = this.#inputs.get(step) ?? cellOf(step.input, this.#previewBytes);
     this.#inputs.set(step, input);

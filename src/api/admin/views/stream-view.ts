@@ -18,7 +18,7 @@ import { seesStream } from "#security/permissions/stream-visibility";
 import type { TokenRestrictions } from "#security/permissions/token-restrictions";
 
 export interface StreamPageQuery {
-  /** Prefix of the name. */
+  /** Only streams whose name starts with this prefix are listed. */
   readonly prefix: string;
   /** If undefined, streams of all scopes and streams without a scope are listed. */
   readonly scope: string | undefined;

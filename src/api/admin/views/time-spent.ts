@@ -191,8 +191,8 @@ async function timedSteps(steps: readonly Step[], startMs: number, nowMs?: numbe
     if (endMs === undefined || !TIMED_KINDS.has(kind)) return [];
     return {
       ...{ index, kind: kind as TimeCategory, name: nameOf(step), isOpen: step === open, endMs },
-      // A journal does not record when the wait for a signal began. Use the preceding entry, which
-      // is the latest possible start.
+      // A journal does not record when the wait for a signal began. Use the time of the preceding
+      // entry, which is the latest possible start.
       startMs: Math.max(startMs, kind === "signal" ? previousMs : step.startMs),
       calledId: kind === "call" ? (called?.id ?? null) : null,
     };

@@ -73,8 +73,8 @@ async function usualFor(
 
 function usualOf(group: StepGroupTiming, usual: HandlerStepStats | null): number | undefined {
   const step = usual?.steps.find((each) => stepGroupKeyOf(each) === stepGroupKeyOf(group));
-  // Scale the typical duration by the steps' share on the critical path, since concurrent steps
-  // overlap.
+  // Concurrent steps overlap, so scale their typical total duration by the share of their time that
+  // is on the critical path.
   return step && Math.round((step.median_ms * group.count * group.pathMs) / (group.totalMs || 1));
 }
 

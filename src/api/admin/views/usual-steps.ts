@@ -46,8 +46,8 @@ export function sampleHandlerTimings(
   of: ServiceAndHandlerName,
   services: AdminServices,
 ): Promise<readonly InvocationTiming[]> {
-  // Clients with access restrictions get a separate `inspection` for each request, so they share no
-  // cached sample.
+  // The cache is keyed by `inspection`. A client with access restrictions gets a new `inspection`
+  // for each request, so it never shares a cached sample.
   const kept = services.caches.of(services.inspection, newSamples);
   const [name, nowMs] = [`${of.service}/${of.handler}`, services.clock.monotonicMs()];
   for (const [each, { untilMs }] of kept) {

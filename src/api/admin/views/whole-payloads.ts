@@ -6,7 +6,9 @@ import type { InspectedPartition } from "#runtime/partition/index";
 
 export interface PayloadsQuery {
   readonly ids: readonly InvocationId[];
-  /** No further invocation is read once the payloads have so many bytes. */
+  /**
+   * Reading stops before the next invocation once the payloads read so far total this many bytes.
+   */
   readonly bytesMax: number;
 }
 

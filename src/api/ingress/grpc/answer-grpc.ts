@@ -75,15 +75,18 @@ function withLatestRegistry<T>(call: GrpcCall, find: () => T | Promise<T>): T | 
   }
 }
 
-/** Loads protobufjs, except for health checks, which do not need it. */
+/**
+ * Loads protobufjs for a gRPC request, unless the request is a health check, which does not need
+ * it.
+ */
 async function loadFor({ segments }: IngressRequest): Promise<void> {
   if (segments[0] !== HEALTH_SERVICE) await loadProtobufCodecs();
 }
 
 /**
- * Handles the message of a unary call. The method is resolved before the body is read, because a
- * refused stream may never end, and load balancers call a nonexistent method without sending a
- * message.
+ * Handles the request message of a unary gRPC call. This function is looked up before the body is
+ * read, since the body of a call to an unknown method may never end, or may have no message, as in
+ * a load balancer's probe.
  */
 type UnaryMethod = (received: Uint8Array) => UnaryResponse | Promise<UnaryResponse>;
 
@@ -170,7 +173,8 @@ async function openStream(call: GrpcCall, method: StreamingMethod): Promise<Stre
   const { request, format, environment } = call;
   await loadFor(request);
   const options = { ...bodyOptionsOf(call), budget: environment.bodies };
-  // gRPC-Web clients send the whole request before they read the response.
+  // For gRPC-Web, read the whole request body first, since those clients send all of it before they
+  // read the response.
   const parts = format.isWeb
     ? inOnePart(bytesOf(format, await readBodyThen(request, (body) => body)))
     : request.exchange.readParts();

@@ -1,4 +1,4 @@
-/** The methods that every node has over gRPC, whatever is registered. */
+/** The built-in gRPC methods, which every node serves whatever services are registered. */
 
 import type { Operation } from "#base/operation";
 import { INGRESS_OPERATIONS } from "#security/permissions/ingress-operations";

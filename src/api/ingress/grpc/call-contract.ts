@@ -58,8 +58,8 @@ export function findContractMethodTarget(
 }
 
 /**
- * Cache of the handler of each method. It is keyed by `ServiceEntry`, which is replaced whenever
- * the service's handlers change.
+ * Caches the handler that each contract method maps to. It cannot go stale, because its key, the
+ * `ServiceEntry`, is replaced whenever the service's handlers change.
  */
 const found = new WeakMap<ServiceEntry, Map<string, HandlerEntry>>();
 

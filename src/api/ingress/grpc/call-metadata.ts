@@ -3,7 +3,10 @@ import { findAsciiHeader } from "#runtime/submit/header-fields";
 
 export const CALL_METADATA_NAMES = {
   key: "stet-key",
-  /** For keys that are not ASCII. gRPC sends `-bin` entries as base64. */
+  /**
+   * The metadata entry for an object or workflow key that is not ASCII. gRPC sends `-bin` entries
+   * as base64.
+   */
   binaryKey: "stet-key-bin",
   scope: "stet-scope",
   limitKey: "stet-limit-key",
@@ -14,8 +17,8 @@ export const CALL_METADATA_NAMES = {
 } as const;
 
 /**
- * Call options from the gRPC metadata. The `Ingress` service's methods use them for fields that
- * their message leaves out.
+ * Call options from the gRPC metadata. They are the defaults for fields that a request to the
+ * `Ingress` service leaves out.
  */
 export interface CallMetadata {
   readonly scope: string | undefined;

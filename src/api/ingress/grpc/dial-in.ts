@@ -76,8 +76,8 @@ export function readResponsePieceHeaders({ exchange }: IngressRequest): {
 }
 
 /**
- * Returns headers with this node's id and capabilities, which a handler behind a load balancer
- * cannot otherwise learn.
+ * Returns the response headers that tell a handler process that dials in this node's id and
+ * capabilities. Behind a load balancer, the process cannot otherwise learn them.
  */
 export function dialInHeaders({ request, environment }: DialInCall): readonly string[] {
   const isDialIn = request.segments[0] === DIAL_IN_SERVICE;

@@ -99,8 +99,8 @@ async function recordReader<T>(
     operation: INGRESS_OPERATIONS.follow_changes,
     identity: identity ?? ({ name: "anyone", proof: "open", roles: [] } as const),
     address: request.exchange.connection.remoteAddress,
-    // Omit the cursor and service names for anonymous readers, who could otherwise create unlimited
-    // audit entries by varying them.
+    // Leave the cursor and service names out of an anonymous reader's audit entry. By varying them,
+    // such a reader could otherwise create unlimited distinct entries.
     ...(identity && printAuditFields(changeFeedAuditFields(cursor, services))),
   };
   return await feedAudit.record(event, open, (outcome) => {

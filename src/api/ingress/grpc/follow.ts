@@ -139,7 +139,8 @@ class FollowMessages {
   }
 
   /**
-   * Attaches to the invocation to receive its result, which is discarded when the invocation ends.
+   * Waits for the invocation's result with an attach request, since the partition discards this
+   * result as soon as the invocation ends.
    */
   async #attach(signal: AbortSignal): Promise<InvocationResult | undefined> {
     const request = { kind: "attach-invocation", invocationId: this.#id } as const;

@@ -33,8 +33,8 @@ const DOMAIN = "stet";
  */
 const TRAILERS_BYTES_MAX = 7_680;
 /**
- * Fixed overhead that counts toward the size limit of trailers: the protobuf encoding around the
- * error details, plus the name and 32 bytes that clients count for each trailer.
+ * Bytes of the trailers' size limit that go to fixed overhead: the protobuf encoding of the error
+ * details and, for each trailer, its name plus the 32 bytes that clients add.
  */
 const ENVELOPE_BYTES = 352;
 /** Overhead of a metadata entry, in addition to its key and value. */
@@ -85,7 +85,9 @@ interface RefusalOptions {
   readonly id?: InvocationId;
   /** Overrides the error's usual gRPC status. */
   readonly status?: number | undefined;
-  /** Headers of the refusal. A `retry-after` header also becomes a `RetryInfo`. */
+  /**
+   * Headers to send with the error. A `retry-after` header also becomes a `RetryInfo` error detail.
+   */
   readonly headers?: readonly string[];
 }
 

@@ -13,7 +13,7 @@ export const HEALTH_SERVICE = "grpc.health.v1.Health";
 const SERVING = 1;
 const NOT_SERVING = 2;
 const SERVICE_UNKNOWN = 3;
-/** Interval at which a watched service is looked up. */
+/** Interval at which a health watch checks again whether its service exists. */
 const WATCH_MS = 1_000;
 
 const requestCodec = message<{ service: string | undefined }>({
@@ -51,7 +51,8 @@ export async function* watchHealth(
     const status = isKnown(service, known) ? SERVING : SERVICE_UNKNOWN;
     if (status !== lastSent) yield encodeUnprefixed(responseCodec, { status });
     lastSent = status;
-    // An abort only ends the sleep early, so ignore its error.
+    // The sleep rejects when the client leaves or the node stops. Ignore that, since the loop then
+    // ends.
     await sleep(WATCH_MS, undefined, { signal: isOver }).catch(() => {});
   }
   yield encodeUnprefixed(responseCodec, { status: NOT_SERVING });
@@ -63,7 +64,7 @@ interface Known extends Pick<RouteEnvironment, "handlers" | "contracts"> {
   readonly builtIn: readonly string[];
 }
 
-/** The known services, and the signal that the node is stopping. */
+/** Context for a health watch: the known services, and the signal that the node is stopping. */
 interface Watched extends Known, Pick<RouteEnvironment, "stopping"> {}
 
 function isKnown(service: string, { handlers, contracts, builtIn }: Known): boolean {

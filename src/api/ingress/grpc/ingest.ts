@@ -80,11 +80,12 @@ class RecordReader {
     const { request, environment } = this.#source;
     const { headers } = request.exchange;
     const refused = await this.#intake.take({ producer, offset }, () => {
-      // Ignore an idempotency key in the metadata, which would merge all records into one call.
+      // Ignore an idempotency key in the gRPC metadata: all records of the stream would share it,
+      // and be deduplicated into one call.
       this.#metadata ??= { ...readCallMetadata(headers), idempotencyKey: undefined };
       const understood = resolveCallMessage(call, this.#metadata, environment);
       const isRun = understood.entry.plainTarget.handlerType === "workflow";
-      // Many clients send an empty string for a field that is not set.
+      // Treat an empty idempotency key as absent: many clients send "" for a field that is not set.
       const given = understood.idempotencyKey || undefined;
       const idempotencyKey = given ?? (isRun ? undefined : `${producer}/${offset}`);
       return { ...understood, wayIn: "ingest", idempotencyKey, isSend: true, delay: undefined };
@@ -116,7 +117,10 @@ function named(producer: string | undefined): string {
   throw invalidArgument("the first request has to name the producer");
 }
 
-/** Tags that precede a record's call on the wire. Every `Record` begins with its offset. */
+/**
+ * The protobuf tags at the start of an encoded record: first the tag of the `Record` field, then
+ * the tag of its offset.
+ */
 const RECORD_TAG = 0x12;
 const OFFSET_TAG = 0x08;
 

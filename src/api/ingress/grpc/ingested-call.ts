@@ -15,7 +15,9 @@ import type { RouteEnvironment } from "../http/environment.ts";
 import type { IngressRequest } from "../http/ingress-request.ts";
 import { buildCallContent, type ResolvedGrpcCall } from "./invoke-handler.ts";
 
-/** The ingestion request that streams in the records, and its route environment. */
+/**
+ * The request in which a producer streams records, with the ingress's dependencies and settings.
+ */
 export interface IngestionRequest {
   readonly request: IngressRequest;
   readonly environment: RouteEnvironment;

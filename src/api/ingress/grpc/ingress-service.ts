@@ -156,8 +156,8 @@ async function completeAwakeable(method: BuiltInMethodRequest): Promise<UnaryRes
     throw invalidArgument(`bad awakeable id '${id}': ${parsed.error}`);
   }
   const result = readCompletionResult(value, failure, "awakeable");
-  // Nothing to complete: the invocations that could wait for an awakeable id in the legacy format
-  // have ended long ago.
+  // Report success without doing anything for an awakeable id in the legacy format: no running
+  // invocation can be waiting for such an id.
   if (parsed.value.kind === "legacy") return EMPTY_OK_RESPONSE;
   const { invocationId, index: signal } = parsed.value;
   await sendPartitionRequest(

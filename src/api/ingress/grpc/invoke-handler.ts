@@ -21,7 +21,10 @@ export interface ResolvedGrpcCall extends CallAddress {
   /** Describes where the client passes the key, for error messages. */
   readonly keyLocation: string;
   readonly limitKey: string | undefined;
-  /** If true, the response only acknowledges the call. A delay has the same effect. */
+  /**
+   * True for a one-way call: the response acknowledges it without waiting for the result. A call
+   * with a delay is always one-way.
+   */
   readonly isSend: boolean;
   /** Time to wait before the handler runs. */
   readonly delay: string | undefined;
@@ -81,8 +84,8 @@ export function buildCallContent(
     startMs: () => startMs,
     traceParent: findTraceParent(headers),
     clientAddress: request.exchange.connection.remoteAddress,
-    // Only calls that wait for a result watch the HTTP request for a disconnect. One streaming
-    // request may carry many sends, and those are answered quickly.
+    // Watch for a client disconnect only if the call waits for a result. One-way calls are answered
+    // quickly, and one streaming request may carry many of them.
     caller: mode === "call" ? request.exchange : undefined,
   };
 }

@@ -14,8 +14,8 @@ const BOOL = tag(4, 0);
 const STRUCT = tag(5, 2);
 const LIST = tag(6, 2);
 /**
- * Tags of the first field of `Struct` and `ListValue`, and of the key and value of a `Struct`
- * entry.
+ * Protobuf tags. `ITEM` marks an element of a `Struct` or `ListValue`, and the next two mark the
+ * key and value of a `Struct` entry.
  */
 const ITEM = tag(1, 2);
 const ENTRY_KEY = tag(1, 2);

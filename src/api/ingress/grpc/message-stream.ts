@@ -56,7 +56,7 @@ export async function* readMessages(
     held.add(bytes);
   };
   let wantedBytes = MESSAGE_PREFIX_BYTES;
-  /** Bytes of a skipped message that have yet to arrive. */
+  /** Bytes of an oversized message that have yet to arrive, and will be discarded. */
   let unwantedBytes = 0;
   try {
     for (;;) {

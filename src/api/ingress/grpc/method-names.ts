@@ -59,8 +59,8 @@ export function findServiceByGrpcName(
   grpcName: string,
 ): ServiceEntry | undefined {
   const exact = handlers.service(grpcName);
-  // Forbidden characters become underscores in gRPC names, so an exact match without an underscore
-  // cannot be ambiguous.
+  // Only a gRPC name with an underscore can match several services, since underscores replace the
+  // characters that protobuf forbids. Any other exact match is unique.
   if (exact !== undefined && !grpcName.includes("_")) return exact;
   const name = findName(handlers.serviceNames(), grpcName);
   return name === undefined ? undefined : handlers.service(name);

@@ -29,8 +29,8 @@ const TARGET_NOT_FOUND = 3;
 const BAD_REQUEST = 4;
 
 /**
- * The default target for invocations that name none. Each `defaults` message replaces the previous
- * defaults.
+ * The target for ingested records that do not name their own. Each `defaults` message from the
+ * client replaces the previous defaults.
  */
 type Defaults = OptionalFields<{
   scope: string;
@@ -84,7 +84,10 @@ class RecordReader {
   readonly #stream: RecordStream<never>;
   readonly #source: IngestionRequest;
   readonly #intake: IngestedRecordSubmitter;
-  /** A random producer name, since the offsets of one stream are unrelated to those of another. */
+  /**
+   * The producer name for this stream's records. It is random, so that every stream counts as a new
+   * producer with its own offsets.
+   */
   readonly #name: string;
   /** Sizes of the unacknowledged records, in offset order. */
   readonly #sizes: { readonly offset: number; readonly bytes: number }[] = [];
@@ -135,8 +138,8 @@ class RecordReader {
     if (!Number.isSafeInteger(offset)) throw badRequest("an offset is 2^53 or more");
     if (offset <= this.#lastOffset) return violation("offset value violation");
     this.#lastOffset = offset;
-    // Note the size before submitting the record, because it may be committed before `take`
-    // resolves.
+    // Store the record's size before submitting it, because the record may be committed before
+    // `take` resolves.
     this.#sizes.push({ offset, bytes: invocation.length });
     const refused = await this.#intake.take({ producer: this.#name, offset }, () =>
       callOf(read, this.#defaults, this.#source.environment),

@@ -27,7 +27,10 @@ export type ResultMode = "attach" | "output" | "status";
 /** The invocation whose result a client requests. */
 export interface ResultTarget {
   readonly invocationId: InvocationId;
-  /** Service and handler, if the request names them; they decide the content type. */
+  /**
+   * The invocation's service and handler, if the request names them. They determine the content
+   * type of the result.
+   */
   readonly handler: { readonly service: string; readonly handler: string } | undefined;
 }
 

@@ -51,8 +51,8 @@ function complete(
   { partitions }: RouteEnvironment,
 ): RouteResponseOrPromise {
   const accepted = emptyResponse(202);
-  // Only invocations on protocol versions that are no longer supported can wait for a legacy id, so
-  // there is nothing to complete. As with every unknown id, the response does not reveal that.
+  // Respond with 202 to an awakeable id in the legacy format, as to any unknown id, and do nothing.
+  // Only invocations on unsupported protocol versions could wait for such an id.
   if (id.kind === "legacy") return accepted;
   const { invocationId, index } = id;
   return partitions

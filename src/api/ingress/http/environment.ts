@@ -68,7 +68,7 @@ export type ContractSource = Pick<ContractRegistry, "find" | "all">;
 /** Dependencies of the route for signed links, apart from the partitions. */
 export interface SignedLinkServices {
   readonly keys: Pick<SigningKeys, "verify">;
-  /** Records refused links, even if calls are not audited. */
+  /** Records refused requests to signed links in the audit log, even if calls are not audited. */
   readonly audit: Pick<AuditRecorder, "refuse">;
   inspect(request: LinkStatusRequest): Promise<LinkStatus>;
   pause(durationMs: number): Promise<void>;
@@ -87,8 +87,8 @@ export interface RouteEnvironment {
   readonly catchUp?: (() => Promise<boolean>) | undefined;
   readonly partitions: PartitionClient;
   /**
-   * Queries partition leaders for `RecordGate`, which checks ingested records before they become
-   * durable. The token's restrictions do not apply.
+   * The client with which `RecordGate` queries partition leaders to validate ingested records
+   * before they are stored. It is not restricted by the request's token.
    */
   readonly leaders: RecordGatePartitions;
   /** Paces new calls. Without it, every call starts immediately. */
@@ -126,7 +126,7 @@ export interface RouteEnvironment {
    * without an identity provider.
    */
   readonly findProviderToken?: FindProviderToken | undefined;
-  /** The restrictions of the request's token. `partitions` enforces them. */
+  /** The restrictions of the request's token, which the `partitions` client enforces. */
   readonly limits: TokenRestrictions | undefined;
   /** Called when a request violates the token's restrictions. */
   readonly onOutside?: (() => void) | undefined;
@@ -138,8 +138,8 @@ export interface RouteEnvironment {
    */
   readonly problemOfScope?: ((scope: string | undefined) => ServerError | undefined) | undefined;
   /**
-   * Records authorized requests, except those for the change feed (see `feedAudit`). If it is
-   * undefined, only their refusals are recorded.
+   * Writes authorized requests to the audit log; the change feed uses `feedAudit` instead. If this
+   * is undefined, only refused requests are audited.
    */
   readonly audit: AuditRecorder | undefined;
   /** Records readers of the change feed, with or without an authorizer. */

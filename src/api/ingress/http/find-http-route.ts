@@ -30,8 +30,8 @@ export function findHttpRoute(segments: readonly string[], handlers?: HandlerCac
     case "openapi":
       throw notFound();
     case OBJECTS_SERVICE:
-      // A user's service with this reserved name, which an earlier version of Stet allowed, takes
-      // precedence over the object list.
+      // An earlier version of Stet let users register a service under this reserved name. If such a
+      // service exists, route to it instead of listing objects.
       return handlers?.service(OBJECTS_SERVICE) === undefined ? LIST_OBJECTS_ROUTE : SHORT_CALL;
     default:
       return SHORT_CALL;

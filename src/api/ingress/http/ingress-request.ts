@@ -27,7 +27,10 @@ export interface IngressRequest extends RequestPath {
 /** The identity under which a request was authorized. */
 export interface AuthorizedCaller {
   readonly identity: Identity;
-  /** Forwards a streamed response, which may last for days, for as long as the token is valid. */
+  /**
+   * Wraps a streamed response, which may last for days, so that it ends when the caller's token is
+   * no longer valid.
+   */
   watch(answers: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array>;
 }
 
@@ -78,8 +81,8 @@ export function readBoundedBody(
   const body = exchange.readBody(bytesMax);
   if (!(body instanceof Promise)) return body;
   return body.catch((error: unknown) => {
-    // A body with a Content-Length was already checked against `bytesMax`, so if it is too large,
-    // it exceeded the port's limit instead.
+    // Use the `problem` message only for a body without Content-Length. A declared length already
+    // passed the `bytesMax` check, so such a body can only have exceeded the port's limit.
     const isOver = error instanceof BodyError && error.reason === "too-large";
     if (!isOver || exchange.contentLength !== undefined) return refuseBody(error);
     throw new IngressError("PAYLOAD_TOO_LARGE", problem);

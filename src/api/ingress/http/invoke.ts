@@ -51,7 +51,7 @@ export function answerCallOrSend(
   const idempotencyKey = findAsciiHeader(headers, "idempotency-key");
   const { key, scope } = path;
   const admitted = admitCall({ entry, key, scope, idempotencyKey }, environment);
-  // HEAD is refused, because its senders do not expect a handler to run.
+  // Refuse even HEAD, because a client that sends HEAD does not expect a handler to run.
   if (method !== "POST" && method !== "GET") throw methodNotAllowed("GET, POST");
   if (environment.admission?.refuses("client")) return OVERLOADED;
   return readBodyThen(request, (payload) =>

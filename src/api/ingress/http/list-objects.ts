@@ -23,8 +23,8 @@ import type { HttpRoute } from "./restate-routes.ts";
 const SHAPE = "either /stet.objects/:service or /stet.objects/@:scope/:service";
 
 /**
- * Lists the objects of a service. No path covers all scopes, so a client cannot discover the names
- * of tenants here.
+ * The route that lists a service's objects within one scope. There is no listing across scopes, so
+ * clients cannot discover the names of tenants here.
  */
 export const LIST_OBJECTS_ROUTE: HttpRoute = { operation: INGRESS_OPERATIONS.find_objects, answer };
 

@@ -8,7 +8,9 @@ const STATUS_MIN = 200;
 const STATUS_MAX = 999;
 const CODE_MIN = 100;
 
-/** The content type of a result, and whether an empty result also gets it. */
+/**
+ * The Content-Type of a handler's result, and whether to send that header when the result is empty.
+ */
 export interface ResultFormat {
   /** If it is undefined, the response has no Content-Type header. */
   readonly contentType: string | undefined;
@@ -103,7 +105,8 @@ export function sendAcknowledgementResponse(submission: SendAcknowledgement): In
       ? ""
       : `"executionTime":"${formatExecutionTime(executionTimeMs)}",`;
   const word = status === "accepted" ? "Accepted" : "PreviouslyAccepted";
-  // Neither part needs escaping: the id is base62, the time has digits and punctuation.
+  // Build the JSON by hand. Nothing needs escaping: the id is base62, and the time has only digits
+  // and separators.
   const body = `{"invocationId":"${invocationId}",${time}"status":"${word}"}`;
   return {
     status: 202,

@@ -82,8 +82,8 @@ export function findRestateRoute(segments: readonly string[]): HttpRoute {
   if (found === undefined) throw notFound();
   if ("answer" in found) return found;
   const mode = segments.at(-1) as string;
-  // If the last segment is not attach, output or status, use the output route, whose validation of
-  // the path reports the error.
+  // If the path does not end in attach, output or status, fall back to the output route, which
+  // rejects the path with the right error.
   return isResultMode(mode) ? found[mode] : found.output;
 }
 

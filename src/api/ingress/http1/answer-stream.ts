@@ -13,7 +13,10 @@ import { mayHaveBody, writeResponseHead } from "./response-encoder.ts";
  */
 export type WriteToConnection = (part: string | Uint8Array) => boolean;
 
-/** Copying a part up to this size is cheaper than three writes. */
+/**
+ * A response chunk up to this size is copied into one buffer with its length line and CRLF, which
+ * is cheaper than three socket writes.
+ */
 const COPY_BYTES_MAX = 16_384;
 const LINE_END = Buffer.from("\r\n");
 

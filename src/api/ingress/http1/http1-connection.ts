@@ -48,7 +48,10 @@ export type ClientWaitReason =
   | "body"
   | "drain"
   | "close"
-  /** The client is waiting for a response, and we would not notice a disconnect without a probe. */
+  /**
+   * The client is waiting for our response, and the connection has to probe whether it is still
+   * connected.
+   */
   | "presence";
 
 /** Maximum number of concurrent requests on one connection. Further requests wait unparsed. */
@@ -58,11 +61,14 @@ const PIPELINE_MAX = 32;
  * is closed.
  */
 const UNREAD_BODY_BYTES_MAX = 65_536;
-/** Bodies up to this size are copied behind their head, which is cheaper than another write. */
+/**
+ * A response body up to this size is copied into the same buffer as its head, which is cheaper than
+ * a second socket write.
+ */
 const COPY_BYTES_MAX = 16_384;
 /**
- * The waiting times, in timer ticks (sweeps), at which the next byte of "HTTP/1.1 " is sent early,
- * to detect whether the client has disconnected.
+ * The schedule for detecting whether a waiting client has disconnected. At each of these timer
+ * ticks (sweeps), one more byte of the response's "HTTP/1.1 " is sent early.
  */
 const PROBE_SWEEPS = [0, 1, 2, 4, 16, 64, 256, 1_024, 2_048];
 /**
@@ -79,7 +85,7 @@ const RESET_SWEEPS = 16;
 const SAFE_METHODS = new Set(["GET", "HEAD", "OPTIONS"]);
 const CONTINUE = "HTTP/1.1 100 Continue\r\n\r\n";
 
-/** Gathers the responses of one write. All connections share it. */
+/** A buffer that collects responses for a single socket write. All connections share it. */
 const output = new ByteWriter(2 * COPY_BYTES_MAX);
 
 /**
@@ -128,8 +134,8 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
     this.#since = host.now();
     readSocketDirectly(socket, (bytes) => this.receive(bytes));
     socket.on("end", () => this.#onEnd());
-    // The client may have half-closed the socket while the node was starting. Defer handling that
-    // until its request is parsed.
+    // The client may have half-closed the socket while the node was starting, before we listened
+    // for `end`. Handle that in a microtask, after the client's request is parsed.
     if (socket.readableEnded) queueMicrotask(() => this.#onEnd());
     socket.on("drain", () => this.#onDrain());
     socket.on("close", () => this.#onClose());
@@ -274,12 +280,13 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
       broken.body.fail("malformed");
       const index = this.#queue.indexOf(broken);
       if (broken.isAnswered) {
-        // The route responded before the body was complete, so keep that response.
+        // The route responded before the request body turned out malformed, so send no error
+        // response.
         if (index < 0 && this.#queue.length === 0) this.#linger();
         return;
       }
-      // Drop the request, so that a late response from its route cannot hide the error status
-      // below.
+      // Remove the malformed request from the queue, so that the client gets the error status below
+      // and not a late response from the route.
       this.#queue.splice(index, 1);
     }
     const exchange = new Http1Exchange(GARBAGE, this.#host.bodies, this);
@@ -332,8 +339,8 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   }
 
   /**
-   * True if an earlier request has no response yet, and either of the two requests has an unsafe
-   * method.
+   * Returns true if a pipelined request must wait for an earlier, unanswered request. Two requests
+   * run concurrently only if both have safe methods, such as GET.
    */
   #hasToWait(exchange: Http1Exchange): boolean {
     const isSafe = SAFE_METHODS.has(exchange.method);
@@ -525,8 +532,8 @@ export class Http1Connection implements RequestParserEvents, ExchangeOwner {
   #onEnd(): void {
     if (this.#state === "closed") return;
     this.#isHalfClosed = true;
-    // While reading is paused, received requests are still unparsed. `#resumeReading` parses them
-    // and calls this again.
+    // If reading is paused, some received requests are still unparsed, so do not stop the parser
+    // yet. `#resumeReading` parses them and then calls this method again.
     if (!this.#isReadingPaused) {
       this.#receiving?.body.fail("aborted");
       this.#parser.stop();

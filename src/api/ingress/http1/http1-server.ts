@@ -35,7 +35,7 @@ const SWEEPS_MAX: Readonly<Record<ClientWaitReason, number>> = {
   body: 60,
   drain: 300,
   close: 5,
-  // The client is waiting for us, so there is no timeout.
+  // No timeout applies while the client waits for our response.
   presence: Number.POSITIVE_INFINITY,
 };
 /**

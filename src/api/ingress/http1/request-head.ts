@@ -47,7 +47,9 @@ export interface HeaderLinesCache {
   lines: HeaderLines | undefined;
 }
 
-/** Framing information, collected while the header lines are parsed. */
+/**
+ * The values of the headers that control body framing and the connection, collected during parsing.
+ */
 interface Framing {
   contentLength: number | undefined;
   chunked: boolean;
@@ -114,7 +116,8 @@ function isClean(buffer: Buffer, start: number, end: number): boolean {
     if (byte >= SPACE) {
       if (byte === DELETE) return false;
     } else if (byte === CR) {
-      // The LF must come before `end`, because the last line's CRLF lies outside the checked range.
+      // A CR must be followed by an LF before `end`. The range excludes the last line's CRLF, so a
+      // CR at its end is a bare CR.
       i += 1;
       if (i >= end || buffer[i] !== LF) return false;
     } else if (byte !== TAB) {
@@ -186,7 +189,7 @@ function headerName(text: string): string {
   if (!TOKEN.test(text)) throw malformedRequestError("Malformed header name");
   const name = text.toLowerCase();
   if (text.length <= NAME_LENGTH_MAX && knownNames.size < NAMES_MAX) {
-    // A slice would keep the whole head alive; a copy does not.
+    // Cache a copy of the name: `text` is a slice that would keep the whole request head in memory.
     knownNames.set(Buffer.from(text, "latin1").toString("latin1"), name);
   }
   return name;

@@ -68,8 +68,8 @@ export class RequestParser {
   #buffer: Buffer = EMPTY;
   #offset = 0;
   /**
-   * The size of the allocation behind `#buffer` if the parser made it and may append to it, or 0 if
-   * `#buffer` is the caller's.
+   * The allocated size of `#buffer`, including spare room for appending. It is 0 if `#buffer`
+   * belongs to the caller, so that the parser must not append to it.
    */
   #capacity = 0;
   /**
@@ -148,8 +148,7 @@ export class RequestParser {
       return;
     }
     const capacity = Math.max(2 * length, GROWTH_BYTES_MIN);
-    // Allocate outside Node's shared pool, so that nothing else uses the spare space after the
-    // view.
+    // Allocate outside Node's shared buffer pool, so that the spare capacity is ours to append to.
     const slab = Buffer.allocUnsafeSlow(capacity);
     this.#buffer.copy(slab, 0, this.#offset);
     bytes.copy(slab, left);

@@ -30,7 +30,7 @@ export function writeResponseHead(
   }
   if (framing.close) writeField(writer, "connection", "close");
   else if (framing.minorVersion === 0) writeField(writer, "connection", "keep-alive");
-  // RFC 9110: statuses 204 and 304 never have a body, and a length would announce one.
+  // Send no length header with 204 or 304, since these statuses never have a body (RFC 9110).
   if (status !== 204 && status !== 304) {
     const { bodyLength } = framing;
     if (bodyLength !== undefined) writeField(writer, "content-length", `${bodyLength}`);

@@ -7,15 +7,18 @@
 const REMEMBERED = 256;
 
 /**
- * The ways in which a stream can end. A slot stores an index into this list in two bits, and 0
- * means empty.
+ * The ways in which a stream can end. `ClosedStreams` stores an index into this list in two bits,
+ * where 0 marks an empty slot.
  */
 const ENDS = [undefined, "ended", "cancelled", "reset"] as const;
 
 export type StreamEndReason =
   /** The client had sent its whole request. */
   | "ended"
-  /** The client reset the stream. Netty still sends the frames that it had queued. */
+  /**
+   * The client reset the stream. Frames may still follow, since Netty clients send those that they
+   * had queued.
+   */
   | "cancelled"
   /**
    * The server ended the stream before the request was complete, so frames in flight still arrive.
@@ -34,7 +37,7 @@ export class ClosedStreams {
   readonly #slots = new Uint32Array(REMEMBERED);
 
   /**
-   * Records how a stream ended. A long-lived stream does not overwrite the slot of a newer stream.
+   * Records how a stream ended, unless a newer stream already occupies its slot in the ring buffer.
    */
   add(streamId: number, how: StreamEndReason): void {
     const slot = slotOf(streamId);

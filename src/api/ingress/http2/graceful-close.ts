@@ -52,8 +52,8 @@ export class GracefulClose {
   }
 
   /**
-   * Notes a new request during the shutdown. The first GOAWAY then waits for its response, unless
-   * other requests are in progress (`isAlone` is false).
+   * Handles a request that arrives during shutdown. If it is the only one in progress (`isAlone`),
+   * the first GOAWAY is delayed until its response. Otherwise that GOAWAY is sent now.
    */
   onRequest(isAlone: boolean): void {
     if (this.#step !== "answering" && this.#step !== "asked") return;

@@ -57,19 +57,19 @@ import { PendingUploadResets } from "./unwanted-uploads.ts";
 const CONNECTION_WINDOW_BYTES = 8_388_608;
 const HEADER_LIST_BYTES_MAX = 65_536;
 /**
- * Flood protection: frames per second that may do no useful work. It is high because many callers
- * share a gateway's connection, and all may cancel.
+ * Flood protection: frames per second that a client may send without causing useful work. It is
+ * high because many callers may share a gateway's connection, and all cancel at once.
  */
 const IDLE_FRAMES_MAX = 20_000;
 /**
- * Flood protection: extra frames without useful work that a client may send for each response, and
- * for each DATA frame.
+ * Flood protection: each response, and each DATA frame, allows the client this many more frames
+ * that cause no useful work.
  */
 const FRAMES_PER_ANSWER = 8;
 const FRAMES_PER_DATA_FRAME = 4;
 /**
- * Dummy network measurements (round-trip time) for receive window tuning. Our windows do not grow,
- * since they are large enough even for distant clients.
+ * A dummy round-trip measurement for the code that tunes receive windows. The ingress needs no
+ * tuning, since its windows are large enough even for distant clients.
  */
 const NO_PATH = { heardAtMs: 0, roundTripMs: 0 };
 const PING_BYTES = 8;
@@ -127,8 +127,8 @@ export class Http2Connection
   readonly #waiting = new WaitingSenders();
   #lastStreamId = 0;
   /**
-   * True once a header block was sent. The first block declares that we use no dynamic HPACK table,
-   * for clients that allow a smaller table than the default.
+   * True once the first header block was sent. That block sets the size of our dynamic HPACK table
+   * to 0, which suits clients that allow less than the default size.
    */
   #hasSentFields = false;
   /** Bytes that the client allows us to send, over all streams. */
@@ -136,13 +136,13 @@ export class Http2Connection
   #peerWindowBytes = DEFAULT_WINDOW_BYTES;
   #idleSinceMs: number;
   /**
-   * True if the connection closes so long after its last response that the client must have read
-   * it. A TCP reset then does no harm.
+   * True if the connection was idle so long before closing that the client must have read its last
+   * response. The socket can then be destroyed, even if that causes a TCP reset.
    */
   #isAllRead = false;
   /**
-   * Bytes sent as of the last timeout check. `#stuckSinceMs` is the time since which sending has
-   * made no progress.
+   * The number of bytes sent as of the last timeout check, to detect that sending has stalled.
+   * `#stuckSinceMs` is when the stall began.
    */
   #sentBytes = 0;
   #stuckSinceMs: number;
@@ -212,7 +212,8 @@ export class Http2Connection
     if (arrived.length === 0) return;
     this.#arrived = [];
     for (const exchange of arrived) {
-      // Skip a request that was cancelled within the same chunk, since its body is gone.
+      // Do not dispatch a request that the client cancelled in the same received bytes, since its
+      // body is already discarded.
       if (!exchange.isOver) this.#host.onExchange(exchange);
     }
   }
@@ -451,8 +452,8 @@ export class Http2Connection
       case "unused":
         throw new ConnectionFault(HTTP2_ERROR.PROTOCOL_ERROR, "Streams are opened out of order");
       default:
-        // The frame was in flight when the stream was reset. A large upload has many such frames,
-        // so they count as data, not as a flood.
+        // Ignore the frame: it was in flight when the stream was reset. A large upload leaves many
+        // such frames, so they do not count towards flood protection.
         if (endStream) this.#unwanted.delete(streamId);
     }
   }
@@ -477,7 +478,8 @@ export class Http2Connection
   }
 
   onSettingsAck(): void {
-    // Nothing waits for this: our limits apply from the start, and our window only grows.
+    // Ignore the acknowledgement of our SETTINGS: our limits apply from the start, and we only ever
+    // enlarge the window.
   }
 
   onPing(payload: Buffer): void {
@@ -512,7 +514,7 @@ export class Http2Connection
     else exchange.pump();
   }
 
-  /** A new initial window moves the windows of open streams by the difference (6.9.2). */
+  /** Adjusts open streams' send windows to a new initial window size (RFC 9113, 6.9.2). */
   #moveWindows(initialWindowBytes: number): void {
     const difference = initialWindowBytes - this.#peerWindowBytes;
     this.#peerWindowBytes = initialWindowBytes;
@@ -541,8 +543,8 @@ export class Http2Connection
   }
 
   /**
-   * Called when the last frames are written. Further input is discarded, so that it cannot cause a
-   * reset that overtakes them.
+   * Closes the socket once the last frames are written. Further input is read and discarded, since
+   * unread input could cause a TCP reset before the client has those frames.
    */
   onFinished(): void {
     if (this.#isAllRead) {

@@ -257,7 +257,8 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
   }
 
   /**
-   * The stream's current wait for the client and its start time, or undefined if it is not waiting.
+   * Tells whether the stream is waiting for the client to send the body or to read the response,
+   * and since when. Undefined if it waits for neither.
    */
   get wait(): { readonly kind: "body" | "drain"; readonly sinceMs: number } | undefined {
     const sinceMs = this.#movedAtMs;
@@ -292,8 +293,8 @@ export class Http2Exchange extends Abandonable implements ServerExchange, Respon
   }
 
   /**
-   * Waits until more of the response can be sent. If the stream's window is open, it queues for the
-   * connection's window or socket. Otherwise it waits for a WINDOW_UPDATE.
+   * Suspends a response that cannot be sent in full yet. If the stream's own window is exhausted, a
+   * WINDOW_UPDATE resumes it. Otherwise it queues for the connection's window or socket.
    */
   #wait(): void {
     const restBytes = this.#waiting.length - this.#waitingOffset;

@@ -21,8 +21,8 @@ export class PendingUploadResets {
   }
 
   /**
-   * Removes and returns the streams to reset now: those whose delay is over, and the oldest beyond
-   * `countMax`.
+   * Removes and returns the streams to reset now: those whose client has had time to read the
+   * response and, if more than `countMax` remain, the oldest.
    */
   take(nowMs: number, countMax: number): readonly number[] {
     const taken: number[] = [];

@@ -40,8 +40,8 @@ const REJECTED_CODE = 500;
 /** The allowed clock skew between the node that created a link and the partition's leader. */
 const SKEW_MS = 60_000;
 /**
- * Pauses between checks, 3 seconds in total, while a POST to a signed link waits for the handler to
- * await that link again.
+ * Delays between status checks, 3 seconds in total, when a POST to a signed link arrives while the
+ * handler has briefly stopped awaiting that link.
  */
 const PAUSES_MS = [100, 400, 1_000, 1_500];
 /** The audit log identity for requests made with a signed link. No API token can have this name. */
@@ -57,7 +57,7 @@ interface VerifiedLinkRequest {
   readonly wantsPage: boolean;
 }
 
-/** Every target that begins with this is a request for a link, and reaches no other route. */
+/** The path prefix of signed links. A request with this prefix reaches no other route. */
 export const LINKS_PATH = `/${LINKS_SERVICE}/`;
 
 export function isLinkRequest({ segments }: IngressRequest): boolean {
@@ -142,7 +142,8 @@ async function nameOfTarget({
   subject,
 }: VerifiedLinkRequest): Promise<string> {
   if (!("invocationId" in target && target.isWorkflow)) return linkTargetName(target);
-  // Ignore a failure here: handling the request hits the same failure, and reports it.
+  // Ignore a failed lookup, which only names the link for the audit log. Handling the request hits
+  // the same failure, and reports it.
   const found = await links.inspect(subject).catch(() => undefined);
   if (found?.service === undefined || found.key === undefined) return linkTargetName(target);
   const { service: workflow, key, scope } = found;
@@ -198,8 +199,8 @@ async function complete(use: VerifiedLinkRequest): Promise<IngressResponse> {
     throw new IngressError("HANDLER_BUSY", text, ["retry-after", "5"]);
   }
   const reply = await submit(use, linkStatus, result);
-  // If two requests race, the partition accepts the first. The second also succeeds if it has the
-  // same result.
+  // If two requests race to complete the link, the partition accepts the first. The second also
+  // succeeds if it carries the same result.
   if (reply.kind === "done" || (await inspect(use, { digest })).isRepeat) {
     return completedLinkResponse(grant, use.wantsPage);
   }

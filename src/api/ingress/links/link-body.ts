@@ -8,7 +8,10 @@ import { IngressError } from "#runtime/submit/ingress-error";
 import type { LinkGrant } from "#security/signing/grant";
 import { readBoundedBody } from "../http/ingress-request.ts";
 
-/** Decompression stops at the link's size limit of at most 1 MiB, so it can run synchronously. */
+/**
+ * Decompression functions by Content-Encoding. They can be synchronous, because they stop at the
+ * link's size limit of at most 1 MiB.
+ */
 const UNPACKERS = new Map([
   ["gzip", gunzipSync],
   ["x-gzip", gunzipSync],

@@ -73,7 +73,8 @@ export class StreamBatch {
   }
 
   /**
-   * Returns the leading bytes of a UTF-8 character that the first `count` appends leave incomplete.
+   * If the first `count` appends end in the middle of a UTF-8 character, returns that character's
+   * bytes so far.
    */
   #unfinishedAt(count: number): Uint8Array {
     const { lead = EMPTY_BODY, chunks } = this.page;

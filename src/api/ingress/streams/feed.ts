@@ -36,8 +36,8 @@ export const LIVE_BATCH_BYTES = 32 * 1024;
  */
 const WAIT_MS = 10_000;
 /**
- * The pause after a batch, per reader. A socket write costs 20 µs, so one stream uses at most 0.4
- * of a core.
+ * After sending a batch, the feed pauses this long for each of its readers. A socket write takes 20
+ * µs, so the pause limits one stream to 0.4 of a core.
  */
 const PAUSE_MS_PER_READER = 0.05;
 const PAUSE_MS_MIN = 2;
@@ -106,8 +106,8 @@ export class StreamFeed {
       }
       this.#offset = undefined;
     } catch (error) {
-      // A read that was refused at the feed's offset may succeed at a later offset, so readers that
-      // are ahead try the store.
+      // If the read was refused at the feed's offset, it may still succeed at a later offset. So
+      // readers that are ahead of the feed read from the store instead of failing.
       const lastRefused = error instanceof IngressError ? this.#offset?.position : undefined;
       this.#offset = undefined;
       for (const waiter of this.#takeWaiters()) {

@@ -54,7 +54,8 @@ export class PageReadQueue {
       if (page.kind === "refused") throw new IngressError(page.code, page.message);
       return new StreamBatch(page);
     } catch (error) {
-      // Fail the queued reads too, since each would otherwise wait for the same timeout.
+      // If the partition is unavailable, fail its queued reads too, since each would otherwise wait
+      // for the same timeout.
       if (hasCode(error, "PARTITION_UNAVAILABLE")) {
         for (const { reject } of queue.waiting.values()) reject(error);
         queue.waiting.clear();

@@ -17,8 +17,8 @@ export interface PortCapacity {
  */
 const CONNECTIONS_SHARE = 0.95;
 /**
- * The share of the port's memory budget for unread responses that tracked stream responses may use.
- * Untracked pages can fill another half before the budget runs low.
+ * The fraction of a port's memory budget for unread responses that `holdUnread` allows stream
+ * readers. Pages sent without `holdUnread` can take another half before the budget runs low.
  */
 const UNREAD_SHARE = 0.25;
 

@@ -42,8 +42,8 @@ export function parseStreamReadQuery({
   const lastId = (live === "sse" && findHeader(exchange.headers, "last-event-id")) || undefined;
   const offset = lastId ?? findUniqueQueryParameter(query, "offset") ?? (live ? undefined : "-1");
   if (offset === undefined) throw invalidArgument('a live read needs an "offset"; the start is -1');
-  // Web pages may pass their last event id as `offset` too, so strip the suffix that marks a closed
-  // stream in either case.
+  // Strip the suffix that marks the id of the "stream closed" event. It may be in `offset` as well
+  // as in Last-Event-ID, since web pages pass their last event id there too.
   const isMarked = offset.endsWith(CLOSED_EVENT_ID_SUFFIX);
   const bare = isMarked ? offset.slice(0, -CLOSED_EVENT_ID_SUFFIX.length) : offset;
   const from = offset === "-1" ? "start" : offset === "now" ? offset : parseOffset(bare);

@@ -129,8 +129,8 @@ export class StreamReader implements FeedWaiter {
   }
 
   /**
-   * Waits until the client has read a part of this size. Rejects with `ReaderStalled` if the reader
-   * ends meanwhile, or if the port needs the memory.
+   * Waits until the client has read the last part of the response, which has `bytes` bytes. Rejects
+   * with `ReaderStalled` if the reader ends meanwhile, or if the port runs short of memory.
    */
   untilDrained(drained: Promise<void>, bytes: number): Promise<void> {
     const { promise, resolve, reject } = Promise.withResolvers<void>();

@@ -4,8 +4,8 @@
  */
 export interface FairShareOwner {
   /**
-   * The tenant: a scope or, for a caller whose token is not restricted to a single scope, that
-   * token.
+   * The tenant that is charged: normally a scope. A token that is not restricted to a single scope
+   * counts as its own tenant.
    */
   readonly tenant: string;
   /**
@@ -76,9 +76,9 @@ export class FairShareTracker<Item> {
   }
 
   /**
-   * Returns the item to evict so that this owner can add an item, or undefined if the owner already
-   * has its share. The victim keeps at least as much as the owner then has, so two owners never
-   * keep evicting each other.
+   * Returns another owner's item to evict, to make room for `owner`. Returns undefined if `owner`
+   * already has its fair share. The victim keeps at least as much as `owner` then has, so two
+   * owners never keep evicting each other.
    */
   findVictimFor(owner: FairShareOwner): Item | undefined {
     const own = this.#tenants.get(owner.tenant);

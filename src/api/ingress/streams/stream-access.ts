@@ -169,8 +169,8 @@ export function fairShareOwnerOf(
     const { name } = grant !== undefined && "name" in grant ? grant : address;
     return { tenant: `@${address.scope ?? ""}`, holder: `/${name}` };
   }
-  // A caller with access to several scopes is its own tenant. Otherwise it would get a share in
-  // each scope.
+  // A token with access to several scopes counts as a tenant of its own. Otherwise it could claim a
+  // fair share in each scope.
   const holder = `${caller.proof} ${caller.name}`;
   const scopes = allowedScopes(caller.limits);
   return { tenant: scopes?.length === 1 ? `@${scopes[0]}` : holder, holder };

@@ -75,7 +75,8 @@ export class StreamReadHandler {
     const bytesMax = live === "sse" ? LIVE_BATCH_BYTES : PAGE_BYTES;
     let batch = await reader.first({ address, from, view, bytesMax });
     const isEmpty = batch.page.chunks.length === 0;
-    // Only a 204 keeps an `EventSource` from connecting again.
+    // If the client already knows that the stream is closed, respond with 204 instead of events.
+    // Only that status stops an `EventSource` from reconnecting.
     const isOver = query.knowsClose && isEmpty && batch.page.isAtEnd;
     if (live === "sse" && !isOver) return this.#events(reader, batch, { query, pass });
     if (live === "long-poll" && isEmpty && !batch.page.isAtEnd) {
@@ -158,8 +159,8 @@ function dropBody(exchange: ServerExchange): void {
 }
 
 /**
- * Sends a page as a streamed response, since only that kind reports when the client has read it,
- * and can be aborted.
+ * Wraps a page of messages in a streamed response, so that its unread bytes can be counted. Only a
+ * streamed response reports when the client has read it, and can be aborted.
  */
 function countedPage(
   { status, headers, body }: IngressResponse,

@@ -48,9 +48,8 @@ const PROTECTION = [
 ];
 
 /**
- * The response to `HEAD` with a token that only allows appending to a draft (a step's uncommitted
- * writes). Clients request the content type before they append, and this token may see nothing
- * else.
+ * The response to `HEAD` for a token that may only append to a draft (a step's uncommitted writes).
+ * It shows only the content type, which clients request before they append.
  */
 const DRAFT_HEAD: IngressResponse = {
   status: 200,

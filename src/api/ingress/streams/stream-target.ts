@@ -5,7 +5,7 @@ import { IngressError, invalidArgument } from "#runtime/submit/ingress-error";
 export const STREAMS_PATH = `/${STREAMS_SERVICE}/`;
 
 export interface StreamTarget {
-  /** The path without the query, which may contain a token. */
+  /** The request path. It excludes the query, because the query may contain a token. */
   readonly path: string;
   readonly address: StreamAddress;
   readonly query: string;

@@ -34,9 +34,9 @@ import {
 
 const HOST = /^[\w.:[\]-]{1,260}$/;
 /**
- * The header that reports the highest possible epoch to a producer whose writer has ended. Some
- * producers retry every 403 with the next epoch, forever. No epoch follows this one, so the retry
- * gets a 400 and stops.
+ * A header with the highest possible producer epoch, sent to a producer that may no longer write.
+ * Some producers retry every 403 with the next epoch, forever. No epoch follows this one, so that
+ * retry gets a 400 and the producer stops.
  */
 const LAST_EPOCH = ["producer-epoch", `${Number.MAX_SAFE_INTEGER}`];
 
@@ -140,7 +140,8 @@ function requireContentType(headers: readonly string[], draft: string | undefine
   const type = readContentType(headers);
   if (type === undefined) throw invalidArgument("an append needs the Content-Type of its stream");
   if (draft === undefined || isJsonStream(type)) return type;
-  // Use 400, because a producer would mistake the usual 409 for a gap in its sequence numbers.
+  // Refuse a wrong content type with 400, not the usual 409, which a producer would mistake for a
+  // gap in its sequence numbers.
   throw invalidArgument(`a draft takes only the Content-Type ${JSON_STREAM_TYPE}`);
 }
 

@@ -9,8 +9,8 @@ import { unsupportedStreamFeatureError } from "./stream-target.ts";
 type Headers = readonly string[];
 
 /**
- * These strings are limited because they are stored in the stream's head row, which every append
- * rewrites.
+ * Maximum lengths of header values that are stored with a stream. They are small because every
+ * append rewrites the row that holds them.
  */
 const LABEL_LENGTH_MAX = 128;
 const CONTENT_TYPE_LENGTH_MAX = 256;

@@ -102,8 +102,8 @@ export class NodeHttp2Server implements ConnectionServer {
       session.on("error", () => session.destroy());
       session.setLocalWindowSize(CONNECTION_WINDOW_BYTES);
       onSessionIdle(session, waits.idleMs, () => session.close());
-      // Listen on the session, because a stream that was reset immediately no longer refers to its
-      // session.
+      // Listen for streams on the session, not on the server: a stream that the client reset
+      // immediately no longer refers to its session.
       session.on("stream", (stream, fields, _flags, rawHeaders: readonly string[]) => {
         stream.on("error", () => {});
         const exchange = new Http2Exchange(stream, {
@@ -143,7 +143,7 @@ export class NodeHttp2Server implements ConnectionServer {
   }
 
   drain(): void {
-    // Sends GOAWAY; streams that are open still end normally.
+    // Closing a session sends GOAWAY, and lets its open streams finish.
     for (const session of this.#sessions) session.close();
   }
 
@@ -193,7 +193,8 @@ class Http2Exchange implements ServerExchange {
     this.#sendContinue();
     const collector = new BodyCollector(this.#bodies);
     stream.on("data", (chunk: Buffer) => collector.add(chunk));
-    // Node also emits `end` for an aborted body, after `aborted`, so mark the body as failed first.
+    // Fail the body on `aborted`. Node emits `end` afterwards too, which would otherwise mark the
+    // partial body as complete.
     stream.on("aborted", () => collector.fail("aborted"));
     stream.on("end", () => {
       stream.setTimeout(0);
@@ -222,7 +223,8 @@ class Http2Exchange implements ServerExchange {
 
   async *#parts(): AsyncGenerator<Uint8Array> {
     try {
-      // Leaving the loop early must not reset the HTTP/2 stream before the response is sent.
+      // Keep the HTTP/2 stream open if the consumer stops reading the body early, since the
+      // response still has to be sent.
       for await (const part of this.#stream.iterator({ destroyOnReturn: false })) yield part;
     } catch {
       throw new BodyError("aborted");
@@ -337,12 +339,15 @@ class Http2Exchange implements ServerExchange {
       onRead() {
         stalledMs = 0;
       },
-      // Node removes the timeout listener only if it is passed to `setTimeout(0, …)`.
+      // Pass the listener again when clearing the timeout, since Node does not remove it otherwise.
       stop: () => stream.setTimeout(0, onSilence),
     };
   }
 
-  /** A body that is not read would hold the connection's window: refuse the rest of it. */
+  /**
+   * Discards the rest of a request body that no route reads, since it would use up the connection's
+   * flow-control window.
+   */
   #stopUpload(): void {
     if (!this.#isReadInParts) discardUnreadUpload(this.#stream);
   }

@@ -27,7 +27,8 @@ export function translateFunctionCall(
       const [subject, ...indexes] = parameters.map((parameter) => parameter.print(style));
       return `${subject}[${indexes.join(":")}]`;
     }
-    // If the call uses an alias of the function, print its arguments in the `full` style.
+    // If the function was called by an alias, print its arguments in more detail (the `full`
+    // style), as Restate does in column names.
     const inner = name === call.name ? style : "full";
     const list = parameters.map((parameter) => parameter.print(inner));
     const separator = style === "full" ? ", " : ",";
@@ -230,7 +231,8 @@ function directionOf({ isDescending, isNullsFirst }: SortKey): string {
 export function orderBySql(
   orders: readonly (SortKey & { readonly value: TypedExpression })[],
 ): string {
-  // A bare number would mean the position of a column.
+  // Give a number literal an explicit type, since ORDER BY would read a bare number as a column
+  // position.
   const sqlOf = ({ value }: { readonly value: TypedExpression }): string =>
     value.isNumber === true ? sqlWithExactType(value) : value.sql;
   return `ORDER BY ${orders.map((order) => `${sqlOf(order)} ${directionOf(order)}`).join(", ")}`;

@@ -194,8 +194,8 @@ function isSameEngine(left: ArrowType, right: ArrowType): boolean {
 }
 
 /**
- * Converts a JSON value for a comparison with `type`. A JSON value that does not convert becomes
- * null, so it is not equal.
+ * Returns the SQL that converts a JSON value for comparison with a value of `type`. If the
+ * conversion fails, the SQL yields null, so the comparison does not match.
  */
 function jsonAs(value: TypedExpression, type: ArrowType): string {
   if (type.kind === "text" || type.kind === "json") return `(${value.sql} ->> '$')`;

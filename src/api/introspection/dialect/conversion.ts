@@ -11,7 +11,10 @@ const ISO = "%Y-%m-%dT%H:%M:%S";
 export interface ConversionOptions {
   /** True to yield null instead of an error, as TRY_CAST does. */
   readonly isTry?: boolean;
-  /** True if an integer counts seconds, instead of the unit of the target timestamp. */
+  /**
+   * When an integer is converted to a timestamp: true to read it as seconds, false to read it in
+   * the timestamp's own unit.
+   */
   readonly countsSeconds?: boolean;
 }
 

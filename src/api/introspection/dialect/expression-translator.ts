@@ -258,7 +258,7 @@ function translateCase(
   return { sql: `CASE ${cases.join(" ")}${end} END`, type, print, isExact: true };
 }
 
-/** CASE WHEN accepts numbers as conditions: every number but 0 is true. */
+/** Returns the SQL for a CASE WHEN condition. A number is allowed, and is true unless it is 0. */
 function whenSql(value: TypedExpression): string {
   return isNumeric(value.type) ? `(${value.sql} <> 0)` : requireBoolean(value, "CASE WHEN").sql;
 }

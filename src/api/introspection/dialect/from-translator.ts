@@ -156,7 +156,8 @@ function tableOfFunction(
   const column = isList ? `UNNEST(${values[0]?.print("name")})` : "value";
   const type = list.type.item ?? arrowListType(NULL);
   const engineName = "value";
-  // A series is generated row by row, so its length does not affect memory.
+  // Select directly from a series instead of unnesting a list. DuckDB then generates it row by row,
+  // so a long series needs no extra memory.
   const rows = isList
     ? `(SELECT unnest(${list.sql}) AS ${engineName})`
     : `(SELECT * FROM ${list.sql} AS series(${engineName}))`;

@@ -136,7 +136,10 @@ function calculateDecimals(operator: string, left: TypedExpression, right: Typed
   }
 }
 
-/** Casts an integer operand to the engine's 128-bit HUGEINT, which never overflows here. */
+/**
+ * Returns the SQL for an operand of decimal arithmetic. An integer is cast to DuckDB's 128-bit
+ * HUGEINT, so that it cannot overflow.
+ */
 function decimalSql(value: TypedExpression): string {
   return value.type.kind === "decimal" ? sqlWithExactType(value) : `CAST(${value.sql} AS HUGEINT)`;
 }
@@ -293,7 +296,8 @@ export function translatePatternMatch(
       return { sql: isNegated ? `(NOT ${sql})` : sql, type: BOOLEAN, isExact: true };
     }
     patternSql = quoteText(text);
-    // The engine matches faster without an ESCAPE clause.
+    // Omit the ESCAPE clause if the pattern has no backslash, since DuckDB matches faster without
+    // it.
     if (!text.includes("\\")) ending = "";
   }
   const not = isNegated ? "NOT " : "";
@@ -302,9 +306,8 @@ export function translatePatternMatch(
 }
 
 /**
- * Converts a LIKE pattern into a regular expression, which matches in linear time. Returns
- * undefined if DuckDB can match the pattern without costly backtracking, which multiplies with each
- * `%`.
+ * Converts a LIKE pattern into a regular expression, to avoid DuckDB's backtracking, whose cost
+ * multiplies with each `%`. Returns undefined if the pattern is simple enough to be cheap as it is.
  */
 function regularOf(pattern: string, operator: "LIKE" | "ILIKE"): string | undefined {
   const isSimple = operator === "LIKE" && !/[_\\]/.test(pattern);
@@ -360,8 +363,8 @@ function operateOnParts(
 }
 
 /**
- * Prints an operand of a JSON operator for a result column's name: columns without their table, and
- * constants as written.
+ * Prints an operand of a JSON operator as it appears in the name of a result column: a column
+ * without its table prefix, and a constant as written.
  */
 function bareName(value: TypedExpression): string {
   if (value.constant !== undefined) return quoteText(value.constant);

@@ -15,11 +15,14 @@ export interface VisibleColumn {
   /** The table reference from which the column is read, if it belongs to a stored table. */
   readonly source?: { readonly table: TableReads; readonly name: string };
   readonly isWithheld?: boolean | undefined;
-  /** True for the right column of a USING or NATURAL pair, which only a qualified name finds. */
+  /**
+   * True for the right table's copy of a join column in USING or NATURAL. Only a qualified name
+   * resolves to that copy.
+   */
   readonly isHidden?: boolean;
   /**
-   * True if an ambiguous unqualified name resolves to another table's column of the same name,
-   * instead of this column.
+   * True if this column loses when an unqualified name is ambiguous: the name then resolves to the
+   * other table's column.
    */
   readonly yields?: boolean | undefined;
 }
@@ -141,8 +144,8 @@ export class NameScope {
   }
 
   /**
-   * Resolves a name that a subquery takes from its enclosing queries. Returns undefined for an
-   * unknown name, so that the subquery reports the error with its own columns.
+   * Resolves a name for a nested subquery, in this scope or an enclosing one. Returns undefined if
+   * the name is unknown, so that the subquery can report the error and list its own columns.
    */
   resolveInner(names: readonly string[]): TypedExpression | undefined {
     return this.#find(names) ?? this.#outer?.resolveInner(names);

@@ -164,7 +164,8 @@ function ordersSql(orderBy: readonly SortKey[], items: readonly Item[], scope: N
     const value =
       columnAtPosition(order.expression, items)?.value ??
       translateExpression(order.expression, scope);
-    // Use the same SQL as in the select list, so that the engine recognises the expression.
+    // Give each sort key the same SQL, including casts, as it has in the select list, so that
+    // DuckDB recognises it as the same expression.
     return { ...order, value: { ...value, sql: sqlWithExactType(value) } };
   });
   return ` ${orderBySql(orders)}`;

@@ -5,7 +5,9 @@ import { formatLineAndColumn, type Token, tokensOf } from "./token.ts";
 /** Maximum nesting of expressions and queries. A handwritten statement has about a dozen levels. */
 const DEPTH_MAX = 50;
 
-/** Maximum number of tokens. A list of ten thousand ids has twenty thousand. */
+/**
+ * Maximum number of tokens in a statement. For scale, an IN list of 10,000 ids has 20,000 tokens.
+ */
 const TOKENS_MAX = 100_000;
 /**
  * Maximum length of a chain of joins or set operations. Each makes the syntax tree one level
@@ -21,7 +23,10 @@ const RESERVED = new Set(
   ).split(" "),
 );
 
-/** Keywords that may follow where an alias is optional, so they are never read as an alias. */
+/**
+ * Keywords that are never read as an alias without AS, because they can begin the next part of the
+ * statement.
+ */
 const NO_ALIAS = new Set(
   (
     "and as asc between by case collate cross desc else end except fetch from full group having " +

@@ -41,8 +41,8 @@ export interface ColumnRange {
 }
 
 /**
- * Records the equalities and ranges of WHERE for pushdown to the scans. This is safe below any
- * join: a row that fails such a condition, or is absent, never passes WHERE.
+ * Records the equality and range conditions of WHERE, so that table scans can skip rows early. This
+ * is safe even with outer joins, since these conditions also reject the nulls of a missing row.
  */
 export function recordPushdownFilters(where: Expression | undefined, scope: NameScope): void {
   for (const condition of conjuncts(where)) {

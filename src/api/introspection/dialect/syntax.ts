@@ -232,7 +232,10 @@ export interface Join {
   readonly left: TableReference;
   readonly right: TableReference;
   readonly on: Expression | undefined;
-  /** The columns of USING. `natural` stands for all columns that both tables have. */
+  /**
+   * The columns in the join's USING clause, or "natural" for a NATURAL join, which uses all columns
+   * that both tables have.
+   */
   readonly using: readonly string[] | "natural" | undefined;
 }
 

@@ -1,8 +1,8 @@
 import { type ArrowType, FLOAT64, INT64, NULL, UINT64, UTF8 } from "./arrow-type.ts";
 
 /**
- * The style in which an expression is printed. `name` is for the names of result columns. `full` is
- * for the arguments of a function that was called by an alias, which Restate prints in more detail.
+ * How an expression is printed in the name of a result column. `name` is the normal style. `full`
+ * has more detail, and Restate uses it for the arguments of a function that is called by an alias.
  */
 export type ExpressionPrintStyle = "name" | "full";
 
@@ -14,7 +14,7 @@ export interface TypedExpression {
   readonly sql: string;
   readonly type: ArrowType;
   readonly print: (style: ExpressionPrintStyle) => string;
-  /** True if the SQL already has the type `type.engine`, and needs no cast. */
+  /** True if the SQL already yields the DuckDB type `type.engine`, and needs no cast. */
   readonly isExact?: boolean;
   /** True for a column that the caller may not see. */
   readonly isWithheld?: boolean;

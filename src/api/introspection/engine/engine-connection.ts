@@ -57,8 +57,8 @@ export class EngineConnection {
   async fetch(result: DuckDBResult): Promise<DuckDBDataChunk | undefined> {
     const chunk = await result.fetchChunk();
     if (chunk !== null && chunk.rowCount > 0) return chunk;
-    // DuckDB's Node binding reports a failed query as the end of the rows, and gives no access to
-    // the error message.
+    // Check whether the query failed: DuckDB's Node binding reports a failure like the end of the
+    // rows, and does not expose the error message.
     if (result.returnType !== ResultReturnType.INVALID) return undefined;
     throw new Error("The query failed after its first rows; add ORDER BY to see why");
   }

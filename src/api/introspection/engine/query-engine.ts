@@ -40,8 +40,8 @@ export class QueryEngine {
       // Return freed memory in the background. Otherwise memory that one query has freed would
       // count against the next query.
       allocator_background_threads: "true",
-      // The SQL index triggers checkpoints itself, since each checkpoint compresses the newest rows
-      // again.
+      // Disable automatic checkpoints, since each one compresses the newest rows again. The SQL
+      // index triggers checkpoints itself.
       checkpoint_threshold: "1TB",
       // A large insert writes each row group immediately, instead of holding five in memory.
       write_buffer_row_group_count: "1",
@@ -62,9 +62,9 @@ export class QueryEngine {
   }
 
   /**
-   * Frees memory beyond `bytesMax`, as far as its contents are on disk or can be spilled. The
-   * engine does that only when its limit is lowered, so new statements wait meanwhile. Call it
-   * while no statement runs.
+   * Shrinks DuckDB's memory to `bytesMax`, by evicting data that is on disk or can be spilled. This
+   * works by lowering DuckDB's limit temporarily, so new statements wait meanwhile. Call it while
+   * no statement runs.
    */
   async trim(bytesMax: number): Promise<void> {
     this.#trimming ??= this.#lowerLimit(bytesMax).finally(() => {

@@ -18,8 +18,8 @@ const CAUSES_MAX = 200;
 const IDS_MAX = 3;
 const DAY_MS = 24 * 3_600_000;
 /**
- * Failures newer than this are cached separately from older failures, because a lagging replica may
- * still add some.
+ * Failed invocations of this recent period are cached separately from older ones, because a lagging
+ * replica may still report more of them.
  */
 const FRESH_MS = 5 * MINUTE_MS;
 /** The states in which an invocation may hold the lock of its object key, the most likely first. */
@@ -88,8 +88,8 @@ export async function findProblemCauses(
           FROM ${source.table} WHERE status = 'pending' AND target_service_key IS NOT NULL)
         GROUP BY ALL ORDER BY count DESC LIMIT ${CAUSES_MAX}`,
       );
-  // Removing a deployment blocks only its suspended invocations. A running attempt still reaches
-  // the deployment's code.
+  // Only suspended invocations are stranded when their deployment is removed. An attempt that is
+  // already running can continue.
   const stranded =
     removed.length === 0 || !hasAny(["waiting"])
       ? []
@@ -109,8 +109,8 @@ export async function findProblemCauses(
 }
 
 /**
- * Reads the failures of the last day. They are many and rarely change, so a new failure causes only
- * the last minutes to be read again.
+ * Reads the invocations that failed in the last day. Recent and older failures are cached
+ * separately, so a new failure causes only the last minutes to be read again.
  */
 async function readFailed(
   source: InvocationRowSource,
@@ -232,8 +232,8 @@ function causeOf(row: Row, hour: TimeBuckets): ProblemCause {
     held_by: textOrNull(row["holder"]),
     since: formatTimeOrNull(row["since"]) ?? "",
     history: historyOf(row, hour),
-    // A default that the admin API replaces: it computes the trend from the counts of earlier
-    // requests.
+    // This trend is a placeholder. The admin API computes the real trend from the counts that it
+    // saw in earlier requests.
     trend: "steady",
     first_at: formatTimeOrNull(row["first"]) ?? "",
     last_at: formatTimeOrNull(row["last"]) ?? "",

@@ -45,8 +45,8 @@ const WAITS: Readonly<Record<FilterWaitKind, string>> = {
   timer: awaits(AWAIT_KIND_BITS.timer),
   call: awaits(AWAIT_KIND_BITS.call),
   promise: awaits(AWAIT_KIND_BITS.promise),
-  // Exclude invocations that have completed since they were found to wait for something that a
-  // restore has lost.
+  // `lost_waits` lists the invocations that were found stuck after a restore from backup. Exclude
+  // those that have completed since.
   lost: `row_key IN (SELECT row_key FROM temp.lost_waits) AND completed_at IS NULL`,
 };
 /**
@@ -66,8 +66,8 @@ export const IS_UNFINISHED_SQL = `state IN (${UNFINISHED_STATES.map(quoteSqlStri
 export const HAS_OWN_RESULT_SQL = "answered_by IS NULL";
 
 /**
- * Returns the SQL condition that selects the invocations of a bulk operation. With `onlyRuns`, it
- * omits a call that only received the result of another matching invocation.
+ * Returns the SQL condition that selects the invocations for a bulk operation. With `onlyRuns`, it
+ * omits calls that did not run themselves but shared the result of another selected invocation.
  */
 export function bulkOperationFilterSql(
   { terms, onlyRuns }: Pick<InvocationIdsQuery, "terms" | "onlyRuns">,

@@ -23,8 +23,8 @@ const FIELDS: {
   key: ["target_service_key", textOrNull],
   handler: ["target_handler_name", String],
   scope: ["scope", textOrNull],
-  // The status sentence stays empty here. The admin API fills it in from the partitions, which have
-  // more detail.
+  // Leave the sentence that describes the invocation's status empty. The admin API fills it in from
+  // the partitions, which have more detail.
   sentence: ["''", String],
   created_at: ["epoch_ms(created_at)", knownTime],
   started_at: ["epoch_ms(running_at)", formatTimeOrNull],

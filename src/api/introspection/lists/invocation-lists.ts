@@ -263,8 +263,8 @@ export class InvocationLists {
   }
 
   /**
-   * Returns the indexing progress. The index counts all invocations, so a restricted token gets a
-   * count of 0.
+   * Returns the progress of building the SQL index. A restricted token gets an invocation count of
+   * 0, because the real count includes invocations that it may not see.
    */
   #indexing(part: number, limits: TokenRestrictions | undefined): IndexProgress {
     return { part, invocations: limits === undefined ? this.#options.sqlIndex.progress.rows : 0 };

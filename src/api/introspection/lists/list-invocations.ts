@@ -22,7 +22,8 @@ const ORDERS: Readonly<Record<Exclude<InvocationSortOrder, "longest">, Order>> =
   oldest: ["epoch_us(created_at)", "ASC"],
   changed: ["epoch_us(modified_at)", "DESC"],
   tries: ["coalesce(retry_count, 0)::BIGINT", "DESC"],
-  // Journals of unknown size come last, the one with the most entries first.
+  // Sort by journal size in bytes. Journals whose size is unknown come last, ordered by their
+  // number of entries.
   journal: [
     "coalesce(journal_bytes::BIGINT, coalesce(journal_size, 0)::BIGINT - 4294967296)",
     "DESC",
@@ -54,8 +55,8 @@ export async function listInvocations(
   const atMs = momentOf(after);
   const { count, states, over_time } = await countMatches(source, terms);
   const read = (bound: string) => readPage(source, query, { atMs, bound });
-  // Restrict a search in inputs and results to the newest time range first. Otherwise DuckDB would
-  // compare all rows with all matches.
+  // For a text search in inputs and results, first try to fill the page from the newest time range
+  // alone. Otherwise DuckDB would join all rows with all search matches.
   const isBounded = sort === "newest" && after === undefined && hasSearch(source);
   const bound = isBounded ? boundOfNewest(over_time, limit + 1) : undefined;
   const newest = bound === undefined ? [] : await read(bound);
@@ -98,8 +99,8 @@ function readPage(
 }
 
 /**
- * Returns a lower bound on `created_at`, as SQL, that includes at least the `count` newest matches
- * according to the histogram.
+ * Returns an SQL condition on `created_at` for a recent time range that holds at least `count`
+ * matching invocations, according to their histogram.
  */
 function boundOfNewest(bars: CountSeries | null, count: number): string | undefined {
   if (bars === null) return undefined;

@@ -17,8 +17,8 @@ import {
 /** Maximum number of cached searches. A filter has at most this many terms. */
 const SEARCHES_MAX = 50;
 /**
- * Maximum number of matching payload keys in all cached searches together, before a query adds its
- * own.
+ * Maximum total number of matches in all cached searches. The matches of the current query may come
+ * on top.
  */
 const KEYS_MAX = 4_000_000;
 const COLUMNS: Readonly<Record<PayloadField, readonly string[]>> = {
@@ -143,8 +143,9 @@ export class PayloadSearch {
 }
 
 /**
- * Intersects each large set of matching keys with the keys of the rarest filter term. All terms
- * have to match, so DuckDB need not build tables of the other keys.
+ * Speeds up a search for several terms: each large set of matches is narrowed to the matches of the
+ * rarest term. This is safe because all terms have to match, and DuckDB then builds smaller join
+ * tables.
  */
 function narrowed(found: readonly Found[]): PayloadMatches {
   const [rarest] = found
@@ -172,10 +173,10 @@ function wantedBy(field: PayloadField, patterns: readonly TextPattern[]): Wanted
 }
 
 /**
- * Returns the condition that a row is in none of the blocks. It uses a bitmap, because with `NOT
- * IN` the engine would decompress the text first.
+ * Returns the SQL condition that a payload row is in none of the given blocks of rows. It uses a
+ * bitmap, because with `NOT IN` DuckDB would decompress the text first.
  *
- * @param blocks in ascending order
+ * @param blocks block numbers, in ascending order
  */
 function isNoneOf(blocks: readonly number[]): string {
   const [first] = blocks;

@@ -45,7 +45,10 @@ export class RowCache {
   readonly #recalled = new Map<string, Recalled>();
   readonly #marked = new Map<string, Marked>();
 
-  /** Returns the cached rows, or reads them again if the SQL or the change mark differs. */
+  /**
+   * Returns the cached rows if neither the SQL nor the index's version marker (`mark`) has changed.
+   * Otherwise runs the statement and caches its rows.
+   */
   async whileSame(name: string, { sql, read }: Statement, mark: symbol): Promise<readonly Row[]> {
     const known = this.#marked.get(name);
     if (known?.mark === mark && known.sql === sql) return known.rows;
@@ -56,8 +59,8 @@ export class RowCache {
   }
 
   /**
-   * Returns cached rows, which may be stale, as long as reading them again would exceed their CPU
-   * share.
+   * Returns a statement's cached rows, which may be stale, or undefined once they expire. They
+   * expire when running the statement again fits into its CPU budget.
    */
   recall(name: string): Readonly<Recalled> | undefined {
     const known = this.#recalled.get(name);
@@ -71,8 +74,8 @@ export class RowCache {
     const [before, startMs] = [process.cpuUsage(), performance.now()];
     const rows = await read(sql);
     const { user, system } = process.cpuUsage(before);
-    // Cap the cost at the elapsed time: the process may run other statements meanwhile, and this
-    // statement has a single thread.
+    // The statement's cost is the process's CPU time, capped at the elapsed time: that CPU time
+    // includes concurrent statements, and this statement uses only one thread.
     const costMs = Math.min((user + system) / 1_000, performance.now() - startMs);
     if (this.#recalled.size >= KEPT_MAX) this.#recalled.clear();
     const usedAtMs = performance.now();

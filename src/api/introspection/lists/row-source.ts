@@ -14,12 +14,12 @@ export interface InvocationRowSource {
   readonly table: string;
   /** False if the table has only the invocations that are running on this node. */
   readonly isWhole: boolean;
-  /** The matches of the query's terms that search payloads. */
+  /** For each filter term that searches inputs or results, the SQL that selects its matches. */
   readonly found?: ReadonlyMap<FilterTerm, string> | undefined;
   read(sql: string): Promise<readonly Row[]>;
   /**
-   * Runs a statement, and caches its rows until the SQL index sees a change of the given kind. No
-   * other kind of change may affect the rows.
+   * Runs a statement, and caches its rows until a change of the kind `change` reaches the SQL
+   * index. The rows must not depend on any other kind of change.
    *
    * @param name the cache key; a new statement with the same name replaces the cached statement
    */

@@ -19,13 +19,13 @@ export const MINUTE_MS = 60_000;
 export const HISTOGRAM_MINUTES = 60;
 const MINUTES_AHEAD = 30;
 /**
- * The number of latest minutes that are counted again for every response. Earlier minutes no longer
- * change.
+ * The histogram's counts for this many latest minutes are recomputed for every response. Counts for
+ * earlier minutes no longer change.
  */
 const FRESH_MINUTES = 2;
 /**
- * If more invocations than this ended in the latest minutes, they are counted in cached time
- * slices. Below that, a single statement is cheaper.
+ * If more invocations than this ended in the last few minutes, those minutes are counted in slices
+ * whose counts are cached. With fewer invocations, a single statement is cheaper.
  */
 const BUSY_RUNS = 20_000;
 const HALF_HOUR_MS = 30 * MINUTE_MS;

@@ -20,7 +20,8 @@ export class QueryProcessChannel<Sent, Received> {
     this.#socket = socket;
     this.#onMessage = onMessage;
     socket.on("data", (bytes: Buffer) => this.#read(bytes));
-    // Each side detects the end of its peer by another event, so socket errors are ignored.
+    // Ignore socket errors: the node and the query process each detect in other ways that the other
+    // has ended.
     socket.on("error", () => undefined);
   }
 

@@ -40,7 +40,7 @@ export interface QueryMemoryBudget {
   readonly container: { readonly limitBytes: number; readonly nodeCount: number } | undefined;
   /** The engine's limit for all statements and tables together. */
   readonly memoryBytesMax: number;
-  /** The engine's limit while no statement runs. */
+  /** DuckDB's memory limit while no statement runs. */
   readonly indexBytesMax: number;
   /** An in-memory SQL index moves to a file when it has more rows than this. */
   readonly memoryRowsMax: number;

@@ -7,7 +7,10 @@ import { QueryError } from "../query-error.ts";
  * delayed.
  */
 const REMEMBERED_MS = 10 * 60_000;
-/** After each further restart, the client waits this many times as long as the restart took. */
+/**
+ * A client that repeatedly makes the query process restart is paused for this many times the
+ * duration of the restart.
+ */
 const PAUSE_FACTOR = 5;
 /** A request that would have to wait longer is refused. */
 const WAIT_MS_MAX = 10_000;

@@ -90,7 +90,7 @@ export class QueryProcess {
     };
     child.on("error", (error) => end(error.message));
     child.on("close", (code, signal) => end(signal ?? `exit code ${code}`));
-    // The process could not be started. The `error` event reports why.
+    // Without a pid, the process failed to start. The `error` event reports why.
     if (child.pid === undefined) return;
     const [, , errors, socket] = child.stdio as unknown as [null, null, Socket, Socket];
     errors.on("data", (bytes: Buffer) => {
@@ -151,6 +151,7 @@ function lowerPriority(processId: number): void {
   try {
     setPriority(processId, Math.min(NICENESS_MAX, getPriority() + NICENESS));
   } catch {
-    // The process has already ended, or the system does not allow the change.
+    // Ignore the failure: the process has already ended, or the system does not allow changing its
+    // priority.
   }
 }

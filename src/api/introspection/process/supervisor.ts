@@ -28,7 +28,10 @@ export interface SupervisedRequest {
   readonly kind: "statement" | "question";
   /** Identifies the client that sent the request. */
   readonly client: string;
-  /** False once part of the response is on its way to the client. */
+  /**
+   * True while the request can be retried in a new process, that is, until part of the response is
+   * on its way to the client.
+   */
   readonly isRepeatable: boolean;
   /** Sends the request to the process. Called again, with a new id, if the process is replaced. */
   start(queryId: number, post: (message: ToQueryProcess) => void): void;
@@ -70,13 +73,13 @@ const LOADING_MS_MAX = 60_000;
 /** The maximum number of processes in which one request is tried. */
 const ATTEMPTS_MAX = 3;
 /**
- * A request that may have crashed the process is cleared of suspicion once its retry has run for
- * twice its earlier run time, plus this margin.
+ * After a crash, each request that may have caused it is retried. It counts as harmless once the
+ * retry has run for twice its earlier run time plus this margin.
  */
 const TRIAL_MS_MIN = 1_000;
 /**
- * Console pages send list queries all the time, so one that ran for less than this time is not
- * suspected of a crash.
+ * When the query process crashes, a list query that had run for less than this is not suspected as
+ * the cause. Console pages send such queries all the time.
  */
 const HARMLESS_MS_MAX = 2_000;
 
@@ -240,7 +243,8 @@ export class QuerySupervisor {
 
   #beginGrace(job: Job): void {
     clearTimeout(job.timer);
-    // A process that is still loading has not received the cancellation yet.
+    // Allow more time to stop the request if the process is still loading, since it has not
+    // received the cancellation yet.
     const graceMs = this.#isReady ? GRACE_MS : LOADING_MS_MAX;
     job.timer = setTimeout(() => {
       job.state = "stuck";
@@ -273,8 +277,8 @@ export class QuerySupervisor {
   }
 
   /**
-   * Replaces a process with a stuck request once no other statement runs in it. A stuck request
-   * costs only a core, so the other statements may finish first.
+   * Restarts the query process if it has a request that cannot be cancelled, but only once no other
+   * statement is running. The stuck request wastes only one core, so the others may finish first.
    */
   #replaceIfDue(): void {
     if (this.#replaceTimer === undefined) return;
@@ -299,8 +303,9 @@ export class QuerySupervisor {
   }
 
   /**
-   * Handles a crash: fails the request that caused it and retries the others. That request is the
-   * only suspect, or the suspect that was being retried.
+   * Handles a crash of the query process: fails the request that caused it and retries the others.
+   * A request counts as the cause if it is the only suspect, or if it was being retried as a
+   * suspect.
    */
   #onEnd({ cause, detail }: QueryProcessCrash): void {
     const { logger, memoryBytesMax } = this.#options;
@@ -328,7 +333,8 @@ export class QuerySupervisor {
   }
 
   /**
-   * Retries a suspect after the suspects with shorter run times have finished or proved harmless.
+   * Retries a request that may have crashed the process. Such requests are retried one at a time,
+   * the shortest first, each until it finishes or has run long enough to count as harmless.
    */
   #try(job: Job, restarted: Promise<void>): void {
     const trialMs = 2 * (performance.now() - job.startedAtMs) + TRIAL_MS_MIN;
@@ -351,7 +357,8 @@ export class QuerySupervisor {
   }
 
   /**
-   * Stops the process, and lets the next one resume the index. Returns the jobs that were running.
+   * Restarts the query process, and lets the new process reuse the saved SQL index. Returns the
+   * jobs that were running.
    */
   #restart(): { readonly jobs: readonly Job[]; readonly restarted: Promise<void> } {
     const jobs = [...this.#byId.values()];

@@ -1,6 +1,6 @@
 /**
- * Kills the query process from a separate thread, which works whatever the engine and the main
- * thread are doing.
+ * A watchdog that kills the query process when it uses too much memory or stalls. It has its own
+ * thread, so it works even while DuckDB and the main thread are busy.
  */
 import { writeSync } from "node:fs";
 import process from "node:process";
@@ -26,8 +26,8 @@ const LIMIT_MIB = 2;
 const MIB = 1024 * 1024;
 
 /**
- * The source code of the watchdog thread. It reports a stall only after both enough checks and
- * enough CPU time, since a freeze of the whole machine is no stall.
+ * The source code of the watchdog thread. To report a stall, it requires both enough failed checks
+ * and enough CPU time used, so that a freeze of the whole machine does not count.
  */
 const THREAD = `
 const { shared, nodeId } = require("node:worker_threads").workerData;
@@ -72,7 +72,10 @@ export class Watchdog {
     Atomics.store(this.#shared, LIMIT_MIB, Math.floor(bytes / MIB));
   }
 
-  /** True while a request runs that is not just waiting for the index. */
+  /**
+   * True while the watchdog is active: a request is running, and is not just waiting for the SQL
+   * index.
+   */
   get isWatching(): boolean {
     return Atomics.load(this.#shared, WATCHED) > 0;
   }

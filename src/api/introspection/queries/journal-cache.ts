@@ -1,6 +1,6 @@
 /**
- * Caches tables over all journals for later statements. Reading all journals is slow, and most
- * never change again, so only those that the SQL index shows as changed are read again.
+ * Caches the tables that are built from all journals, for later statements. Reading all journals is
+ * slow and most never change, so an update reads only those that the SQL index shows as changed.
  */
 import { isDeepStrictEqual } from "node:util";
 import type { InvocationId } from "#core/model/index";
@@ -15,8 +15,8 @@ export type ScanIntoTable = (table: string, scan: TableScan) => Promise<void>;
 const ID_COST = 20;
 const IDS_MIN = 32;
 /**
- * Journals are read from this node's replica, because the index follows that replica, which may
- * apply a record before its leader does.
+ * Read journals from this node's replica, not from the leader. The SQL index follows the local
+ * replica, which may be ahead of the leader in applying records.
  */
 const LOCAL = { isLocal: true } as const;
 const ALL_ENTRIES = { indexMin: 0, indexMax: Infinity, types: undefined };
@@ -39,7 +39,10 @@ export function isCacheableJournalScan({ table, columns, filters, rowsMax }: Tab
   return isOfJournals === true && isWhole && rowsMax === undefined && !hasPayloads;
 }
 
-/** The cached journal tables of one database. They are unusable after a failure. */
+/**
+ * The cached journal tables in one DuckDB database. The cache must not be used after one of its
+ * updates has failed.
+ */
 export class JournalCache {
   readonly #connection: EngineConnection;
   readonly #create: (table: string, scan: TableScan) => Promise<void>;

@@ -25,15 +25,18 @@ export interface PointQueryOptions {
   readonly sources: TableSources;
   readonly tableContext: TableContext;
   /**
-   * The permissions of the caller's token, against which the statement is checked. Rows are
-   * filtered by `sources`.
+   * The permissions of the caller's token, used to check the statement's tables and columns.
+   * Filtering the rows is the job of `sources`.
    */
   readonly view: ClientVisibility;
 }
 
 /** The result of trying to answer a statement on the node's event loop. */
 export interface PointQueryResult {
-  /** The statement as text, or already translated. The query process continues from this form. */
+  /**
+   * The statement to pass on to the query process: its text, or its translation if the node has
+   * already made that.
+   */
   readonly statement: string | PreparedStatement;
   /** The encoded response. Undefined if the query process has to run the statement. */
   readonly pieces?: readonly Uint8Array[];
@@ -51,7 +54,7 @@ const BYTES_MAX = 64 * 1024;
 const NAMES = /\b(?:id|canonical_id|service_key)"?\s*(?:=|in\b)/i;
 /** Matches keywords that rule out a simple lookup. */
 const CALCULATES = /\b(?:join|group|order|union|with|count|explain|desc|describe|show)\b/i;
-/** Matches ordering by journal index, which needs no engine. */
+/** Matches `ORDER BY index` on a journal, which the node can serve without DuckDB. */
 const BY_INDEX = /\border by (?:\w+\.)?"?index"?(?: desc)?/i;
 const ATOMS: ReadonlySet<Expression["kind"]> = new Set(["column", "text", "number"]);
 /**
@@ -93,8 +96,8 @@ export async function tryPointQuery(
   let size = 0;
   let count = 0;
   for await (const rows of pages) {
-    // An empty page counts as one row, since a scan may examine many rows and match none. Long
-    // scans belong in the query process, which has a deadline.
+    // Count an empty page as one row, so that a long scan without matches also hits the limit. Such
+    // a scan belongs in the query process, which has a deadline.
     count += Math.max(1, rows.length);
     if (count > ROWS_MAX) return { statement };
     const cells = toColumnValues(columns, rows, tableContext);

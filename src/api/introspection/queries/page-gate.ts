@@ -1,8 +1,8 @@
 import { Semaphore } from "#async/semaphore";
 
 /**
- * The longest that one page read holds the gate. A slower read is waiting for something other than
- * the event loop, so the next read may start.
+ * The longest that one page read keeps the other queries' reads waiting. A slower read is not busy
+ * on the event loop but waiting for something else, so the next read may start.
  */
 const TURN_MS_MAX = 100;
 
@@ -29,7 +29,7 @@ export class PageReadGate {
       return await step();
     } finally {
       clearTimeout(timer);
-      // The event loop serves what arrived meanwhile before the next page is read.
+      // Let the event loop handle pending I/O before the next page is read.
       setImmediate(end);
     }
   }

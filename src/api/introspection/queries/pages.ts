@@ -9,8 +9,8 @@ import {
 } from "../table.ts";
 
 /**
- * The number of scans that start concurrently. A scan of one invocation has a single row, while
- * other scans may be large.
+ * The number of scans that run concurrently. It is higher for reads by invocation id, which return
+ * one row each, than for other scans, which may be large.
  */
 const POINT_READS_AT_ONCE = 100;
 const SCANS_AT_ONCE = 8;
@@ -26,7 +26,8 @@ export async function* scanTablePages(
     yield* table.scan(sources, first);
     return;
   }
-  // Each id is a separate scan, and the store batches concurrent reads.
+  // Reads by invocation id are one scan per id. Start many at once, since the store batches
+  // concurrent reads.
   const arePoints = table.indexed !== undefined && first?.invocationId !== undefined;
   const atOnce = arePoints ? POINT_READS_AT_ONCE : SCANS_AT_ONCE;
   for (let start = 0; start < filters.length; start += atOnce) {

@@ -164,7 +164,8 @@ export function filterAndProjectRows(
     const cells = columns[position];
     const isWhole = cells !== undefined && rows.length === all.length;
     const kept = isWhole ? cells : rows.map((row) => cells?.[row]);
-    // Only durations and lists need converting for the encoders.
+    // Only durations and lists have to be converted to DuckDB's representation. The result encoders
+    // accept other values as they are.
     if (type !== "duration" && !type.endsWith("list")) return kept as readonly ResultValue[];
     return kept.map((cell) => toEngineValue(cell, type));
   });

@@ -60,7 +60,7 @@ export class QueryDatabasePool {
   #cacheDatabase: QueryDatabase | undefined;
   /**
    * Resolves when the database with cached journals is back in the pool. A client's next query may
-   * arrive before that.
+   * arrive earlier, and then waits for this.
    */
   #cacheReturned: Promise<unknown> | undefined;
   #cacheTimer: NodeJS.Timeout | undefined;
@@ -146,7 +146,8 @@ export class QueryDatabase {
    */
   async clear(): Promise<void> {
     for (const name of this.#tables) {
-      // A view on the table stays defined, and refers to the table by name.
+      // Views on this table stay defined. They refer to it by name, so they work again once it is
+      // recreated.
       await this.#connection.run(`DROP TABLE "${name}"`);
     }
     this.#tables.clear();
@@ -177,8 +178,8 @@ export class QueryDatabase {
   }
 
   /**
-   * Creates the table that a scan reads as an SQL view of the cached journals. Returns false if
-   * caching does not pay off.
+   * Serves a scan from the journal cache, by defining the scan's table as a view of the cached
+   * table. Returns false if caching does not pay off.
    */
   async keepJournals(scan: TableScan, readInto: ScanIntoTable): Promise<boolean> {
     const kept = await this.#journals.update(scan, readInto);

@@ -75,7 +75,8 @@ export class QueryHandle implements SupervisedRequest {
   #wakeScan: () => void = () => undefined;
   #isDone = false;
   /**
-   * The time at which the reader received its current chunk. Undefined once it requests the next.
+   * The time at which the client was handed the current response chunk. Undefined once the client
+   * requests the next chunk.
    */
   #handedOnAtMs: number | undefined;
   #failure: QueryError | undefined;
@@ -216,7 +217,8 @@ export class QueryHandle implements SupervisedRequest {
         if (taken === undefined) return;
         await taken.stored;
         if (this.#attempt !== attempt) return;
-        // A journal scan reads one more entry, because the entry after a call names its callee.
+        // For journals, read one entry beyond the row limit, because the entry after a call holds
+        // the callee's id.
         if (scan.rowsMax !== undefined && rowCount >= scan.rowsMax + (isJournal ? 1 : 0)) return;
         if (rowCount > rowsMax) throw tooManyRows(requested, rowsMax);
       }

@@ -37,9 +37,10 @@ const REPORT_MS = 100;
 const CHUNK_BYTES_MAX = 1024 * 1024;
 
 /**
- * A query on scopes with fewer invocations than this reads the partition stores instead of the SQL
- * index. The index reads a row a hundred times faster, but has to check the scope of every row. The
- * threshold is higher while the index is not built, because building it reads all rows.
+ * If a query is limited to scopes with fewer invocations than this, it reads the partition stores
+ * instead of the SQL index, which would have to check every row's scope. The index is a hundred
+ * times faster per row. The threshold is higher before the index is built, since building it reads
+ * all rows.
  */
 const SCOPE_ROWS_MAX = { ready: 1_000, unbuilt: 20_000 };
 
@@ -190,8 +191,8 @@ export class QuerySession {
   }
 
   /**
-   * Reads the invocations of small scopes from the stores. Returns false if the index has to serve
-   * them.
+   * If the scan is limited to scopes with few invocations, fills its table from the partition
+   * stores. Otherwise returns false, and the SQL index has to serve the scan.
    */
   async #fillFromScopes(database: QueryDatabase, scan: TableScan): Promise<boolean> {
     const filters = scopeFiltersOf(scan, this.#view.limits);
@@ -204,7 +205,9 @@ export class QuerySession {
     return true;
   }
 
-  /** Yields rows straight from the stores, without the engine. */
+  /**
+   * Yields the rows of a lookup by id or key straight from the partition stores, without DuckDB.
+   */
   async *#readPoints(read: PointReadPlan): AsyncGenerator<RowChunk> {
     let left = read.rowsMax;
     for await (const cells of this.#cellsOf(read.scan, "once")) {
@@ -238,8 +241,8 @@ export class QuerySession {
     const isCancelled = new Promise<void>((resolve) => {
       this.#wakeScan = resolve;
     });
-    // A failed refresh is retried once. Without an index, the stores serve the query if it reads
-    // few rows.
+    // Retry a failed refresh of the SQL index once. If that fails too, the query falls back to the
+    // partition stores, which works only if it reads few rows.
     const refresh = () => this.#sqlIndex?.refresh();
     const isFresh = refresh()
       ?.catch(refresh)
@@ -352,7 +355,8 @@ export class QuerySession {
     this.#send({ kind: "started", queryId: this.#queryId, contentType: CONTENT_TYPES[format] });
     for await (const piece of encodeRows(chunks, columns, format)) {
       for (let start = 0; start < piece.length; start += CHUNK_BYTES_MAX) {
-        // Wait for the previous chunk only here, so that encoding overlaps with sending.
+        // Wait for the client to take the previous chunk only now, after encoding this chunk, so
+        // that encoding overlaps with sending.
         await this.#whenTaken();
         this.#taken = new Promise<void>((resolve) => {
           this.#wakeChunk = resolve;
@@ -384,14 +388,14 @@ function isIndexed(scan: TableScan): boolean {
 }
 
 /**
- * Returns one scan filter per scope that the statement or the access token is restricted to. Whole
- * scopes are read, so that the row count shows the real cost. Returns undefined if there is no such
- * list of scopes.
+ * Returns one scan filter for each scope to which the statement or the token is restricted, or
+ * undefined if neither names its scopes. The filters select whole scopes, so that the rows returned
+ * reflect the cost of the scan.
  */
 function scopeFiltersOf(scan: TableScan, limits: ClientVisibility["limits"]) {
   const { filters } = scan;
-  // Give up if other conditions apply: rows that fail them would be read without counting towards
-  // the row limit.
+  // Do not scan by scope if the table or the token filters rows further. The discarded rows would
+  // be read without counting towards the row limit.
   if (sourceTableOf(scan).indexed?.where !== undefined) return undefined;
   if ((limits?.services ?? limits?.keys ?? limits?.anyOf) !== undefined) return undefined;
   const named = filters.flatMap(({ scope }) => scope ?? []);

@@ -57,8 +57,9 @@ const sqlIndex =
         isQuerying: () => watchdog.isWatching,
         keepsPayloads: notSearched === undefined,
         send,
-        // If memory runs out while statements run, kill the process. The next process resumes from
-        // the SQL index file, whereas a failure of the index would delete that file.
+        // If the SQL index runs out of memory while statements run, kill the process. The next
+        // process then resumes from the index file, which would be deleted if the index failed
+        // instead.
         onMemoryFull: () => runningSessions().length > 0 && watchdog.endForMemory(),
       });
 const lists =
@@ -89,7 +90,8 @@ for (const signal of ["SIGINT", "SIGTERM", "SIGHUP", "SIGUSR1"])
   process.on(signal, () => undefined);
 // If the machine runs out of memory, Linux kills this process and not the node.
 operatingSystem.volunteerForKill();
-// A full heap ends the process with a core dump, which must not put keys and contents on the disk.
+// With encryption, keep memory out of core dumps. Running out of heap causes a dump, which would
+// write keys and user data to disk.
 if (isSecret) operatingSystem.hideMemoryFromDumps();
 // Ignore a failure to open DuckDB here: the first query fails with the same error, and reports it.
 void openEngine()
@@ -113,7 +115,7 @@ function attempt(step: () => void): void {
   try {
     step();
   } catch {
-    // Queries work even if this step fails.
+    // Ignore the error, since queries work without this step.
   }
 }
 

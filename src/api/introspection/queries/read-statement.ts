@@ -25,8 +25,8 @@ export async function prepareStatementAsync(
 ): Promise<PreparedStatement> {
   const given = [text, Date.now(), view] as const;
   const startMs = cpuMs();
-  // On a busy machine, the timeout may expire while the process gets no CPU. In that case retry on
-  // this thread, since a worker thread would only add work.
+  // If the translation times out only because a busy machine gave the process little CPU, retry on
+  // this thread. A worker thread would just add load.
   for (let timeout = TURN_MS; cpuMs() - startMs < TURN_MS / 2; timeout *= 2) {
     context["read"] = () => prepareStatement(...given);
     try {

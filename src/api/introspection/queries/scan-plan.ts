@@ -61,8 +61,8 @@ export function planScans(readings: readonly TableReads[]): readonly TableScan[]
 }
 
 function planTable(readings: readonly TableReads[]): TableScan {
-  // A table that the statement uses twice is read only once, so the conditions of one use cannot
-  // narrow the scan.
+  // Push conditions down only if the statement refers to the table once. Several references share
+  // one scan, which must return the rows for all of them.
   const [first, ...others] = readings;
   const demands = first !== undefined && others.length === 0 ? first : ANY_ROW;
   const { equalities, rowsMax } = demands;

@@ -278,8 +278,7 @@ function numbersOf(values: readonly ResultValue[], type: ArrowType): ArrayBuffer
       return Int32Array.from(values, (value) => (value as DuckDBDateValue | null)?.days ?? 0);
     case "time":
     case "timestamp":
-      // A plain number is a timestamp in milliseconds that was read from a table without the
-      // engine.
+      // A plain number is a timestamp in milliseconds, from a row that was read without DuckDB.
       return longsOf(values, (value: DuckDBTimeValue | DuckDBTimestampTZValue | number) =>
         typeof value === "number" ? Math.floor(value) : ofMicros(value.micros),
       );

@@ -192,7 +192,10 @@ function formatMillis(timeMs: number): string {
   return formatSeconds(seconds, (Math.floor(timeMs) - seconds * 1_000) * 1_000);
 }
 
-/** Caches the last formatted minute, since `Date` takes a microsecond to format one. */
+/**
+ * Caches the formatted date, hour and minute of the last timestamp, since formatting with `Date`
+ * takes a microsecond.
+ */
 const printed = { minute: Number.NaN, text: "" };
 
 function formatSeconds(seconds: number, micros: number): string {

@@ -1,8 +1,9 @@
 import type { DuckDBBlobValue, DuckDBDataChunk, DuckDBValue } from "@duckdb/node-api";
 
 /**
- * A value in a result. Values that do not come from the engine may use cheaper forms: UTF-8 for
- * text, raw bytes, milliseconds for a timestamp, a number for a bigint, and undefined for null.
+ * A value in a query result. Values that bypass DuckDB may use cheaper forms than DuckDB's: UTF-8
+ * bytes for text, raw bytes for binary, milliseconds for a timestamp, a number for a bigint, and
+ * undefined for null.
  */
 export type ResultValue = DuckDBValue | Uint8Array | undefined;
 
@@ -15,7 +16,8 @@ const CHUNK_SIZE = 1_000_000;
 const ITEM_SIZE = 8;
 
 /**
- * Splits a chunk of the engine into smaller ones, since it may hold 2,000 rows of a megabyte each.
+ * Splits a DuckDB result chunk into chunks of bounded size, since it may hold 2,000 rows of a
+ * megabyte each.
  */
 export function* splitEngineChunk(rows: DuckDBDataChunk): Iterable<RowChunk> {
   const { rowCount, columnCount } = rows;

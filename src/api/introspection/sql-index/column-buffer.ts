@@ -38,7 +38,7 @@ export class ColumnBuffer {
   #validCount = 0;
   #lastWord: Cell;
   #lastNumber = 0;
-  /** Length of all texts and bytes since the caller has last set it to 0. */
+  /** The total length of the text and binary values added since the caller last reset this to 0. */
   byteCount = 0;
 
   constructor({ form, words }: BufferedColumn) {

@@ -49,7 +49,7 @@ const SQL_TYPES: Readonly<Record<ColumnType, string>> = {
   boolean: "BOOLEAN",
   bytes: "VARCHAR",
   timestamp: "TIMESTAMPTZ",
-  // The engine's INTERVAL type would take 16 bytes, and is not compressed.
+  // Store durations as BIGINT. DuckDB's INTERVAL type takes 16 bytes, and is not compressed.
   duration: "BIGINT",
   "uint32-list": "VARCHAR",
   "text-list": "VARCHAR",

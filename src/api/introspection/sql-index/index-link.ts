@@ -66,8 +66,8 @@ export class SqlIndexLink {
     if (message.kind === "index-request") void this.#answer(message.requestId, message.request);
     else if (message.kind === "index-merged") this.#waitingBytes -= message.byteCount;
     else if (message.kind === "index-saved") {
-      // The error can be ignored here, since other code stops the process when a write to the store
-      // fails.
+      // Ignore a failure to record the saved log positions, since other code stops the process when
+      // a write to the store fails.
       this.#options.feed.noteSaved(message.places).catch(() => undefined);
     } else {
       const { reason } = message;

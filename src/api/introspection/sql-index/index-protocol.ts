@@ -13,8 +13,8 @@ export type SqlIndexRequest =
    */
   | { readonly ask: "begin"; readonly isResumed: boolean }
   /**
-   * Send all changes that have been applied so far. The index has to keep merging while it waits
-   * for the response.
+   * Asks the node to send all changes that it has applied so far. The index must keep merging
+   * changes while it waits for the response.
    */
   | { readonly ask: "catch-up"; readonly withAttempts: boolean }
   /** Send all rows of a partition that is not in this node's store. */
@@ -22,7 +22,8 @@ export type SqlIndexRequest =
   /** Respond when calls can spare the CPU for reading more rows. */
   | { readonly ask: "rest" }
   /**
-   * Respond with the rows of the invocations that run on this node, separately from the changes.
+   * Asks the node for the rows of the invocations that it is running. They come in the response,
+   * not in the stream of changes.
    */
   | { readonly ask: "in-flight" };
 
@@ -35,8 +36,8 @@ export interface SqlIndexResponse {
   /** Partitions whose changes the node sends. */
   readonly partitionIds: readonly number[];
   /**
-   * False if other nodes have further changes of the partitions in `partitionIds`, and are
-   * unreachable.
+   * False if the node cannot send all changes of `partitionIds`, because some are on nodes that it
+   * cannot reach.
    */
   readonly isWhole: boolean;
   /** The rows, in the response to an `in-flight` request. */

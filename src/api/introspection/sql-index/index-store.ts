@@ -55,7 +55,10 @@ const GONE = [
   { form: "uint64", words: [] },
   { form: "micros", words: [] },
 ] as const;
-/** Increase this when the same columns get different values for the same rows. */
+/**
+ * The version of the index's contents. Increase it when a code change alters the values that are
+ * stored in existing columns.
+ */
 const FORMAT = 2;
 const ID_BYTES = 24;
 /** An id begins with its partition key; the rest is random, or a digest. */
@@ -86,8 +89,8 @@ export class SqlIndexStore {
   readonly payloads: PayloadTable;
   readonly marks = new IndexVersionMarkers();
   /**
-   * The number of the last payload batch from before the current scan of partitions. Undefined
-   * while no scan runs.
+   * While partitions are being scanned, the number of the last payload batch written before the
+   * scan began. Otherwise undefined.
    */
   #beforeReading: number | undefined;
   /** Rows that were added or removed since the file was written. */
@@ -351,7 +354,10 @@ export class SqlIndexStore {
     }
   }
 
-  /** Removes rows by key. With their times of creation, the engine can skip most blocks. */
+  /**
+   * Deletes rows by row key. If their creation times are known, it matches those too, so that
+   * DuckDB can skip most blocks.
+   */
   async #remove(table: string, rows: readonly PendingRow[], isTimed = true): Promise<void> {
     await this.#connection.run("DELETE FROM gone");
     const gone = new RowAppender(await this.#connection.appendTo("gone", "temp"), GONE);

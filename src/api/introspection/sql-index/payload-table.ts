@@ -38,11 +38,14 @@ const UNFLUSHED_CHARACTERS_MAX = 8 * 1024 * 1024;
  */
 const THINNED_OUT = 8;
 
-/** A position in the payload table, from which a search continues an earlier one. */
+/**
+ * Marks how far a search has read the payload table, so that repeating the search reads only newer
+ * rows.
+ */
 export interface PayloadTablePosition {
   /**
-   * A version marker of the payload table. It changes whenever rows may have been added out of
-   * batch order.
+   * A version marker of the payload table. It changes when rows may have been added with old batch
+   * numbers, which a search that continues from this position would miss.
    */
   readonly edition: symbol;
   /** All rows of batches up to this one are in the table. */
@@ -56,16 +59,16 @@ export interface PayloadWriter {
 }
 
 /**
- * Returns the key of an invocation's payloads. The key differs for a later invocation with the same
- * id, and changes when the input is no longer kept, so no search finds leftover payloads.
+ * Returns the key of an invocation's row in the payload table. The key changes when the id is
+ * reused or the input is discarded, so that searches never match obsolete payloads.
  */
 export function payloadKey(rowKey: bigint, createdAtMs: number, keepsInput: boolean): bigint {
   return rowKey ^ BigInt(Math.floor(createdAtMs) * 2 + (keepsInput ? 0 : 1));
 }
 
 /**
- * Normalizes a text to the lower case that the table stores. The lower case of Σ and İ is not
- * always what people type.
+ * Converts text to lower case for searching. It also normalizes the lower-case forms of Σ and İ to
+ * those that people type.
  */
 export function foldCase(text: string): string {
   return text.toLowerCase().replaceAll("ς", "σ").replaceAll("i\u0307", "i");

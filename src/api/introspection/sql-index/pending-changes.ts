@@ -13,9 +13,12 @@ export interface PendingRow {
   readonly change: BufferedRowChange;
   /** True if the table may hold an older version of the row. */
   readonly isStored: boolean;
-  /** The creation time in the version of the row that the table already holds, or 0 if unknown. */
+  /** The invocation's creation time in the row that is already in the index, or 0 if unknown. */
   readonly beforeMs: number;
-  /** The newest superseded change of this row that carries the invocation's input. */
+  /**
+   * The latest earlier change of this row that included the invocation's input. It is kept because
+   * newer changes may lack the input.
+   */
   readonly withInput: RowChange | undefined;
 }
 
@@ -39,8 +42,8 @@ export class PendingChanges {
   /** Bytes of all buffers since the last `take`. */
   byteCount = 0;
   /**
-   * True while a row that is reported as new may already be in the table, because a scan of its
-   * partition found it.
+   * True while a change that announces a new row may duplicate a row that a scan of its partition
+   * has already added.
    */
   mayRepeat = false;
 
@@ -86,8 +89,8 @@ export class PendingChanges {
   }
 
   /**
-   * Takes the pending changes of the wanted partitions. Changes of a partition that was reset stay
-   * pending until it is scanned again, since that scan discards all changes taken before it.
+   * Removes and returns the pending changes of the wanted partitions. It skips partitions that were
+   * reset and await a new scan, because that scan would discard changes merged before it.
    */
   take(isWanted: (partitionId: number) => boolean): IndexChangeBatch {
     const reached = new Map<number, ChangeNotePosition>();

@@ -15,7 +15,10 @@ interface Memory {
   readonly buffers: readonly ColumnBuffer[];
 }
 
-/** A closed appender leaves its megabytes of memory to the next one with the same columns. */
+/**
+ * Buffers (several megabytes) of closed appenders, for reuse by the next appender with the same
+ * columns.
+ */
 const spareMemory = new WeakMap<readonly BufferedColumn[], Memory>();
 
 /** Appends rows to a table of the engine, some thousands at a time. */

@@ -8,11 +8,14 @@ import { SQL_INDEX_DATABASE } from "./index-paths.ts";
 import { RowAppender } from "./row-appender.ts";
 
 export const BLOOM_FILTER_TABLE = `${SQL_INDEX_DATABASE}.signature`;
-/** A block holds about 2,000 typical payloads, since the engine decompresses no fewer at a time. */
+/**
+ * The number of payload characters that share one Bloom filter. That is about 2,000 typical
+ * payloads, the fewest that DuckDB decompresses at a time.
+ */
 const BLOCK_CHARACTERS = 768 * 1024;
 /**
- * The length of the hashed sequences. With shorter ones, an order number would have candidates in
- * nearly all blocks.
+ * The length of the substrings (n-grams) in the Bloom filters. With shorter substrings, a search
+ * for something like an order number would match nearly every filter.
  */
 const GRAM = 5;
 /**
@@ -150,8 +153,8 @@ function setBit(words: Int32Array, bit: number): void {
 }
 
 /**
- * A rolling hash: each character is shifted out by the five that follow it. This runs for every
- * byte, so it uses literals, because module constants become variables in the bundle.
+ * Advances a rolling hash over the last five characters. It runs for every byte, so it uses
+ * literals: the bundler turns module constants into slower variables.
  */
 function nextHash(hash: number, code: number): number {
   return (hash << 7) ^ Math.imul(code, 0x2c1b3c6d);

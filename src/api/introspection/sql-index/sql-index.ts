@@ -79,7 +79,7 @@ type FoundRows = Awaited<ReturnType<SqlIndexStore["openFound"]>>;
 /** A merge starts when more changed rows than this are pending. */
 const WAITING_ROWS_MAX = 25_000;
 /**
- * A merge into the index also starts when more bytes of changes than this are pending. At four
+ * A merge into the index starts when the pending changes exceed this many bytes. If they reach four
  * times as many, the node discards the index.
  */
 const WAITING_BYTES_MAX = 16 * 1024 * 1024;
@@ -215,7 +215,7 @@ export class SqlIndex {
     return (await this.#request({ ask: "in-flight" })).rows ?? EMPTY;
   }
 
-  /** Pauses the reading of rows until `work` has settled. */
+  /** Pauses the build of the index until `work` has settled, so that `work` gets priority. */
   giveWay(work: Promise<unknown>): void {
     this.#others = work.catch(() => undefined);
   }
@@ -251,8 +251,8 @@ export class SqlIndex {
   async #catchUp(): Promise<boolean> {
     const store = this.#store ?? (await this.#begin());
     for (;;) {
-      // Request the status of running attempts only once some partition is scanned, since it cannot
-      // be merged before the partition's rows exist.
+      // Ask the node for the status of running attempts only after at least one partition is
+      // indexed, since that status updates existing rows.
       const answer = await this.#takeChanges(this.#complete.size > 0, () => this.#merge(store));
       if (!answer.isWhole) return false;
       this.#pending.mayRepeat = false;
@@ -346,7 +346,7 @@ export class SqlIndex {
         this.#beginnings = index + 1;
         if (states.size > 0) return { store, states };
       } catch {
-        // The file is incomplete, or this engine cannot read it.
+        // The file is incomplete, or this version of DuckDB cannot read it. It is deleted below.
       }
       await connection.run(`DETACH DATABASE IF EXISTS ${SQL_INDEX_DATABASE}`);
       removeDatabaseFiles(path);
@@ -377,8 +377,8 @@ export class SqlIndex {
         else await this.#request({ ask: "tell-all", partitionId });
         if (!isStored || this.#isFull(store)) await this.#mergeWhileReading(store, result);
       }
-      // The scan may have found rows that were created while it ran. Wait for the changes that
-      // announce those rows before the scan ends.
+      // The scan may have picked up invocations that were created while it ran. Merge their pending
+      // changes before the scan ends, so that they are not added twice.
       const merge = () => this.#mergeWhileReading(store, result);
       this.#pending.mayRepeat = !(await this.#takeChanges(false, merge)).isWhole;
     } finally {
@@ -502,8 +502,8 @@ export class SqlIndex {
   }
 
   /**
-   * Frees cached blocks beyond a share of the budget. Call it while holding `#turns`, so that the
-   * index needs no memory meanwhile.
+   * Shrinks DuckDB's cache to `share` of the index's memory budget. The caller must hold the lock
+   * `#turns`, so that the index does no work meanwhile.
    */
   async #trim(share = 1): Promise<void> {
     const { engine, bytesMax, isQuerying } = this.#options;
@@ -514,7 +514,8 @@ export class SqlIndex {
   }
 
   #isCheckpointDue({ unwrittenBytes }: SqlIndexStore): boolean {
-    // An in-memory index needs most of its budget for the compressed rows.
+    // An in-memory index allows only a quarter of its budget for rows that await a checkpoint,
+    // since it needs the rest for the compressed rows.
     const bytesMax = this.#options.bytesMax * (this.#isFile ? UNWRITTEN_SHARE : 1 / 4);
     return unwrittenBytes > Math.min(bytesMax, UNWRITTEN_BYTES_MAX);
   }

@@ -1,9 +1,11 @@
 import type { InvocationDisplayState } from "#core/filter-words/index";
 
 /**
- * A kind of change to the SQL index that invalidates cached results: any change among the
- * invocations in a state, only invocations leaving a state, or any change at all. A number is a
- * time slice from `timeSliceOf`, and means a change among the invocations that ended in that slice.
+ * A kind of change to the SQL index, on which a cached result depends:
+ * - a state: any change to the invocations in that state
+ * - `no longer …`: an invocation has left that state
+ * - `any`: any change
+ * - a number from `timeSliceOf`: a change to the invocations that ended in that time slice
  */
 export type IndexChangeKind =
   | InvocationDisplayState
@@ -11,7 +13,10 @@ export type IndexChangeKind =
   | "any"
   | number;
 
-/** The length of a slice of time; it divides a minute. */
+/**
+ * The length of the time slices by which cached counts of ended invocations are invalidated. It
+ * must divide a minute evenly.
+ */
 export const TIME_SLICE_MS = 15_000;
 /**
  * Time slice numbers wrap around at this count, which bounds the number of version markers. A

@@ -1,9 +1,9 @@
 import duckdb, { type Vector } from "@duckdb/node-bindings";
 
 /**
- * The engine's C API describes each text with a handle of four words (`duckdb_string_t`). The
- * first is the length. The others hold a short text whole; for a longer one, they hold its first
- * four bytes and its address.
+ * The size of DuckDB's string descriptor (`duckdb_string_t`) in 32-bit words. The first word is the
+ * length. The other three hold a short string inline, or a longer string's first four bytes and its
+ * address.
  */
 const HANDLE_WORDS = 4;
 const HANDLE_BYTES = 4 * HANDLE_WORDS;

@@ -157,8 +157,8 @@ const CAUSES: readonly (readonly [name: string, words: string, cause: string | u
 ];
 
 /**
- * Returns a duration column for each cause of blocking. It has the time `spent` if that cause
- * blocks the row, and otherwise 0.
+ * Defines one duration column for each cause that can block an invocation. The column of the cause
+ * that blocks a row has the value `spent`, and the others are 0.
  */
 function causeColumns(
   nameOf: (cause: string) => string,

@@ -85,7 +85,8 @@ async function checkCluster(
     }
     run.terminal.status("");
     if (check.fault !== undefined || end === null) return check;
-    // Retention has removed all entries.
+    // If the log starts where it ends, retention has removed all entries, and there is nothing to
+    // verify.
     if (end.number === start?.number) return { count: 0, start, last: end, fault: undefined };
     const isWhole = check.start?.hash === start?.hash && atEnd?.hash === end.hash;
     if (isWhole) return check;
@@ -108,7 +109,8 @@ async function checkFile(
   } catch (error) {
     throw usageError(`Cannot read "${file}": ${errorMessage(error)}`);
   }
-  // A failed export leaves an empty file, which must not pass.
+  // Refuse a file without entries: a failed export leaves an empty file, which must not pass
+  // verification.
   if (check.count > 0) return check;
   const text = `${nameOfInput(file)} has no entries, so it proves nothing`;
   const advice = 'Export the log again with "stet audit list --json", and check its exit code';
@@ -164,9 +166,9 @@ function undone({ number }: KnownAuditPosition, restore: AuditRow): OperatorErro
 }
 
 /**
- * Formats the last audit entry's number and hash as a checkpoint for a later `--known`. For a
- * restored log it adds the time of the last restore, so that a later check cannot accept that
- * restore as the reason for a missing entry.
+ * Formats the last audit entry's number and hash as a checkpoint, which the user passes to a later
+ * check with `--known`. It includes the time of the last restore, if any, so that the later check
+ * cannot blame missing entries on that earlier restore.
  */
 function formatCheckpoint(
   { last, restoredAtMs }: CheckResult,

@@ -90,7 +90,8 @@ function add(text: string, before: readonly string[] = []): readonly string[] {
 async function bodyOf(run: CommandRun<CallOptions>, isSent: boolean): Promise<CallBody> {
   const { file, delay, idempotencyKey, scope, header = [] } = run.options;
   const [target = "", input] = run.parameters;
-  // The key may contain slashes.
+  // Split the target at its first and last slash, since the object key between them may contain
+  // slashes.
   const [, service, key, handler] = /^([^/]+)(?:\/(.*))?\/([^/]+)$/s.exec(target) ?? [];
   if (service === undefined || handler === undefined) {
     throw usageError(`"${target}" names no handler: write Service/handler or Object/key/handler`);

@@ -119,8 +119,9 @@ async function register(run: CommandRun<RegisterOptions>): Promise<0 | 1> {
 }
 
 /**
- * Warns about services that the new deployment no longer confines to their scope, so that they can
- * use the streams of other scopes. A gradual release has this warning in its notes already.
+ * Warns about services that were confined to their own scope's streams, and that the new deployment
+ * would let use those of other scopes. A gradual release already includes this warning in its
+ * notes.
  */
 function noteUnconfined(
   run: CommandRun,
@@ -272,8 +273,9 @@ function compare(service: ServiceReply, services: readonly ServiceReply[]): Serv
 }
 
 /**
- * Lists the settings that the new deployment's service metadata puts in force. During a gradual
- * release, the old deployment's metadata applies to both deployments until the promotion.
+ * Returns lines that list the settings which the new deployment declares in its service metadata.
+ * In a gradual release, they take effect only at the promotion; until then the old deployment's
+ * settings apply.
  */
 function printInForce({ services, release }: RegisteredDeployment): readonly string[] {
   const { inForce } = formatMetadataReports(services);

@@ -59,8 +59,8 @@ export function removeDeploymentsCommand(): Command {
       await client.call(path, { method: "DELETE", query });
     }
     run.report({ deployments }, `Removed ${found.map((each) => each.id).join(", ")}`);
-    // The service may have fallen back to an earlier revision, and kept the object expiry setting
-    // of the removed revision. Tell the user.
+    // A service may have fallen back to an earlier revision while keeping the removed revision's
+    // setting for object expiry. If so, tell the user.
     const expiring = found.flatMap(({ services }) => services.filter(configuresExpiry));
     const names = new Set(expiring.map(({ name }) => name));
     if (needed.length === 0 || names.size === 0) return;

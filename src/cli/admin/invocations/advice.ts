@@ -4,9 +4,9 @@ import type { InvocationRow } from "./invocation-row.ts";
 const FAILING = ["backing-off", "paused"];
 
 /**
- * Returns a line of advice for each error code of the invocations that are failing or paused,
- * except for a handler's own errors. Other invocations are skipped, since they keep their last
- * error code after recovering.
+ * Returns a line of advice for each distinct error code among the failing or paused invocations,
+ * except for errors thrown by the handler. Invocations in other states are ignored, since they keep
+ * their last error code after they recover.
  */
 export function adviceOnFailures(rows: readonly InvocationRow[]): readonly string[] {
   const failing = rows.filter(({ status }) => FAILING.includes(status));

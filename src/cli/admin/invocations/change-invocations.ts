@@ -40,7 +40,10 @@ const QUERY = "ids, Service, Service/handler, Object/key, Object/key/handler, or
  * unless `--limit` is given.
  */
 const FEW_MAX = 500;
-/** Up to this number of invocations, the list is short enough to need no summary by cause. */
+/**
+ * Up to this many selected invocations are just listed. Above that, the command also summarizes
+ * them by cause.
+ */
 const UNCOUNTED_MAX = 10;
 /** Maximum number of concurrent requests. */
 const CONCURRENCY = 32;
@@ -118,8 +121,8 @@ async function withoutAnswered(
 }
 
 /**
- * Converts a selection to filter terms. The first matching invocation shows whether `a/b` named a
- * handler or a key.
+ * Converts a selection of invocations to list filter terms. A target `a/b` is ambiguous, so the
+ * first matching invocation decides whether `b` is a handler or a key.
  */
 function wordsOf(
   choice: InvocationSelection,

@@ -46,8 +46,8 @@ export function describeInvocationCommand(): Command {
     async (run) => {
       const found = await findInvocation(run);
       const view = await run.client.find<InvocationView>(urlPath`/stet/invocations/${found.id}`);
-      // For a handler that runs because its object expires, SQL reports `ingress` as the caller.
-      // Show `expiry` instead.
+      // Show `expiry` as the caller of a handler that runs because its object has expired. The SQL
+      // table reports `ingress` for it.
       const row = view?.came_by === "expiry" ? { ...found, invoked_by: "expiry" } : found;
       const { holds = [], waiting_for = [], journal_length, journal_bytes } = view ?? {};
       const holders = waiting_for.flatMap((wait) =>

@@ -17,7 +17,7 @@ export function sqlConditionOfTarget(query: string): string {
   const service = `target_service_name = ${sqlLiteral(query.slice(0, first))}`;
   const rest = sqlLiteral(query.slice(first + 1));
   const isHandler = `(target_service_ty = 'service' AND target_handler_name = ${rest})`;
-  // The key may contain slashes.
+  // Compare everything after the first slash with the object key, which may itself contain slashes.
   const isKey = `(target_service_ty <> 'service' AND target_service_key = ${rest})`;
   if (first === last) return `${service} AND (${isHandler} OR ${isKey})`;
   const key = sqlLiteral(query.slice(first + 1, last));

@@ -5,8 +5,8 @@ import type { AdminRequest } from "../admin-client.ts";
 /** Polling interval while the index is being built. */
 const PAUSE_MS = 500;
 /**
- * For each client, the `behind_since` of the last warning that the SQL index lags, so that a
- * command with many requests warns only once.
+ * Remembers, for each client, the time (`behind_since`) in the last warning that the SQL index
+ * lags. A command that sends many requests thus warns only once.
  */
 const noted = new WeakMap<CommandRun["client"], string>();
 

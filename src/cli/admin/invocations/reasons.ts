@@ -9,7 +9,10 @@ import { sqlOneOf, whereAll } from "../sql-text.ts";
 import type { InvocationRow } from "./invocation-row.ts";
 import { fetchInvocationPage } from "./list-page.ts";
 
-/** Maximum number of rows per page for which the server reads details from their partitions. */
+/**
+ * The number of invocation IDs per list request. The server adds details from the partitions for at
+ * most this many rows.
+ */
 const PAGE = 100;
 
 /** Identifies a virtual object or workflow instance. */
@@ -90,7 +93,8 @@ export async function fetchStateExplanations(
 ): Promise<ReadonlyMap<string, StateExplanation>> {
   const [id] = ids;
   if (id !== undefined && ids.length === 1) {
-    // A single invocation can be read without waiting for the index.
+    // Fetch a single invocation by its ID, which unlike a list does not have to wait for the
+    // server's SQL index.
     const view = await run.client.find<InvocationView>(urlPath`/stet/invocations/${id}`);
     if (view === undefined) return new Map();
     const { state, sentence } = view;

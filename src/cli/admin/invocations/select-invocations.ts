@@ -51,7 +51,7 @@ export async function parseSelection(run: CommandRun<ScopeOptions>): Promise<Inv
   const parsed = parseFilter(joinFilterWords(words));
   const [term] = parsed.ok ? parsed.terms : [];
   const hasWords = words.length > 1 || /^-?[a-z]+:/i.test(first);
-  // A service may have the name of a state, such as `failed`.
+  // Treat a word such as `failed` as a state only if no service has that name.
   const isState = term?.field === "state" && !hasWords && (await isNoService(first, client));
   if (!hasWords && !isState) return { kind: "query", query: first, scope };
   if (!parsed.ok) throw usageError(parsed.problem);

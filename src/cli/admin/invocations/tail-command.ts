@@ -61,8 +61,8 @@ export function tailCommand(): Command {
       while ((await pause()) !== "interrupted") {
         const startMs = environment.monotonicMs();
         const longerMs = Math.min(2 * pauseMs, PAUSES_MS_MAX[await tail.poll()]);
-        // Wait at least as long as the poll took, so that a slow node has equal time for other
-        // work.
+        // Pause at least as long as the poll took, so that polling occupies a slow node at most
+        // half of the time.
         pauseMs = Math.max(longerMs, environment.monotonicMs() - startMs);
       }
     } finally {
@@ -103,7 +103,7 @@ class Tail {
   readonly #printed = new Map<string, string>();
   /** Time of the latest change seen so far. */
   #seenMs = 0;
-  /** Changes up to this time happened before the command started. */
+  /** The time of the newest change that existed when the command started. */
   #beganMs = 0;
   #isCutOff = false;
 

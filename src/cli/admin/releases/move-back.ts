@@ -119,7 +119,8 @@ function printMoves(
   listed: readonly InvocationMove[],
 ): string {
   if (all.length === 0) return `No invocation is left on ${id}`;
-  // List first the invocations with a `reason`, since they need the operator's attention.
+  // Put invocations that have a `reason` (a problem with their move) at the top, since they need
+  // the operator's attention.
   const rows = listed
     .toSorted((left, right) => Number(!left.reason) - Number(!right.reason))
     .slice(0, ROWS_MAX)

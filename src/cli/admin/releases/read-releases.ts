@@ -25,8 +25,9 @@ export async function readReleases({ client }: CommandRun): Promise<readonly Rel
 }
 
 /**
- * Returns the release that the argument names, or else the only release in a matching state.
- * @param choices sets of states; a later set is tried only if no release matches an earlier set
+ * Returns the gradual release that the command's argument names. Without an argument, returns the
+ * only release that is in one of the given states.
+ * @param choices sets of states, in order of preference
  */
 export async function chooseRelease(
   run: CommandRun,

@@ -84,8 +84,8 @@ async function follow(run: CommandRun, timeoutMs: number): Promise<ReleaseReply>
 }
 
 /**
- * Finds the ended gradual release that the command was waiting for, after another release of the
- * same deployment has begun between two polls.
+ * Looks up how the awaited gradual release ended. This is needed if a new release of the same
+ * deployment has replaced it between two polls.
  */
 async function findEnded(run: CommandRun, { deployment_id: id, history }: ReleaseReply) {
   const ended = (await readReleases(run)).find(

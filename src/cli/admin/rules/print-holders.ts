@@ -2,8 +2,8 @@ import type { SlotHolder } from "#core/api-types/limit-usage";
 import type { CommandRun } from "../../command.ts";
 
 /**
- * Returns a blank line and a table of the invocations that hold the slots of each limit, or nothing
- * if there are none.
+ * Renders the invocations that hold each limit's slots as a table, preceded by a blank line.
+ * Returns no lines if there are no holders.
  */
 export function renderSlotHolders(
   holders: readonly (readonly [level: string, holder: SlotHolder])[],

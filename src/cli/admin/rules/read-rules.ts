@@ -35,7 +35,8 @@ export async function readRules(
       ? "ORDER BY pattern"
       : `WHERE pattern = ${sqlLiteral(toStoredRulePattern(pattern))}`;
   try {
-    // Use `*`, since servers of earlier versions lack the column `written`.
+    // Select `*` instead of naming the columns, since servers of earlier versions lack the column
+    // `written`.
     const sql = `SELECT * FROM sys_rule_limits ${which}`;
     const rows = await client.rows<RuleRow & { readonly written?: string }>(sql);
     const rules = rows.map(({ written, ...rule }) => ({

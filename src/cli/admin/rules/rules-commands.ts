@@ -137,7 +137,8 @@ async function findLoss({ client }: CommandRun, rule: RuleDefinition): Promise<s
     const fits = others.every((part, at) => part === "*" || part === parts[at]);
     return fits && others.length === parts.length && !disabled;
   };
-  // "*" sorts before every name, so the last match is the most specific.
+  // Rules are sorted by pattern, and "*" sorts before every name, so the last matching rule is the
+  // most specific.
   const replaced = (await readRules(client)).rules.findLast(covers);
   if (replaced === undefined || rule.disabled) return undefined;
   const lost = Object.entries(flowSettingsOf(replaced)).filter(([field]) => !(field in rule));
@@ -213,8 +214,8 @@ async function tryRules(run: CommandRun, body: object): Promise<WrittenRules> {
 }
 
 /**
- * Returns the API path for setting or deleting a rule. It prefers Restate's path, which all server
- * versions have, but which refuses patterns that have to be stored as a hash.
+ * Returns the API path for setting or deleting a rule. It uses Restate's path, which all server
+ * versions have, unless the pattern must be stored in hashed form, which only Stet's path supports.
  */
 function routeOf(pattern: string): string {
   return toStoredRulePattern(pattern) === pattern ? "/limits/rules" : "/stet/rules";

@@ -130,8 +130,8 @@ class Erasure {
     await this.#change("kill", "status <> 'completed' ORDER BY created_at DESC");
     await this.#change("purge", "status = 'completed'");
     await this.#clear("state", {});
-    // Purging a workflow run removes its promises. The remaining promises belong to workflows
-    // without a run.
+    // Purging the workflow runs has removed their promises. Now clear the promises of workflows
+    // that have no run.
     await this.#clear("sys_promise", { clear_promises: true });
     if (counts.streams === 0) return;
     const query = `SELECT stream ${scopeRowsSqlClause("sys_streams", this.#scope)}`;

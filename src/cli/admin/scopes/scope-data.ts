@@ -79,8 +79,8 @@ export async function clusterSupportsStreams(client: AdminClient, scope: string)
 }
 
 /**
- * Whether the access token is restricted. SQL silently omits the rows that such a token may not
- * see, so this requests the list of bulk operations, which the server refuses to restricted tokens.
+ * Returns whether the access token is restricted, in which case SQL silently omits rows. To find
+ * out, it requests the list of bulk operations, which the server refuses to restricted tokens.
  */
 export async function hasRestrictedToken(client: AdminClient): Promise<boolean> {
   try {

@@ -119,8 +119,8 @@ async function applyChanges(
   run.show(run.table(["SETTING", "NOW", "THEN"], rows));
   await run.confirm(`${warning}Change ${service.name}?`);
   const changed = await run.client.call<ServiceReply>(path, { method: "PATCH", body });
-  // Detect text settings that a server of an earlier version has ignored. A server that supports
-  // such a setting returns it once it is set, even if it is empty.
+  // Detect string settings that the server has ignored because it runs an earlier version. A server
+  // that supports a setting returns it in the response, even if it was set to "".
   const ignored = SERVICE_SETTINGS.filter(
     ({ name, type }) => type === "text" && name in body && changed[name] === undefined,
   );

@@ -68,8 +68,8 @@ export async function reportExpiryForecasts(
 }
 
 /**
- * Prints a note for each setting that overrides the service's metadata. The service reports only
- * those settings that an operator has set.
+ * Prints a note for each setting that an operator has set on the service, and that therefore
+ * overrides the metadata of all its deployments.
  */
 export function noteOverridingSettings(run: CommandRun, service: ServiceReply): void {
   for (const name of PERSISTENT_SETTINGS) {

@@ -71,8 +71,8 @@ async function showStatus(run: CommandRun<StatusOptions>): Promise<0> {
     held_by: holders.get(serviceInstanceKeyOf({ scope: undefined, ...row })),
   }));
   const invocations = recent.map((row) => ({ ...row, ...explained.get(row.id) }));
-  // Take the counts for the printed table from the server's summary. SQL reports an invocation as
-  // running until it is suspended, even while it only waits.
+  // Take the table's counts from the server's summary, not from SQL, which counts an invocation as
+  // running even while it only waits and is not yet suspended.
   const summary =
     options.json === true ? undefined : await client.find<InvocationSummary>("/stet/summary");
   const stateOf = await fetchLockHolderStateLookup(

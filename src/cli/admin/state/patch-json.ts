@@ -37,7 +37,10 @@ function apply(document: Part, operation: Operation): void {
   if (failure !== null && failure !== undefined) throw failure;
 }
 
-/** The patch library skips these names in a path, and would then change the wrong value. */
+/**
+ * Property names that are refused in a patch path. The patch library would skip them, and change
+ * the wrong value.
+ */
 const PASSED_OVER: ReadonlySet<string> = new Set(["__proto__", "constructor", "prototype"]);
 
 /** Parses the ancestors of the value that a JSON pointer refers to. */

@@ -218,7 +218,7 @@ async function writeMany(
     const together = changes.slice(i, i + WRITTEN_TOGETHER);
     const written = together.map((change) =>
       writeState(run.client, change).catch((error: unknown) => {
-        // With a single key, its error becomes the command's error.
+        // If only one key is written, let its error fail the command.
         if (changes.length === 1) throw error;
         kept.add(change.key);
         run.note(`${objectNameOf(change)}: ${toCommandFailure(error).message}`);

@@ -176,7 +176,8 @@ export function stateFromJson(
 function fromBase64(name: string, json: string): Uint8Array {
   const value: unknown = JSON.parse(json);
   if (typeof value === "string") {
-    // Check the input, since `Buffer.from` skips invalid characters and drops a lone last digit.
+    // Verify that all of the text was decoded: `Buffer.from` silently skips invalid base64
+    // characters and a lone last digit.
     const bytes = Buffer.from(value, "base64");
     const digits = value.replace(/\s/g, "").replace(/={1,2}$/, "");
     const isWhole = digits.length === bytes.toString("base64url").length;
@@ -209,7 +210,10 @@ export const DEFERRED_WRITE_NOTE = "Stet changes it as soon as no call runs for 
  */
 const LISTED_BYTES_MAX = 64 * 1024;
 const WAIT_MS_MAX = 60_000;
-/** The part of the request timeout that is reserved for the response to arrive. */
+/**
+ * Time reserved for the response to arrive. The server may wait for a running call for the rest of
+ * the request timeout.
+ */
 const ANSWER_MS = 1_000;
 const POLLS_MAX = 3;
 const POLL_MS = 100;
@@ -243,8 +247,8 @@ function sent(value: Uint8Array): string | number[] {
 }
 
 /**
- * Polls whether the change was applied. A new leader, or a server of an earlier version, confirms
- * only that it accepted the change.
+ * Polls the state to confirm that a write was applied. This is needed because a new leader, or a
+ * server of an earlier version, reports only that it accepted the write.
  */
 async function isWritten(client: AdminClient, change: StateChange): Promise<boolean> {
   const { key, after } = change;

@@ -113,8 +113,8 @@ function printAsJson(message: StreamMessageView, isJson: boolean): string {
 }
 
 /**
- * Formats a stream message, or a reset that retracts the last messages. The reset line cannot be
- * mistaken for a message: it is not valid JSON, and only JSON streams have resets.
+ * Formats a stream message for display. A reset, which retracts the last messages, becomes a marker
+ * line. That line is unambiguous, since only JSON streams have resets and it is not valid JSON.
  */
 function printForPeople({ text, base64, drop }: StreamMessageView): string {
   if (drop === undefined) return text?.replace(/\r?\n$/, "") ?? `base64:${base64}`;

@@ -85,8 +85,8 @@ function nothingToDo(format: number): string {
 }
 
 /**
- * Throws if another node supports a newer format. A node that is not upgraded yet believes that its
- * own format is the newest.
+ * Throws if another node supports a newer format than the node that responded. That node is not
+ * upgraded yet, and would take its own format for the newest.
  */
 function refuseEarlierBuild({ nodes, answeredBy }: StatusReply, format: number): void {
   if (nodes.every(({ report }) => (report?.format ?? format) <= format)) return;

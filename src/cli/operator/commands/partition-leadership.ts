@@ -14,8 +14,8 @@ import { renderTable } from "../table.ts";
 import { commandWithPartitionIds, fetchSelectedPartitions } from "./partitions.ts";
 
 /**
- * Timeout for a leadership transfer. A transfer takes at most one election timeout, so after twice
- * that it has been refused.
+ * Timeout for a leadership transfer. A transfer takes at most one election timeout, so one that has
+ * not happened after twice that time was refused.
  */
 const TRANSFER_TIMEOUT_MS = 5_000;
 const LEADER_POLL_MS = 50;

@@ -27,7 +27,7 @@ export function provisionCommand(): Command {
     ),
     CREATE_TIMEOUT,
   )
-    // Before there is a cluster, a node has no admin API.
+    // Use only the node port, since a node has no admin API before there is a cluster.
     .setOptionValue("nodePort", "only")
     .option("-n, --num-partitions <count>", "partitions, fixed for this cluster")
     .option("-r, --replication <replicas>", 'durable replicas: 2, or "{zone: 2, node: 3}"')
@@ -75,7 +75,8 @@ async function reportExisting(
     (request.partitionCount ?? partitionCount) !== partitionCount ||
     (request.nodeCopies ?? replication.nodeCopies) !== replication.nodeCopies ||
     (request.zoneCopies ?? replication.zoneCopies) !== replication.zoneCopies ||
-    // Clusters of 0.4.0 have stored their regions as zones.
+    // Compare with `zoneCopies` if there is no `regionCopies`, since version 0.4.0 stored regions
+    // as zones.
     (request.regionCopies !== undefined &&
       request.regionCopies !== (replication.regionCopies ?? replication.zoneCopies));
   const present = `${partitionCount} partitions and replication ${formatReplication(replication)}`;

@@ -99,7 +99,7 @@ async function findLost(run: CommandRun): Promise<RestoreLossReport | undefined>
 }
 
 function outcomeOf({ wasPaused, pause }: ClusterResumeReply): readonly string[] {
-  // The reply to a dry run has no `wasPaused`.
+  // A reply without `wasPaused` comes from a dry run.
   if (wasPaused === undefined) return pause ? [] : ["The cluster is not paused: nothing to do."];
   if (pause !== undefined) return ["The resumed services work now; the cluster stays paused."];
   return [wasPaused ? "The cluster works now." : "The cluster was not paused: nothing to do."];

@@ -63,7 +63,8 @@ async function recover(run: CommandRun<RecoverOptions>): Promise<ExitCode> {
   const { nodes, metadata, partitions } = await cluster.call("cluster.status");
   const lost = lostNodes(nodes, options);
   if (metadata === undefined) throw withoutMetadata(nodes, lost);
-  // With `--survivors` for a single partition, the cluster itself checks that the list is complete.
+  // If the operator names one partition and its `--survivors`, use that list as given. The cluster
+  // itself checks that it is complete.
   const plan =
     id !== undefined && options.survivors !== undefined
       ? [{ partitionId: id, survivors: survivorsOf(nodes, options), lost }]

@@ -4,8 +4,8 @@ import { DECOMPRESSORS } from "./decompress.ts";
 import type { PartitionFetchResponse } from "./fetch-response.ts";
 
 /**
- * Size at which a slice (the records returned in one step) ends, including a fixed overhead per
- * record. It bounds the time that reading a slice takes.
+ * Maximum size of a slice (the records that one read returns), counting a fixed overhead per
+ * record. The last record may exceed it. It bounds the time of one read.
  */
 export const RECORD_SLICE_BYTES = 1024 * 1024;
 /**
@@ -14,8 +14,8 @@ export const RECORD_SLICE_BYTES = 1024 * 1024;
  */
 const WEIGHTS = { batch: 512, record: 512, header: 128 };
 /**
- * Maximum number of headers parsed per record. It is one more than a call may have, so that an
- * oversized record is refused without parsing millions of headers.
+ * Maximum number of headers parsed per Kafka record. It is one above the limit for an invocation,
+ * so a record with too many is refused without parsing millions of them.
  */
 const HEADERS_MAX = 10_001;
 const HAS_APPEND_TIME = 1 << 3;
@@ -118,7 +118,8 @@ export class BatchReader {
         else bytes += this.#read(this.#open, records);
       }
     } catch (error) {
-      // Return the progress made so far. The next call runs into the error again.
+      // Return the records that were read before the error. The next call hits the same error and
+      // throws it.
       if (this.#nextOffset === from) throw error;
     }
     return { records, nextOffset: this.#nextOffset, bytes };

@@ -86,7 +86,7 @@ function saslOf(
     return { mechanism, token: oauthTokenSource(properties, outbound), oauthBearerExtensions };
   }
   const credential = (name: "username" | "password"): string => {
-    // Instructions for Java clients put the user name and the password into this one property.
+    // Java-style configurations give both the user name and the password in `sasl.jaas.config`.
     const login = textProperty(properties, "sasl.jaas.config") ?? "";
     const quoted = new RegExp(`\\b${name}\\s*=\\s*(["'])((?:\\\\.|.)*?)\\1`).exec(login)?.[2];
     const value = textProperty(properties, `sasl.${name}`) ?? quoted?.replace(/\\(.)/g, "$1");

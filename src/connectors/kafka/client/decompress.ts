@@ -16,7 +16,10 @@ const LZ4_HEADS = new Map(
     Buffer.from(`04224d1860${rest}`, "hex"),
   ]),
 );
-/** Decompression yields to the event loop after `bytes`. Each block counts `blockBytes` extra. */
+/**
+ * Decompression yields to the event loop every `bytes` bytes. Each block counts as its size plus
+ * `blockBytes`.
+ */
 const TURN = { bytes: 1024 * 1024, blockBytes: 4_096 };
 
 /** Resolves with undefined if the result would exceed `bytesMax`. */

@@ -21,8 +21,8 @@ export async function listOffsets(
   query: OffsetQuery,
 ): Promise<Map<number, number>> {
   const { partitions, at, readsUncommitted } = query;
-  // Query the end offsets first, so that a record that arrives between the two requests is not
-  // skipped.
+  // A lookup by time falls back to the end offsets. Query those first, so that a record that
+  // arrives between the two requests is not skipped.
   const offsets =
     at < 0
       ? new Map<number, number>()

@@ -9,8 +9,8 @@ import { createFetchCodec, type FetchResponse } from "./fetch-response.ts";
 export type BrokerAddress = kafka.Broker;
 
 /**
- * For each request: the lowest and highest version that Stet uses, and the codec that provides its
- * types.
+ * For each Kafka request type: the lowest and highest version that Stet uses, and the library's
+ * codec from which its TypeScript types come.
  */
 const REQUESTS = {
   Metadata: [4, 12, kafka.metadataV12],

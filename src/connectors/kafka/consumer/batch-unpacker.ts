@@ -3,7 +3,10 @@ import { sleep } from "#async/sleep";
 import type { Scheduler } from "#base/clock";
 import { type BatchReader, RECORD_SLICE_BYTES, type RecordSlice } from "../client/batch-reader.ts";
 
-/** No further batch is decompressed while the slices in use exceed this size. */
+/**
+ * Memory limit for decompressed records that are still being processed. Above it, no further batch
+ * is decompressed.
+ */
 const USED_BYTES_MAX = 16 * 1024 * 1024;
 
 /** Decompresses the batches of all partitions of a reader one at a time, within a memory limit. */
@@ -29,8 +32,8 @@ export class BatchUnpacker {
       const first = await this.#turns.run(() => this.#open(batches));
       try {
         yield first;
-        // Read the rest of a decompressed batch without the semaphore: the batch's memory is
-        // already counted, and is freed only once the batch is read.
+        // Read the rest of this batch without the semaphore. The batch is already decompressed and
+        // counted against the memory limit, and only finishing it frees that memory.
         while (batches.isInBatch) yield await this.#read(batches);
       } finally {
         this.#usedBytes -= first.bytes;
@@ -55,8 +58,8 @@ export class BatchUnpacker {
       await sleep(this.#scheduler, 0);
       this.#busyBytes = 0;
     }
-    // Count a full slice toward the next event-loop yield in advance, because a read that throws
-    // takes time too.
+    // Charge a full slice to `#busyBytes` now and correct it after the read, so that a read that
+    // throws also counts toward the next yield to the event loop.
     this.#busyBytes += RECORD_SLICE_BYTES;
     const slice = await batches.next();
     this.#busyBytes += slice.bytes - RECORD_SLICE_BYTES;

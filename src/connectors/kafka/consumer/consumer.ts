@@ -27,8 +27,8 @@ const HANDOVER_MS = 2_000;
 /** Maximum time that a stopping consumer spends on its last commit and on leaving the group. */
 const SHUTDOWN_TIMEOUT_MS = 3_000;
 /**
- * Time that the consumer waits to be stopped after it has stored a new position or paused the
- * subscription. If it is still running then, it tries again.
+ * After the consumer stores a new position or pauses the subscription, the node should stop it. The
+ * consumer waits this long for that, and then tries again.
  */
 const RESTART_WAIT_MS = 5_000;
 /**
@@ -175,8 +175,8 @@ export class Consumer implements RunningSource {
   }
 
   /**
-   * Waits until no node reads the subscription, and returns false on timeout. A node that stops
-   * reading reports its exact position to Stet's partitions.
+   * Waits until no node reads the subscription, so that the former readers have reported their
+   * final positions to Stet's partitions. Returns false on timeout.
    */
   async #whenOthersHaveStopped(): Promise<boolean> {
     const { intake, world } = this.#options;
@@ -213,8 +213,8 @@ export class Consumer implements RunningSource {
         await group.commit(topic, new Map(moved), commitMetadataOf(subscription));
       committed = offsets;
     };
-    // Commit the start offsets before reading. Otherwise the next reader could start after Kafka
-    // records of which only some are durable.
+    // Commit the start offsets to Kafka before reading. Otherwise the next reader could start at a
+    // later offset, and skip records that are not durable in Stet yet.
     await commit();
     for (const [partition, { movedFrom: from, offset: to }] of positions) {
       if (from === undefined) continue;

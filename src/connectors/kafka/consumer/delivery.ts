@@ -33,7 +33,8 @@ export class RecordDeliverer {
   }
 
   /**
-   * Handles an unreadable batch, which cannot become dead letters. Resolves with the reason why the
+   * Handles a batch that cannot be decoded, and so cannot go to dead letters. Pauses the
+   * subscription if `stet.poison` is `stop`. Resolves with a message that says why the Kafka
    * partition is blocked.
    */
   async refuse(partition: number, { message, nextOffset }: UnreadableBatchError): Promise<string> {

@@ -48,8 +48,8 @@ export async function findOffsetInTopicCopy(
   try {
     const found = fingerprint && (await search(link, topic, partition, fingerprint));
     if (found !== undefined) return found + 1;
-    // An offset that a mirroring tool has translated is often too early, so the group's offset
-    // counts only if it equals Stet's own.
+    // Trust the consumer group's offset only if it equals the offset that Stet had reached.
+    // Mirroring tools often translate offsets to a position that is too early.
     if (groupOffset !== formerOffset || groupOffset < first || groupOffset > end) return undefined;
     if (fingerprint === undefined || fingerprint.offset < first) return groupOffset;
     // Compare only the checksum, since the copy may have given its records new timestamps.

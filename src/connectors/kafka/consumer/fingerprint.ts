@@ -43,8 +43,8 @@ export function latestFingerprint({ fingerprints }: StreamProgress): RecordFinge
 }
 
 /**
- * Returns the latest fingerprint if its Kafka record is exactly the last one processed: all records
- * up to it are processed, and no later record has become a call. Otherwise returns undefined.
+ * Returns the fingerprint of the last Kafka record that was processed. Returns undefined if a
+ * record up to the latest stored fingerprint is unprocessed, or a later one has become a call.
  */
 export function lastProcessedFingerprint(standing: StreamProgress): RecordFingerprint | undefined {
   const { highestOffset = -1, resumeOffset = 0 } = standing;

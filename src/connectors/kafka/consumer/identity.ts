@@ -15,8 +15,8 @@ export type TopicIdentity = {
   /** The id of the topic, or empty while the topic does not exist. */
   readonly topic: string;
   /**
-   * The topic id to use in stream names (`partition@id`) in place of `topic`. Set only if the topic
-   * got its id after it was first read.
+   * The placeholder topic id that stays in the subscription's stream names (`partition@id`). Set
+   * only if the topic got its real id, in a broker upgrade, after it was first read.
    */
   readonly streams?: string;
 };

@@ -49,8 +49,8 @@ export async function positionAtCommitsOrEnd(
     const offsets = await retried(link, async () => {
       return offsetsAtTime(link, await link.brokers.describe(name), LATEST_TIMESTAMP);
     });
-    // Store the group's committed offsets as the start offsets. Readers query them too, but older
-    // nodes (format 4) would prefer stored end offsets.
+    // Where the group has committed an offset, store it in place of the end offset. Readers on
+    // older nodes (format 4) would prefer a stored end offset to the group's commit.
     const commits = await retried(link, () => link.group.committed(topic)).catch(() => []);
     for (const [partition, { offset }] of commits) offsets.set(partition, offset);
     const identity = toTopicIdentity(topic);
@@ -93,7 +93,7 @@ export async function findOffsetAtSubscribeTime(
       if (++checked === CHECKED_RECORDS_MAX) break;
     }
   } catch (error) {
-    // The topic reader reports an unreadable batch later.
+    // Ignore an unreadable batch here. `TopicReader` reports it when it gets there.
     if (!(error instanceof UnreadableBatchError)) throw error;
   }
   return offset;

@@ -33,9 +33,9 @@ import type { KafkaConnections, SubscriptionClient } from "./subscription-client
 
 const SOURCE = /^kafka:\/\/([\w.~-]+)\/([\w.-]{1,249})$/;
 /**
- * Properties that only the cluster may set, since only admins can change clusters. With them, a
- * subscription could send the cluster's secrets elsewhere, or use the node's files and AWS
- * profiles.
+ * Properties that a subscription may not set. They belong to the Kafka cluster's settings, which
+ * only admins can change, because they could send its secrets elsewhere or use the node's files and
+ * AWS profiles.
  */
 const CLUSTER_ONLY_PROPERTIES = /servers$|broker\.list$|\.url$|\.location$|oauthbearer\.config$/;
 /**
@@ -76,8 +76,8 @@ export class KafkaSource implements SourceKind {
   }
 
   start(subscription: Subscription, intake: SourceContext): RunningSource {
-    // Assume `sasl_ssl` to suppress warnings about the protocol, which the cluster's properties
-    // set.
+    // `security.protocol` normally comes from the Kafka cluster's properties. Assume `sasl_ssl`
+    // here, so that SASL and TLS options are not reported as having no effect.
     for (const note of findIneffectiveProperties({
       "security.protocol": "sasl_ssl",
       ...maskSecretOptions(subscription.options),

@@ -39,7 +39,10 @@ export interface LocatedPosition extends SubscriptionPosition {
   readonly note: string | undefined;
 }
 
-/** The commits, streams and topic that a subscription has used so far. */
+/**
+ * What a subscription has read so far: its consumer group's commits, its Kafka partitions and its
+ * previous topic.
+ */
 export interface SubscriptionHistory {
   readonly commits: ReadonlyMap<number, OffsetCommit>;
   /**
@@ -65,8 +68,8 @@ export async function findSubscriptionHistory(
   const streams = [...Object.keys(subscription.startOffsets), ...read];
   const ids = streams.map(topicIdOfStreamName);
   const identity = storedTopicIdentity(subscription);
-  // Check the stream names too, since older nodes (format 4) read a topic without storing its
-  // identity.
+  // The subscription has read this topic if a stream name (`partition@topicId`) has its id. The
+  // stored identity is not enough, since older nodes (format 4) do not store one.
   const isRead = ids.includes(topic.id) && (topic.id !== NO_TOPIC_ID || !identity?.topic);
   const last = committed.map(topicIdOfStreamName).find((id) => ids.includes(id)) ?? ids.at(-1);
   const before = identity?.topic ? identity : last && { cluster: "", topic: last };
@@ -99,7 +102,10 @@ function hasGotId(former: TopicIdentity, { clusterId }: TopicMetadata): boolean 
   return former.topic === NO_TOPIC_ID && former.cluster === clusterId;
 }
 
-/** Finds the position in the subscription's first topic, or in a topic that it has read before. */
+/**
+ * Finds a subscription's start offsets when it has not switched topics: this topic is its first, or
+ * one that it has read before.
+ */
 async function adopt(
   link: SubscriptionClient,
   topic: TopicMetadata,
@@ -111,8 +117,8 @@ async function adopt(
   const kept = Object.entries(subscription.startOffsets).filter(
     ([stream]) => topicIdOfStreamName(stream) === topic.id,
   );
-  // If the subscription already knew this Kafka cluster or has start offsets in this topic, all
-  // records were written after its creation or its last seek.
+  // If the subscription already knew this Kafka cluster or has start offsets in this topic, the
+  // topic's records are all newer than the subscription or its last seek, so none is skipped.
   const isAllNew = before?.cluster === topic.clusterId || kept.length > 0;
   const isFresh = streams.length === 0 && subscription.restoredIn === undefined;
   const firsts = await offsetsAtTime(link, topic, EARLIEST_TIMESTAMP);
@@ -129,8 +135,9 @@ async function adopt(
     if (known || isAllNew || startsEarliest(link)) continue;
     note = "The ends of partitions at the creation of the subscription were found by record times";
     const offset = await findOffsetAtSubscribeTime(link, topic, partition);
-    // If other Kafka partitions were already read, this partition may have been added since, so its
-    // record timestamps cannot locate the start.
+    // The position is unknown if the timestamps give no offset. It is also unknown if they would
+    // skip records although the subscription has read before: this Kafka partition may have been
+    // added since.
     if (offset === undefined || (streams.length > 0 && offset !== firsts.get(partition))) {
       unknown.push(partition);
     } else if (offset > 0) starts.set(partition, offset);
@@ -166,8 +173,8 @@ async function move(
     const { highestOffset = -1, resumeOffset } = standing;
     const start = resumeOffset ?? before.startOffsets[partitionStreamName(before, partition)] ?? 0;
     const { offset, metadata = "" } = commits.get(partition) ?? {};
-    // Kafka deletes a topic's committed offsets with the topic, but Stet's last commit may have
-    // arrived after that.
+    // Ignore Stet's own commit for the deleted topic. Kafka drops commits with their topic, but a
+    // late commit may have arrived after the deletion.
     const isLate = isReplaced && topicIdOfCommit(before, metadata) !== undefined;
     return {
       ...{ partition, standing, formerOffset: Math.max(start, highestOffset + 1) },

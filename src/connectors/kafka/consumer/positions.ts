@@ -30,7 +30,7 @@ export interface PartitionStart {
    * offset.
    */
   readonly fingerprint?: RecordFingerprint | undefined;
-  /** True if there is no other record between the fingerprinted record and `offset`. */
+  /** True if the record that `fingerprint` identifies is the last record before `offset`. */
   readonly isAtFingerprint?: boolean;
   /**
    * The offset that Stet had reached. Set only if another program has moved the consumer group's
@@ -69,8 +69,8 @@ export async function findPartitionStarts(
   partitions: readonly number[] = partitionsOf(topic),
 ): Promise<Map<number, PartitionStart>> {
   const { subscription, group, progress } = link;
-  // Read the group's commits before Stet's own progress, so that a reader that is still running
-  // cannot make the commits appear ahead of it.
+  // Read the consumer group's commits first, and Stet's stored progress second. In the other order,
+  // a reader that is still running could make the commits look ahead of Stet.
   const commits = await group.committed(topic);
   const positions = new Map<number, PartitionStart>();
   for (const [partition, standing] of await findStreamProgress(

@@ -30,8 +30,8 @@ export async function resolveSeekPosition(
   { to, stream }: SeekTarget,
 ): Promise<SubscriptionPosition> {
   const all = partitionsOf(topic);
-  // A seek of all Kafka partitions does not query Stet's partitions, so that it works even while
-  // they refuse the subscription.
+  // To seek all Kafka partitions, ignore the progress stored in Stet's own partitions. The seek
+  // then works even while those refuse the subscription's requests.
   if (stream === undefined) {
     const identity = toTopicIdentity(topic);
     const offsets = await resolveTarget(link, topic, to, all);
@@ -90,7 +90,10 @@ async function findPosition(
   return { identity, startOffsets, earlier: "kept", unknown: [], note: undefined };
 }
 
-/** Returns the offsets at which readers would start in the given partitions. */
+/**
+ * Returns the offset at which reading would start in each given Kafka partition, if the
+ * subscription had this position.
+ */
 async function offsetsBy(
   position: SubscriptionPosition,
   link: SubscriptionClient,

@@ -8,7 +8,10 @@ import { enumProperty, type KafkaProperties, numberProperty } from "../propertie
 import { BatchUnpacker } from "./batch-unpacker.ts";
 import type { ConsumerGroup } from "./group.ts";
 
-/** The Kafka clients of a subscription. Only these are available while it is being created. */
+/**
+ * The Kafka clients of a subscription. Unlike `SubscriptionClient`, they can be used before the
+ * subscription is stored.
+ */
 export interface KafkaConnections {
   /** The cluster's properties, overridden by the subscription's options. */
   readonly properties: KafkaProperties;

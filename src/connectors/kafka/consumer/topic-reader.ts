@@ -33,8 +33,8 @@ import { fetchAtOffsets, offsetsAtTime, type SubscriptionClient } from "./subscr
 const HELD_BYTES_MAX = 16 * 1024 * 1024;
 const IDLE_WAIT_MS = 500;
 /**
- * The broker's maximum wait for a fetch while other partitions' records are being delivered. It is
- * short because those partitions cannot be fetched again until this fetch returns.
+ * The maximum wait of a fetch while Stet is delivering records of other Kafka partitions. It is
+ * short because their next fetch has to wait for this one.
  */
 const BUSY_WAIT_MS = 20;
 const BACKOFF = { firstMs: 250, maxMs: 10_000 };
@@ -47,11 +47,14 @@ interface Cursor {
   offset: number;
   /** The fingerprint of the last record before `offset`. */
   last: RecordFingerprint | undefined;
-  /** A fingerprint to verify: if the partition still has a record at that offset, it must match. */
+  /**
+   * The fingerprint of a record that was read earlier and has yet to be verified. If Kafka still
+   * has a record at that offset, the two must match.
+   */
   expected: RecordFingerprint | undefined;
   /**
-   * Offsets of earlier records to fetch before reading continues, to verify the `expected`
-   * fingerprint and to compute the `last` one.
+   * Offsets of already read records that are fetched again before reading continues. They serve to
+   * verify the fingerprint `expected` and to compute the fingerprint `last`.
    */
   probes: number[];
   end: number | undefined;
@@ -103,7 +106,8 @@ export class TopicReader {
     this.#unpacking = new BatchUnpacker(options.link.brokers.world.scheduler);
     for (const [partition, { offset, fingerprint, isAtFingerprint }] of options.positions) {
       const last = isAtFingerprint === true ? fingerprint : undefined;
-      // Probe two offsets back, since the previous offset may be a transaction marker.
+      // To fingerprint the last record before `offset`, try the two preceding offsets: the nearer
+      // one may be a transaction marker.
       const before = last ? [] : [offset - 1, offset - 2].filter((each) => each >= 0);
       const probes = [...(fingerprint ? [fingerprint.offset] : []), ...before];
       this.#cursors.set(partition, {
@@ -135,8 +139,8 @@ export class TopicReader {
   }
 
   /**
-   * Returns the current positions. It omits partitions whose fingerprint is not verified yet,
-   * because a new position would overwrite that fingerprint.
+   * Returns the read position of each Kafka partition. Omits partitions whose stored fingerprint
+   * has yet to be checked against Kafka, since reporting a position would overwrite it.
    */
   positions(): Map<number, SourceStreamPosition> {
     const checked = [...this.#cursors.values()].filter(
@@ -227,8 +231,9 @@ export class TopicReader {
     const [probe] = probes;
     if (batches.isDone) {
       if (probe === undefined) this.#clearProblem(cursor);
-      // After an error, or at or past the end offset, the probed record does not exist. In any
-      // other case, other partitions filled the response, so the probe is repeated.
+      // The fetch of an earlier record (a probe) came back empty. After an error, or at or past the
+      // end offset, the record does not exist. Otherwise other partitions filled the response, so
+      // retry.
       else if (error !== undefined || probe >= endOffset) endProbe(cursor, undefined);
       this.#release(cursor);
       return;
@@ -267,8 +272,8 @@ export class TopicReader {
         const obstacle = await this.#delivery.deliver(source, records, onProgress);
         cursor.offset = obstacle?.offset ?? nextOffset;
         if (obstacle !== undefined) return obstacle.problem;
-        // Clear the partition's reported problem after the first delivered records, because the
-        // rest of a large batch may take long.
+        // Clear the Kafka partition's reported problem as soon as some records are delivered, since
+        // finishing a large batch may take long.
         if (records.length > 0) this.#clearProblem(cursor);
       }
     } catch (error) {
@@ -294,7 +299,8 @@ export class TopicReader {
         if (nextOffset > offset || this.#isStopped) break;
       }
     } catch (error) {
-      // Ignore an unreadable batch: it lies before the read position, so a seek has skipped it.
+      // Ignore an unreadable batch. It lies before the read position, so an operator has already
+      // skipped it with a seek.
       if (!(error instanceof UnreadableBatchError)) throw error;
     }
     if (this.#isStopped) return undefined;
@@ -393,8 +399,8 @@ export class TopicReader {
 }
 
 /**
- * Removes the first pending probe (a fetch of an earlier record). Clears the fingerprint that it
- * was to verify, or else stores the record's fingerprint as `last`.
+ * Finishes a probe (a fetch of an already read record). If the probe was to verify
+ * `cursor.expected`, clears that. Otherwise stores the record's fingerprint in `cursor.last`.
  *
  * @param record the record at the probed offset, if there is one
  */

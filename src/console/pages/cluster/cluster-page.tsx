@@ -89,8 +89,8 @@ export function describeCluster({ nodes, outages, weaknesses, pause }: ClusterOv
 }
 
 /**
- * Lists machines, with an expandable table of their nodes. Lists only nodes if each runs on a
- * separate machine.
+ * Shows a table of machines, and an expandable table of their nodes. If no machine runs several
+ * nodes, it shows only the table of nodes.
  */
 function Hosts({ nodes, partitions, answeredBy }: ClusterOverview) {
   const machines = groupByMachine(nodes);
@@ -156,7 +156,10 @@ function Grid({ nodes, partitions }: ClusterOverview) {
   );
 }
 
-/** Finds the machine's node that holds a replica. If several do, it prefers the leader. */
+/**
+ * Returns the node, among those of one machine, that has a replica of the partition. If several
+ * have one, it prefers the leader.
+ */
 function hostOf(
   nodes: readonly ClusterNode[],
   { replicas, leaderNode }: PartitionOverview,

@@ -39,8 +39,8 @@ export function isNewestDeployment(
 }
 
 /**
- * Returns the other deployments that also provide a service for which this deployment takes the new
- * calls.
+ * Finds the services whose new calls go to this deployment, and returns the other deployments that
+ * provide any of them.
  */
 function rivalsOf(
   { id, services }: DeploymentReply,

@@ -117,8 +117,8 @@ function useReleases(loaded: DeploymentsAndServices | undefined, onStale: () => 
     (all) => (all.some((each) => each.state === "running") ? RUNNING_EVERY_MS : EVERY_MS),
   );
   const { value: all, problem } = state.value;
-  // Ignore the old gradual release of a deployment that has since been registered again without
-  // one.
+  // Look up a release only if the deployment still has one. It may have been registered again
+  // without a gradual release, and its old release is then ignored.
   const of = ({ id, release }: DeploymentReply) =>
     release && all?.find((each) => each.deployment_id === id);
   const stale = deployments.filter((each) => {

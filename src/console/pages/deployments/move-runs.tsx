@@ -14,7 +14,9 @@ import { ReplayReportView } from "./replay-check.tsx";
 interface MoveRunsProps {
   readonly from: string;
   readonly count: number;
-  /** The deployment's services, grouped by the deployment that has their newest code. */
+  /**
+   * Maps each deployment to which runs would move to the services for which it has the newest code.
+   */
   readonly successors: ReadonlyMap<string, readonly string[]>;
 }
 

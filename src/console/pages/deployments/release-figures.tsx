@@ -14,7 +14,8 @@ export function ReleaseComparison({ figures }: { readonly figures: readonly Rele
   if (first.new.calls + first.old.calls === 0)
     return <p class="soft">No call at this share yet.</p>;
   const isFolded = handlers.length > OPEN_MAX;
-  // With a single handler, the total would only repeat its figures.
+  // If there is only one handler, omit the row for all handlers together, which would show the same
+  // figures.
   const open = isFolded ? [first] : handlers.length === 1 ? handlers : figures;
   return (
     <>

@@ -82,8 +82,8 @@ interface BreakageProps {
 export function ReplayProblemNotice({ handler, found }: BreakageProps) {
   const { count, kind, example, step, recorded, attempted, problem } = found;
   const sides = recorded && attempted && [wordsOf(recorded), wordsOf(attempted)];
-  // If the recorded and the attempted step have the same kind and name, they differ in their
-  // values, which only the problem's message shows.
+  // Contrast the recorded and the attempted step only if their kind or name differs. Otherwise they
+  // differ in their values, which only the problem's message shows.
   const differs = sides !== undefined && sides[0] !== sides[1];
   const isSource = kind === "schedule" || kind === "subscription";
   return (

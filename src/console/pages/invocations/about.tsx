@@ -50,8 +50,8 @@ export function NameValuePairs({
 }
 
 /**
- * Shows the business fields of a run, or the beginning of its input. A search match is moved
- * forward, so that it stays visible.
+ * Shows a run's business fields (such as an order number), or else the beginning of its input. A
+ * pair that matches the search moves toward the front, so that it is not cut off.
  */
 export function BusinessFields({
   of,

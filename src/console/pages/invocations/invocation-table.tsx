@@ -19,8 +19,8 @@ interface InvocationTableProps extends HighlightProps {
   /** The ids of individually selected runs. */
   readonly picked?: Signal<ReadonlySet<string>>;
   /**
-   * The table sets this while the user has scrolled down or selected a later row, so that the list
-   * keeps its rows in position.
+   * The table sets this to true while the user is reading: has scrolled down, or selected a row
+   * below the first. New rows are then held back, so that the list does not shift.
    */
   readonly isRead?: Signal<boolean>;
 }

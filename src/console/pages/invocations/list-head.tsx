@@ -82,7 +82,8 @@ export function StateFilterBar({ words, answer }: HeadProps) {
           class={filterAllowsState(words, state) ? "tinted" : "off"}
           data-state={state}
           aria-pressed={isOnly(state)}
-          // The square root keeps a few failures visible beside a million successes.
+          // Segments grow with the square root of their count, so that a few failures stay visible
+          // beside a million successes.
           style={{ flexGrow: 10 * Math.sqrt((counts[state] ?? 0) / most) }}
           onClick={() => applyRunFilter(withStateFilter(words, isOnly(state) ? undefined : state))}
         >

@@ -104,7 +104,10 @@ export function RunPreview({ id, row, searched, seesPayloads }: RunPreviewProps)
   );
 }
 
-/** Returns the result from the list row, since a result may be retained longer than its journal. */
+/**
+ * Returns a run's result from its row in the list. The journal may be gone while the result is
+ * still retained.
+ */
 function keptResult(row: ListedInvocation | undefined): Payload | undefined {
   return row?.result ? { text: row.result, byteCount: undefined, isWhole: true } : undefined;
 }

@@ -6,8 +6,8 @@ interface Field {
   /** The placeholder: the default that applies while the field is empty, or an example. */
   readonly empty: string;
   /**
-   * The kind of input. A `[value, label]` pair makes the field a choice between the default and
-   * that value.
+   * The kind of value that the field accepts. A `[value, label]` pair gives the field two choices:
+   * the default, and that value.
    */
   readonly takes?: "list" | "count" | readonly [value: string, words: string];
 }
@@ -38,7 +38,7 @@ const FIELDS: Readonly<Record<FlowField, Field>> = {
   back_off_on: { label: "Back off on errors with", empty: "such as 429", takes: "list" },
 };
 const NAMES = Object.keys(FIELDS) as FlowField[];
-/** The number of fields that are always visible. */
+/** The number of leading fields that are always visible. The rest are under "More limits". */
 const COMMON = 2;
 
 export function FlowFields({ rule = {} }: { readonly rule: FlowSettings | undefined }) {

@@ -9,8 +9,8 @@ import { Ago } from "../../parts/time.tsx";
 interface QueueTableProps {
   readonly queues: readonly QueueRow[];
   /**
-   * Whether anything waits for a limit. This includes permit requests and retries, which the table
-   * does not list.
+   * True if anything waits for a limit, even if the table is empty: it does not list waiting permit
+   * requests and retries.
    */
   readonly isLimited: boolean;
   readonly onChange: () => void;

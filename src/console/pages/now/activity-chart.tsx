@@ -144,8 +144,8 @@ function Present({ summary: { counts } }: Pick<ActivityChartProps, "summary">) {
 
 function Future({ summary: { due }, outlook }: ActivityChartProps) {
   const { starts, retries, most } = due;
-  // The series of the summary and of the upcoming work (`outlook`) may start at different minutes,
-  // so shift the latter to match.
+  // Align a series of upcoming work (`outlook`) with the summary's series, since the two may start
+  // at different minutes.
   const aligned = (other: CountSeries | undefined) => {
     const shift = other ? (Date.parse(starts.from) - Date.parse(other.from)) / other.step_ms : 0;
     return starts.counts.map((_, index) => other?.counts[index + shift] ?? 0);

@@ -11,16 +11,16 @@ import { Ago } from "../../parts/time.tsx";
 const STEPS_SHOWN = 5;
 const EVERY_MS = 5_000;
 /**
- * An example run that is not executing is reloaded after this time, or sooner if the problem that
- * it illustrates changes.
+ * The reload interval of the example run while it is not executing. A change of the problem that it
+ * illustrates reloads it sooner.
  */
 const RESTING_MS = 30_000;
 const FORBIDDEN = 403;
 let mayReadSteps = true;
 
 /**
- * Returns no steps if the user's role may not read payloads. It stops trying after the first
- * refusal, to keep refusals from filling the audit log.
+ * Fetches the last steps of a run, or none if the user's role may not read payloads. After one
+ * refusal it stops asking, so that refusals do not fill the audit log.
  */
 async function stepsOf(id: string, signal: AbortSignal): ReturnType<typeof getLastSteps> {
   try {

@@ -8,7 +8,7 @@ import { isLastDayRangeShown, runsLink } from "./activity-chart.tsx";
 import { TrendLine } from "./trend-line.tsx";
 
 const SHOWN = 20;
-/** The width of the logarithmic duration scale in powers of ten, from 1 ms to 1 minute. */
+/** The number of powers of ten that the logarithmic duration scale spans, from 1 ms to 1 minute. */
 const POWERS = Math.log10(60_000);
 
 const openOf = ({ counts }: HandlerSummary) =>

@@ -17,7 +17,10 @@ import { PageHead } from "../../parts/page-head.tsx";
 import { LoadStatus } from "../../parts/sentence.tsx";
 
 const BUILDING_MS = 2_000;
-/** The list is polled slowly, because with encryption each request has to read the state. */
+/**
+ * The usual poll interval of the object list. It is long because, with encryption at rest, each
+ * request has to read the objects' state.
+ */
 const USUAL_MS = 15_000;
 const ADVICE = 'Add metadata like stet.index = "status, touched", and register it again.';
 /** Matches one condition. Spaces separate conditions, except inside quotes. */

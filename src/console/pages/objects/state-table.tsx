@@ -78,7 +78,10 @@ export function StateTable({ object, onChange }: StateTableProps) {
 interface ValueProps {
   readonly object: ObjectView;
   readonly value: StateValue;
-  /** Called after a change. `isWritten` is false if the change is still queued for the key. */
+  /**
+   * Called after the user changes the value. `isWritten` is false if the write is still queued
+   * behind other calls to the object.
+   */
   readonly hear: (isWritten: boolean) => void;
 }
 

@@ -22,8 +22,8 @@ interface ResultFormProps {
   readonly action: string;
   readonly failing: string;
   /**
-   * The initial text of the field. Set for a form that the user opened explicitly, whose field then
-   * takes the focus.
+   * The initial text of the input field. If it is set, the field takes the focus, so set it only
+   * when the user has opened the form explicitly.
    */
   readonly first?: string;
   readonly send: (result: Pick<CompleteStepBody, "value" | "failure">) => Promise<unknown>;

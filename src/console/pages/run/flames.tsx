@@ -51,8 +51,8 @@ export function FlameChart({ run, steps }: FlamesProps) {
     const endMs = flames.reduce((last, flame) => Math.max(last, flame.endMs), originMs + 1);
     const shown = zoom.value ?? { startMs: originMs, endMs };
     const busy = busyIntervalsOf(flames, shown.startMs, shown.endMs);
-    // Collapse idle time on the axis only once some executing step is known. Until then, the waits
-    // are all that the chart can show.
+    // Collapse idle time on the axis only if some step is known to have executed. Otherwise the
+    // chart consists of waits, and all of it would be collapsed.
     const folds = busy.some((each) => each.works && each.endMs > each.startMs);
     return layOutTimeAxis(busy, { width: width.value, originMs, folds });
   }, [flames, width.value, zoom.value]);

@@ -157,8 +157,8 @@ class RunFollower {
     this.#notify({ run: { ...run, ...this.#usual }, problem: undefined });
     if (run.tries === this.#tries && !ENDED_STATES.includes(run.state)) return;
     this.#tries = run.tries;
-    // To refresh the failed attempts, request only the end of the journal: every page of the
-    // journal includes them.
+    // Reload the list of failed attempts. Every page of the journal includes that list, so request
+    // the smallest page: the one after the known entries.
     const from = this.#journal?.length ?? 0;
     getJournal(this.#id, from, this.#closing.signal).then(
       ({ attempts }) => {

@@ -23,7 +23,7 @@ export interface StepLine {
   readonly wait: WaitingFor | undefined;
   /** The attempts that failed at this step. */
   readonly attempts: readonly FailedAttempt[];
-  /** For an expected step, its duration in the earlier run. */
+  /** For a step that is predicted from an earlier run of the handler, its duration in that run. */
   readonly usualMs: number | undefined;
   /** The number of repeated steps folded into this row, if there are several. */
   readonly repeats?: number;

@@ -33,8 +33,8 @@ export function NewerDeploymentCheck({ run }: { readonly run: InvocationView }) 
     () => EVERY_MS,
   );
   const { latest, release } = state.value.value ?? {};
-  // Offer nothing if the run's deployment is in a running gradual release, since it is then newer
-  // than the `latest` deployment.
+  // Offer no check if the run's deployment is the new side of a running gradual release. `latest`
+  // is then the old side.
   if (latest === undefined || latest === run.deployment || release === "running") return null;
   const props = { run, deployment: latest, isRolledBack: release === "rolled-back" };
   // The `key` prop resets the replay check when steps are added, since its result is valid only for

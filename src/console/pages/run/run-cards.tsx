@@ -50,7 +50,8 @@ export function RunCards({ run, journal, timing, atMs, children }: RunCardsProps
 
 function PayloadCards({ run, journal: { steps }, atMs }: Omit<RunCardsProps, "timing">) {
   const [input] = steps;
-  // The node has no information about the objects of a service that is no longer registered.
+  // Hide the object's queue if its service is no longer registered, since the node then has no
+  // information about the object.
   const isGone = run.missing_code?.elsewhere === null;
   const isInLine = !isGone && ((run.behind ?? 0) > 0 || run.waiting_for[0]?.kind === "lock");
   return (
@@ -139,8 +140,8 @@ function LineCard({ run: { id, service, key, scope } }: { readonly run: Invocati
 }
 
 /**
- * Shows the longest steps of the critical path, in their order. If a call is omitted, so are the
- * steps inside it.
+ * Shows the longest steps of the run's critical path, in chronological order. A step inside a call
+ * appears only if the call does.
  */
 function PathCard({ path }: { readonly path: readonly CriticalPathStep[] }) {
   const longest = path.toSorted((left, right) => right.took_ms - left.took_ms);

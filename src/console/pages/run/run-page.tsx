@@ -37,7 +37,10 @@ import { useUnfoldedCalls } from "./unfolded-calls.ts";
 
 /** A run with fewer steps gets no overview strip, which would add nothing to the step table. */
 const STRIP_STEPS_MIN = 30;
-/** A table with at most this many rows is shorter than the panel beside it. */
+/**
+ * A step table with at most this many rows counts as short: it is less tall than the details panel
+ * beside it.
+ */
 const FEW_LINES_MAX = 7;
 
 /** The page of one run: its steps so far, its current status, and what it waits for. */
@@ -229,8 +232,8 @@ async function compare(run: InvocationView): Promise<void> {
 }
 
 /**
- * Returns the steps that came next in the example run. Signals are omitted, because they come from
- * outside the handler.
+ * Predicts a run's next steps: returns those after the first `count` in an earlier, successful run.
+ * Omits signals, which come from outside the handler.
  */
 function followingIn(example: FollowedRun["example"], count: number): readonly Step[] {
   return (example?.steps ?? []).slice(count).filter(({ kind }) => kind !== "signal");

@@ -16,7 +16,8 @@ export function useRunResource<T>(
     run.id,
     async (signal, known) => {
       const now = progress.current;
-      // Always reload for a queued run: the state that it will see depends on the runs ahead of it.
+      // Reuse the loaded data if the run has made no progress. A queued run is always reloaded,
+      // since the runs ahead of it change the state that it will see.
       if (known !== undefined && loadedAt.current === now && run.state !== "queued") return known;
       const value = await load(run.id, signal);
       loadedAt.current = now;

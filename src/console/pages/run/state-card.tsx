@@ -106,7 +106,10 @@ function Text({ value }: Pick<PastStateValue, "value">) {
   );
 }
 
-/** Shows the promises and signals that the run awaited. The journal records no others. */
+/**
+ * Shows the promises and signals that the run awaited. Those that it never awaited are not in its
+ * journal, and so are not shown.
+ */
 export function PromiseCard({
   steps,
   atMs,

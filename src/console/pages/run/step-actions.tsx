@@ -167,8 +167,8 @@ function repeated(steps: readonly Step[], from: number): string {
 }
 
 /**
- * Starts the rerun. If the server refuses because the state has changed, `objection` shows the
- * changes and lets the user force it.
+ * Provides the function that reruns an invocation. If the server refuses because the object's state
+ * has changed, the returned `objection` shows the changes and lets the user force the rerun.
  */
 function useRerun({ id }: InvocationView) {
   const refused = useSignal<{ body: RerunBody; message: string } | undefined>(undefined);

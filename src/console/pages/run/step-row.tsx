@@ -34,8 +34,8 @@ interface StepRowProps {
   readonly lineX: number;
   readonly usual: HandlerStepStats | null | undefined;
   /**
-   * The id of the finished run that the expected steps come from. Set only on the first expected
-   * row.
+   * The id of the earlier run from which the predicted steps are taken. Set only on the first row
+   * of a predicted step.
    */
   readonly lastTime: string | undefined;
 }

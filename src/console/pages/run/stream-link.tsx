@@ -12,8 +12,8 @@ interface StreamLinkProps {
 }
 
 /**
- * Links to a stream that a step wrote to. The journal does not record whether the stream inherited
- * the caller's scope, so this reads the service's `stet.scope` metadata.
+ * Links to a stream that a step wrote to. The stream's full name may include the writer's scope.
+ * The journal does not say whether it does, so this reads the service's `stet.scope` metadata.
  */
 export function StreamLink({ stream, caller }: StreamLinkProps) {
   const { service = "", scope = null } = caller ?? {};

@@ -62,8 +62,8 @@ function drawSteps(
   const pixelOf = (atMs: number) => Math.floor((clientWidth * (atMs - startMs)) / lengthMs);
   paintCanvas(canvas, (context, { running, waiting, failed }) => {
     const colours = [waiting, running, failed];
-    // Thousands of steps can share the same pixels. Track how far each row and colour is drawn, to
-    // draw each pixel only once.
+    // Thousands of steps can share the same pixels. For each row and colour, remember the rightmost
+    // pixel drawn, so that no pixel is drawn twice.
     const drawnTo = new Int32Array(OVERVIEW_STRIP_ROWS * colours.length);
     let drawn = -1;
     for (let index = 0; index < steps.length; index++) {

@@ -2,7 +2,10 @@ import { useSignal } from "@preact/signals";
 import { getJournal } from "../../api/run.ts";
 import { buildStepLines, type StepLine } from "./lines.ts";
 
-/** Tracks the calls that are expanded in the step table, with their rows by the callee's id. */
+/**
+ * Tracks which calls are expanded in the step table. `unfolded` maps each callee's id to the rows
+ * of its steps.
+ */
 export function useUnfoldedCalls() {
   const unfolded = useSignal<ReadonlyMap<string, readonly StepLine[]>>(new Map());
   const idOf = (line: StepLine | undefined): string => line?.step?.calledId ?? "";

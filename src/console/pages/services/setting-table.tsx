@@ -175,7 +175,8 @@ function ValueField({ name, value, save }: ValueFieldProps) {
         try {
           await save(text("value"));
         } catch (error) {
-          // The form has one field, so the field's path in the message would add nothing.
+          // Show the error's reason without the path of the invalid field, since the form has only
+          // one field.
           const reason = error instanceof AdminApiError ? error.reason : undefined;
           throw reason === undefined ? error : new Error(reason);
         }

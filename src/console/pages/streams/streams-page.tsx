@@ -31,8 +31,8 @@ export function StreamsPage() {
   const { state, refresh } = useResource(
     prefix,
     (signal) => listStreams(prefix, hundreds.peek(), signal),
-    // Poll slowly after a search that stopped before its page was full, since that is expensive for
-    // the node.
+    // Poll slowly if the search hit its request limit before it had filled a page, since such a
+    // search is expensive for the node.
     (list) => (list.next_page && list.streams.length < 100 ? SLOW_MS : EVERY_MS) * hundreds.peek(),
   );
   const { value, problem } = state.value;

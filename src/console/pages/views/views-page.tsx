@@ -88,7 +88,10 @@ function columns(refresh: () => void): readonly Column<SavedView>[] {
   ];
 }
 
-/** Returns the filter or the SQL statement of a link, or else the link itself. */
+/**
+ * Returns the text that describes a saved view: the filter or SQL statement in its link, or else
+ * the link itself.
+ */
 function contentOf(link: string): string {
   const query = new URLSearchParams(link.split("?")[1]);
   return query.get("show") ?? query.get("q") ?? `/${link}`;

@@ -8,7 +8,10 @@ const NOT_A_DIGIT = 255;
 const DIGITS = new Uint8Array(128).fill(NOT_A_DIGIT);
 for (const [digit, code] of CODES.entries()) DIGITS[code] = digit;
 
-/** Each pass over the limbs handles two digits. */
+/**
+ * The base for two base62 digits. The conversion handles two digits in each pass over the number's
+ * 16-bit limbs.
+ */
 const PAIR = 62 * 62;
 
 /** Scratch space for the number being converted, least significant limb first. */
@@ -97,8 +100,8 @@ function digitAt(text: string, index: number): number {
 }
 
 /**
- * Returns the four least significant bytes of an 11-digit value: for an invocation id, the bytes
- * 0 to 3 of its partition key. Assumes valid digits; costs eleven multiplications.
+ * Returns the low 32 bits of the 11-digit base62 number at `start`. In an invocation id, these are
+ * bytes 0 to 3 of the partition key. It does not validate the digits.
  */
 export function lowWordOfBase62(text: string, start: number): number {
   let value = 0;

@@ -9,7 +9,10 @@ const state = new Int32Array(8);
 /** Scratch buffer for inputs of a few blocks, which covers nearly all inputs. */
 const scratch = new Uint8Array(4 * BLOCK_BYTES);
 
-/** The first 32 bits of the fractional parts of square and cube roots of primes. */
+/**
+ * Computes the constants of SHA-256: the first 32 bits of the fractional parts of the square and
+ * cube roots of primes.
+ */
 function fillConstants(): void {
   let count = 0;
   for (let candidate = 2; count < 64; candidate++) {

@@ -5,7 +5,7 @@
  */
 export function shortenText(text: string, lengthMax: number): string {
   if (text.length <= lengthMax) return text;
-  // Half of a surrogate pair would not survive being encoded.
+  // Drop a trailing half of a surrogate pair, which cannot be encoded as UTF-8.
   const kept = text.slice(0, lengthMax).replace(/[\uD800-\uDBFF]$/, "");
   return `${kept}… (${text.length - kept.length} more characters)`;
 }

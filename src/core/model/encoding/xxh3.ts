@@ -282,7 +282,8 @@ function avalanche64(): void {
 function multiply32(a: number, b: number): void {
   const low = Math.imul(a, b) >>> 0;
   r.low = low;
-  // The floating-point product `a * b` is off by at most 2^11, which the rounding removes.
+  // Compute the high half from the floating-point product. Its error is at most 2^11, which
+  // vanishes when it is divided by 2^32 and rounded.
   r.high = ((a * b - low) / 0x100000000 + 0.5) >>> 0;
 }
 

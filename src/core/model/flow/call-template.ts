@@ -88,7 +88,7 @@ export function readTemplateField(
   call: TemplateInput,
 ): string | UnreadableField {
   const value = readValue(field, call);
-  // Go, Java and protobuf write an empty string for an unset field.
+  // Treat an empty string as missing, since Go, Java and protobuf write one for an unset field.
   const isUnset = value === "" && field.kind !== "key";
   if (typeof value === "string" && !isUnset) return value;
   return { problem: `{${field.text}} ${typeof value === "string" ? "is empty" : value.problem}` };
@@ -111,7 +111,8 @@ function readValue(field: TemplateField, call: TemplateInput): string | Unreadab
   const value = text === NOT_JSON ? text : parseScalar(text);
   if (text === NOT_JSON || value === NOT_JSON)
     return unreadable("is in a payload that is not JSON");
-  // Parsing rounds large numbers, which could make two different ids equal.
+  // Keep the original JSON text unless the parsed value is exact. Parsing rounds large numbers,
+  // which could make two different ids equal.
   const isExact = typeof value === "number" ? Number.isSafeInteger(value) : value !== undefined;
   const written = isExact ? String(value) : text;
   const declared = field.contract?.field;

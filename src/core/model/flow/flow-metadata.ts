@@ -52,8 +52,8 @@ export interface FlowDeclaration {
   readonly texts: FlowMetadataTexts;
   readonly isWorkflowRun?: boolean;
   /**
-   * True if an operator has switched off the handler's debounce, batch or singleton. `stet.group`
-   * is then allowed without any of the three.
+   * True if an operator has switched off the handler's debounce, batch or singleton. The metadata
+   * `stet.group`, which normally requires one of them, is then not an error.
    */
   readonly isUncombined?: boolean;
 }
@@ -133,9 +133,9 @@ export function compileFlow(
 }
 
 /**
- * Adapts a handler's flow control to a call that has no input and no headers, such as the call of
- * `stet.on-expiry`. Only fixed costs remain, the limit path is cut before its first component that
- * reads input or headers, and the call joins no debounce, batch or singleton.
+ * Adapts a handler's flow control to a call without input and headers, such as that of
+ * `stet.on-expiry`. It drops what would read them: costs that are not fixed, and the limit path
+ * from the first such component on. The call also joins no debounce, batch or singleton.
  */
 export function flowForCallWithoutInput(flow: HandlerFlow): HandlerFlow {
   const readsInput = (part: CallTemplate[number]) =>
@@ -245,8 +245,8 @@ function readAmount(text: string): number | TemplateField | undefined {
   if (!template.ok || template.value.length !== 1) return undefined;
   const [part] = template.value;
   if (typeof part === "string") return parseWholeNumber(part);
-  // A scope name is not a number, so in a cost `{scope}` means the input's JSON member `scope`
-  // instead of the call's scope.
+  // In a cost, `{scope}` means the member `scope` of the JSON input. The call's own scope is a
+  // name, and so could not be a cost.
   return part?.kind === "scope" ? { ...part, kind: "path", path: ["scope"] } : part;
 }
 
@@ -261,7 +261,8 @@ function parseUsedTemplate(text: string): ParseResult<CostAmountsTemplate> {
 /** Returns a message if the name of a unit is invalid. The message does not quote the name. */
 export function findCostUnitProblem(unit: string): string | undefined {
   if (unit === CALLS_UNIT) return `every start costs one of the unit ${CALLS_UNIT} already`;
-  // A unit that no rule can name would never be limited.
+  // Accept only a unit name that a rule's amount, such as `1tokens`, can express. No rule could
+  // limit any other unit.
   const amount = parseAmount(`1${unit}`);
   if (typeof amount !== "string" && amount.unit === unit) return undefined;
   return 'a unit is a word like tokens, of up to 32 lowercase letters, digits, "_" and "-"';

@@ -24,7 +24,10 @@ export interface Rate {
   readonly unit: string;
   readonly count: number;
   readonly periodMs: number;
-  /** The most units that may start together. The default is a tenth of `count`. */
+  /**
+   * The most units that calls starting at the same moment may cost in total. The default is a tenth
+   * of `count`.
+   */
   readonly burst?: number | undefined;
 }
 
@@ -95,20 +98,21 @@ export interface CallFlow {
   readonly priority?: number | undefined;
   readonly group?: CallGroup | undefined;
   /**
-   * True if the call requests capacity from its scope before its limit, instead of in alphabetical
-   * order. Only data format 5 reads this flag.
+   * True if the call acquires capacity under its scope's limit first, and then under its own limit.
+   * Otherwise it acquires them in alphabetical order. Only data format 5 reads this flag.
    */
   readonly isScopeFirst?: boolean | undefined;
   /**
-   * Says when a limit may still refuse the call. Set only for calls made from ingested records,
-   * such as Kafka records; see `calls/ways-in.ts`.
+   * Whether a limit may refuse the call when it arrives, or never. Set only for calls made from
+   * ingested records, such as Kafka records; see `calls/ways-in.ts`.
    */
   readonly refusable?: "on-arrival" | "never" | undefined;
 }
 
 /**
- * The cost of a scheduled call whose handler has changed to read its cost from a field that the
- * input lacks. It exceeds every rate and budget, so the call fails instead of passing uncounted.
+ * The cost that a scheduled call gets if its input lacks the cost field, which can happen after its
+ * handler has changed. It exceeds every rate and budget, so the call fails instead of running
+ * uncounted.
  */
 export const UNREADABLE_COST = Number.MAX_SAFE_INTEGER;
 
@@ -128,13 +132,13 @@ export interface LimitGrant {
   /** Log index of the record that made the grant. */
   readonly index: number;
   /**
-   * The timestamp of the log record that made the grant. The partition's leader was still the
-   * leader at this time.
+   * The timestamp of the log record that made the grant. It is a time at which the partition's
+   * leader is known to have still been the leader.
    */
   readonly atMs: number;
   /**
-   * The sequence number of the invoker's request to retry, if this grant responds to such a
-   * request.
+   * If the invoker asked for permission to retry, the sequence number of the request that this
+   * grant answers.
    */
   readonly askNumber: number | undefined;
   /**

@@ -23,13 +23,13 @@ export const BATCH_BYTES_MAX = 1024 * 1024;
 
 export const SOURCE_ORDER_LIMITS = {
   /**
-   * To keep a source's order, a call group waits at most this long for the preceding ingested
-   * record.
+   * The longest time that a debounce, batch or singleton holds back an ingested record, such as a
+   * Kafka record, to wait for its predecessor in the source.
    */
   waitMs: 60_000,
   /**
-   * The most records for call groups that one subscription may have in flight. `bytesMax` limits
-   * their size.
+   * The most records that one subscription may have in flight to debounces, batches and singletons.
+   * `bytesMax` limits their total size.
    */
   callsMax: 1_024,
   bytesMax: 4 * BATCH_BYTES_MAX,
@@ -44,13 +44,13 @@ export interface SourceRecordPosition {
   readonly source: string;
   readonly offset: number;
   /**
-   * The time at which the sender submitted this record. This and `chainMs` are 0 for a source that
-   * never reuses an offset, since its offsets alone say which record is newer.
+   * The time at which this ingested record was submitted. It tells which record is newer if the
+   * source reuses offsets. For other sources, this and `chainMs` are 0.
    */
   readonly sentMs: number;
   /**
-   * The time at which the sender submitted the first record of this chain. A chain is a series of
-   * records linked by `previous`.
+   * The time at which the first record of this record's chain was submitted. A chain is a series of
+   * ingested records, each of which names its predecessor in `previous`.
    */
   readonly chainMs: number;
   /**
@@ -103,11 +103,14 @@ export interface CallGroup extends GroupPolicy {
    * coordinates the group.
    */
   readonly isOfKey?: boolean | undefined;
-  /** The caller waits for the result, and so would receive a refusal. */
+  /**
+   * True if the caller waits for the result, and so would learn of it if the group refused the
+   * call.
+   */
   readonly isAwaited?: boolean | undefined;
   /**
-   * True if a running call of the same singleton sent this call without a delay. Such a call is a
-   * sequel, and gets a separate run.
+   * True if a singleton's running call sent this call, without a delay, to the same singleton. Such
+   * a call (a sequel) gets a run of its own.
    */
   readonly isSequel?: boolean | undefined;
   /**
@@ -115,24 +118,30 @@ export interface CallGroup extends GroupPolicy {
    * joined its group.
    */
   readonly position?: SourceRecordPosition | undefined;
-  /** Set only on an ended call: the invocation that ran on its behalf, or was meant to. */
+  /**
+   * The invocation that ran, or was meant to run, on behalf of this call. Set only once the call
+   * has ended.
+   */
   readonly runId?: InvocationId | undefined;
   /**
-   * Set only on a call that ended without starting. True if the call was refused, so that a
-   * repeated request is tried again instead of getting the stored failure.
+   * True if the call was refused before it started. A later request with the same id is then tried
+   * again, instead of getting the stored failure.
    */
   readonly isRefused?: boolean | undefined;
 }
 
 /**
- * An invocation's membership in a call group: the id of the group's row, to which it reports its
- * end, and its member number (`ticket`).
+ * An invocation's membership in a debounce, batch or singleton. `homeId` is the id of the group's
+ * row, which is notified when the invocation ends.
  */
 export interface GroupMembership {
   readonly homeId: InvocationId;
   /** Distinguishes the invocation from earlier invocations with the same id. */
   readonly ticket: number;
-  /** True if the invocation is included in its object's count of calls that wait in groups. */
+  /**
+   * True if the invocation counts toward its virtual object's number of calls that are waiting in a
+   * debounce, batch or singleton.
+   */
   readonly isCounted?: boolean | undefined;
   /** The time at which a newer call of the singleton cancelled the invocation. */
   readonly replacedAtMs?: number | undefined;
@@ -141,8 +150,8 @@ export interface GroupMembership {
 const encoder = new TextEncoder();
 
 /**
- * Derives the id of a call group. The id routes to a partition in which a call of `target` could
- * run.
+ * Derives the id of a debounce, batch or singleton group. It has the form of an invocation id of
+ * `target`, and so selects a partition in which such a call could run.
  *
  * @param target has no key if the group combines calls of several keys
  * @param name distinguishes the group from the other groups of the target

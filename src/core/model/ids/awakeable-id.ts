@@ -9,7 +9,10 @@ import { checkIdPrefix, idError, type ParsedId } from "./resource-id.ts";
 
 /** The parts of an awakeable id. */
 export interface AwakeableId {
-  /** `signal` (`sign_1…`), or a completion by entry index of old invocations (`prom_1…`). */
+  /**
+   * The form of the id: `signal` (`sign_1…`) names a signal, and `legacy` (`prom_1…`) names a
+   * journal entry of an invocation with an old protocol version.
+   */
   readonly kind: "signal" | "legacy";
   readonly invocationId: InvocationId;
   /** Signal index, or legacy entry index. */

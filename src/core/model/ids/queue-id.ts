@@ -17,15 +17,15 @@ export interface QueueIdInputs {
 }
 
 /**
- * The length of an invocation id's prefix. The digits of the partition key follow, up to
- * `ID_KEY_END`.
+ * The length of the prefix `inv_1` of an invocation id. The partition key takes up the characters
+ * from there to `ID_KEY_END`.
  */
 const ID_PREFIX = "inv_1".length;
 const ID_KEY_END = ID_PREFIX + 11;
 
 /**
- * The layout of a queue id. It copies the characters `keyStart` to `keyEnd` of an invocation id,
- * which are the partition key, and ends with a queue number of `numberDigits` digits.
+ * The layout of a queue id. It contains the partition key, copied from characters `keyStart` to
+ * `keyEnd` of an invocation id, and then a queue number of `numberDigits` digits.
  */
 export const QUEUE_ID_PARTS = {
   keyStart: ID_PREFIX,

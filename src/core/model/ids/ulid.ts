@@ -31,7 +31,7 @@ export function ulidFromParts(
 /** Formats a ULID as its usual 26 characters. */
 export function formatUlid(bytes: Uint8Array): string {
   let length = 0;
-  // 130 bits for 128: the first character carries three bits only.
+  // 26 characters hold 130 bits, but a ULID has 128, so start with two zero bits of padding.
   let bits = 0;
   let bitCount = 2;
   for (let i = 0; i < 16; i++) {

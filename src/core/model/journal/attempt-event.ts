@@ -44,7 +44,10 @@ export type AttemptEvent =
       readonly kind: "run-completion";
       readonly completionId: number;
       readonly result: InvocationResult;
-      /** Respond with ProposeRunCompletionAck instead of the full notification (protocol v7). */
+      /**
+       * If true, the server only acknowledges the step's result (ProposeRunCompletionAck, protocol
+       * v7), instead of sending it back in a notification.
+       */
       readonly ackOnly: boolean;
       /**
        * Set if the step failed terminally with an error that a flow-control rule lists in
@@ -57,8 +60,8 @@ export type AttemptEvent =
       readonly future: Future;
       readonly recordEvent: boolean;
       /**
-       * Completions and signals that the handler awaited earlier as part of a race, and no longer
-       * awaits. Covers only the time since the invoker received the invocation.
+       * The completions and signals that lost an earlier race, such as `Promise.race`, and that the
+       * handler no longer awaits. Covers only races since the invoker received the invocation.
        */
       readonly earlierRaces?: Future | undefined;
     }
@@ -75,8 +78,8 @@ export type AttemptEvent =
       readonly limits?: AttemptFailureReport | undefined;
     }
   /**
-   * The deployment has started the work that flow control granted in the log records up to the
-   * index `upTo`.
+   * Reports that the deployment has started the attempt, so that the flow-control grants up to log
+   * index `upTo` count as used.
    */
   | { readonly kind: "started"; readonly upTo: number }
   /**

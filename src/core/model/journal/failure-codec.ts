@@ -4,7 +4,7 @@ import { type ByteWriter, lengthDelimitedSize, varintSize } from "#base/byte-wri
 import { utf8Length } from "#base/utf8";
 import type { Failure } from "../failure.ts";
 
-/** Larger codes are not representable as an HTTP status or an error code, and become 500. */
+/** The largest valid failure code. Any larger code is replaced by 500. */
 const FAILURE_CODE_MAX = 65535;
 
 /** Size of the body of a Value message. */

@@ -21,7 +21,7 @@ const STATE_KEY = 0x0a;
 const NAME = 0x62;
 const VALUE = 0x72;
 const FAILURE = 0x7a;
-/** Field 10 of calls, `invocation_id_notification_idx`. */
+/** The protobuf tag of `invocation_id_notification_idx`, field 10 of call commands. */
 const INVOCATION_ID_COMPLETION = 0x50;
 /** Field 11 of all commands that have a result. */
 const RESULT_COMPLETION = 0x58;
@@ -139,7 +139,8 @@ export function completionIdsOfCommand(type: number, body: Uint8Array): readonly
 
 /** Completion id of the result of a command that has one. */
 export function resultCompletionIdOf(body: Uint8Array): number {
-  // Treat the command as a `run`, so that the extra completion id of a call is ignored.
+  // Decode the body as a `run` command, whatever its type. That finds only the result's completion
+  // id, and skips the second one that a call has.
   return completionIdsOfCommand(COMMAND_TYPES.run, body)[0] ?? 0;
 }
 

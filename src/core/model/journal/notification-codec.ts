@@ -92,7 +92,8 @@ export function peekNotification(
     const found = readId(reader, tag);
     if (found === undefined) reader.skip(tag);
     else id = found;
-    // An imported entry may have several results. In protobuf, the last one counts.
+    // An entry imported from another server may have several result fields. As usual in protobuf,
+    // the last one counts.
     hasFailed = tag === FAILURE || (hasFailed && !SUCCESSES.includes(tag));
   }
   if (id === undefined) throw new WireFormatError("A notification lacks its id");
@@ -127,7 +128,7 @@ export function readStateKeys(reader: ByteReader): string[] {
   return keys;
 }
 
-/** Size of what follows the tag and the length of the result. */
+/** Returns the encoded size of a notification's result, without its field tag and length prefix. */
 function resultContentSize(result: NotificationResult): number {
   switch (result.kind) {
     case "void":

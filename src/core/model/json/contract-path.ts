@@ -48,8 +48,9 @@ const NUMBER = /^-?\d+(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 const EMPTY = /^(?:\[\s*\]|\{\s*\})$/;
 
 /**
- * Returns one text for all the forms that protobuf's JSON has for a value, such as `2` and
- * `"SPEED_FAST"`. Returns undefined for a field that may not have been set.
+ * Normalizes a protobuf JSON value, so that different spellings, such as the enum number `2` and
+ * its name, give the same text. Returns undefined for a default value that cannot be told from an
+ * unset field.
  *
  * @param value a string without its quotes, or any other value as JSON
  */
@@ -62,6 +63,7 @@ function canonicalText({ type, names }: ContractField, value: string): string {
   if (type === "enum") return names?.get(value) ?? value;
   if (type === "list" || type === "map") return EMPTY.test(value) ? "" : value;
   if (type !== "number" || !NUMBER.test(value)) return value;
-  // Parsing rounds large numbers, which could make two different ids equal.
+  // Normalize a number only within the safe integer range. Parsing rounds larger ones, which could
+  // make two different ids equal.
   return Math.abs(Number(value)) <= Number.MAX_SAFE_INTEGER ? String(Number(value)) : value;
 }

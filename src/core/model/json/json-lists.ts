@@ -11,8 +11,9 @@ export function concatJsonLists(lists: readonly Uint8Array[]): Uint8Array {
 }
 
 /**
- * Divides a list into lists of the given lengths. If the value is empty or `null`, every part is
- * that value. Returns undefined for anything else, including a list of another length.
+ * Splits a JSON list into consecutive lists of the given lengths. Empty bytes or `null` are
+ * repeated for every part. Returns undefined if the value is not a list, or its length is not the
+ * sum of `lengths`.
  */
 export function splitJsonList(
   value: Uint8Array,

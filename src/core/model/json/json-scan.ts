@@ -16,7 +16,8 @@ export const NOT_JSON = Symbol("not JSON");
 export type JsonPath = readonly (string | number | readonly string[])[];
 
 /**
- * Visits the value that begins at `start`, and returns its end. Only members have a `nameStart`.
+ * A callback for each item of a JSON list or member of an object. It gets the offset of the value,
+ * and returns the offset of its end. `nameStart` applies only to members.
  */
 type Visit = (start: number, index: number, nameStart: number) => number;
 
@@ -157,7 +158,10 @@ function hexAt(bytes: Uint8Array, start: number): number {
   return unit;
 }
 
-/** Returns the end of a character, if its shortest UTF-8 encoding is at `start`. */
+/**
+ * If the bytes at `start` are the UTF-8 encoding of the code point `point`, returns the offset
+ * after them. Otherwise returns `FAILED`.
+ */
 function skipCharacter(bytes: Uint8Array, start: number, point: number): number {
   if (point < 0x80) return bytes[start] === point ? start + 1 : FAILED;
   const size = point < 0x800 ? 2 : point < 0x10000 ? 3 : 4;

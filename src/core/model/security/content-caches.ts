@@ -11,9 +11,9 @@ export class DecryptedContentCaches {
   readonly #listeners = new Set<(isDestroyed: IsScopeKeyDestroyed) => void>();
 
   /**
-   * Returns the owner's cache, which `create` makes on first use and again after each drop. Get the
-   * cache before reading the data for it: if a drop happens during the read, the data then goes
-   * into a cache that is no longer used.
+   * Returns the owner's cache, creating it on first use and after all caches were dropped. Call
+   * this before you read the data to cache: if an encryption key is destroyed during the read, the
+   * data then lands in a discarded cache.
    */
   of<Cache>(owner: object, create: () => Cache): Cache {
     const caches = this.#byOwner.get(owner) ?? new Map<() => unknown, unknown>();

@@ -29,13 +29,13 @@ export const ENCRYPTED_KINDS = {
    */
   joined: 0x4a,
   /**
-   * The whole result of a batch, followed by each batched call's part of it. The value decrypts to
-   * the whole result.
+   * An encrypted batch result that also holds each batched call's share separately. Decrypting it
+   * gives the whole result.
    */
   divided: 0x50,
   /**
-   * The result of a handler's read from a stream, made of plain and encrypted parts. The parts
-   * decrypt to one text.
+   * The result of a handler's read from a stream, stored as a mix of plain and encrypted parts.
+   * Decryption joins them into one text.
    */
   spliced: 0x43,
   /** A password or similar secret in a metadata document. It is never decrypted as user content. */
@@ -59,8 +59,9 @@ export interface EncryptionContext {
   /** The scope whose key encrypts the contents. */
   readonly scope: string | undefined;
   /**
-   * The invocation's name that survives a restore (its lineage). Event ids are derived from the
-   * stored bytes, so equal event contents must encrypt to equal bytes within one lineage.
+   * The invocation's lineage: a name that it keeps if it is repeated after a restore. Within a
+   * lineage, equal events must encrypt to equal bytes, since event ids are derived from those
+   * bytes.
    */
   readonly lineage?: string | undefined;
   /** An event rule puts the invocation's result into an outgoing event. */
@@ -69,7 +70,10 @@ export interface EncryptionContext {
   readonly parts?: readonly number[] | undefined;
 }
 
-/** Offset of the due time's JSON, which follows its two-byte length. */
+/**
+ * In an encrypted schedule payload, the offset of the due time's JSON: after the header and a
+ * two-byte length.
+ */
 const NOTE_START = ENCRYPTED_MARK_BYTES + 2;
 
 const decoder = new TextDecoder();

@@ -21,8 +21,8 @@ type ContentsIn<T, Depth extends readonly unknown[]> = Depth["length"] extends D
             : never;
 
 /**
- * Resolves to `Then` if a type contains bytes or a failure anywhere, including in the results of
- * its functions, and to `Else` otherwise. Tables use it so that a row type cannot be declared free
- * of user contents when it has some.
+ * A conditional type: `Then` if `T` may hold user data (bytes or a failure, at any depth or in a
+ * function's result), and `Else` otherwise. It stops a table from declaring such a row type free of
+ * user data.
  */
 export type IfHasUserContents<T, Then, Else> = [ContentsIn<T, []>] extends [never] ? Else : Then;

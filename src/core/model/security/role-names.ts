@@ -21,8 +21,8 @@ export interface AccessPatterns {
 /** The restrictions of a token or a person. */
 export interface TokenRestrictions extends AccessPatterns {
   /**
-   * For a person in several identity-provider groups: alternative sets of patterns, one of which
-   * must also match completely.
+   * Further restrictions for a person in several identity-provider groups. A request must also
+   * match all patterns of at least one entry.
    */
   readonly anyOf?: readonly AccessPatterns[] | undefined;
 }
@@ -48,8 +48,8 @@ export interface AccessRights {
 export const RESTRICTION_KINDS = { service: "services", scope: "scopes", key: "keys" } as const;
 
 /**
- * A role with restrictions. In its patterns, `{1}` stands for the text that the first `*` of the
- * name matched.
+ * A rule that grants a role with restrictions to the names that match a pattern. In the
+ * restrictions, `{1}` stands for the text that the pattern's first `*` matched.
  */
 export type RestrictedRoleRule = AccessPatterns & { readonly role: Role };
 

@@ -14,9 +14,10 @@ export const OBJECTS_SERVICE = "stet.objects";
 export type BuiltInParserName = "streams" | "objects";
 
 /**
- * New services use a parser. With `permit`, a call becomes the journal command of that name, which
- * stored logs contain. With `invocation`, a call is an ordinary invocation of a deployment inside
- * the node, and so has retries and a queue.
+ * How a call of a built-in service is handled:
+ * - a parser's name: that parser converts it. New services should use this.
+ * - `permit`: it becomes the journal command `permit`, which existing logs contain.
+ * - `invocation`: it is an ordinary invocation inside the node, with retries and a queue.
  */
 export type BuiltInRoute = BuiltInParserName | "permit" | "invocation";
 

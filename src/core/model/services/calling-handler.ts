@@ -20,7 +20,10 @@ export interface ScopeRule {
 
 export interface CallingHandler {
   readonly target: Pick<InvocationTarget, "service" | "handler" | "scope">;
-  /** The rule of the caller's service, in the deployment that the caller runs on. */
+  /**
+   * How the caller's service treats scopes (its `stet.scope` metadata), in the deployment that the
+   * caller runs on.
+   */
   readonly scopeRule?: ScopeRule | undefined;
   readonly deploymentId?: DeploymentId | undefined;
   /**

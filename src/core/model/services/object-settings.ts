@@ -18,7 +18,8 @@ export const OBJECT_METADATA = {
 export type ObjectSettingName = keyof typeof OBJECT_METADATA;
 
 /**
- * An operator's values for these settings survive new revisions, until an operator withdraws them.
+ * The settings for which an operator's override survives new revisions of the service, until an
+ * operator removes it.
  */
 export const PERSISTENT_SETTINGS = ["expires_after", "on_expiry"] as const;
 
@@ -34,8 +35,8 @@ export interface IndexField {
 }
 
 /**
- * The source of a pseudo field that every object index has. All objects have the same value in it,
- * so it lists them in key order.
+ * Identifies a pseudo field that every object index has. Its value is the same for all objects, so
+ * sorting by it lists them by key.
  */
 export const KEY_ORDER_INDEX_SOURCE = "[]";
 
@@ -43,8 +44,8 @@ export const KEY_ORDER_INDEX_SOURCE = "[]";
 export type IndexValue = string | number | boolean | null;
 
 /**
- * The index stores this for a field whose state is not JSON, and lists show it as `null`. No user
- * value equals it, since `asIndexValue` replaces lone surrogates.
+ * The marker that the object index stores for a field whose state is not JSON. Lists show it as
+ * `null`. It is a lone surrogate, which `asIndexValue` removes from real values.
  */
 export const UNREADABLE_INDEX_VALUE = "\udfff";
 
@@ -150,8 +151,8 @@ function scanValue(bytes: Uint8Array | undefined, path: LabelledInputPath["path"
 }
 
 /**
- * Converts a value to its form in the index. Filters are converted too, so a long text matches both
- * in full and in the shortened form that lists show.
+ * Converts a value to the form that the object index stores, which shortens long texts. Filter
+ * values are converted too, so a filter may give either the full or the shortened text.
  */
 export function asIndexValue(value: unknown): IndexValue {
   if (typeof value === "boolean") return value;

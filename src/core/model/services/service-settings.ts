@@ -192,7 +192,7 @@ type Setting = (typeof SETTINGS)[number];
 export const SERVICE_SETTINGS: readonly (ServiceSetting & Pick<Setting, "key" | "name">)[] =
   SETTINGS;
 
-/** The keys of the settings that have no default. */
+/** The keys of the text-valued settings, which are optional because they have no default. */
 type TextKey = Extract<Setting, { readonly type: "fields" | "text" }>["key"];
 
 /** A value for each setting. */

@@ -45,7 +45,10 @@ export type StreamWrite =
     })
   | {
       readonly kind: "append";
-      /** Compared with the stream's content type only if there are messages. */
+      /**
+       * The content type of the append. It must match the stream's, unless the append has no
+       * messages.
+       */
       readonly contentType: string;
       readonly messages: StreamMessages | undefined;
       readonly closes: boolean;
@@ -65,7 +68,10 @@ export type StreamWrite =
   | { readonly kind: "begin"; readonly writer: string }
   /** Records a read, which extends a TTL. */
   | { readonly kind: "touch" }
-  /** Stands in for a write that the leader refused before it proposed the batch. */
+  /**
+   * A placeholder for a write that the leader refused before it wrote the batch to the log. It
+   * carries the error for the client.
+   */
   | { readonly kind: "refuse"; readonly code: ErrorCode; readonly message: string };
 
 /**
@@ -85,8 +91,8 @@ export type StreamCall =
       readonly kind: "open";
       readonly writer: string;
       /**
-       * Extra JSON members, without braces, for the reset messages that tell readers to discard
-       * this writer's uncommitted messages.
+       * JSON members, without braces, to add to this writer's reset messages. A reset message tells
+       * readers to discard uncommitted messages.
        */
       readonly reset: Uint8Array;
       /** Whether uncommitted messages stay in the stream if the writer ends without a commit. */
@@ -118,8 +124,8 @@ export interface StreamRequest {
   readonly bounds: StreamBounds;
   readonly action: StreamCall;
   /**
-   * The result to return on success. Set only if it contains a signed token, which the node must
-   * prepare because the state machine cannot sign.
+   * The precomputed result that the handler gets on success. Set only if the result contains a
+   * signed token, since the state machine cannot sign.
    */
   readonly answer: Uint8Array | undefined;
 }
@@ -136,7 +142,10 @@ export interface StreamRefusal {
   readonly message: string;
   /** The end of the stream, for the code `STREAM_CLOSED`. */
   readonly end?: StreamOffset | undefined;
-  /** The current epoch for `STREAM_PRODUCER_FENCED`, or the next sequence number for `…_GAP`. */
+  /**
+   * The value that the producer should have sent: the current epoch for `STREAM_PRODUCER_FENCED`,
+   * or the next sequence number for `…_GAP`.
+   */
   readonly expected?: number | undefined;
 }
 

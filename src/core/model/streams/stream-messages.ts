@@ -1,4 +1,7 @@
-/** The messages of JSON streams stay bytes, so that large numbers and spellings do not change. */
+/**
+ * Reads and builds the messages of streams. JSON messages are kept as bytes, so that large numbers
+ * and formatting do not change.
+ */
 
 /** The messages that one append adds. */
 export interface StreamMessages {

@@ -20,7 +20,8 @@ export interface StreamOffset {
   /** The number of appends before this offset. */
   readonly position: number;
   /**
-   * Detects an offset that has the same position but comes from a diverged history of the stream.
+   * A hash that tells apart two offsets with the same position, if they come from different
+   * histories of the stream.
    */
   readonly hash: number;
 }
@@ -67,8 +68,8 @@ export function streamPathOf({ scope, name }: StreamAddress): string {
 const encoder = new TextEncoder();
 
 /**
- * Derives the id of a stream. It has the partition key of the stream's scope, or else that of an
- * object whose key is the stream's name.
+ * Derives the id of a stream, which also selects its partition. A stream with a scope is in the
+ * scope's partition. Any other is placed like a virtual object whose key is the stream's name.
  */
 export function streamIdOf(address: StreamAddress): InvocationId {
   const target = {

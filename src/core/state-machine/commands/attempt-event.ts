@@ -22,7 +22,10 @@ import type { Turn } from "../turn.ts";
 import { kill } from "./kill-invocation.ts";
 import { pauseWithJournalEvent } from "./pause-invocation.ts";
 
-/** An invoked invocation while the events of one record are applied to it. */
+/**
+ * The working state of a running invocation, while the attempt events of one log record are applied
+ * to it.
+ */
 interface Progress {
   readonly id: InvocationId;
   status: InvokedStatus;
@@ -139,8 +142,9 @@ function applyEvent(
 }
 
 /**
- * Kills a singleton's call that a newer call has replaced, if it keeps failing or would pause,
- * since the newer call waits for it. Returns true if it killed the call.
+ * If a newer call of a singleton has replaced this invocation, kills the invocation when it keeps
+ * failing or would pause, since the newer call is waiting for it to end. Returns true if it was
+ * killed.
  */
 function killsReplaced(turn: Turn, progress: Progress, event: AttemptEvent): boolean {
   if (event.kind !== "fail-attempt" && event.kind !== "pause") return false;
@@ -162,8 +166,8 @@ function pause(
     pauseWithJournalEvent(turn, { status, draft, cause: event.cause });
     return;
   }
-  // The attempt stopped for an operator's pause, but the invocation has been resumed or cancelled
-  // since. Continue it.
+  // The attempt stopped because an operator requested a pause, but the invocation has since been
+  // resumed or cancelled. Start a new attempt instead of pausing.
   releaseLimits(turn, id, status.metadata, "halted");
   resumeStartedInvocation(turn, id, status);
 }
@@ -190,11 +194,14 @@ function pauseInstead(turn: Turn, progress: Progress, event: LastEvent): void {
     cause: reasonOf(event),
     hasEnded: event.kind === "end",
   });
-  // Without an abort, the invoker would retry a failed attempt.
+  // Tell the invoker to drop the paused invocation, or it would retry the failed attempt.
   turn.effects.push({ kind: "abort", invocationId: id });
 }
 
-/** Returns the failure that would have stopped the invocation even without the operator's pause. */
+/**
+ * Returns the failure to record with an operator's pause: the one with which the attempt would have
+ * paused or failed the invocation anyway, if any.
+ */
 function reasonOf(event: LastEvent): AttemptFailure | undefined {
   if (event.kind === "pause") return event.cause;
   if (event.kind !== "fail") return undefined;

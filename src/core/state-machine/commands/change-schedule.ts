@@ -50,8 +50,8 @@ export function applyPutSchedule(turn: Turn, command: CommandOf<"put-schedule">)
 }
 
 /**
- * Returns the running backfill with the old timing attached if the timing changes. The new timing
- * would yield past times that were never due.
+ * Returns the running backfill, adapted to a changed schedule definition. The backfill keeps the
+ * old timing, since the new one would yield past times that were never due.
  */
 function keepPast(
   { backfill, definition: { timing } }: ScheduleStatus,
@@ -81,15 +81,15 @@ function actOnDue(
     if (!isSameTiming(before.definition.timing, after.definition.timing)) {
       return fireDueTime(turn, id, after, firing, true);
     }
-    // Keep the overdue time and wake the schedule immediately. More due times may have arrived
-    // since, and only the leader computes those.
+    // A due time has arrived but not fired. Keep it and wake the schedule immediately, so that the
+    // leader also finds any due times that have arrived since.
     return { ...after, next: { ...due, wakeMs: Math.min(due.wakeMs, turn.nowMs) } };
   }
   // The schedule is being paused while far behind, as after an outage. The overdue times are
   // reported as skipped when it resumes.
   if (turn.nowMs - due.wakeMs > SCHEDULE_LATE_MS_MAX) return { ...after, next: due };
-  // Queue this due time, and set `next` just after it. Resuming the schedule then finds any later
-  // due times that have arrived.
+  // The schedule is being paused with a due time that has not fired. Queue that call, and set
+  // `next` just after it, so that a resume also finds later due times.
   const dueMs = due.dueMs + 1;
   return { ...after, next: { dueMs, wakeMs: dueMs }, waiting: [...after.waiting, firing] };
 }

@@ -8,7 +8,10 @@ import { reply } from "../messages.ts";
 import { trimChanges } from "../note-change.ts";
 import type { Turn } from "../turn.ts";
 
-/** The most destinations whose position is remembered, in case the feed returns to one of them. */
+/**
+ * The most change-feed destinations whose export position is kept. Former destinations are
+ * included, in case they are configured again.
+ */
 const SINKS_MAX = 8;
 
 /**
@@ -29,8 +32,8 @@ function configure(turn: Turn, { revision, settings }: ConfigureChanges): boolea
     changes.putHead(trimChanges(turn, { ...head, revision, settings }));
     return true;
   }
-  // Continue the numbering, so that a row of the earlier feed is never mistaken for one of this
-  // feed.
+  // The feed is turned on or off. Continue the numbering of changes, so that a row of the earlier
+  // feed is never mistaken for one of the new feed.
   const number = head === undefined ? 0 : changeLogEndPosition(head).number;
   if (number > 0) changes.removeUpTo(number);
   const start = { number, mark: (settings?.feedId ?? 0) >>> 0 };

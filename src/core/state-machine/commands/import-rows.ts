@@ -78,7 +78,8 @@ function storePromise(turn: Turn, row: ImportedRow & { kind: "promise" }): void 
 const NO_LISTENERS = { listeners: [], listenerPage: undefined };
 
 /**
- * Sets the missing fields to undefined, so that the status has the same members as a decoded row.
+ * The fields of an invocation's metadata that an import does not supply. They are set to undefined,
+ * so that the object has the same properties as a decoded row.
  */
 const NOT_IMPORTED = {
   ...{ traceParent: undefined, submission: undefined, lineage: undefined, senderScope: undefined },
@@ -161,8 +162,8 @@ function wake(turn: Turn, row: ImportedWaitRow): void {
       resumeStartedInvocation(turn, id, status);
     return;
   }
-  // Importing this row twice is harmless: the command gets two completions, and the journal drops
-  // the second.
+  // Importing the same wait twice is harmless: the waiting command gets two completions, and the
+  // journal drops the second.
   const { incarnation, target } = status.metadata;
   const waiter = { invocationId: id, completionId: row.completionId, incarnation };
   if (row.kind === "sleep") {

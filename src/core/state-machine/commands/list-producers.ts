@@ -13,7 +13,8 @@ export function applyListProducers(turn: Turn, command: CommandOf<"list-producer
     const epochs = new Map(command.producers.map((each) => [each.subscriptionId, each.epoch]));
     epochs.set(PRODUCER_LIST_ROW, command.epoch);
     for (const [id, { epoch }] of [...table.rows]) {
-      // Records of a newer subscription may have arrived before the list that names it.
+      // Drop the offsets of subscriptions that the list lacks. Keep those with a newer epoch than
+      // the list: their records can arrive before the list that names them.
       if (!epochs.has(id) && epoch <= command.epoch) table.set(id, undefined);
     }
     for (const [id, epoch] of epochs) {

@@ -35,8 +35,9 @@ export function applyPatchState(turn: Turn, command: CommandOf<"patch-state">): 
 }
 
 /**
- * Returns whether a change of state has to wait for the key. It need not wait for a lock holder
- * that is in a paused queue and has never run, since that has not seen the state.
+ * Returns whether an operator's change of an object's state must wait for the key's lock. It need
+ * not if the lock holder is in a paused queue and has never run, since that holder has not seen the
+ * state.
  */
 function isBusy(turn: Turn, instance: string): boolean {
   const owner = turn.state.objects.lock(instance);

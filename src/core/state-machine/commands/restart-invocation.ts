@@ -80,8 +80,8 @@ function restartCompleted(
     turn.state.journals.append(id, index, { type, body, appendedAtMs: turn.nowMs });
   }
   const journal = journalPositionAfter(turn, prefix);
-  // Only note that the object's state must be checked. The leader compares it later, since the
-  // values may be encrypted here.
+  // Do not compare the object's state here, where its values may be encrypted. Only mark the
+  // invocation, so that the leader compares the state later.
   const isChecked = command.checksState === true && isExclusive(metadata.target);
   const checkedCommands = isChecked ? journal.commandCount : undefined;
   const restarted = { ...restartedMetadata(turn, command, metadata), checkedCommands };
@@ -118,8 +118,8 @@ function restartedMetadata(
     hasClaims: undefined,
     streams: undefined,
     inputBytes: undefined,
-    // Restarting a `stet.on-expiry` call does not expire the object: the steps kept from the old
-    // journal may have seen another state, or renewed the object with a write.
+    // Clear `isExpiry`, so that a restarted `stet.on-expiry` call does not expire the object. Its
+    // replayed steps may have seen other state, or renewed the object with a write.
     isExpiry: undefined,
   };
 }

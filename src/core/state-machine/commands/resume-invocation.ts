@@ -75,9 +75,9 @@ function resumeByOperator(turn: Turn, command: CommandOf<"resume-invocation">): 
 }
 
 /**
- * Records the result of a `run` step that has none, and starts a new attempt. A running attempt is
- * aborted, since it would not expect the result. So the invocation may also move to another
- * deployment.
+ * Records an operator's result for an unfinished `run` step, and starts a new attempt. A running
+ * attempt is aborted, since it does not expect that result. That also lets the invocation move to
+ * another deployment.
  */
 function resumeWithResult(
   turn: Turn,

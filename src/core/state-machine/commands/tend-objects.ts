@@ -4,7 +4,8 @@ import { applyCatalogueScan, applyObjectRules } from "../objects/follow-rules.ts
 import type { Turn } from "../turn.ts";
 
 /**
- * Applies a maintenance step that the leader has planned for objects that expire or have an index.
+ * Applies one step of the leader's background work on virtual objects: a scan for their expiry and
+ * index, due expiries, or new rules.
  */
 export function applyObjectMaintenance(turn: Turn, { step }: CommandOf<"tend-objects">): void {
   if (step.kind === "pass") applyCatalogueScan(turn, step);

@@ -48,7 +48,8 @@ function addListener(
   added: PromiseListener,
 ): Pick<PromiseStatus, "listeners" | "listenerPage"> {
   const { listeners, listenerPage } = promise ?? { listeners: [], listenerPage: undefined };
-  // The link to the previous page of listeners takes up one entry of the list.
+  // Count the link to the previous page (a separate row of listeners) as one entry toward
+  // `SINKS_MAX`.
   const count = listeners.length + (listenerPage === undefined ? 0 : 1);
   if (count < SINKS_MAX) return { listeners: [...listeners, added], listenerPage };
   const full = sinksOf({ listeners, listenerPage });
@@ -119,8 +120,8 @@ export function completePromise(
   if (promise?.result !== undefined) return false;
   turn.state.objects.setPromise(instance, key, { result, listeners: [], listenerPage: undefined });
   onCompleted?.();
-  // Listeners are in this partition, since they have the same workflow key. They are notified after
-  // this command, so that a workflow may complete a promise that it awaits itself.
+  // Notify the promise's waiters, which are all in this partition. They get the result only after
+  // this command, so a workflow may complete a promise that it awaits itself.
   if (promise !== undefined) {
     respondToAllSinks(turn, sinksOf(promise), { invocationId: id, target: undefined, result });
   }

@@ -95,9 +95,9 @@ export function startOrWait(turn: Turn, candidate: AdmissionCandidate): void {
 }
 
 /**
- * Returns the pseudo limit path at which a call must wait for an operator, because its queue is
- * paused or a paused cluster holds back its service. In the second case, a call without a limit
- * gets no path: it takes no capacity from other calls, so the leader just does not run it.
+ * If a call's queue or service is paused, returns the pseudo limit path under which the call waits
+ * until an operator resumes it. A paused service gives no path for a call without a limit: that
+ * call takes no capacity from others, so the leader just does not run it.
  */
 function findHalt({ state }: Turn, { id, metadata }: AdmissionCandidate): string | undefined {
   const { service } = metadata.target;
@@ -211,7 +211,10 @@ export function leaveLimitQueue(
   return "pause";
 }
 
-/** Returns true if there is free capacity that no waiting invocation could use. */
+/**
+ * Returns true if an invocation may start without queueing: it has free slots, and no waiter in its
+ * scope is able to start.
+ */
 function maySkipQueue(turn: Turn, scope: string, metadata: InvocationMetadata): boolean {
   return hasFreeSlots(turn, metadata) && nextWaiter(turn, scope) === undefined;
 }
@@ -254,9 +257,8 @@ function joinInbox(turn: Turn, instance: string, candidate: AdmissionCandidate):
 }
 
 /**
- * Returns true if an inboxed invocation has run before and waits only for a limit. An invocation
- * has not run if it waits for its key, or was restarted with a journal and waits for its first
- * start.
+ * Returns true if a queued invocation has run before, and now waits only for a limit. Returns false
+ * if it waits for its key, or is a restart that has a journal but has not started yet.
  */
 export function hasRunBefore(status: InboxedStatus): status is ResumedInboxedStatus {
   const { queue, resumed } = status;
@@ -300,8 +302,8 @@ export function releaseDirectSlots(
   releaseSlots(turn, metadata);
   if (turn.state.limits.blocks.rows.size > 0)
     unblockPath(turn, limitPaths(metadata).at(-1) as string);
-  // At most one waiter can start: the freed slots belong to nested limit paths, and that waiter
-  // takes the slot of the topmost path that was full.
+  // Start at most one waiter. The freed slots lie on the prefixes of one path, and that waiter
+  // fills the shortest prefix that was full, which blocks all others again.
   offerSlots(turn, scope, 1);
 }
 

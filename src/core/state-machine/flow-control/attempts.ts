@@ -50,9 +50,11 @@ export function applyRetryLimitRequest(turn: Turn, running: Running, askNumber: 
   const { metadata, token } = running.status;
   changeClaims(turn, id, { askNumber });
   const { awaited, tickets, holdsSlots, owesStart } = claimsOf(turn.state, id);
-  // An earlier leader has already requested the tickets.
+  // The invocation is already waiting for a ticket, which an earlier leader requested for this
+  // retry.
   if (awaited !== undefined) return;
-  // No record reports a failure of the last attempt, so a change of leader interrupted it.
+  // If no failure was recorded for the last attempt, a change of leader must have ended it. Mark it
+  // as interrupted.
   if (hadClaims && !owesStart && hasWaitsFeature(turn.state)) {
     changeClaims(turn, id, { isInterrupted: true });
   }

@@ -41,9 +41,9 @@ export function fireClaimsTimer(turn: Turn, id: InvocationId, timeMs: number): v
 }
 
 /**
- * If a retry has reacquired only some of its permits under one limit, returns its tickets that
- * still wait for the rest. They must leave the queue, or they would take the slots that this retry
- * is freeing for another retry in the same situation.
+ * Returns the tickets that a retry still has queued to reacquire its permits, if it already holds
+ * other permits of the same limit. Those tickets must be withdrawn when the retry frees its slots,
+ * or they would take the slots that another such retry needs.
  */
 function queuedForOwnSlots({ tickets }: Claims): readonly HeldTicket[] {
   const retaken = tickets.filter(isReacquiredPermit);
@@ -55,11 +55,11 @@ function queuedForOwnSlots({ tickets }: Claims): readonly HeldTicket[] {
 }
 
 /**
- * Interrupts the waits of a cancelled invocation that has run: its requests for permits fail, and
- * its next attempt does not wait for a budget.
+ * Stops a cancelled invocation from waiting for limits: its pending permit requests fail, and its
+ * next attempt does not wait for a budget.
  *
  * @param signal appends the cancel signal, which the handler has to see before those failures
- * @param selects picks the requests that are older than the signal
+ * @param selects picks the permit requests that are older than the signal
  */
 export function interruptWaitsOnCancel(
   turn: Turn,
@@ -109,8 +109,8 @@ function isOldRequest({ completionId, askedMs }: Permit): boolean {
 }
 
 /**
- * Returns whether a resumed call, which needs only a concurrency slot, is queued together with new
- * calls that a newly added rate or budget may block.
+ * Returns whether a resumed call's ticket is in the wrong queue after a rate or budget was added.
+ * The call needs only a slot, but waits among new calls, which the rate or budget may block.
  */
 function waitsBehindUnits(rules: readonly PartitionRule[], held: HeldTicket | undefined): boolean {
   if (held?.queuesWithStarts !== true) return false;
@@ -159,8 +159,8 @@ function reviewClaims(turn: Turn, id: InvocationId): void {
   const { tickets, awaited } = claimsOf(state, id);
   const freed = tickets.filter((held) => isNoLongerKept(rules, held));
   if (status.kind === "invoked" || awaited !== undefined) {
-    // The rule no longer holds these slots until the invocation ends. The current or next attempt
-    // still needs them, so turn them into ordinary slots.
+    // The rule no longer says `hold until-end` for these slots. The current or next attempt still
+    // needs them, so turn them into ordinary slots instead of freeing them.
     const asRun = (held: HeldTicket) => ({ ...held, purpose: "run" }) as const;
     const changed = tickets.map((held) => (freed.includes(held) ? asRun(held) : held));
     if (freed.length > 0) changeClaims(turn, id, { tickets: changed });

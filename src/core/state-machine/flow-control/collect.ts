@@ -109,9 +109,9 @@ function requestFirst(
 }
 
 /**
- * Requests tickets from their limits, and returns the number of the first. It stops before any
- * later ticket that would bypass the queue, since that ticket must wait until the earlier ones are
- * granted.
+ * Sends the planned tickets to their limits, and returns the number of the first. It stops at a
+ * later ticket that would be granted without queueing, since the earlier ones must be granted
+ * first.
  */
 function requestAll(
   turn: Turn,
@@ -131,8 +131,8 @@ function requestAll(
 }
 
 /**
- * Returns whether a ticket must bypass the limit's queue. Otherwise the invocation could wait for
- * capacity that it has just taken itself, and does not free until it runs.
+ * Returns whether a ticket must be granted without queueing. That is so if it could otherwise wait
+ * for capacity that its own invocation holds, which would be a deadlock.
  */
 export function needsForcedGrant(
   state: PartitionState,
@@ -140,8 +140,8 @@ export function needsForcedGrant(
   next: PlannedTicket,
 ): boolean {
   const { path, charge, isYielded } = next.ticket;
-  // After the call's lease has expired, the units for a permit may be granted again before the
-  // call's own slot. The call must still queue for that slot.
+  // A call that gave its slot back when its lease expired must queue for that slot again, even if
+  // it already holds units for one of its permits under the same limit.
   if (isYielded === true && next.purpose === "run") return false;
   if (next.purpose === "permit" && hasWaitsFeature(state)) return fillsLevel(state, claims, next);
   const taken = claims.tickets.filter(
@@ -183,8 +183,8 @@ export function requestPermit(
 ): void {
   const { state } = turn;
   const slotLevels = slotLevelsOfPermit(path, claimsOf(state, invocationId));
-  // A cancelled handler may ignore the cancellation, so refuse its new permits when the budget is
-  // spent instead of letting them overspend.
+  // A cancelled handler may ignore the cancellation and go on requesting permits. Refuse those
+  // requests when the budget is spent, so that they cannot overspend it.
   const refusesWhenSpent =
     (hasWaitsFeature(state) && hasCancelSignal(state, invocationId)) || undefined;
   const needs = { path, slotLevels, charge: chargeOf(cost), isYielded, refusesWhenSpent };
@@ -221,8 +221,8 @@ export function allowAttempt(turn: Turn, claimant: Claimant): LimitGrant {
     owesStart: false,
     goIndex: turn.logIndex,
     leaseUntilMs: undefined,
-    // While a permit is still outstanding, keep the count of expired leases, so that the next lease
-    // is twice as long.
+    // Reset the count of expired leases only if no permit request is outstanding. The count doubles
+    // the length of each further lease.
     lostLeases: asksAgain ? lostLeases : undefined,
     isInterrupted: undefined,
   });

@@ -1,11 +1,10 @@
 /**
- * Leases prevent deadlocks between calls that need several tickets. Such a call has to hold one
- * ticket while it waits for another, but holds it only for a limited time, so no cycle of waiting
- * calls lasts. Each lost lease doubles the next, which eventually outlasts the wait for one slot,
- * so no call starves either.
+ * Leases prevent deadlocks between calls that need several tickets. A call may hold a granted
+ * ticket while it waits for another only for a limited time, its lease. Each expired lease doubles
+ * the next, so the call eventually gets all its tickets and does not starve.
  *
- * A call that returns the slot of its scope leaves a placeholder there. Without that, the scope's
- * whole backlog would pass through its free slots into the queue of the shared limit.
+ * A call that gives its scope's slot back leaves a placeholder in that slot. Without it, the
+ * scope's whole backlog would pass through the free slots and flood the queue of the next limit.
  */
 import { type CostAmounts, type InvocationId, UNLIMITED_CONCURRENCY } from "#core/model/index";
 import type { PartitionRule } from "../command.ts";
@@ -29,9 +28,9 @@ const DEFERRED_LEASE_MS_MAX = 600_000;
 const STEP_MS = 50;
 
 /**
- * Returns the granted tickets that a waiting call must give back when its lease expires. A call
- * that has run keeps its slots under the rule `hold until-end`. It also keeps the permits in its
- * journal, unless its retry waits for a rate or budget.
+ * Returns the granted tickets that a waiting call must give back when its lease (its time limit for
+ * holding them) expires. A call that has run keeps slots with `hold until-end`. It also keeps the
+ * permits in its journal, unless its retry waits for a rate or budget.
  */
 export function leasedTickets(
   rules: readonly PartitionRule[],
@@ -115,9 +114,10 @@ export function endLease(
 }
 
 /**
- * Lengthens the lease of a call that has waited for a budget, since losing its grant would cost it
- * another budget period. The next lease lasts about as long as the call has waited, up to ten
- * minutes. Does nothing if the grant includes slots or rates, which other calls need.
+ * Lengthens the lease (the time for which a waiting call may hold a grant) after a long wait for a
+ * budget, since losing that grant would cost another budget period. The lease becomes about as long
+ * as the wait, up to ten minutes. Does nothing if the grant includes slots or rates, which other
+ * calls need.
  */
 export function lengthenLease(turn: Turn, id: InvocationId, held: HeldTicket): void {
   const { askedMs, ticket } = held;

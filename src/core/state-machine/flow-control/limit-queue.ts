@@ -61,8 +61,8 @@ export class LimitQueue {
   }
 
   /**
-   * Returns true if an invocation waits under a path. If so, the caller must call `reopen` whenever
-   * the path's slots change.
+   * Returns true if any invocation waits under a limit path. For such a path, `reopen` must be
+   * called whenever its slots in use change.
    */
   hasLevel(path: string): boolean {
     return this.#levels.has(path);

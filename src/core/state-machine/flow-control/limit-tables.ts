@@ -30,8 +30,8 @@ export interface QueuePosition {
 }
 
 /**
- * A ticket in its queue, which is a doubly linked list. `before` and `after` are the queue numbers
- * of its neighbours, and are consecutive unless tickets have left.
+ * A ticket in its queue, which is a doubly linked list. Entries are numbered in order of arrival,
+ * and `before` and `after` are the numbers of the neighbours.
  */
 export interface QueuedTicket {
   readonly ticket: Ticket;
@@ -85,9 +85,9 @@ export interface LevelBlock {
    */
   readonly untilMs: number | undefined;
   /**
-   * If set, only some tickets at this limit path must wait. With `budget`, those wait that may not
-   * exceed the budget. With another value, those in the queues with that tag wait;
-   * see `coordinator/obstacles.ts`.
+   * If set, the shortage stops only some tickets of this limit path. `budget` stops all tickets
+   * except those that may overspend the budget. Any other value stops the side queues with that
+   * tag; see `coordinator/obstacles.ts`.
    */
   readonly tag?: string | undefined;
   /** The cost of the ticket that the budget could not cover. */
@@ -117,7 +117,10 @@ export interface FairQueueOrder {
    * particular order.
    */
   tagBlocksAt(path: string): readonly string[];
-  /** Returns whether any queue has the tag of this block. */
+  /**
+   * Returns whether any side queue of tickets exists that this shortage marker (`LevelBlock`) would
+   * stop.
+   */
   hasTaggedQueue(blockRowName: string): boolean;
   /** The block or queue whose deadline is earliest. */
   readonly firstDue: { readonly name: string; readonly dueMs: number } | undefined;
@@ -167,8 +170,9 @@ export function queuedTicketName(queue: string, number: number): string {
 }
 
 /**
- * Returns what a blocked limit path lacks: `slots`, `units`, `work`, or the block's tag. A path has
- * a separate block for each, since a ticket may be affected by only one.
+ * Returns the resource that a blocked limit path lacks: `slots`, `units`, `work` (granting
+ * continues in a later record), or the block's tag. A path has one block per resource, since a
+ * ticket may need only some.
  */
 export function lackedResourceOf({ cause, tag }: LevelBlock): string {
   if (tag !== undefined) return tag;
@@ -182,8 +186,9 @@ export function isTagBlock({ tag }: LevelBlock): boolean {
 }
 
 /**
- * Returns the row name of a block on a limit path. `lack` is `slots`, `units`, `budget`, `work` or
- * a queue's tag. The counter of the placeholders with that tag has the same name.
+ * Returns the row name of a `LevelBlock`, which marks that a limit path lacks a resource. `lack` is
+ * `slots`, `units`, `budget`, `work` or a queue's tag. For a tag, the placeholder counter has the
+ * same name.
  */
 export function blockRowName(path: string, lack: string): string {
   return `${path}/:${lack}`;

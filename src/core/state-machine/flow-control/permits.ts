@@ -98,9 +98,9 @@ export function applyPermitCall(
 }
 
 /**
- * Gives back a permit that a handler requested after its invocation was cancelled. The handler may
- * send such a request before it sees the cancellation, and never read the response. Its SDK then
- * cancels that call. The SDK cancels all earlier calls too, but their permits stay, since the
+ * Gives back a permit that a handler requested after its invocation was cancelled, but before it
+ * saw the cancellation. The SDK cancels that request, and the handler never reads the response.
+ * Permits from before the cancellation stay, although the SDK cancels those requests too, since the
  * handler may be using them.
  */
 export function cancelLatePermitRequest(
@@ -122,9 +122,9 @@ export function cancelLatePermitRequest(
 }
 
 /**
- * Handles a permit that its limit has just granted. If the invocation must still wait for
- * concurrency slots, the permit is delivered only when the attempt starts, since a permit in the
- * journal cannot be taken back. Until then the call holds the permit under its lease.
+ * Handles a permit that its limit has just granted. If the invocation is still waiting for
+ * concurrency slots, it only holds the permit for a limited time (its lease). The permit is written
+ * to the journal when the attempt starts, since it cannot be taken back after that.
  */
 export function acceptGrantedPermit(
   turn: Turn,
@@ -165,8 +165,8 @@ export function acceptGrantedPermit(
 
 function deliverPermit(turn: Turn, id: InvocationId, status: InvocationStatus, permit: Permit) {
   markDelivered(turn, id, [permit]);
-  // Send the grant to the invoker before the completion, since the invoker needs the grant to hold
-  // back a permit that arrives late.
+  // Send the grant to the invoker before the permit's completion. The invoker uses the grant to
+  // decide whether the permit has arrived too late and must be held back.
   if (status.kind === "invoked") {
     const grant = limitGrantOf(turn, id, undefined);
     turn.effects.push({ kind: "limits-granted", invocationId: id, token: status.token, grant });
@@ -243,8 +243,8 @@ export function withdrawPermitRequests(
 }
 
 /**
- * Shortens a permit request's deadline to its actual `max_wait`, once the coordinator has confirmed
- * that the request is queued.
+ * Sets a permit request's deadline to its `max_wait`, once the coordinator has confirmed that the
+ * request is queued. Until then, the deadline is the longer `FIRST_RESPONSE_MS`.
  */
 export function applyPermitMaxWait(
   turn: Turn,

@@ -19,8 +19,8 @@ export function applyRepeatTickets(turn: Turn, command: CommandOf<"wake-limits">
   for (const id of claimants) requestAgain(turn, id);
   for (const name of granted) {
     const row = tickets.get(name);
-    // Repeat only granted tickets. If an invocation has lost a ticket that still waits, it gives
-    // the ticket back once it is granted.
+    // Resend only grants. A waiting ticket needs no repair: if its invocation has lost it, the
+    // invocation gives it back when it is granted.
     if (row !== undefined && row.place === undefined) sendGrant(turn, row.ticket, row.sinceMs);
   }
 }

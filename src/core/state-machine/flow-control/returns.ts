@@ -32,8 +32,8 @@ interface Return {
   readonly selects: (held: HeldTicket) => boolean;
   readonly ends: (held: HeldTicket) => boolean;
   /**
-   * Whether the work under the granted tickets has started. A ticket with `mayBeUsed` always counts
-   * as started.
+   * Whether the attempt has started to use the granted tickets. A ticket that the handler may have
+   * used (`mayBeUsed`) counts as started in any case.
    */
   readonly hasStarted: boolean;
   readonly outcome?: TicketOutcome;
@@ -83,8 +83,8 @@ function giveBack(turn: Turn, id: InvocationId, returned: Return): void {
     if (!selects(held)) tickets.push(held);
     else if (!ends(held)) tickets.push({ ...held, state: "started" });
   }
-  // Report the actual usage for the remaining reservations, whose tickets ended earlier when the
-  // invocation suspended.
+  // Some reservations of units have no ticket any more, because it ended when the invocation
+  // suspended. Report their actual usage too.
   for (let [each] = closed; each !== undefined; [each] = closed) report(each);
   changeClaims(turn, id, { tickets, reservations });
 }
@@ -125,8 +125,8 @@ export function reportBackOffError(
  */
 export function returnTicketsOnSuspension(turn: Turn, id: InvocationId): void {
   giveBack(turn, id, { selects: isOfAttempt, ends: all, hasStarted: true, outcome: PASSED });
-  // Report starts only for grants from before the attempt. The handler may not have seen a permit
-  // that was granted later.
+  // Report as started only the tickets that were granted before the attempt began. The handler may
+  // not have seen a permit that was granted later.
   reportTicketStarts(turn, id, claimsOf(turn.state, id).goIndex);
   const { tickets } = claimsOf(turn.state, id);
   const isLate = ({ state, ticket }: HeldTicket) => state === "granted" && ticket.charge.length > 0;
@@ -158,8 +158,8 @@ export function returnTicketsOnFailure(
 }
 
 /**
- * Refunds starts that never happened. After 5 s without a response, the invoker reports a start,
- * although the deployment may still refuse the request.
+ * Refunds the units of an attempt that was reported as started but never ran. The invoker assumes a
+ * start after 5 s without a response, but the deployment may still refuse the request.
  */
 function refundAssumedStarts(turn: Turn, id: InvocationId): void {
   const { tickets } = claimsOf(turn.state, id);
@@ -217,8 +217,8 @@ export function returnTicketsOnServiceHold(
 function halt(turn: Turn, id: InvocationId, selects: Return["selects"]): void {
   const { owesStart, awaited, used, reservations } = claimsOf(turn.state, id);
   const hasStarted = !owesStart && awaited === undefined;
-  // If a new leader has already counted the attempt as lost, no reservation is left to correct.
-  // Keep the usage that the output reported, and apply it to the next attempt.
+  // The handler's output may have reported its usage after a new leader counted the attempt as lost
+  // and closed its reservation. Keep that usage, and apply it to the next attempt.
   const isSettled = hasStarted && reservations.some(({ permit }) => permit === undefined);
   const unsettled = isSettled || !hasWaitsFeature(turn.state) ? [] : used;
   // Report the actual usage now: the handler may have finished, and the invocation then ends

@@ -38,8 +38,8 @@ function hasFreeSlot(turn: Turn, path: string): boolean {
   const rules = turn.state.rules();
   if (pausedPaths(rules).has(path) || isHeldServicePath(rules, path)) return false;
   const rule = matchingRule(rules, path);
-  // If the rule uses fair queueing, report a free slot. Calls that were queued before then leave
-  // the first-come queue, and request a ticket instead.
+  // A rule with fair queueing limits calls through tickets instead, so report a free slot here.
+  // Calls still in the old first-come queue then leave it and request a ticket.
   if (rule?.flow !== undefined) return true;
   return rule === undefined || turn.state.flow.slotsInUse(path) < rule.concurrency;
 }
@@ -77,8 +77,8 @@ export function hasFairQueueing(rules: readonly PartitionRule[]): boolean {
 }
 
 /**
- * Returns whether a flow-control rule may apply to a target's calls even if they were accepted
- * without a limit, through the handler's current limit or through their scope.
+ * Returns whether a flow-control rule may apply to a target's calls, even to those accepted without
+ * a limit: either the handler has a limit now, or a rule may match their scope.
  */
 export function isTargetLimited(rules: readonly PartitionRule[], target: InvocationTarget) {
   const { scope } = target;

@@ -68,9 +68,9 @@ export function scopeAndLimitPaths(
  * Returns the tickets to request next. A call requests capacity from its scope, then from its
  * limit, and then from the limits of its permits.
  *
- * In data format 5, this returns the whole list. In later formats, the call plans again after each
- * ticket. Only the permits of one limit are requested together, since two calls that alternated
- * could each end up holding half of its slots.
+ * In data format 5, this returns the whole list. Later formats request one ticket at a time, except
+ * that all permits of one limit go together. Otherwise two calls could each get half of that
+ * limit's slots, and deadlock.
  */
 export function planTickets(
   state: PartitionState,
@@ -189,8 +189,9 @@ function wantRun(
 }
 
 /**
- * Returns the bit set of the levels on which the invocation still needs a slot. It never waits on a
- * level where it already has a slot, or where one of its permits may have one.
+ * Returns the bit set of a limit path's prefixes on which the invocation still needs a slot. It
+ * excludes those on which the invocation or one of its permits may already have one, so that it
+ * never waits for itself.
  */
 function freeLevels(
   path: string,
@@ -229,8 +230,9 @@ function holds({ tickets }: Claims, purpose: PlannedTicket["purpose"], path: str
 }
 
 /**
- * Plans the tickets for the permits in the journal. The handler replays those without a new
- * request, so a retry or a restart must pay for them again first. They cannot be refused any more.
+ * Plans the tickets that reacquire the permits recorded in the journal. A retry or restart replays
+ * those permits without requesting them, so it must get their capacity before it starts. These
+ * tickets cannot be refused.
  */
 function* wantPermits(plan: Plan): Iterable<PlannedTicket> {
   const { claims } = plan;

@@ -90,9 +90,9 @@ export function ticketCollectorOf(id: InvocationId, status: InvocationStatus): T
 }
 
 /**
- * Handles the coordinator's confirmation that a ticket is queued. The call gives back its leased
- * tickets if a budget cannot cover it yet, or if it queues behind another call that is returning to
- * the same full scope. Only the first such call keeps its slot of the shared limit.
+ * Handles the coordinator's confirmation that a ticket is queued. The call gives back the slots
+ * that it has leased so far if it now waits for a budget. It also does so if it waits for its scope
+ * behind another call that gave back a grant there: only the first such call keeps its leased slot.
  */
 function takeReceipt(turn: Turn, found: Found, receipt: TicketMessageOf<"queue-ticket">): void {
   const { id, status, claims, held } = found;
@@ -191,7 +191,7 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
   }
   changeClaims(turn, id, { tickets, senders: undefined });
   // An accepted one-way call must not vanish, so store the refusal as its result if no caller is
-  // waiting. Data format 5 does not do that for workflows.
+  // waiting. In data format 5, workflow runs are exempt from this rule.
   const isHeard = status.sinks.length + (claims.senders?.length ?? 0) > 0;
   const isKept = !isHeard && (hasWaitsFeature(turn.state) || !isWorkflowRun(target));
   if (isKept || alwaysRetainsResult(turn, status.metadata)) {

@@ -33,8 +33,9 @@ export interface Ticket {
   readonly charge: CostAmounts;
   /**
    * Determines when the limit may refuse the ticket.
-   * - `new`: until it is granted.
-   * - `patient`: only on arrival, and only if its sender waits for that decision.
+   * - `new`: at any time until it is granted.
+   * - `patient`: only on arrival, and only if the client that sent the call waits for that
+   *   decision.
    * - `again`: never, since the invocation has run before.
    */
   readonly kind: "new" | "patient" | "again";
@@ -49,8 +50,9 @@ export interface Ticket {
    */
   readonly nextCost?: CostAmounts | undefined;
   /**
-   * True if the ticket only marks a scope's slot that a waiting call gave back. The slot then
-   * counts as taken only for new tickets with the same `nextLimit` and priority.
+   * True if the ticket is a placeholder for the scope's slot that a call gave back while it waits
+   * for another limit. The slot counts as taken only for new tickets with the same `nextLimit` and
+   * priority, and is free for all others.
    */
   readonly isPlaceholder?: boolean | undefined;
   /**
@@ -63,7 +65,7 @@ export interface Ticket {
    * then goes ahead of new calls.
    */
   readonly isYielded?: boolean | undefined;
-  /** The call was cancelled or interrupted, so budgets charge it without blocking it. */
+  /** True if the call was cancelled or interrupted. Budgets then charge it, but do not block it. */
   readonly mayOverspend?: boolean | undefined;
   /**
    * True for a new permit of a cancelled call. A spent budget then refuses the ticket, even if its
@@ -154,8 +156,8 @@ export type TicketMessage =
        */
       readonly isBehind?: boolean | undefined;
       /**
-       * Set if the ticket waits because a budget cannot cover it: that cost, accurate to 1 % of the
-       * budget.
+       * The ticket's cost that a budget cannot cover yet, accurate to 1 % of the budget. Undefined
+       * if the ticket waits for another reason.
        */
       readonly lacks?: CostAmounts[number] | undefined;
     }
@@ -204,8 +206,8 @@ export interface HeldTicket extends PlannedTicket {
    */
   readonly mayBeUsed?: boolean | undefined;
   /**
-   * True if the ticket needs only slots but shares a queue with new calls, because its limit had no
-   * rate, budget or back-off when the ticket was sent.
+   * True if the ticket waits in the same queue as new calls although it needs only concurrency
+   * slots. That happens if its limit had no rate, budget or back-off when the ticket was sent.
    */
   readonly queuesWithStarts?: boolean | undefined;
 }
@@ -215,7 +217,7 @@ export interface HeldTicket extends PlannedTicket {
  * settled.
  */
 export interface Reservation {
-  /** The number of the ticket, which may have ended already. */
+  /** The number of the ticket whose grant reserved the units. The reservation may outlive it. */
   readonly number: number;
   readonly path: string;
   readonly permit: string | undefined;
@@ -238,13 +240,13 @@ export interface Permit {
   /** The time at which the request fails because of its `max_wait`. */
   readonly dueMs?: number | undefined;
   /**
-   * The callee id of the `acquire` call. Set only if the invocation was already cancelled at that
-   * call.
+   * The invocation id that the handler's `acquire` call was given as its callee. Set only if the
+   * handler's invocation had been cancelled before it made that call.
    */
   readonly calleeId?: InvocationId | undefined;
   /**
-   * The requested `max_wait`, while `dueMs` is extended beyond it to wait for the coordinator's
-   * first response.
+   * The `max_wait` that the handler requested. Set only while the deadline `dueMs` is postponed so
+   * that the coordinator's first response can arrive.
    */
   readonly maxWaitMs?: number | undefined;
 }
@@ -351,8 +353,8 @@ const partitionKey = new Uint8Array(8);
 const NO_UUID = new Uint8Array(16);
 
 /**
- * Returns an id that routes to a limit's coordinator: the partition of the scope with the limit's
- * name.
+ * Returns an id that routes messages to a limit's coordinator. The coordinator is the partition
+ * that would own a scope with the same name as the limit.
  */
 export function coordinatorIdOf(path: string): InvocationId {
   writeKeyedPartitionKey(limitRootOf(path), partitionKey);

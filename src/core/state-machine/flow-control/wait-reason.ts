@@ -34,12 +34,13 @@ export type WaitReason =
   /** The cluster is paused, and has resumed other services but not the call's. */
   | { readonly kind: "held" }
   /**
-   * The call needs a ticket to start, resume or retry. Only the coordinator has the limit's state.
+   * The call waits for a limit to grant its ticket, so that it can start, resume or retry. Only the
+   * limit's coordinator knows the details.
    */
   | { readonly kind: "ticket"; readonly ticket: Ticket }
   /**
-   * The call waits for its scope without a ticket. `concurrency` is undefined if a slot has just
-   * become free.
+   * The call waits for a concurrency slot of its scope, without a ticket. `concurrency` is the
+   * limit that blocks it, or undefined if a slot has just become free.
    */
   | { readonly kind: "scope"; readonly path: string; readonly concurrency: number | undefined }
   | { readonly kind: "paused" }

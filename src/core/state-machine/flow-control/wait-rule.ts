@@ -28,15 +28,21 @@ export interface HandlerLimit {
 
 interface WaitIndex {
   readonly rule: WaitsFeatureRule | undefined;
-  /** Paths by service and then by handler. */
+  /** The limit path of each handler, by service name and then by handler name. */
   readonly limits: ReadonlyMap<string, ReadonlyMap<string, string>>;
   readonly releasedPaths: ReadonlySet<string>;
 }
 
-/** The prefix of the path under which a held service's calls wait. No scope or queue has it. */
+/**
+ * The prefix of the pseudo limit path at which a service's calls wait while a paused cluster holds
+ * that service back. No real scope or queue begins with it.
+ */
 const HELD_MARK = "#:";
 
-/** Caches the index of each rule list, which every start reads and which rarely changes. */
+/**
+ * Caches the `WaitIndex` of each list of partition rules. Every start of a call reads the index,
+ * and the rules rarely change.
+ */
 const indexes = new WeakMap<readonly PartitionRule[], WaitIndex>();
 
 function indexOf(rules: readonly PartitionRule[]): WaitIndex {
@@ -61,8 +67,8 @@ export function hasWaitsFeature(state: PartitionState): boolean {
 }
 
 /**
- * Returns the limit that the handler's metadata currently names, unless its path uses a value of
- * the call.
+ * Returns the limit path that a handler's metadata currently names. Returns undefined if there is
+ * none, or if the path depends on a value of the call.
  */
 export function handlerLimitOf(
   rules: readonly PartitionRule[],
@@ -90,7 +96,10 @@ export function effectiveLimitPathOf(
   return shortForms.includes(accepted) ? present : accepted;
 }
 
-/** The path at which calls under a limit wait while a paused cluster holds their service back. */
+/**
+ * Returns the pseudo limit path at which a service's flow-controlled calls wait while a paused
+ * cluster holds that service back.
+ */
 export function heldServicePathOf(service: string): string {
   return `${HELD_MARK}${nameToLimitComponent(service)}`;
 }

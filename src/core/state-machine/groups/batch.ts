@@ -55,7 +55,7 @@ export function splitBatchByCostLimits(
   members: readonly GroupMember[],
 ): readonly GroupMember[][] {
   const rules = state.rules();
-  // The calls of a batch have the same scope, limit key and limit.
+  // All calls of a batch have the same scope, limit key and limit, so use the first call's.
   const paths = hasWaitsFeature(state)
     ? scopeAndLimitPaths(rules, members[0]?.call as InvocationRequest)
     : [];

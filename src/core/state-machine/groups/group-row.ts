@@ -34,7 +34,7 @@ export interface GroupMember {
    * then gets a separate run instead of being joined or refused.
    */
   readonly isSequel?: boolean | undefined;
-  /** All calls of the group have the same object key. */
+  /** True if the call's group belongs to one object key, so that all its calls have that key. */
   readonly isOfKey?: boolean | undefined;
 }
 
@@ -67,7 +67,7 @@ export interface Group {
   readonly sources?: readonly SourceOrderState[] | undefined;
 }
 
-/** The calls of one object that wait in groups. */
+/** The calls to one virtual object that wait in a debounce, batch or singleton. */
 export interface GroupedCallsOfKey {
   readonly count: number;
   /**
@@ -157,7 +157,10 @@ export type GroupMessage =
       readonly kind: "leave-group";
       readonly targetId: InvocationId;
       readonly member: GroupMember;
-      /** Undefined if the call has no result to share. Another call then runs instead. */
+      /**
+       * The result for the group's other calls. If undefined, another call of the group runs
+       * instead.
+       */
       readonly result: InvocationResult | undefined;
       readonly hasRun: boolean;
     }

@@ -58,13 +58,14 @@ export function flushEarlierGroups(turn: Turn, call: InvocationMetadata): void {
   const { target, flow } = call;
   const open = objects.groupedCalls(serviceInstanceKeyOf(target))?.open;
   if (open === undefined) return;
-  // Skip the groups of the new call's own handler if the call is grouped too: those groups are
-  // meant to collect calls side by side.
+  // If the new call is grouped too, do not flush the groups of its own handler: one handler's
+  // groups are meant to collect calls at the same time.
   const others = open.filter(({ handler }) => handler !== target.handler || !flow?.group?.isOfKey);
   groups.require(others.map(({ id }) => id));
   const sender = senderIdOf(call);
-  // A batch can always run early, since it drops no input. A debounce or singleton would be useless
-  // if every call ended its wait, so only a call from the same sender or to the same handler does.
+  // Any new call flushes a batch, since running early drops no input. A debounce or singleton would
+  // be useless if every call flushed it, so only a call from the same sender or to the same handler
+  // does.
   const goesFirst = ({ id, handler }: OpenGroup) =>
     groups.get(id)?.waiting.some((member) => {
       return member.call !== undefined || member.sender === sender || handler === target.handler;
@@ -85,8 +86,8 @@ export function senderIdOf({ invokedBy }: InvocationMetadata): string | undefine
 }
 
 /**
- * Ends the wait of a group's calls. A debounce or batch closes its window. A singleton queues its
- * next runs for the key, and the last of them becomes its runner.
+ * Starts the waiting calls of a group early. A debounce or batch closes its window. A singleton
+ * puts all its pending runs into the object key's queue, and records the last as its runner.
  */
 function startWaiting(turn: Turn, id: InvocationId): void {
   const { groups } = turn.state;

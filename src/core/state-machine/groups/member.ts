@@ -174,8 +174,8 @@ export function applyGroupInstruction(turn: Turn, message: GroupInstruction): vo
   const { targetId: id, ticket, homeId: groupId, order, priority } = message;
   const status = turn.state.invocations.get(id);
   if (status?.metadata.seat?.ticket !== ticket || status.kind === "completed") {
-    // The call is gone, so tell its group. Do that in a later log record, since the next call that
-    // the group chooses may be gone too.
+    // The call has already ended, so report that to its group. Use a later log record, which bounds
+    // the work: the next call that the group chooses may have ended too.
     const member = { id, ticket };
     sendThroughOutbox(turn, {
       kind: "leave-group",
@@ -230,7 +230,7 @@ export function applyGroupResult(
 function isServedRecord(metadata: InvocationMetadata): boolean {
   const { group, refusable } = metadata.flow ?? {};
   const isServed = group?.mode === "next" || group?.mode === "join";
-  // Only ingested records from data format 6 on have `refusable`.
+  // The field `refusable` is set only on ingested records, and only from data format 6 on.
   return isServed && refusable !== undefined && isSourceRecord(metadata);
 }
 

@@ -64,7 +64,8 @@ export function joinGroupInSourceOrder(turn: Turn, message: GroupJoinRequest): v
     held: held.toSpliced(index, 0, { ...message, heldAtMs: turn.nowMs }),
   };
   const isForced = isOverfull([source, ...others], message);
-  // A record that has to wait lets no other join, so the held records need no walk.
+  // If the new record must wait for its predecessor, it cannot unblock any other held record, so
+  // skip the scan of those.
   const isWaiting = !isForced && awaitsPredecessor(position, source.last);
   const sources = [...others, isWaiting ? source : advance(turn, source, isForced)];
   if (sources.length > SOURCES_MAX) advance(turn, sources.shift() as SourceOrderState, true);
@@ -109,8 +110,8 @@ export function dropHeldBackCall(
 }
 
 /**
- * Lets the held calls join, up to the last one whose predecessor has joined. With `isForced`, all
- * of them join.
+ * Lets the calls that were held back for ordering join their group, up to the last call whose
+ * predecessor has joined. With `isForced`, all of them join.
  */
 function advance(turn: Turn, source: SourceOrderState, isForced: boolean): SourceOrderState {
   let { last } = source;
@@ -151,12 +152,15 @@ function isOutdated(message: GroupJoinRequest, { last }: SourceOrderState): bool
   return isOlder && NEWEST_WINS.includes(message.group.mode);
 }
 
-/** Returns whether `added`, the newest of the held records, takes them beyond their bounds. */
+/**
+ * Returns whether the records that are held back for ordering, including the new record `added`,
+ * exceed the limit on their count or bytes.
+ */
 function isOverfull(sources: readonly SourceOrderState[], added: GroupJoinRequest): boolean {
   let [count, bytes] = [0, 0];
   for (const { held } of sources) {
     count += held.length;
-    // Only the records of a batch carry their input.
+    // Count bytes only for a batch: the held records of other groups carry no payload.
     if (added.member.call === undefined) continue;
     for (const { member } of held) bytes += member.call?.payload.length ?? 0;
   }

@@ -16,8 +16,8 @@ import type { Turn } from "../turn.ts";
 /** A replaced call may keep failing outside of its steps for this long before it is killed. */
 const GRACE_MS = 30_000;
 /**
- * The codes of an error that the handler reported, and of a journal that no longer matches its
- * code.
+ * The error codes that mean a fault in the handler: an error that the handler reported, and a
+ * journal mismatch.
  */
 const HANDLER_FAILURES: readonly (string | undefined)[] = ["RT0007", "RT0016"];
 

@@ -33,8 +33,8 @@ export function newGroupRunId(turn: Turn, groupId: InvocationId): InvocationId {
 }
 
 /**
- * Returns the id of the row that holds the calls waiting for a singleton's earlier run, once the
- * singleton has queued its next run.
+ * Returns the id of an extra row for a singleton that has queued its next run early. The row holds
+ * the calls that still wait for the result of the earlier run.
  */
 export function earlierRunRowId(groupId: InvocationId, { id, ticket }: GroupMember): InvocationId {
   return invocationIdWithUuid(

@@ -25,8 +25,8 @@ export function joinSingleton(turn: Turn, known: Group, message: GroupJoinReques
   const { targetId: groupId } = message;
   const { mode } = message.group;
   const { runner, followers, waiting, toldAtMs: orderedAtMs = 0 } = known;
-  // An ingested record was acknowledged while the singleton was free, and can no longer be refused.
-  // Give it a separate run instead.
+  // In mode `refuse`, give an ingested record a separate run instead of refusing it: its source
+  // already got an acknowledgement, while the singleton was free.
   const isConfirmed =
     mode === "refuse" && message.member.isRecord === true && hasWaitsFeature(turn.state);
   const member = isConfirmed ? { ...message.member, isSequel: true } : withSequel(message, runner);
@@ -54,7 +54,7 @@ export function joinSingleton(turn: Turn, known: Group, message: GroupJoinReques
     if (waiting.length >= GROUP_CALLS_MAX) refuseMember(turn, member, GROUP_FULL);
     else group = { ...group, waiting: [...waiting, member] };
   } else if (mode === "next") {
-    // Drop the oldest call, since the next run must have the newest input.
+    // If the queue is full, drop its oldest call, since the next run must have the newest input.
     const isFull = waiting.length >= GROUP_CALLS_MAX;
     if (isFull) refuseMember(turn, waiting[0] as GroupMember, GROUP_FULL);
     group = { ...group, waiting: [...waiting.slice(isFull ? 1 : 0), member] };

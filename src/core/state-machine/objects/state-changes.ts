@@ -101,8 +101,8 @@ export function indexObject(
     if (old !== undefined) catalogue.removeEntry({ field, value: old, instance });
     if (value !== undefined) catalogue.addEntry({ field, value, instance });
   }
-  // The number of values also differs if the stored row has values of fields that are no longer
-  // indexed.
+  // Rewrite the row also if the number of values differs: the stored row then has values of fields
+  // that are no longer indexed.
   if (hasChanged || after.length !== (before?.length ?? 0)) {
     catalogue.putValues(service.epoch, instance, hasState ? after : undefined);
   }

@@ -62,7 +62,10 @@ export function appendToStream(
   return { ...streamSuccess(edit.head, true), sequence: producer?.sequence };
 }
 
-/** Closes a stream. An open writer ends as if its invocation had ended. */
+/**
+ * Closes a stream. If a handler still has a writer open on the stream, that writer is ended as if
+ * the handler's invocation had ended.
+ */
 export function closeStream(edit: StreamEdit): void {
   if (edit.head.isClosed) return;
   endWriter(edit);

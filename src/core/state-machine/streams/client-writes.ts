@@ -39,8 +39,8 @@ export function applyWriteStreams(turn: Turn, command: CommandOf<"write-streams"
   const { streams } = turn.state;
   const last = streams.senders().get(sender);
   if (last !== undefined && number <= last.number) {
-    // This batch is a retry, so repeat its outcomes. The node has abandoned a batch with a lower
-    // number, and needs no outcomes for it.
+    // The sending node has retried the batch. If it is the node's latest batch, repeat the
+    // outcomes. An older batch was abandoned by the node, and needs none.
     const outcomes = number === last.number ? last.outcomes : [];
     reply(turn, requestId, { kind: "streams-written", outcomes });
     return;

@@ -26,8 +26,9 @@ import {
 } from "./stream-rows.ts";
 
 /**
- * The number of ended drafts that a stream remembers, so that a commit can still name them. That is
- * needed only if a stale run of a step begins a draft after the run that the journal has recorded.
+ * The number of ended drafts that a stream remembers, so that a handler can still commit one of
+ * them. That is needed only if a stale run of a step has begun a new draft, and so has ended the
+ * draft that the journal recorded.
  */
 const PAST_DRAFTS_MAX = 16;
 /**
@@ -133,7 +134,8 @@ function endDraft(edit: StreamEdit, isKept: boolean): void {
 
 /**
  * Discards a draft (the messages of one run of a step). Appends a reset that tells readers to drop
- * everything since the draft began, and then repeats the appends that others made meanwhile.
+ * everything since the draft began, and then appends again the other writers' messages that the
+ * reset has dropped too.
  */
 function discard(edit: StreamEdit, { from, count }: OpenDraft, reset: Uint8Array): void {
   if (from === undefined) return;

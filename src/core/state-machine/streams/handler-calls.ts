@@ -39,8 +39,8 @@ export type StreamMessage =
       readonly completionId: number | undefined;
     }
   /**
-   * Notifies a stream that an invocation has ended which had a writer open on it, or whose end
-   * closes it.
+   * Tells a stream that an invocation has ended. Sent if the invocation had a writer open on the
+   * stream, or if the stream closes with the invocation.
    */
   | {
       readonly kind: "leave-stream";

@@ -24,9 +24,9 @@ export interface ChunkPage {
   readonly from: StreamOffset;
   readonly chunks: readonly StreamChunk[];
   readonly next: StreamOffset;
-  /** The view currently has nothing after `next`. */
+  /** True if the stream currently has no messages after `next` that this read mode shows. */
   readonly isUpToDate: boolean;
-  /** The stream is closed, and the view will never have anything after `next`. */
+  /** True if the stream is closed, and has no messages after `next` that this read mode shows. */
   readonly isAtEnd: boolean;
 }
 

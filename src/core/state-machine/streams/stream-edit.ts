@@ -28,8 +28,8 @@ export interface StreamEdit {
 }
 
 /**
- * A stream records this many positions at which it can be trimmed for every `keptBytes` of data. It
- * therefore keeps about 1/16 more than it has to.
+ * The number of positions at which a stream can be trimmed, per `keptBytes` of data. Trimming only
+ * at those positions keeps about 1/16 more data than required.
  */
 const TRIM_POINTS_PER_SIZE = 16;
 const FIRST_POSITION: StreamPosition = { ...FIRST_OFFSET, bytes: 0, count: 0 };
@@ -110,8 +110,8 @@ function mix(left: number, right: number): number {
 }
 
 /**
- * The most appends and bytes that a stream accepts from the first message of an uncommitted draft
- * on. They are bounded because one log record may have to copy them all.
+ * The most appends and bytes that a stream accepts while a draft is uncommitted, counted from the
+ * draft's first message. The bounds exist since one log record may have to copy them all.
  */
 export const DRAFT_APPENDS_MAX = 200_000;
 export const DRAFT_BYTES_MAX = 32 * 1024 * 1024;
@@ -143,7 +143,8 @@ export function storeStream(edit: StreamEdit): void {
   trimFront(edit);
   const { turn, id, head } = edit;
   const timeMs = streamExpiresAtMs(head);
-  // A timer that fires too early sets the next timer, so only an earlier expiry needs a new one.
+  // Replace the timer only if the stream now expires earlier. If it expires later, the old timer
+  // sets a new one when it fires.
   if (head.timerMs === 0 || timeMs < head.timerMs) {
     removeStreamTimer(edit);
     const timer = { kind: "stream", timeMs: Math.max(1, timeMs), streamId: id } as const;

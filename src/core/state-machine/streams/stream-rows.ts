@@ -18,8 +18,8 @@ export interface StreamPosition extends StreamOffset {
 /** The stored messages of one append to a stream. The row never changes. */
 export interface StreamChunk extends StreamMessages {
   /**
-   * Each offset of a stream includes a hash. `before` is that of the offset before this append, and
-   * `after` that of the offset after it.
+   * The hashes that are part of the stream's offsets: `before` is the hash of the offset before
+   * this append, and `after` that of the offset after it.
    */
   readonly before: number;
   readonly after: number;
@@ -72,7 +72,7 @@ export interface PastDraft {
   readonly from: number;
   readonly to: number;
   readonly count: number;
-  /** Whether readers keep the draft's messages permanently. */
+  /** True if the draft's messages stay in the stream, and false if they were discarded. */
   readonly isKept: boolean;
 }
 
@@ -89,7 +89,10 @@ export interface StreamWriter {
   readonly draft: OpenDraft | undefined;
 }
 
-/** Appends that the committed view leaves out: discarded drafts, and their resets. */
+/**
+ * A range of a stream that readers in `committed` mode skip: the output of failed runs of a step,
+ * and the reset messages that retract it.
+ */
 export interface DiscardedRange {
   readonly from: number;
   readonly to: StreamOffset;
@@ -170,7 +173,7 @@ export interface StreamTables {
   putSender(name: string, sender: LastStreamWriteBatch | undefined): void;
 }
 
-/** A read of a stream with a TTL is recorded at most once in this fraction of the TTL. */
+/** Reads extend a stream's TTL, but are recorded at most once per this fraction of the TTL. */
 const TOUCH_SHARE = 0.1;
 
 /** Returns the state of a stream as operators see it. */
@@ -183,7 +186,7 @@ export function stateOfStream({ isClosed, writer }: StreamHead): "open" | "writi
 export function streamExpiresAtMs(head: StreamHead): number {
   const { expiresAtMs, ttlMs, touchedAtMs, retentionMs } = head;
   if (expiresAtMs !== undefined) return expiresAtMs;
-  // The last read may be up to `TOUCH_SHARE` of the TTL later than the last recorded read.
+  // Extend the TTL by `TOUCH_SHARE`, since reads within that margin are not recorded.
   return touchedAtMs + (ttlMs === undefined ? retentionMs : ttlMs + Math.ceil(ttlMs * TOUCH_SHARE));
 }
 

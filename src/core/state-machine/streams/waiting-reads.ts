@@ -20,7 +20,7 @@ import { needsTtlRefresh, type StreamCaller, type WaitingRead } from "./stream-r
 
 /**
  * Size limits for the page of messages that a handler reads, since the page is stored in its
- * journal. An encrypted page stores two parts for each append.
+ * journal. Appends are limited too, since each adds two parts to an encrypted page.
  */
 const PAGE = { view: "committed", bytesMax: 256 * 1024, appendsMax: 400 } as const;
 const WAITING_MAX = 1_000;
@@ -70,7 +70,8 @@ export function wakeWaitingReads(edit: StreamEdit): void {
     if (bytes > ANSWERED_BYTES_MAX) return each;
     if (each.from.position >= limit.position && !head.isClosed) return each;
     const page = pageAfter(edit, each.from);
-    // Move the read past discarded drafts, which may be trimmed before the next message arrives.
+    // The page is empty, so keep waiting, but advance the read's offset past discarded drafts: the
+    // stream may trim those before the next message arrives.
     if (page.kind === "page" && page.chunks.length === 0 && !page.isAtEnd) {
       return { ...each, from: page.next };
     }

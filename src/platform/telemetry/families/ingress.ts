@@ -4,15 +4,15 @@ import type { MetricRegistry } from "../registry.ts";
 export function ingressFamilies(registry: MetricRegistry) {
   return {
     /**
-     * Labels: status = admitted, rate-limited (no other label), completed, request_error,
-     * invocation_error, ingress_error.
+     * Counts calls and sends by `status`: admitted, completed, request_error, invocation_error,
+     * ingress_error, or rate-limited. A rate-limited request has no further labels.
      */
     requests: registry.counter("ingress_requests_total", "Calls and sends by outcome.", [
       "status",
       "rpc_service",
       "rpc_type",
     ]),
-    /** Labels: service; type = call, send. Seconds. */
+    /** The duration of requests in seconds, by service and by type (`call` or `send`). */
     duration: registry.histogram(
       "ingress_request_duration_seconds",
       "Whole request, as the client sees it.",
@@ -22,7 +22,7 @@ export function ingressFamilies(registry: MetricRegistry) {
       "ingress_http_connection_created_total",
       "Client connections opened.",
     ),
-    /** Labels: status = success. */
+    /** Counts closed client connections. The label `status` is always `success`. */
     connectionsClosed: registry.counter(
       "ingress_http_connection_dropped_total",
       "Client connections closed.",
@@ -43,7 +43,7 @@ export function ingressFamilies(registry: MetricRegistry) {
       "stet_ingress_overload_refusals_total",
       "Calls of clients or other nodes that were refused with 429 because too many waited.",
     ),
-    /** Labels: partition; status = completed, routing_error, and others. */
+    /** Counts requests to leaders, by partition and status (`completed`, `routing_error`, …). */
     partitionRequests: registry.counter(
       "invocation_client_requests_total",
       "Requests to partition leaders.",

@@ -3,7 +3,10 @@ import type { MetricRegistry } from "../registry.ts";
 /** Metrics of invocation attempts and their traffic to deployments. */
 export function invokerFamilies(registry: MetricRegistry) {
   return {
-    /** Labels: status = started, completed, suspended, failed; partition; transient if failed. */
+    /**
+     * Counts attempts by partition and by status: started, completed, suspended or failed. Only
+     * failed attempts have the label `transient`.
+     */
     attempts: registry.counter(
       "invoker_invocation_tasks_total",
       "Attempts of handlers, by outcome.",
@@ -49,7 +52,9 @@ export function invokerFamilies(registry: MetricRegistry) {
       "Share of new calls that a running release takes, from 0 to 1. All nodes report the same.",
       ["deployment", "address"],
     ),
-    /** Labels: type, such as Http/bidi-stream; status code. */
+    /**
+     * Counts the responses of deployments, by type (such as `Http/bidi-stream`) and status code.
+     */
     requests: registry.counter("invoker_client_requests_total", "Answers of deployments.", [
       "type",
       "status_code",

@@ -122,7 +122,7 @@ export function raftFamilies(registry: MetricRegistry) {
 export function metadataFamilies(registry: MetricRegistry) {
   const replicated = "metadata_server_replicated";
   const operation = (name: string, plural: string) => ({
-    /** Labels: status = completed, failed. */
+    /** Counts finished metadata operations, by status: `completed` or `failed`. */
     count: registry.counter(`metadata_client_${name}_total`, `Finished ${plural} of documents.`, [
       "status",
     ]),

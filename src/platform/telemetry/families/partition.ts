@@ -10,7 +10,7 @@ function replicaFamilies(registry: MetricRegistry) {
     starts: registry.counter("partition_start_total", "Replicas that were started on this node.", [
       "partition",
     ]),
-    /** Labels: partition; type = normal, error. */
+    /** Counts the replicas that were stopped, by partition and by type: `normal` or `error`. */
     stops: registry.counter("partition_stop_total", "Replicas that were stopped on this node.", [
       "partition",
       "type",
@@ -33,7 +33,7 @@ function replicaFamilies(registry: MetricRegistry) {
       "partition_num_unknown_applied_lsn_lag",
       "Replicas that know of no leader, so that their lag is unknown.",
     ),
-    /** Labels: command; leader = 0, 1. Seconds. */
+    /** The seconds to apply one record, by command. The label `leader` is 1 on leaders, else 0. */
     applyDuration: registry.summary(
       "partition_apply_command_duration_seconds",
       "Applying one record to the state in memory.",

@@ -8,7 +8,7 @@ export function streamFamilies(registry: MetricRegistry) {
       "stet_stream_appended_bytes_total",
       "Bytes of the appends that came over HTTP.",
     ),
-    /** Labels: code = the error code. */
+    /** Counts the refused requests for streams, by error code. */
     refusals: registry.counter(
       "stet_stream_refusals_total",
       "Requests for streams that were refused.",

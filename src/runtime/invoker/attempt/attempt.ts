@@ -149,7 +149,10 @@ export interface Attempt {
   hasProgress: boolean;
   /** The future that the handler reports it is waiting for (protocol 7). */
   awaitingOn: Future | undefined;
-  /** True if the handler's last message said that it waits, and nothing was sent to it since. */
+  /**
+   * True if the handler's last message reported that it is waiting, and the server has sent it
+   * nothing since.
+   */
   isAwaiting: boolean;
   /**
    * The `ctx.run` steps that were started and have no result, by completion id. Undefined before

@@ -8,7 +8,7 @@ import {
   nameOfCommand,
 } from "#core/model/index";
 
-/** Code of failures that have no better one. */
+/** The default code of a failure, used when no more specific code applies. */
 const INTERNAL = 500;
 
 export interface RelatedCommand {

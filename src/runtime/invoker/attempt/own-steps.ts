@@ -32,7 +32,9 @@ export function findUnfinishedSteps(
   return search.steps;
 }
 
-/** Finds the unfinished steps of a journal whose entries pass in pieces. */
+/**
+ * Finds a journal's unfinished `ctx.run` steps incrementally, as its entries are read in pieces.
+ */
 export class UnfinishedStepSearch {
   readonly steps = new Map<number, RelatedCommand>();
   #index = 0;
@@ -70,11 +72,11 @@ export function findAwaitedStep(
 }
 
 /**
- * Returns an awaited future without the handler's unfinished `ctx.run` steps, which only the next
- * attempt can complete.
+ * Returns an awaited future without the handler's unfinished `ctx.run` steps, which cannot complete
+ * while the invocation is suspended.
  *
- * If a step races something else, the invocation waits for the latter: `step or awakeable` becomes
- * `awakeable`. If both are needed, the step runs once the other part is complete.
+ * So `step or awakeable` and `step and awakeable` both become `awakeable`. The step runs again when
+ * the invocation resumes.
  * @returns undefined if only the cancellation signal remains
  */
 export function futureWithoutUnfinishedSteps(

@@ -25,8 +25,8 @@ const WAIT_MS = 5_000;
 const WAITING_MAX = 10_000;
 
 /**
- * If a stream breaks after this many bytes, the error suggests a proxy's size limit as the cause:
- * the handler evidently does not split its response into several requests.
+ * If a dial-in stream breaks after more than this many bytes, the error suggests a proxy's request
+ * size limit as the cause. A handler that splits its response never sends this much.
  */
 const PROXY_BYTES_MIN = 1.1 * DIAL_IN_UPLOAD_BYTES_MAX;
 
@@ -101,10 +101,10 @@ export class DialIns {
   }
 
   /**
-   * Receives a piece of a response that the handler sends as a separate request. A message on the
-   * dial-in stream marks the piece's position.
-   * @returns an empty message if that stream is on this node; nothing if it has ended or is on
-   *   another
+   * Receives one piece of a long response, which the handler sends as a separate request. The piece
+   * is read when the response's dial-in stream refers to it.
+   * @returns an empty message as confirmation, or nothing if that stream has ended or is on another
+   *   node
    */
   async *takePiece(
     { stream, number }: ResponsePieceId,
@@ -152,8 +152,9 @@ export class DialIns {
   }
 
   /**
-   * Entries are never removed, since names come only from registered deployments and from handlers
-   * that have the secret.
+   * Returns the dispatcher of a deployment name, and creates it if needed. Dispatchers are never
+   * removed, since names come only from registered deployments and from handlers that have the
+   * secret.
    */
   #dispatcherOf(name: string): RequestDispatcher {
     const known = this.#dispatchers.get(name);

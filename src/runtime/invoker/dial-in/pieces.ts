@@ -10,8 +10,8 @@ interface WaitingPiece {
 }
 
 /**
- * Maximum of unread response pieces. Handlers send one at a time, so any others are left from
- * requests that the handler has retried.
+ * The most unread pieces of one response. Handlers send one piece at a time, so any further ones
+ * are leftovers of retried requests.
  */
 const WAITING_MAX = 4;
 

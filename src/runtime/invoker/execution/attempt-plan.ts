@@ -88,9 +88,9 @@ export function planAttempt(
     template &&
     ((result: Uint8Array) =>
       readUsedUnits(template, resultsOf(input, result), templateFailureReporter(view, handler)));
-  // Always use the scope rule of the attempt's own deployment. Until it is pinned, a handler that a
-  // gradual release adds also gets the old deployment's rule, and its streams must not change scope
-  // when that ends.
+  // Take the scope rule from the attempt's own deployment. Before pinning, the registry also
+  // applies the old deployment's rule to a handler that a gradual release adds, and the handler's
+  // streams must not change scope when the invocation is pinned.
   const scopeRule =
     handler.scopeRule && view.allowsFlow?.() !== false
       ? schema.resolvePinnedHandler(deployment.id, target.service, target.handler)?.scopeRule

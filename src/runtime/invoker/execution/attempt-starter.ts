@@ -213,7 +213,10 @@ export class AttemptStarter {
     for (const repeat of active.pendingCalls.splice(0)) repeat(stream);
   }
 
-  /** Returns a replay that gives the attempt its unfinished steps along with the last piece. */
+  /**
+   * Builds the replay of a long journal. It looks for unfinished `ctx.run` steps in each piece, and
+   * passes them to the attempt with the last piece.
+   */
   #longReplay(
     { invocationId, target, memory: share, trace }: ActiveInvocation,
     journal: LongJournal,
@@ -256,7 +259,7 @@ export class AttemptStarter {
 
 /**
  * Asks the deployment to confirm receipt of the request, if a rate limit or budget counts the
- * attempt. The later the confirmation, the longer the attempt counts against the rate.
+ * attempt. An early confirmation shortens the time for which the attempt counts against the rate.
  */
 function withReceipt(
   request: TransportRequest,

@@ -93,11 +93,11 @@ export class AttemptStream
   #awaitsMemory = false;
   #held: HeldCommand | undefined;
 
-  // Fields of `Deadline`, written by `Deadlines`.
+  // This stream's entry in the invoker's timer heap. Only `Deadlines` writes these fields.
   dueMs = 0;
   heapIndex = NOT_SCHEDULED;
 
-  // Fields of `IntrusiveQueueItem`, written by `IntrusiveQueue`.
+  // This stream's links in the queue of idle streams. Only `IntrusiveQueue` writes these fields.
   line: IntrusiveQueue<AttemptStream> | undefined = undefined;
   before: AttemptStream | undefined = undefined;
   behind: AttemptStream | undefined = undefined;
@@ -181,7 +181,7 @@ export class AttemptStream
 
   /**
    * Opens the stream and sends the replay.
-   * @param replay the Start message, followed by the journal unless that is `long`
+   * @param replay the Start message, followed by the journal unless `long` supplies it
    */
   open(
     transport: Transport,
@@ -274,7 +274,7 @@ export class AttemptStream
     if (this.#isClosed) return;
     const isUnsent = !this.#attempt.hasHead && this.#request?.hidesSteps !== true;
     if (isUnsent || this.#writer?.isReplaying === true) {
-      // The request may not have been sent yet. Closing ensures that it never is.
+      // The request may not be fully sent yet. Close the stream, so that it never is.
       this.close();
       return;
     }
@@ -321,7 +321,8 @@ export class AttemptStream
     let isActive = false;
     let suspects: CrashSuspects | undefined;
     const { awaitingOn } = this.#attempt;
-    // The outcome ends the loop: what follows a terminal or a failing message is discarded.
+    // Stop once the attempt has an outcome: any message after a terminal or failing one is
+    // discarded.
     while (this.#outcome === undefined && this.#held === undefined) {
       const frame = this.#decoder.next();
       if (frame === undefined) break;
@@ -397,13 +398,13 @@ export class AttemptStream
       this.close();
       return;
     }
-    // A stream that is not being read cannot show activity, and neither can a running Lambda
-    // function. A timeout would not stop the function, only lose its result.
+    // Never time out while reading is paused for memory, or while a Lambda function runs, since
+    // neither can show activity. A timeout would not stop the function, only lose its result.
     const isMute = this.#awaitsMemory || this.#request?.hidesSteps === true;
     const idleMs = isMute ? 0 : this.silentMs;
     const timeoutMs = this.#timeoutMs();
     if (idleMs < timeoutMs) {
-      // There was activity since the timer was set; moving it each time would cost more.
+      // There was activity, so wait out the rest. That is cheaper than resetting per message.
       this.#environment.deadlines.schedule(this, timeoutMs - idleMs);
       return;
     }
@@ -413,9 +414,9 @@ export class AttemptStream
   }
 
   /**
-   * Returns the duration of the current timer. The abort timer runs a little longer than the abort
-   * timeout, so that a late handler's results are kept, and its next attempt does not run
-   * concurrently.
+   * Returns the duration of the current timer. The abort timer adds a grace period to the abort
+   * timeout, so that a slightly late handler keeps its results and does not overlap with the next
+   * attempt.
    */
   #timeoutMs(): number {
     if (this.#timer === "inactivity") return this.#inactivityTimeoutMs;

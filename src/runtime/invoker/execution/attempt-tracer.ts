@@ -24,7 +24,10 @@ export interface AttemptTraceStart {
 export interface AttemptTrace {
   /** The trace context for the deployment. */
   readonly context: string;
-  /** Shows the trace a piece of a long journal, whose unfinished steps run again. */
+  /**
+   * Passes a replayed piece of a long journal to the trace, which looks for unfinished steps that
+   * will run again.
+   */
   noteReplayed?(entries: readonly JournalEntry[]): void;
   /** Records the handler's events, and adds the trace context to its calls in place. */
   note(events: AttemptEvent[]): void;

@@ -142,7 +142,8 @@ export class CallResolver {
     const split = this.#options.schema().splitOf?.(service, handler);
     const side = split && releaseSideOfCaller(split, caller);
     if (side === undefined) return call;
-    // Clear `blocker` for a send: the caller does not wait for it, so it holds up no other calls.
+    // A one-way call does not inherit `blocker` (the caller that holds a key or singleton): nobody
+    // waits for the call, so it holds up no other calls.
     return { ...call, side: kind === "call" ? side : { ...side, blocker: undefined } };
   }
 
@@ -332,7 +333,8 @@ function resolveAwakeable(
   const awakeable = parseAwakeableId(command.awakeableId);
   if (!awakeable.ok) return refused(badField("awakeable_id", awakeable.error));
   const { kind, invocationId, index } = awakeable.value;
-  // Invocations with such legacy ids are too old to exist here, so there is nothing to complete.
+  // Only record the command: an awakeable id in the legacy format belongs to an invocation that is
+  // too old to exist in this cluster.
   if (kind === "legacy") return accepted({ kind: "record-only" });
   const { result } = command;
   return accepted({ kind: "send-signal", targetId: invocationId, signal: index, result });

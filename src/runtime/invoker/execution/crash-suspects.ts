@@ -19,8 +19,8 @@ export const CRASH_MARKER_BYTES_MIN: number = 4 * 1024 * 1024;
 /** An invocation is paused after this many crashes during the reading of its messages. */
 const CRASHES_MAX = 2;
 /**
- * Maximum of polls for which an invocation suspected of a crash waits for other large messages to
- * leave memory. Then it starts anyway.
+ * An invocation that is suspected of a crash waits at most this many polls for other large messages
+ * to leave memory. Then it starts anyway.
  */
 const POLLS_MAX = 60;
 /** Maximum of marker files that are read at startup. Each stands for a crash. */
@@ -81,8 +81,8 @@ export class CrashSuspects {
   }
 
   /**
-   * Returns the invocation's crash count if it has reached the maximum, else undefined. In the
-   * first case, resets the count so that a resume starts afresh.
+   * If the invocation has caused `CRASHES_MAX` crashes, returns its crash count and resets it, so
+   * that a resume starts afresh. Otherwise returns undefined.
    */
   takeGuilty(id: InvocationId): number | undefined {
     const ends = this.#suspects.get(id)?.ends ?? 0;

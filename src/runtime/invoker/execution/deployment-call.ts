@@ -96,7 +96,8 @@ export class AttemptRequestBuilder {
       ["x-restate-cluster-name", this.#clusterName],
       ...revealHeaders(cached.deployment.additionalHeaders),
     ];
-    // Built-in deployments deliver events to third parties, who must not see these secrets.
+    // Omit the configured default headers for built-in deployments. Those deliver events to third
+    // parties, and the headers may hold secrets.
     const defaults = cached.deployment.isBuiltIn ? [] : this.#defaultHeaders;
     const headers = withDefaultHeaders(own, defaults);
     cached.headers.set(version, headers);

@@ -14,8 +14,8 @@ import {
 const IDS_MAX = 256;
 
 /**
- * Adds the ids of the awaited future to those of earlier races, if it awaits several things and a
- * signed link could complete one of them.
+ * Adds the ids in the future `awaited` to those in `earlier`, the handler's earlier races. It does
+ * so only if `awaited` has several parts, and a signed link could complete one.
  */
 export function addRacedFutures(
   earlier: Future | undefined,

@@ -23,8 +23,9 @@ export function retriesExhaustedEvent(
 }
 
 /**
- * Returns the event that notifies flow control that the last attempt never started, so that it is
- * not charged. It precedes the pause or fail event, which has no field for that.
+ * Returns the event that tells flow control that the last attempt never started, so that the
+ * attempt is not charged. It is reported before the pause or fail event, which cannot carry that
+ * information.
  */
 export function limitRefundEvent(cause: AttemptFailure): AttemptEvent {
   return { kind: "fail-attempt", cause, limits: { freesSlots: false, neverStarted: true } };

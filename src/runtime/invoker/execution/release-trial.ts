@@ -26,8 +26,8 @@ import type { AttemptInput } from "../invoker-contract.ts";
 import type { AttemptResult, FailureAction } from "../invoker-observer.ts";
 
 /**
- * A node learns of a gradual release within this time, unless it is disconnected and leads no
- * partition.
+ * The time within which a node is assumed to learn of a new gradual release. Only a disconnected
+ * node, which leads no partition, takes longer.
  */
 const REGISTRY_LAG_MS = 60_000;
 
@@ -44,8 +44,8 @@ export interface ReleaseTrialInfo extends ReleaseSideAssignment {
   /** For a batch, the number of result items that each call gets. */
   readonly parts?: readonly number[] | undefined;
   /**
-   * The invocation that blocks other calls while this attempt runs, by holding a key or a
-   * singleton: this invocation, or a caller that waits for it.
+   * The invocation whose key lock or singleton stays held while this attempt runs, and so blocks
+   * other calls. It is this invocation, or a caller that waits for it.
    */
   readonly blocker?: BlockingCaller | undefined;
 }
@@ -142,7 +142,8 @@ export function assignReleaseSide(
 }
 
 /**
- * Whether the caller's node may know of a gradual release that this node's registry still lacks.
+ * Whether the call was recently assigned to the new deployment of a gradual release that this
+ * node's registry does not have yet.
  */
 export function mayBeUnawareOfRelease(
   input: AttemptInput,

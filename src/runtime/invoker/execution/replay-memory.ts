@@ -1,7 +1,7 @@
 import type { ActiveInvocation } from "../active-invocation.ts";
 import { type BudgetShare, SharedBudget } from "./shared-budget.ts";
 
-/** The bytes that a read from the disk counts as, until its real size is known. */
+/** The memory to reserve for a read from the disk, until its real size is known. */
 const READ_BYTES = 1024 * 1024;
 /**
  * Bytes of journals that are replayed to one deployment at a time. An SDK keeps a whole journal
@@ -20,7 +20,7 @@ export class ReplayMemory {
   readonly #short: SharedBudget;
   readonly #long: SharedBudget;
   readonly #shortBytesMax: number;
-  /** The part of the short budget that transports hold. */
+  /** The bytes that transports have buffered but not sent, as counted in the budget `#short`. */
   #unsentBytes = 0;
 
   /** @param memoryBytesMax the invoker's memory limit, of which this uses up to half */
@@ -34,7 +34,10 @@ export class ReplayMemory {
     return this.#short.usedBytes + this.#long.usedBytes;
   }
 
-  /** Returns a share that the attempt must be granted before it reads, unless it may read now. */
+  /**
+   * Reserves memory for reading an attempt's journal and state. Returns a reservation whose grant
+   * the attempt must await, or undefined if it may read now.
+   */
   admit({ service, host, invocationId, target }: ActiveInvocation): BudgetShare | undefined {
     if (!this.#short.isFullFor(service)) return undefined;
     // An attempt whose data is in memory does not queue behind reads from the disk.
@@ -42,12 +45,15 @@ export class ReplayMemory {
     return this.#short.request(service, READ_BYTES);
   }
 
-  /** Counts a read that has begun. */
+  /** Reserves memory for a disk read that has already begun, even beyond the budget. */
   takeForRead(service: string): BudgetShare {
     return this.#short.take(service, READ_BYTES);
   }
 
-  /** @param isLambda true if each request goes to a process of its own, which needs no pacing */
+  /**
+   * Requests memory for the replay of a long journal.
+   * @param isLambda lifts the cap per deployment, since each Lambda request has its own process
+   */
   requestLong(deployment: string, bytes: number, isLambda: boolean): BudgetShare {
     if (isLambda) return this.#long.request(deployment, bytes);
     const counted = Math.min(bytes, DEPLOYMENT_BYTES_MAX);
@@ -58,12 +64,18 @@ export class ReplayMemory {
     return share?.budget === this.#long;
   }
 
-  /** Returns whether unsent bytes fill the budget, and a good part of them is this service's. */
+  /**
+   * Returns whether bytes that transports have not sent fill the budget, and this service holds at
+   * least its guaranteed share of the budget.
+   */
   isCongested(service: string): boolean {
     return this.#unsentBytes >= this.#shortBytesMax && this.#short.isFullFor(service);
   }
 
-  /** Updates the bytes that a transport holds for one stream. Returns the share, unless it is 0. */
+  /**
+   * Sets the number of unsent bytes that a transport buffers for one stream. Returns the stream's
+   * reservation, or undefined once it has shrunk to zero.
+   */
   countUnsent(service: string, share: BudgetShare | undefined, bytes: number) {
     this.#unsentBytes += bytes - (share?.bytes ?? 0);
     if (share === undefined) return this.#short.take(service, bytes);

@@ -6,9 +6,15 @@ import { WRITE_HIGH_WATER_BYTES } from "../transport/transport-options.ts";
 import type { AttemptStreamDependencies, AttemptStreamOptions } from "./attempt-stream-options.ts";
 import type { BudgetShare } from "./shared-budget.ts";
 
-/** Fewer unsent bytes are not counted, since the attempt's own objects take as much. */
+/**
+ * A stream's unsent bytes count against the memory budget only from this size on. Less is no more
+ * than the attempt's own objects take.
+ */
 const COUNTED_BYTES_MIN = 4 * 1024;
-/** Most unsent bytes of a stream. With the largest message on top, a transport still takes them. */
+/**
+ * The most unsent bytes of a stream. It leaves room in the transport's buffer for one more message
+ * of the largest size.
+ */
 const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 /** A notification up to this size is sent even while the node is short of memory. */
 const SMALL_BYTES_MAX = 16 * 1024;
@@ -139,7 +145,8 @@ export class RequestWriter {
       return;
     }
     const { bufferedBytes } = this.#request;
-    // The end of a long journal stays in its own budget, as does a whole Lambda request.
+    // While much of a long journal or a Lambda request is unsent, keep counting it in the budget
+    // for long journals.
     if (this.#longShare !== undefined && bufferedBytes > WRITE_HIGH_WATER_BYTES) return;
     this.#freeLongShare();
     this.#countUnsent(bufferedBytes);

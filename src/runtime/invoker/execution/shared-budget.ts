@@ -52,7 +52,10 @@ export class SharedBudget {
     return this.#usedBytes;
   }
 
-  /** Returns whether the budget is used up, and the owner holds its assured bytes. */
+  /**
+   * Returns whether an owner has to wait: the budget is used up, and the owner already holds its
+   * guaranteed minimum, `assuredBytes`.
+   */
   isFullFor(owner: string): boolean {
     if (this.#usedBytes < this.#bytesMax) return false;
     return (this.#owners.get(owner)?.bytes ?? 0) >= this.#assuredBytes;
@@ -66,9 +69,10 @@ export class SharedBudget {
   }
 
   /**
-   * Requests bytes. If they are not available yet, the share has the promise `granted`.
-   * @param ownerBytesMax the most that the owner may hold with this share, unless it is the only
-   *   one
+   * Requests bytes for an owner. If they are not available yet, await `granted` on the returned
+   * share.
+   * @param ownerBytesMax the most that the owner may hold in total; an owner's only share may
+   *   exceed it
    */
   request(name: string, bytes: number, ownerBytesMax = Number.POSITIVE_INFINITY): BudgetShare {
     const owner = this.#ownerOf(name);
@@ -103,7 +107,8 @@ export class SharedBudget {
   }
 
   #grant(): void {
-    // An owner that is served moves to the end, where this loop meets it again.
+    // Serve the owners round-robin: each served owner moves to the end of the set, where this loop
+    // reaches it again.
     for (const owner of this.#queued) {
       const [first] = owner.waiting;
       if (first === undefined || !this.#fits(owner, first[1])) continue;

@@ -15,8 +15,9 @@ import { type Deadline, type Deadlines, NOT_SCHEDULED } from "../deadlines.ts";
 import { findRetryAfterInMessage } from "../retries/retry-after.ts";
 
 /**
- * Interval of the poll that reports an attempt's start to its limits. The report follows the
- * deployment's response by this long, so that the handler's step is running.
+ * The interval of the poll that tells an invocation's limits that its attempt has started. That
+ * report is sent one interval after the deployment has responded, by when the handler's step is
+ * running.
  */
 const POLL_INTERVAL_MS = 50;
 /**
@@ -39,8 +40,9 @@ const RETRY_AFTER_MS_MAX = 3_600_000;
  */
 const REJECTIONS_MAX = 20;
 /**
- * The shortest retry delay from an SDK that a limit uses as its backoff. Below it, the limit
- * chooses the delay, since SDKs request 50 ms by default once a step has any retry option.
+ * A limit backs off for the retry delay that an SDK requests only if it is at least this long.
+ * Otherwise the limit chooses the delay, since SDKs request 50 ms by default once a step has any
+ * retry option.
  */
 const REQUESTED_MS_MIN = 1_000;
 
@@ -54,13 +56,13 @@ export class InvocationLimits implements Deadline {
   #backOffOn: readonly string[] = [];
   #askNumber: number | undefined;
   /**
-   * Index of the latest grant (admission by the limits) whose attempt is not yet reported as
-   * started.
+   * The index of the latest grant from the invocation's limits, while the start of its attempt has
+   * yet to be reported to them.
    */
   #owedIndex: number | undefined;
   /**
-   * The value of `#owedIndex` at the previous poll. Set only if the deployment had responded by
-   * then.
+   * The grant whose attempt had a response from the deployment at the previous poll, as a value of
+   * `#owedIndex`. Undefined if there was no response yet.
    */
   #seenIndex: number | undefined;
   #silentPolls = 0;
@@ -72,7 +74,7 @@ export class InvocationLimits implements Deadline {
    */
   grantedAtMs: number | undefined;
 
-  // Fields of `Deadline`, written by `Deadlines`.
+  // This object's entry in the invoker's timer heap. Only `Deadlines` writes these fields.
   dueMs = 0;
   heapIndex = NOT_SCHEDULED;
 
@@ -110,8 +112,8 @@ export class InvocationLimits implements Deadline {
     this.#askNumber = undefined;
     this.#backOffOn = backOffOn;
     this.grantedAtMs = owesReport ? atMs : undefined;
-    // Report no start for a permit that arrives between two attempts, since the limits charge it
-    // again before the retry.
+    // If a permit is granted between two attempts, do not report a start for it: the limits charge
+    // the permit again before the retry.
     const { phase } = this.#active;
     if (!owesReport || (!isAnswer && (phase === "recording" || phase === "backing-off")))
       return isAnswer;
@@ -137,8 +139,8 @@ export class InvocationLimits implements Deadline {
   }
 
   /**
-   * Stops polling when an attempt ends. If the attempt's start is still unreported, its last event
-   * reports that to the limits.
+   * Stops the poll that reports an attempt's start to the limits, since the attempt has ended. If
+   * the start is still unreported, the attempt's last event reports it instead.
    */
   endAttempt(): void {
     this.#deadlines.cancel(this);

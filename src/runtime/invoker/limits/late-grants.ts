@@ -1,7 +1,7 @@
 /**
- * A leader that was frozen or disconnected may have a successor, which has counted all calls that
- * flow control admitted as started. So a leader confirms that it still leads before it acts on an
- * old admission (a grant).
+ * Keeps a deposed leader from using an old flow-control grant. If a leader was frozen or
+ * disconnected, its successor has counted all granted calls as started. So a leader confirms that
+ * it still leads before it acts on an old grant.
  */
 import type { ActiveInvocation } from "../active-invocation.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
@@ -11,8 +11,9 @@ import type { InvokerOptions } from "../invoker-options.ts";
  */
 const FRESH_MS = 200;
 /**
- * Maximum of slow leadership checks. A slow check is repeated, since the process may have been
- * frozen meanwhile, but on a slow network every check is slow.
+ * The most leadership checks for one grant that may be slow. A slow check is repeated, since the
+ * process may have been frozen meanwhile. The bound is for slow networks, where every check is
+ * slow.
  */
 const LATE_ANSWERS_MAX = 3;
 const RETRY_MS = 50;

@@ -17,15 +17,15 @@ export class LimitPreemption implements Deadline {
   readonly #deadlines: Deadlines;
   readonly #silent: IntrusiveQueue<AttemptStream>;
   /**
-   * Invocations that hold a slot in a limit. A poll removes those whose attempt is over. The value
-   * is the idle time at which the partition was last asked whether to preempt the invocation.
+   * The invocations that hold a slot in a limit, each with how long it had been idle when its
+   * partition was last asked whether to preempt it. Each poll removes those whose attempt is over.
    */
   readonly #holders = new Map<ActiveInvocation, number>();
   /** Partitions with a query in flight. */
   readonly #queried = new Set<InvokerHost>();
   #pollMs = 0;
 
-  // Fields of `Deadline`, written by `Deadlines`.
+  // This object's entry in the invoker's timer heap. Only `Deadlines` writes these fields.
   dueMs = 0;
   heapIndex = NOT_SCHEDULED;
 
@@ -88,8 +88,9 @@ export class LimitPreemption implements Deadline {
 }
 
 /**
- * Returns true if it is time to query the partition again about preempting an idle slot holder.
- * Each holder backs off individually, since new holders keep the polls frequent.
+ * Returns true if it is time to ask the partition again whether to preempt an idle invocation. The
+ * pause grows with that invocation's idle time, since the shared poll stays frequent while new
+ * invocations arrive.
  */
 function isDue(silentMs: number, idleAtQueryMs: number): boolean {
   const pauseMs = Math.min(idleAtQueryMs / 2, POLL_MS_MAX - PREEMPT_WAIT_MS_MIN);

@@ -4,7 +4,7 @@ import type { Transport } from "../transport/transport.ts";
 import { IntrusiveQueue } from "./intrusive-queue.ts";
 import type { SlotQuota } from "./slot-quota.ts";
 
-/** One in this many slots is kept free, as long as some handlers only wait. */
+/** Preemption keeps one in this many slots free, as long as there are idle handlers to suspend. */
 const RESERVE_SHARE = 8;
 /** Poll interval while slots are scarce. A suspension takes a few milliseconds. */
 const POLL_INTERVAL_MS = 50;
@@ -14,8 +14,8 @@ const POLL_INTERVAL_MS = 50;
  */
 const CONNECTING_POLLS_MAX = 4;
 /**
- * While connections have free slots, streams may queue for this many polls before idle handlers are
- * preempted. The deployment is just slow then.
+ * If streams queue although connections have free slots, the deployment is just slow. Idle handlers
+ * are then preempted only after this many polls.
  */
 const FREE_SLOTS_POLLS_MAX = 40;
 /**
@@ -60,7 +60,7 @@ export class SlotPreemption implements Deadline {
   /** Transports whose streams may be queued, each with the number of polls that found a queue. */
   readonly #transports = new Map<Transport, number>();
 
-  // Fields of `Deadline`, written by `Deadlines`.
+  // This object's entry in the invoker's timer heap. Only `Deadlines` writes these fields.
   dueMs = 0;
   heapIndex = NOT_SCHEDULED;
 
@@ -128,7 +128,7 @@ export class SlotPreemption implements Deadline {
     return Math.max(0, waitingCount + this.#reserveCount - freeCount);
   }
 
-  /** Asks handlers to suspend until `count` of them are about to. */
+  /** Asks idle handlers to suspend, longest idle first, until `count` suspensions are pending. */
   #preempt(count: number, selects: (stream: AttemptStream) => boolean): void {
     let left = count - this.#suspending.count;
     let stream = this.#silent.first;

@@ -12,9 +12,9 @@ export interface SlotWaiter extends IntrusiveQueueItem<SlotWaiter> {
 }
 
 /**
- * A service may take another slot while it holds fewer than this multiple of the free slots. That
- * leaves a 64th of all slots to other services. If there are only a few slots, one service can take
- * them all.
+ * A service may take another slot only while it holds fewer than this many times the number of free
+ * slots. So one service leaves about 1/64 of all slots to the others, unless there are only a few
+ * slots in total.
  */
 const FREE_SLOT_MULTIPLE = 63;
 

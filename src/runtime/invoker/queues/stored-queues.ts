@@ -36,13 +36,16 @@ export interface StoredQueue extends InvocationDestination {
   count: number;
   /** The deployment at which the latest of these invocations failed, if this node has seen that. */
   failedAtId: DeploymentId | undefined;
-  /** Invocations that were left in the store since the current scan of the store began. */
+  /**
+   * The number of invocations that the invoker has declined, and left in the store, during the
+   * current scan of the store.
+   */
   leftInPass: number;
   /** The part of `leftInPass` that the scan itself has found. */
   foundInPass: number;
   /**
-   * Scans of the store that must complete, even if the invoker is full, before `count` is correct
-   * again.
+   * The number of full scans of the store until `count` is exact again. These scans run even if the
+   * invoker is full.
    */
   passesToRecount: number;
   /** Monotonic time at which the next round begins. Only `retry` and `limits` have rounds. */
@@ -210,8 +213,8 @@ export class StoredQueues {
   }
 
   /**
-   * Ends a scan of the store. Each invocation that was stored at `beginPass` has been handed over
-   * again.
+   * Ends a scan of the store, which has offered the invoker every invocation that was stored when
+   * the scan began.
    * @returns true if another scan is needed
    */
   endPass(host: InvokerHost): boolean {

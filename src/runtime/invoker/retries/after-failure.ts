@@ -87,8 +87,8 @@ function recordFailureAndDecideRetry(
     },
     random,
   );
-  // A back-off error sets the minimum delay for this call, even if there were too many for the
-  // limit to back off.
+  // Wait at least as long as a back-off error (such as 429) requests, even if such errors have
+  // repeated so often that the limit now ignores them.
   const decision =
     planned.kind === "retry"
       ? { ...planned, delayMs: Math.max(planned.delayMs, found?.delayMs ?? 0) }

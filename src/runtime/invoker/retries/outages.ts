@@ -19,15 +19,18 @@ import { decideRetry } from "./retry-policy.ts";
  */
 const LARGE_OUTAGE_MIN = 100;
 /**
- * How long one retry's failure also counts as the failure of other invocations' retries, which are
- * then not sent.
+ * For this long after a retry has failed, the due retries of the service's other invocations are
+ * counted as failed without being sent.
  */
 const SHARED_MS = 2_000;
 /** Each service still sends one retry per this interval, to probe whether it is back. */
 const PROBE_MS = 100;
 /** A deployment counts as down when its proxy has returned only errors for this long. */
 const GATEWAY_DOWN_MS = 5_000;
-/** Gateway errors further apart than this, more than usual retries, belong to different outages. */
+/**
+ * Gateway errors that are further apart than this belong to different outages. It exceeds the usual
+ * interval between retries.
+ */
 const GATEWAY_GAP_MS = 120_000;
 /**
  * When a deployment recovers, waiting retries start ahead of time. At most this many of them may
@@ -44,7 +47,10 @@ interface Outage {
   reachedAtMs: number;
   /** The invocation whose retry was last sent as a probe. */
   probe: ActiveInvocation | undefined;
-  /** Failures and probes are tracked per service, since a proxy may fail for only one service. */
+  /**
+   * The times of each service's last failure and probe. They are kept per service, since a proxy
+   * may fail for only one service.
+   */
   readonly services: Map<string, { failedAtMs: number; probedAtMs: number }>;
   isLarge: boolean;
   startedCount: number;
@@ -131,8 +137,8 @@ export class DeploymentOutages {
   }
 
   /**
-   * Counts the parked invocations that wait for the same service and deployment as an invocation
-   * with this destination would.
+   * Counts the invocations that are parked (stored as compact rows during an outage) for the
+   * service and deployment to which this invocation would go.
    */
   parkedFor({ target: { service, handler }, pinnedId }: InvocationDestination): number {
     if (this.parked.size === 0) return 0;
@@ -224,12 +230,13 @@ export class DeploymentOutages {
     if (active.attemptCount === 1 && this.#gatewayErrors.has(active.lastDeploymentId)) {
       return undefined;
     }
-    // A response head to the probe proves that the deployment is back. Its handler may work long
-    // before its first message.
+    // The deployment is back once the probing retry has response headers. Do not wait for the
+    // handler's first message, which may take long.
     if (outage.probe?.stream?.hasHead === true) this.noteReached(outage.probe);
     if (outage.reachedAtMs >= outage.failedAtMs) return undefined;
     const nowMs = clock.monotonicMs();
-    // After a registration, the invocation may have another deployment or policy.
+    // Send the retry if the last real failure is too old, or if the registry has changed: the
+    // invocation may now have another deployment or retry policy.
     if (nowMs - service.failedAtMs >= SHARED_MS || active.schemaVersion !== schema().version) {
       return undefined;
     }
@@ -250,7 +257,8 @@ export class DeploymentOutages {
     active.budgetUsed++;
     active.failuresSinceEntry++;
     const delayMs = Math.ceil(decision.delayMs);
-    // Date the retry back to its due time, or timer delays would add up.
+    // Compute the next retry from this retry's due time rather than from now, so that timer delays
+    // do not add up.
     const wallMs = clock.nowMs();
     const overdueMs = Math.max(0, wallMs - (active.nextRetryAtMs ?? 0));
     const lateMs = Math.floor(Math.min(overdueMs, RETRY_ROUNDING_MS_MAX, delayMs / 8));
@@ -278,7 +286,10 @@ export class DeploymentOutages {
     this.#gatewayErrors.delete(this.#parts.invocations.get(id)?.lastDeploymentId);
   }
 
-  /** Records that an attempt got a response, so that earlier failures are no longer shared. */
+  /**
+   * Records that an attempt has reached its deployment, so that earlier failures no longer cause
+   * other retries to be skipped.
+   */
   noteReached(active: ActiveInvocation): void {
     const outage = this.#outages.get(active.lastDeploymentId);
     if (outage !== undefined) outage.reachedAtMs = Math.max(outage.reachedAtMs, active.startedAtMs);
@@ -312,8 +323,8 @@ export class DeploymentOutages {
     this.#started.set(active, outage);
     outage.startedCount++;
     if (!isDue) {
-      // An attempt ahead of its due time is an extra one. It uses no retry budget and does not
-      // shift the scheduled retries.
+      // A retry that starts early, because the deployment is back, is an extra attempt. It uses no
+      // retry budget and does not shift the scheduled retries.
       active.skippedRetryAtMs = active.nextRetryAtMs;
       active.budgetUsed--;
       active.failuresSinceEntry--;

@@ -221,8 +221,8 @@ export class ParkedInvocations {
     const active = new ActiveInvocation(this.#parts.driver, kind.host, handover);
     const { partitionId: _, service: __, ...retries } = this.#retriesAt(row);
     Object.assign(active, retries);
-    // Restore only the scope whose key encrypts the invocation's contents. The next attempt reads
-    // the other fields of `owner` from the store.
+    // Of the encryption context `owner`, restore only the scope, which selects the key. The next
+    // attempt reads the rest from the store.
     if (ownerScope !== scope) active.owner = { scope: ownerScope };
     active.phase = "backing-off";
     active.hasRetryPlace = true;

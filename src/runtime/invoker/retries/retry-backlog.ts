@@ -43,7 +43,7 @@ export class RetryBacklog implements Deadline {
   /** Number of rows. The owner maintains it, and closes the backlog when it reaches 0. */
   count = 0;
 
-  // Fields of `Deadline`, written by `Deadlines`.
+  // This object's entry in the invoker's timer heap. Only `Deadlines` writes these fields.
   dueMs = 0;
   heapIndex = NOT_SCHEDULED;
 
@@ -52,7 +52,10 @@ export class RetryBacklog implements Deadline {
     this.#due = parts.rows.addList();
   }
 
-  /** Returns the list for rows that are due after this delay. */
+  /**
+   * Returns the list of parked invocations whose retries are due after this delay, and creates it
+   * if needed. Due times are rounded up, so that retries share a list and its timer.
+   */
   listAfter(delayMs: number): ParkedRow {
     const { rows, clock, deadlines } = this.#parts;
     let stepMs = RETRY_ROUNDING_MS_MAX;

@@ -4,7 +4,10 @@ import type { RetryPolicy } from "#runtime/schema/index";
 /** The longest delay that a deployment may request, one year. Longer delays are clamped. */
 export const RETRY_DELAY_MS_MAX = 365 * 24 * 3600 * 1000;
 
-/** The retry policy for attempts that fail before their handler, and so its policy, is known. */
+/**
+ * The retry policy for attempts that fail before their handler has been looked up, so that the
+ * handler's own policy is unknown.
+ */
 export const DEFAULT_RETRY_POLICY: RetryPolicy = {
   initialIntervalMs: 500,
   factor: 2,

@@ -118,7 +118,7 @@ export class AlpnTransport implements Transport {
       this.#abandonProbe = undefined;
     };
     const settle = (outcome: Protocol | TransportError): void => {
-      // Both "error" and the timer may come after the outcome is known.
+      // Ignore an error or timeout that arrives after this probe has finished.
       if (this.#abandonProbe !== abandon) return;
       abandon();
       if (outcome instanceof TransportError) this.#failWaiting(outcome);

@@ -4,27 +4,28 @@ import type { IncomingMessage } from "node:http";
 const PAUSE_MS = 600_000;
 export const EXPECTATION_FAILED = 417;
 /**
- * `Server` headers of servers that run handlers in their own process. Node.js and Go send no such
- * header.
+ * Matches the `Server` header of application servers, as opposed to proxies. Node.js and Go send no
+ * such header.
  */
 const HANDLER_SERVER = /^(hypercorn|uvicorn|daphne|granian|jetty)/i;
 
 /**
  * Decides whether requests to one deployment may carry `Expect: 100-continue`.
  *
- * Servers honour or ignore that header. Proxies such as nginx respond to it themselves, even while
- * the handlers are stalled, and those handlers would later all start together. So the transport
- * omits the header while responses show a proxy.
+ * The header is omitted while responses show a proxy. Proxies such as nginx confirm receipt
+ * themselves, even while the handlers are stalled, and those handlers would later all start
+ * together.
  *
- * Other proxies reject it, not always with 417. So until one such request has succeeded, any error
- * status pauses the header. If the next request also fails without it, the pause ends.
+ * Other proxies reject the header, not always with 417. So until a request with it has succeeded,
+ * any error status turns it off for a while. If the next request fails without the header too, it
+ * is turned on again.
  */
 export class ExpectContinueSupport {
   #hasWorked = false;
   #isBehindProxy = false;
   /**
-   * The `Expect` header is omitted until this monotonic time. After an error, it is infinite until
-   * a request without the header gets a response.
+   * The `Expect` header is omitted until this monotonic time. An error response sets it to
+   * infinity, until a request without the header shows whether the header was the cause.
    */
   #pausedUntilMs = 0;
 

@@ -42,7 +42,10 @@ import { type TransportOptions, WRITE_HIGH_WATER_BYTES } from "./transport-optio
  * no ping to detect that a middlebox has dropped the connection.
  */
 const KEPT_IDLE_MS_MAX = 10_000;
-/** If a reused connection closes within this time of a request, it was already closing. */
+/**
+ * If a reused connection closes within this time after a request was sent, assume that the peer was
+ * already closing it.
+ */
 const CLOSING_MS_MAX = 1000;
 
 /**
@@ -257,7 +260,7 @@ class Http1Stream implements RequestStream {
     this.#startedAtMs = performance.now();
     this.#metrics.streamsOpened.add();
     this.#metrics.acquireDuration.observe((this.#startedAtMs - this.#openedAtMs) / 1_000);
-    // A connection carries one request at a time.
+    // Report full utilization, since an HTTP/1.1 connection carries one request at a time.
     this.#metrics.utilization.observe(1);
   }
 
@@ -288,7 +291,7 @@ class Http1Stream implements RequestStream {
       const message = `Request body waits with more than ${this.#sendQueueBytesMax} bytes`;
       process.nextTick(() => this.fail(new TransportError("SEND_QUEUE_FULL", message)));
     }
-    // Node's high-water mark is lower than ours. Below ours, the caller need not wait for a drain.
+    // Signal backpressure only above our own high-water mark, which is higher than Node's.
     return isFlowing || request.writableLength <= WRITE_HIGH_WATER_BYTES;
   }
 
@@ -358,7 +361,7 @@ class Http1Stream implements RequestStream {
     }
     if (!this.#finish()) return;
     this.#handlers.onEnd();
-    // A connection whose request is unfinished cannot carry another one.
+    // If the response ended before the request, destroy the connection, since it cannot be reused.
     if (!this.#isEnded) this.#request?.destroy();
   }
 

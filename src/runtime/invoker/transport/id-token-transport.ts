@@ -73,7 +73,8 @@ export class IdTokenTransport implements Transport {
       { ...request, headers },
       {
         onHead: (status, head) => {
-          // An SDK names itself in its responses. Its refusals concern the request identity.
+          // Pass on a refusal that has `x-restate-server`: it comes from the SDK, and concerns the
+          // request signature rather than the ID token.
           const isRefusal = status === UNAUTHENTICATED || status === FORBIDDEN;
           if (!isRefusal || head.has("x-restate-server")) return handlers.onHead(status, head);
           stream.reset();

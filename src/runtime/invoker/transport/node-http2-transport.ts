@@ -157,8 +157,8 @@ export class NodeHttp2Transport implements Transport {
       metrics.streamsClosed.add();
       metrics.streamDuration.observe((performance.now() - startedAtMs) / 1_000);
       this.#streams.delete(stream);
-      // The peer's memory for this connection is exhausted, so later streams would get the same
-      // error (see `OwnHttp2Transport`).
+      // ENHANCE_YOUR_CALM means that the peer's memory for this connection is exhausted. Drain the
+      // connection, since later streams would get the same error (see `OwnHttp2Transport`).
       if (inner.rstCode === constants.NGHTTP2_ENHANCE_YOUR_CALM) session.isDraining = true;
       if (session.isDraining && session.streamsActive === 0) session.client.close();
       this.#dispatch();
@@ -370,7 +370,7 @@ class NodeHttp2Stream implements RequestStream {
   }
 
   #onEnd(inner: ClientHttp2Stream): void {
-    // "end" also comes after a reset; then "close" follows and carries the reason.
+    // Node also emits "end" after a reset. Ignore it then, since "close" follows with the reason.
     if (this.isOver || inner.rstCode !== constants.NGHTTP2_NO_ERROR || inner.aborted) return;
     this.isOver = true;
     this.#handlers.onEnd();

@@ -18,9 +18,9 @@ const DEFAULT_PORTS: ReadonlyMap<string, number> = new Map([
 ]);
 
 /**
- * Proxies that refused CONNECT to an http deployment. Some of them (Envoy, service meshes) forward
- * HTTP/2 requests instead, which is how Restate sends them. After a refusal, the transport talks to
- * the proxy as if it were the deployment.
+ * The time at which each proxy last refused CONNECT to an http deployment. Some proxies (Envoy,
+ * service meshes) forward HTTP/2 requests instead, which is how Restate sends them. After a
+ * refusal, the transport talks to the proxy as if it were the deployment.
  */
 const refusedAtMs = new Map<string, number>();
 /** Time for which a refusal is remembered, since the proxy's configuration may change. */

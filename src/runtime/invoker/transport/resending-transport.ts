@@ -22,8 +22,8 @@ import {
 import { TRANSPORT_DEFAULTS, WRITE_HIGH_WATER_BYTES } from "./transport-options.ts";
 
 /**
- * A request stops keeping its data once the peer has taken this many bytes of it. A peer refuses a
- * request before it reads that much.
+ * Once the peer has taken this many bytes of a request, the copy kept for a resend is dropped. A
+ * peer that refuses a request does so before reading that much.
  */
 const TAKEN_BYTES_MIN = 2 * 1024 * 1024;
 /**
@@ -220,8 +220,8 @@ class ResendableStream implements RequestStream, StreamHandlers {
       return;
     }
     this.#forget();
-    // While the request waits to be resent, the dropped buffer was the only copy of its data, so
-    // the request must fail.
+    // The buffer for resending was dropped for lack of memory. If the request is waiting to be
+    // resent, that was the only copy of its data, so the request must fail.
     if (this.#pause !== undefined) {
       const { keptBytesMax } = this.#owner;
       const message = `Requests that wait to be sent again have more than ${keptBytesMax} bytes`;

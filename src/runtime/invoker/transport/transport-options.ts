@@ -8,9 +8,14 @@ import { type ConnectionMetrics, NO_CONNECTION_METRICS } from "./connection-metr
 
 /** The bounds of a transport. Each comment says what happens when the bound is reached. */
 export interface TransportLimits {
-  /** Streams on one connection; the peer may allow fewer. More open another connection. */
+  /**
+   * The most streams on one connection, unless the peer allows fewer. For further streams, the pool
+   * opens another connection.
+   */
   readonly streamsPerConnectionMax: number;
-  /** Connections to one deployment. Streams beyond wait in the queue. */
+  /**
+   * The most connections to one deployment. When all are full, further streams wait in the queue.
+   */
   readonly connectionsMax: number;
   /** The most streams that wait for a connection. Further ones fail with QUEUE_FULL. */
   readonly queuedStreamsMax: number;
@@ -18,7 +23,10 @@ export interface TransportLimits {
    * The most unsent body bytes that one stream buffers. Beyond that, it fails with SEND_QUEUE_FULL.
    */
   readonly sendQueueBytesMax: number;
-  /** Bytes that all requests may keep for a resend. A request beyond them is sent only once. */
+  /**
+   * The most bytes that all requests together may buffer for resending. A request that does not fit
+   * is never resent.
+   */
   readonly resendBytesMax: number;
   /**
    * The limit on the decoded size of response headers (RFC 9113, 6.5.2). Beyond it, the stream is
@@ -40,8 +48,8 @@ export interface TransportOptions extends TransportLimits {
   /** Time to wait for a PING's acknowledgement before the connection counts as lost. */
   readonly keepAliveTimeoutMs: number;
   /**
-   * Minimum interval between pings, or 0 for none. Two pings may come sooner, and that allowance is
-   * renewed whenever the peer sends on a stream.
+   * Minimum interval between pings, or 0 for none. Up to two pings may break this minimum; the
+   * count resets whenever the peer sends on a stream.
    */
   readonly pingPauseMs: number;
   /** Idle time after which a connection is closed. */
@@ -54,8 +62,9 @@ export interface TransportOptions extends TransportLimits {
    */
   readonly windowBytesMax: number;
   /**
-   * The certificate authorities to trust in addition to those that Node bundles, and whether
-   * certificates are verified at all. If any are given, the system's are not used.
+   * TLS verification: whether certificates are verified at all, and the certificate authorities to
+   * trust besides those that Node bundles. If authorities are given, the operating system's are not
+   * used.
    */
   readonly tls: {
     readonly certificateAuthorities?: readonly string[];
@@ -103,5 +112,8 @@ export const TRANSPORT_DEFAULTS: TransportOptions = {
   metrics: NO_CONNECTION_METRICS,
 };
 
-/** Body bytes held back by one stream above which `write` returns false. */
+/**
+ * A stream's `write` returns false (backpressure) while the stream buffers more than this many
+ * unsent body bytes.
+ */
 export const WRITE_HIGH_WATER_BYTES = 64 * KIBIBYTE;

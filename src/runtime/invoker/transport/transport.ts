@@ -69,16 +69,16 @@ export class TransportError extends Error {
 }
 
 /**
- * True if no handler can have run. A reused connection that closed under a request is enough reason
- * to resend it, but does not prove that nothing ran.
+ * True if the error proves that the request never reached a handler. A reused connection that
+ * closes during a request is no such proof, although the request is resent.
  */
 export function provesHandlerNeverRan({ code, retrySafe }: TransportError): boolean {
   return (retrySafe && code !== "CONNECTION_LOST") || UNSENT_CODES.has(code);
 }
 
 /**
- * Returns Restate's code for the failure of an attempt. A bound of the node or of Lambda does not
- * mean that the deployment is unreachable.
+ * Maps a transport error to Restate's error code for a failed attempt. A full queue on this node,
+ * or a body too large for Lambda, is not reported as an unreachable deployment (RT0010).
  */
 export function documentedCodeOf({ code }: TransportError): string {
   if (code === "BODY_TOO_LARGE") return "RT0019";
@@ -167,9 +167,9 @@ export interface RequestStream {
   /** Body bytes accepted and not yet handed to the connection. */
   readonly bufferedBytes: number;
   /**
-   * True while the deployment has the request and will not respond before its handler is done, so
-   * that a step may be running unannounced. The transport must bound this time, since the abort
-   * timeout does not run meanwhile.
+   * True while the deployment has the request but sends nothing until its handler is done, so the
+   * invoker cannot see whether a step is running. The transport must bound this time, since the
+   * abort timeout does not run meanwhile.
    */
   readonly hidesSteps?: boolean;
   /** Stops `onData` and `onEnd`; the peer is held back by the flow-control window. */
@@ -211,7 +211,8 @@ export interface TransportStats {
   readonly streamsActive: number;
   readonly streamsQueued: number;
   /**
-   * If true, queued streams wait only for a ping's acknowledgement or for a less busy connection.
+   * True if some connection has a free stream slot. Queued streams then wait only for a ping's
+   * acknowledgement or for a less busy connection.
    */
   readonly hasFreeSlots?: boolean;
   readonly connectionsOpenedTotal: number;

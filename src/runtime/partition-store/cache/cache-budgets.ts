@@ -3,17 +3,22 @@ import { CacheBudget } from "./generational-cache.ts";
 const MEBIBYTE = 1024 * 1024;
 const JOURNAL_PIECE_BYTES = MEBIBYTE;
 
-/** The budgets of the partitions' caches. Each applies to each of a cache's two generations. */
+/**
+ * The size limits of the partitions' caches. A cache has two generations, young and old, and each
+ * may use the full limit.
+ */
 export interface CacheBudgets {
   /** Number of invocation statuses. Here and in the next two, a large row counts as several. */
   readonly invocations: CacheBudget;
-  /** Number of keyed instances. */
+  /** The most keyed instances (virtual objects and workflows) to cache. */
   readonly instances: CacheBudget;
   /** Number of cached stream heads (the metadata rows of users' streams). */
   readonly streams: CacheBudget;
   /** Bytes of the cached state, promises and inboxes of objects and workflows. */
   readonly groups: CacheBudget;
-  /** Bytes of the per-journal state that appending needs. */
+  /**
+   * The most bytes to cache of the data needed to append to journals, such as their notifications.
+   */
   readonly journals: CacheBudget;
   /** Bytes of journal entries that are already written to the engine. */
   readonly entries: CacheBudget;

@@ -23,7 +23,10 @@ export class CacheBudget {
     return this.#generation;
   }
 
-  /** Counts weight that entered a generation, or left it if negative. */
+  /**
+   * Adds the weight (size) of cache entries to the current generation's total; negative for removed
+   * entries. Older generations are ignored.
+   */
   add(weight: number, generation: number): void {
     if (generation === this.#generation) this.#weight += weight;
   }
@@ -80,8 +83,8 @@ export class GenerationalCache<V> {
    */
   trim(): boolean {
     if (this.#budget.turn() === this.#generation) return false;
-    // Advance by one generation even if the budget is further ahead, so that the caller can touch
-    // its unwritten rows before they are evicted.
+    // Advance by only one generation, even if the shared budget has advanced by more, so that the
+    // caller can touch its unwritten rows before they are evicted.
     this.#generation++;
     this.#old = this.#young;
     this.#young = new ChurningMap();
@@ -101,7 +104,7 @@ export class GenerationalCache<V> {
     this.#recentValue = undefined;
   }
 
-  /** Counts growth of a value that is changed in place, so that the bound holds. */
+  /** Charges the cache budget for a cached value that has grown in place. */
   grow(weight: number): void {
     this.#budget.add(weight, this.#generation);
   }

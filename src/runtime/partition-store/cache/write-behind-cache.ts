@@ -1,7 +1,10 @@
 import type { RowAssertion } from "../tables/row-assertion.ts";
 import { type CacheBudget, GenerationalCache } from "./generational-cache.ts";
 
-/** A unit that is cached and evicted whole: the known rows of an object, a queue, a journal. */
+/**
+ * A set of rows that is cached and evicted as a whole, such as the loaded rows of one object, queue
+ * or journal.
+ */
 export interface CachedUnit {
   readonly name: string;
   /** The unit's size, as counted against the cache budget. Only `grow` changes it. */
@@ -10,7 +13,10 @@ export interface CachedUnit {
   isDirty: boolean;
   /** True while the unit's changes are being written. */
   isWriting: boolean;
-  /** True if the unit was removed with all its rows, so it need not be in the cache. */
+  /**
+   * True if the unit and all its rows were deleted, so the cache need not keep it until the next
+   * write.
+   */
   isRemoved: boolean;
   /** Number of reads in flight that add rows to the unit. */
   readCount: number;
@@ -84,7 +90,10 @@ export class WriteBehindCache<T extends CachedUnit> {
     this.#assert(isThere, "rows stay in memory until they are written", held.name);
   }
 
-  /** Returns the units for the next write. Call `flushed` when that has ended. */
+  /**
+   * Returns the changed cache units for the next write to the engine. Call `flushed` when that
+   * write has ended.
+   */
   collect(): readonly T[] {
     this.#writing = this.#dirty.filter(({ isDirty, isRemoved }) => isDirty && !isRemoved);
     this.#dirty = [];

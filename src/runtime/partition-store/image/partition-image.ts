@@ -77,7 +77,7 @@ export class PartitionImage {
     this.index = index;
   }
 
-  /** The image in pieces of about 128 KiB, or of one row if that is larger. */
+  /** Yields the image's bytes in chunks of about 128 KiB. A chunk is larger if a single row is. */
   async *chunks(): AsyncGenerator<Uint8Array> {
     for await (const { bytes } of this.blocks(() => false)) yield bytes;
   }
@@ -174,8 +174,8 @@ export async function* readImageRows(
  * Rewrites an image for a partition that restarts from it after data loss. The outbox sequence
  * jumps ahead, since it is unknown which messages were sent after the image; see
  * `outboxSequenceAfterLoss`.
- * @param timeMs the current time, or the last time that any partition that continues with this one
- *   was active
+ * @param timeMs the current time, or the latest time at which any partition of the recovered
+ *   cluster was active
  * @throws WireFormatError if the image is damaged
  */
 export async function* imageAfterLoss(
@@ -203,7 +203,10 @@ export async function* emptyImageAfterLoss(
   yield encodeImageBlock(END, writer.finish());
 }
 
-/** Rewrites the metadata row, which comes first since its table has the lowest number. */
+/**
+ * Advances the outbox sequence number in an image's metadata row after data loss. That row is the
+ * first of `rows`, since its table has the lowest number.
+ */
 function rowsAfterLoss(rows: Uint8Array, timeMs: number): Uint8Array {
   const reader = new ByteReader(rows);
   const [table] = reader.readBytes();

@@ -30,9 +30,9 @@ export async function restorePartition(
   batch.delete(scopeListKey(partitionId));
   await engine.write(batch);
   batch = new WriteBatch();
-  // Issue the range deletion only if there are rows. Rows in key order produce files that overlap
-  // no others, which compaction moves instead of merging. A range deletion or the partition marker
-  // row in the same file would prevent that.
+  // Delete the partition's key range only if it has old rows. The restored rows arrive in key
+  // order, so their files overlap no others, and compaction can move them instead of merging. A
+  // range deletion or the marker row in the same file would prevent that.
   const before = await engine.scan({ start, end }, { limit: 1, keysOnly: true });
   if (before.length > 0) batch.deleteRange(start, end);
   let metadata: Uint8Array | undefined;

@@ -27,7 +27,10 @@ export interface ChangeNotePosition {
 /** The invocations that one write changed. The note is in the same batch as their rows. */
 interface ChangeNote {
   readonly session: string;
-  /** Log index of the previous write. */
+  /**
+   * The partition's applied log index at the previous flush, which links this change note to the
+   * one before.
+   */
   readonly from: number;
   /** Ids of the invocations, 24 bytes each. */
   readonly ids: Uint8Array;
@@ -86,7 +89,8 @@ export class ChangeNotes {
   }
 
   /**
-   * Begins to note the changes of a partition, unless that is done already.
+   * Starts to write change notes for a partition, unless it has them already or they are not
+   * allowed.
    * @returns true if the partition must be flushed, even if nothing has changed
    */
   begin(partitionId: number): boolean {
@@ -122,8 +126,8 @@ export class ChangeNotes {
   }
 
   /**
-   * Deletes the change notes that the SQL copy of the invocations has already saved. The note at
-   * the copy's own index stays, to verify its state.
+   * Deletes each partition's change notes before the log index that the SQL copy of the invocations
+   * has saved. The note at that index stays, so that the copy can be verified against it.
    */
   async forget(saved: ReadonlyMap<number, number>): Promise<void> {
     const batch = new WriteBatch();
@@ -142,7 +146,7 @@ export class ChangeNotes {
     return this.#idCount > IDS_MAX;
   }
 
-  /** Removes all notes of partitions, and writes no more of them. */
+  /** Deletes all change notes of the given partitions, and stops writing new ones. */
   async end(partitionIds: readonly number[]): Promise<void> {
     const batch = new WriteBatch();
     for (const partitionId of partitionIds) {

@@ -30,7 +30,10 @@ export class CurrentMetadata {
     this.isDirty = true;
   }
 
-  /** Queues are sorted by sequence number, so each new row must have the newest one. */
+  /**
+   * Asserts that a new queue row has the partition's latest sequence number, since queues are
+   * sorted by that number.
+   */
   assertNewest(sequence: number): void {
     const isNewest = sequence === this.row.sequence;
     this.#assert(isNewest, "a row gets its number when it is added", sequence);

@@ -10,7 +10,7 @@ import { changeNoteRange, partitionMarkerKey, partitionRange, scopeListKey } fro
  */
 export interface ReplicaRollback {
   readonly index: number;
-  /** Outbox messages after this index are numbered above this value. */
+  /** Outbox messages from log records after `index` get sequence numbers above this value. */
   readonly sequence: number;
 }
 
@@ -19,8 +19,8 @@ export interface PartitionMarker {
   /** True while an image is being restored, so that the tables are incomplete. */
   readonly isRestoring: boolean;
   /**
-   * The replica whose log the tables follow. Undefined in tables written by versions that did not
-   * record it.
+   * The id of the replica whose log was applied to these tables. Undefined in tables written by
+   * versions that did not record it.
    */
   readonly replicaId: number | undefined;
   /** The rollbacks in that replica's log, by ascending index. */
@@ -117,8 +117,8 @@ export async function addRollback(
     replicaId,
     rollbacks = [],
   } = (await readPartitionMarker(engine, partitionId)) ?? {};
-  // Drop rollbacks below `writtenIndex`, since the stored outbox sequence number already includes
-  // their jump.
+  // Drop rollbacks below `writtenIndex`: each makes the outbox sequence number jump ahead, and the
+  // stored number already includes those jumps.
   const counting = rollbacks.filter(({ index }) => index >= writtenIndex && index < added.index);
   const all = [...counting, added];
   const batch = new WriteBatch();

@@ -109,7 +109,9 @@ export interface MetadataKeys {
 /** Reads and writes the metadata row and the rules row of a partition. */
 export class MetadataRows {
   readonly #keys: MetadataKeys;
-  /** The rules in the rules row; undefined while that row does not exist. */
+  /**
+   * The concurrency rules as stored in their separate row; undefined while that row does not exist.
+   */
   #written: PartitionMetadata["rules"] | undefined;
 
   constructor(keys: MetadataKeys) {

@@ -10,8 +10,8 @@ import type { KeyValueEngine } from "#engine";
 import { addRollback, type ReplicaRollback, readMarkerOfCompleteTables } from "./marker.ts";
 
 /**
- * Outbox sequence numbers reserved per millisecond, more than a partition can send. They last until
- * the year 2248.
+ * After a loss of data, outbox sequence numbers restart at the current time in milliseconds times
+ * this factor. No partition sends that fast, and the numbers last until the year 2248.
  */
 const NUMBERS_PER_MS = 1_024;
 /**
@@ -38,7 +38,10 @@ export function outboxSequenceAfterLoss(last: number, timeMs: number): number {
 export class ReplicaRollbacks {
   readonly #engine: KeyValueEngine;
   readonly #partitionId: number;
-  /** The rollbacks that the applied index has not passed yet, ascending. */
+  /**
+   * The rollbacks (losses of log records) whose log index this replica has not applied past yet, in
+   * ascending order.
+   */
   #pending: readonly ReplicaRollback[] = [];
 
   constructor(engine: KeyValueEngine, partitionId: number) {
@@ -67,8 +70,8 @@ export class ReplicaRollbacks {
   }
 
   /**
-   * Durably adds a rollback. `last` is the last outbox number, and `writtenIndex` the engine's
-   * applied index.
+   * Durably records that the log records after `index` are lost. `last` is the last outbox sequence
+   * number, and `writtenIndex` the engine's applied index.
    */
   async add(
     index: number,

@@ -70,7 +70,10 @@ export function encodeJournalRun(
   };
 }
 
-/** Reads the selected journals in pages. The runs of a journal are consecutive and in order. */
+/**
+ * Yields the selected journals in pages of runs (encoded ranges of entries). The runs of one
+ * journal are consecutive and in order.
+ */
 export async function* readStoredJournalRuns(
   reader: KeyValueReader,
   partitionId: number,
@@ -99,7 +102,8 @@ export async function* readStoredJournalRuns(
 }
 
 /**
- * Statuses per read. It is small because each row costs a request if the leader is on another node.
+ * Invocation statuses to fetch per read. It is small because each row costs a request if the leader
+ * is on another node.
  */
 const STATUSES_PER_READ = 64;
 

@@ -7,7 +7,9 @@ import { concat, TABLES, tablePrefix } from "../keys.ts";
 import { journalEntriesInRow } from "../rows/ended-rows.ts";
 import { readRowsByIds } from "./large-rows.ts";
 
-/** An invocation with the first entry of its journal, if that is kept. */
+/**
+ * An invocation's status, and its input (the first journal entry) if the journal is still stored.
+ */
 export interface StoredPayloads {
   readonly id: Uint8Array;
   readonly status: InvocationStatus;

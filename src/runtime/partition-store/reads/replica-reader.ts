@@ -25,7 +25,8 @@ export class ReplicaReader implements KeyValueReader {
   }
 
   /**
-   * Throws if closed. Otherwise, an engine snapshot taken in the same tick has this replica's rows.
+   * Throws if this reader is closed. After it returns, an engine snapshot taken in the same tick is
+   * sure to hold this replica's rows.
    */
   requireOpen(): void {
     if (this.#isClosed) throw replicaGone(this.#partitionId);
@@ -44,7 +45,8 @@ export class ReplicaReader implements KeyValueReader {
   }
 
   /**
-   * Only the first read is checked, since an iterator keeps reading the state that it began with.
+   * Iterates over a key range. Only the first read checks that this reader is still open, since an
+   * iterator keeps reading the state that it began with.
    */
   iterate(range: KeyRange, options?: ScanOptions): AsyncIterableIterator<KeyValueRow> {
     const rows = this.#engine.iterate(range, options)[Symbol.asyncIterator]();

@@ -28,7 +28,9 @@ export class InvocationStatusCounter {
     return this.#before === undefined ? undefined : Math.max(0, this.#before + this.#since);
   }
 
-  /** Sets the count at the time when the tables were opened. */
+  /**
+   * Supplies the initial count: how many invocations had the status when the tables were opened.
+   */
   begin(count: number): void {
     this.#before = count;
   }
@@ -72,8 +74,9 @@ export async function countRetainedInvocations(
 }
 
 /**
- * Counts a partition's paused invocations by their events, which are far fewer than invocations.
- * This misses invocations that were imported as paused, since they have no such event.
+ * Counts a partition's paused invocations by scanning the event table for `paused` events, since it
+ * has far fewer rows than there are invocations. This misses invocations that were imported as
+ * paused, which have no such event.
  */
 export async function countPausedInvocations(
   reader: KeyValueReader,

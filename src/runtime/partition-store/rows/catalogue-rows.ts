@@ -64,8 +64,8 @@ export class ObjectCatalogueRows implements CatalogueTables {
       encode: (values) => encodeJson(values),
       decode: decodeValues,
     };
-    // Register this hook first, so that it sees the dirty rows before the tables move them into the
-    // batch.
+    // Register this flush hook before the tables below, so that it sees their dirty rows before
+    // they move into the write batch.
     tables.add({
       collect: () => {
         this.#isWriting = this.#isDirty;

@@ -17,15 +17,15 @@ import { WriteOnlyTable } from "../tables/write-only-table.ts";
 const PAGE_BYTES = 512 * 1024;
 const PAGE_ROWS = 2_000;
 /**
- * Maximum of bytes that one engine scan reads, assuming that every row is as large as the largest
- * change.
+ * Byte budget of one engine scan of the change feed. The scan's row limit is this budget divided by
+ * the size of the largest change.
  */
 const SCAN_BYTES = 8 * 1024 * 1024;
 
 /** The change feed of a partition. Its head is in memory; readers get changes from the engine. */
 export class ChangeFeedRows implements ChangeTable, StoredTable {
   head: ChangeLogHead | undefined;
-  /** The engine has all changes up to this number. */
+  /** The number of the last change feed entry that is written to the engine. */
   writtenUpTo = 0;
   /** Called after each write that contains changes. */
   readonly listeners = new Set<() => void>();
@@ -63,7 +63,7 @@ export class ChangeFeedRows implements ChangeTable, StoredTable {
     this.#rows.removeRange(range, (name) => Number(name) <= number);
   }
 
-  /** Reads the encoded changes that follow a number, and stops at the first gap. */
+  /** Reads a page of encoded changes numbered above `after`. Stops at the first missing number. */
   async page(after: number, rowsMax = PAGE_ROWS): Promise<readonly Uint8Array[]> {
     const segments = this.head?.segments.filter(({ number }) => number > after) ?? [];
     const largest = Math.max(1, ...segments.map(({ largestBytes }) => largestBytes));

@@ -22,9 +22,15 @@ const ENDS: RowLayout<number, StoredEndedRequests> = {
   ...valueFormOfCodec(endedRequestsCodec),
 };
 
-/** This many requests share a row, which makes each of them cheap to write. */
+/**
+ * The number of ended requests that are stored together in one row, which spreads the cost of
+ * writing it.
+ */
 const ROW_LENGTH = 32;
-/** Beyond this many rows, a partition drops the oldest early, and their requests may run twice. */
+/**
+ * The most rows of ended requests that a partition remembers. Beyond it, the oldest are dropped
+ * early, so a retry of their requests may run again.
+ */
 const ROWS_MAX = 256;
 /** Each new row removes up to this many old ones, so the table shrinks in bounded steps. */
 const FORGOTTEN_PER_ROW_MAX = 2;

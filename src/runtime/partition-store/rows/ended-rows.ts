@@ -1,6 +1,6 @@
 /**
- * Rows of ended invocations. A short invocation stores its journal after its status in the same
- * row, which makes writing both a quarter cheaper. Other journals are in the journal table.
+ * The row format of ended invocations. If the journal is short, it follows the status in the same
+ * row, which makes writing both 25% cheaper. Other journals are in the journal table.
  */
 import { ByteReader } from "#base/byte-reader";
 import { type Codec, decode, encodeToSharedChunk } from "#base/wire-codec";
@@ -101,7 +101,10 @@ export async function* readJournals(
   }
 }
 
-/** Reads the runs in the journal table. */
+/**
+ * Yields the journal table's rows with the key prefix `start`, each as a run of consecutive
+ * entries.
+ */
 async function* readRuns(
   reader: KeyValueReader,
   start: Uint8Array,

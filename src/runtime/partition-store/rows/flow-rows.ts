@@ -31,8 +31,8 @@ export class FlowRows implements FlowTables {
   readonly #slots: ResidentTable<string, number>;
   readonly #waiters: ResidentTable<string, LimitWaiter>;
   /**
-   * Indexes the slot counters of placeholders (stand-ins for slots that waiting calls have freed)
-   * whose names include a cost. The key is the name without the cost.
+   * The names of slot counters that include a cost, keyed by the same name without the cost. Such
+   * counters count placeholders (stand-ins for slots that waiting calls have freed).
    */
   readonly #costed = new Map<string, readonly string[]>();
   readonly #queue = new LimitQueue();
@@ -82,8 +82,8 @@ export class FlowRows implements FlowTables {
 
   #reopen(path: string): void {
     this.#queue.reopen(path);
-    // If this log record is rolled back, a limit path that it found full may have capacity again,
-    // so reopen the path then too.
+    // Reopen the limit path again on undo: the queue may mark it as full during this log record,
+    // and undoing the record may restore its capacity.
     this.#undo.push(() => this.#queue.reopen(path));
   }
 

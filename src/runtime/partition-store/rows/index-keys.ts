@@ -17,8 +17,8 @@ export const ALL_SCOPES = "*";
 const TAGS = { null: "\x01", boolean: "\x02", number: "\x03", string: "\x04" } as const;
 const END_OF_TEXT = "\0\0";
 /**
- * The index value for state that is not valid JSON. It sorts among the entries of `null`, and is
- * unambiguous, since no scope name begins with its second byte.
+ * The index value for state that is not valid JSON. It sorts among the entries of `null`. There, a
+ * scope name follows the tag, and none begins with byte 1, so the two cannot be confused.
  */
 const UNREADABLE_VALUE = `${TAGS.null}\x01`;
 
@@ -54,8 +54,8 @@ export function indexPrefixEnd(start: string): string {
 }
 
 /**
- * Returns an object's position in the order of a field. It is the same in every space and
- * partition.
+ * Returns an object's sort key in the index of a field: the encoded value, then its scope and key.
+ * It is the same in every partition and in every listing of scopes.
  */
 export function indexPositionOf(value: IndexValue, instance: string): string {
   const { scope = "", key } = splitServiceInstanceKey(instance);

@@ -33,7 +33,8 @@ export class InvocationRows implements InvocationTable {
       formatAllows(options.format(), "ended-journals") ? this.journals.takeShort(id) : undefined;
     const { follower } = options;
     const format = invocationFormat(partitionId, budgets, { follower, takeJournal });
-    // A flush must collect the statuses first, since they take short journals into their own rows.
+    // Register the status table before the journals, so that a flush collects it first: an ended
+    // invocation's status row takes over its short journal.
     this.#statuses = tables.add(new RowTable(format, reader, undo));
     this.journals = new JournalRows(context, observers, (id) => {
       const status = this.getIfStored(id);

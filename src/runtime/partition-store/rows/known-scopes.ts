@@ -18,9 +18,9 @@ const scopesCodec = message<{ readonly scopes: readonly string[] }>({
 });
 
 /**
- * The scopes of a partition's keyed instances, which a search for a key in any scope has to check
- * one by one. The list costs nothing until the first search, which reads all keys once and stores
- * it.
+ * Lists the scopes that a partition's objects and workflows use, so that a search for a key across
+ * all scopes can try each. The list is built lazily: the first search reads all keys once, and the
+ * result is stored.
  */
 export class KnownScopes implements RowWriteListener<InstanceMetadata>, StoredTable {
   readonly #key: Uint8Array;

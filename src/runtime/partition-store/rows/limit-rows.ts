@@ -154,9 +154,9 @@ export class LimitRows implements LimitTables {
   }
 
   /**
-   * Returns a function that prefetches the rows of the calls that a limit admits next. It chooses
-   * them before the log record is rolled back, since the rollback marks the limit paths as blocked
-   * again.
+   * Returns a function that prefetches the rows of the calls that a limit admits next. The calls
+   * are chosen now, while the log record that had the cache miss is still applied: undoing it marks
+   * the limit paths as blocked again.
    */
   #readAhead(root: string): Load {
     const { ticketNames: positions, paths } = rowsForNextGrants(this, root, GRANTS_AHEAD);

@@ -7,11 +7,11 @@ import {
 } from "#core/model/index";
 
 const MIB = 1024 * 1024;
-/** A journal is long from this many entries. */
+/** A journal with at least this many entries counts as long. */
 const LONG_ENTRIES = 20_000;
-/** A journal is long from this size. */
+/** A journal with at least this many bytes counts as long. */
 const LONG_BYTES = 32 * MIB;
-/** A journal is long once its replays have sent this much in all. */
+/** A journal counts as long once its replays to the deployment add up to this many bytes. */
 const LONG_REPLAYED_BYTES = 1024 * MIB;
 /** The most invocations that one partition tracks. */
 const TRACKED_MAX = 100;
@@ -28,10 +28,13 @@ export interface LongJournal extends JournalSize {
   readonly id: InvocationId;
   readonly target: InvocationTarget;
   readonly createdAtMs: number;
-  /** The sum of the replays that this node has sent. */
+  /** Total bytes of this journal that this node has sent to the deployment in replays. */
   readonly replayedBytes: number;
   readonly bytesMax: number | undefined;
-  /** The largest ratio of a measure to its threshold. The journal is long from 1 on. */
+  /**
+   * The journal's entries, bytes or replayed bytes divided by their threshold, whichever is
+   * highest. At 1 or more, the journal counts as long.
+   */
   readonly ratio: number;
 }
 
@@ -49,7 +52,10 @@ export class LongJournals {
     return [...this.#tracked.values()].filter(({ ratio }) => ratio >= 1);
   }
 
-  /** Records a status that is written. Every call comes here, so short journals return early. */
+  /**
+   * Starts, updates or ends the tracking of a journal when its invocation's status is written. This
+   * runs for every invocation, so it returns early for short journals.
+   */
   noteStatus(id: InvocationId, status: InvocationStatus | undefined): void {
     const known = this.#tracked.size === 0 ? undefined : this.#tracked.get(id);
     if (status === undefined || status.kind === "completed") {
@@ -71,7 +77,10 @@ export class LongJournals {
     });
   }
 
-  /** Records a replay. It also tells the size of a journal whose status does not. */
+  /**
+   * Records that a journal was replayed to a deployment. If the status lacks the journal's size,
+   * the replay's size is used.
+   */
   noteReplay(id: InvocationId, status: InvocationStatus, replay: JournalReplay): void {
     if (status.kind === "completed") return;
     const { length, bytes = replay.bytes } = journalSizeOf(status);
@@ -88,7 +97,10 @@ export class LongJournals {
     });
   }
 
-  /** Adds or updates a journal. Beyond the bound, the one with the lowest ratio is dropped. */
+  /**
+   * Adds or updates a tracked journal. Beyond `TRACKED_MAX`, drops the journal that is smallest
+   * relative to the thresholds.
+   */
   #track(journal: Omit<LongJournal, "ratio">): void {
     const { id, length, bytes = 0, replayedBytes, bytesMax = Number.POSITIVE_INFINITY } = journal;
     const ratio = Math.max(

@@ -52,7 +52,7 @@ export class ObjectRows implements ObjectTables {
     this.#promises = tables.add(
       new RowGroupTable(promiseFormat(partitionId, budgets), reader, undo),
     );
-    // A flush must collect the scopes after the instances, which may add to them.
+    // Register the list of scopes last, since flushing the instance rows may add scopes to it.
     tables.add(this.scopes);
   }
 

@@ -37,7 +37,10 @@ export class OutboxRows implements OutboxTable {
     this.#assert = rowAssertion(partitionId, "sequence");
   }
 
-  /** The numbers of the last message, and of the last one that is known to have arrived. */
+  /**
+   * The sequence numbers of the last outbox message, and of the last message that its receiver is
+   * known to have applied.
+   */
   get numbers(): Pick<PartitionMetadata, "outboxSequence" | "outboxTruncatedTo"> {
     return this.#metadata.row;
   }

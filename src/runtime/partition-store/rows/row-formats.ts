@@ -29,8 +29,8 @@ export interface InstanceMetadata {
   readonly times: ObjectExpiryTimes | undefined;
   readonly grouped: GroupedCallsOfKey | undefined;
   /**
-   * Whether the inbox may hold an invocation. Not stored; undefined if that takes a read of the
-   * engine.
+   * Whether the inbox may hold an invocation, or undefined if only a read of the engine can tell.
+   * This field exists only in memory.
    */
   readonly hasInbox: boolean | undefined;
 }

@@ -2,8 +2,8 @@ import { type InvocationId, type ScheduleStatus, scheduleIdOf } from "#core/mode
 import type { RowWriteListener, WrittenRow } from "../tables/row-table.ts";
 
 /**
- * An index of schedules by set. It costs nothing until the first query, which reads all schedules
- * once. After that it follows the writes.
+ * An in-memory index of the schedules in each named set (schedules that were declared together).
+ * The first query builds it by reading all schedules, and later writes keep it current.
  */
 export class ScheduleSetIndex implements RowWriteListener<ScheduleStatus> {
   /** The set of each schedule, by id. Undefined until the first query. */
@@ -39,7 +39,8 @@ export class ScheduleSetIndex implements RowWriteListener<ScheduleStatus> {
   async #readAll(schedules: AsyncIterable<ScheduleStatus>): Promise<void> {
     for await (const { definition } of schedules) {
       const id = scheduleIdOf(definition.name);
-      // An entry from a concurrent write is newer, so keep it.
+      // Keep a schedule that a concurrent write has already indexed, since that entry is newer than
+      // this scan.
       if (this.#setOf?.has(id) === false) this.#note(id, definition.set);
     }
   }

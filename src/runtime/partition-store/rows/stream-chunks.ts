@@ -36,9 +36,9 @@ export class StreamChunks implements StoredTable {
   #writing = new Map<InvocationId, Run>();
   #removed: { readonly id: InvocationId; readonly from: number; readonly to: number }[] = [];
   /**
-   * Appends that were read from the engine for log records since the last write began. A stream
-   * that is deleted and recreated has all its appends in memory until the next write begins, so it
-   * never gets the old stream's appends from here.
+   * Caches the stream appends that were read from the engine to apply log records, until the next
+   * write begins. A stream that is deleted and recreated meanwhile has all its appends in memory,
+   * so it never reads the old stream's from here.
    */
   readonly #loaded = new Map<InvocationId, LoadedChunks>();
   dirtyCount = 0;

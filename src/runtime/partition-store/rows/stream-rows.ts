@@ -34,8 +34,8 @@ const STREAM_SENDERS: RowLayout<string, LastStreamWriteBatch> = {
 };
 
 /**
- * The head of a stream is evicted once written if its lists (producers, discarded, waiting) have
- * more items than this, since the cache counts heads, not bytes.
+ * A stream's head (metadata row) is evicted from the cache once written if its lists have more
+ * items than this in total. The cache limits the number of heads, not their size.
  */
 const CACHED_ITEMS_MAX = 100;
 
@@ -129,9 +129,9 @@ export class StreamRows implements StreamTables {
   }
 
   /**
-   * Builds a query for `PartitionStore.readStored` that also reads a stream's appends. Log records
-   * may be applied while it loads, so the query keeps the loaded appends to itself, and drops them
-   * if the stream is recreated.
+   * Builds a query for `PartitionStore.readStored` that reads a stream's head and appends. Log
+   * records may be applied while appends load, so the query holds them in a private map, and
+   * discards them if the stream is recreated.
    */
   reader<T>(id: InvocationId, query: StreamQuery<T>): () => T {
     let loaded: LoadedChunks = new Map();

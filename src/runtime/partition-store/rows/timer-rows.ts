@@ -36,8 +36,9 @@ export class TimerRows implements TimerTable {
 }
 
 /**
- * Unwritten changes of expiries. Each call that ends adds an expiry, and hardly any is removed
- * before it is written, so a plain list is enough, and cheaper than a map by name.
+ * Buffers added and removed expiries (ends of retention periods) until the next flush. Each call
+ * that ends adds one, and hardly any is removed before it is written, so a plain list is enough,
+ * and cheaper than a map.
  */
 class ExpiryRows implements StoredTable {
   readonly #prefix: Uint8Array;

@@ -1,4 +1,4 @@
-/** The state of a journal that stays in memory while its entries do not. */
+/** The cached part of a journal that stays in memory even when its written entries are evicted. */
 import { type InvocationId, isNotificationType, type JournalEntry } from "#core/model/index";
 import {
   type NotificationKey,
@@ -15,8 +15,8 @@ export const NOTIFICATION_WEIGHT = 100;
  */
 export const REMOVED_ONE_BY_ONE_MAX = 16;
 /**
- * An uncached journal of up to this many entries is deleted row by row, although most of those rows
- * do not exist.
+ * An uncached journal of up to this many entries is deleted with one delete per entry index instead
+ * of a range deletion. Any entry may start a row, so most of these deletes hit nothing.
  */
 const POSSIBLE_ROWS_MAX = 8;
 
@@ -26,7 +26,10 @@ const POSSIBLE_ROWS_MAX = 8;
  */
 const NO_NOTIFICATIONS = new Map<NotificationKey, NotificationOutcome>();
 
-/** The cached state of a journal that appending needs. */
+/**
+ * The data that stays cached for a journal so that entries can be appended: its notifications, row
+ * boundaries and latest entries.
+ */
 export interface CachedJournal extends CachedUnit {
   readonly name: InvocationId;
   notifications: Map<NotificationKey, NotificationOutcome>;
@@ -40,7 +43,7 @@ export interface CachedJournal extends CachedUnit {
   writtenLength: number;
   /** The stored size of all entries' bodies. */
   bytes: number;
-  /** The time at which the entry before `recent` was appended. */
+  /** The append time of the last entry that precedes those in `recent`. */
   earlierAtMs: number | undefined;
   /** True if the journal is stored in its invocation's row, not in the journal table. */
   isInside: boolean;
@@ -99,14 +102,16 @@ export function indexNotification(
 }
 
 /**
- * Records a row's first index, unless there are so many rows that they will be deleted as a range.
+ * Remembers the first entry index of a stored row, so that the journal can later be deleted row by
+ * row. Stops once there are so many rows that a range deletion will be used.
  */
 export function noteJournalRow({ rows }: CachedJournal, first: number): void {
   if (rows.length <= REMOVED_ONE_BY_ONE_MAX) rows.push(first);
 }
 
 /**
- * Returns the rows that an uncached journal may have, since any entry may be the first of a row.
+ * Returns the entry indexes at which the stored rows of an uncached journal may start, for deleting
+ * them. For a longer journal, returns just enough indexes to force a range deletion.
  */
 export function possibleJournalRows(length: number): readonly number[] {
   const count = length <= POSSIBLE_ROWS_MAX ? length : REMOVED_ONE_BY_ONE_MAX + 1;

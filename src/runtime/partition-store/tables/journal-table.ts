@@ -33,8 +33,8 @@ import type { UndoLog } from "./undo-log.ts";
 
 const ENTRY_WEIGHT = 160;
 /**
- * Fixed cache weight of a journal's written entries. They keep the `CachedJournal` object alive,
- * and hold a copy of the first entry.
+ * Fixed overhead that the cache charges for a journal's list of written entries. The list keeps the
+ * `CachedJournal` object alive, and holds a copy of the first entry.
  */
 const EARLIER_WEIGHT = JOURNAL_WEIGHT + 400;
 /** Maximum of entries in one stored row. It bounds the row's size if entries are small. */
@@ -291,7 +291,10 @@ export class JournalTable {
     );
   }
 
-  /** Returns a copy of the cached selection, which reaches up to the journal's recent entries. */
+  /**
+   * Returns the result of a journal query over the entries that precede the in-memory `recent`
+   * ones, as a copy of the cached result. Throws `CacheMissSignal` if they must be read first.
+   */
   #storedSelection(journal: CachedJournal, query: JournalQuery): JournalSelection {
     const key = [journal.name, query.from, query.end, query.bytesMax, query.filter?.name].join(" ");
     const known = this.#selections.get(key);
@@ -308,8 +311,9 @@ export class JournalTable {
   }
 
   /**
-   * Loads a journal's notifications, and keeps its entries as `keeps` says. During the load, an
-   * uncached journal can only be removed or recreated, and either marks the load as stale.
+   * Loads a journal into the cache: always its notifications, and with `if-short` its entries only
+   * if the journal is short. Removing or recreating the journal meanwhile, the only possible
+   * changes, marks the load as stale.
    */
   async #load(id: InvocationId, load: InFlightLoad, keeps: "all" | "if-short"): Promise<void> {
     if (this.#cache.get(id) !== undefined) return;
@@ -341,8 +345,9 @@ export class JournalTable {
   }
 
   /**
-   * Offers a selection the entries that are only in the engine, and then calls `keep`, unless the
-   * journal has left the cache. No entry leaves `recent` meanwhile.
+   * Reads the journal entries that are only in the engine into a query's result (`selection`), and
+   * then calls `keep`. Does nothing if the journal has left the cache. No entry leaves `recent`
+   * during the read.
    */
   async #readInto(
     selection: JournalSelection,
@@ -441,7 +446,10 @@ export class JournalTable {
     }
   }
 
-  /** Moves written entries to `#earlier`, from which they can be evicted before their journal. */
+  /**
+   * Moves a journal's written entries to the separate cache `#earlier`, so that they can be evicted
+   * while the journal stays cached.
+   */
   #moveWritten(journal: CachedJournal): void {
     const { recent, recentFrom, writtenLength } = journal;
     const written = recent.slice(0, writtenLength - recentFrom);
@@ -475,7 +483,7 @@ export interface JournalTableOptions {
   readonly assert: RowAssertion;
   /** True if the status of an invocation is in memory, and says that its journal has one entry. */
   readonly hasInputAlone: (id: InvocationId) => boolean;
-  /** The budget for the journal state that appending needs. */
+  /** The cache budget for the data needed to append to journals, such as their notifications. */
   readonly budget: CacheBudget;
   /** The budget for entries that are already written. */
   readonly entriesBudget: CacheBudget;

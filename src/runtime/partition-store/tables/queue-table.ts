@@ -35,7 +35,7 @@ interface Queue<V> extends CachedUnit {
   front: FrontItem<V>[];
   /** Index in `front` of the first item that is not removed. */
   first: number;
-  /** All items up to this sequence are in `front`. */
+  /** The sequence number up to which all items of the queue are in memory, in `front`. */
   knownUpTo: number;
   /** Changes that wait to be written; undefined where an item was removed. */
   changed: Map<number, V | undefined>;
@@ -46,7 +46,10 @@ interface Queue<V> extends CachedUnit {
 const QUEUE_WEIGHT = 256;
 const ITEM_WEIGHT = 200;
 const PAGE_ITEMS = 256;
-/** Maximum of added items that stay in memory. Later items are read when the front reaches them. */
+/**
+ * A newly added item stays in memory only while the queue has fewer than this many there. Otherwise
+ * it is read back from the engine when its turn comes.
+ */
 const FRONT_MAX = 1_024;
 
 /**
@@ -215,8 +218,8 @@ export class QueueTable<V> {
     }
     queue.knownUpTo = last;
     if (page.length === limit) return;
-    // Append the items that the engine did not have yet. Sort them, since a rollback may have
-    // reordered the map.
+    // The engine has no more items, so append those that are only in memory. Sort them, since
+    // undoing a log record may have reordered the map.
     const unread = [...new Map([...written, ...changed])].filter(([sequence]) => sequence > last);
     for (const [sequence, item] of unread.sort(([left], [right]) => left - right)) {
       if (item !== undefined) this.#keep(queue, sequence, item);

@@ -84,7 +84,9 @@ export class RowTable<V extends object> {
   readonly #reader: KeyValueReader;
   readonly #undo: UndoLog;
   readonly #cache: GenerationalCache<Row<V>>;
-  /** Rows changed since the last flush. A rollback removes its rows again. */
+  /**
+   * Rows changed since the last flush. Undoing a log record removes the rows that it added here.
+   */
   #dirty: Row<V>[] = [];
   #flushing: Row<V>[] = [];
   #flushCount = 0;

@@ -13,7 +13,8 @@ export interface StoredTable {
   readonly dirtyCount?: number;
   /**
    * Moves all unwritten changes into the batch.
-   * @param mayNote whether the table may add rows that earlier versions ignore
+   * @param mayNote whether the cluster's format allows auxiliary rows, such as the list of scopes,
+   *   which earlier versions ignore
    */
   collect(batch: WriteBatch, mayNote: boolean): void;
   /** Called when the engine has written the batch that was collected last. */

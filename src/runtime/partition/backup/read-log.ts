@@ -8,7 +8,10 @@ export interface LogRange {
   readonly after: number;
   /** Last index of the range. It must already be applied. */
   readonly upTo: number;
-  /** True if the next range will begin where this range ends. */
+  /**
+   * True if the caller will next read the range that directly follows. New records are then
+   * buffered for that read.
+   */
   readonly isFollowed: boolean;
 }
 

@@ -94,7 +94,10 @@ async function replay(
   await target.engine.flush();
 }
 
-/** Applies entries and drops their effects, which the first leader derives from the tables. */
+/**
+ * Applies log entries to the store and discards their effects. The restored partition's first
+ * leader recovers that work from the tables.
+ */
 async function applyAll(store: PartitionStore, entries: readonly CommittedEntry[]): Promise<void> {
   const records = entries.map((entry) => ({ ...entry, record: decodeRecord(entry.data) }));
   await preloadReferencedRows(records, store);

@@ -24,8 +24,8 @@ const PACE_MS = 200;
 /** Delay before retrying a node after a failed poll. */
 const RETRY_MS = 1_000;
 /**
- * Readers are notified after this many failed polls in a row. After a single failure, the next
- * reply already says that anything may have changed.
+ * After this many failed polls of a node in a row, readers are told that any invocation may have
+ * changed. One failure needs no such notice, since the node's next reply gives it.
  */
 const FAILURES_UNTIL_NOTIFY = 2;
 /** Interval between checks for nodes that have joined or left. */
@@ -121,8 +121,8 @@ export class ClusterInvocationChanges implements Pick<InvocationChanges, "subscr
         session = "";
         pauseMs = RETRY_MS;
         const isEarlier = error instanceof ClusterError && error.code === "SERVICE_UNKNOWN";
-        // If a node stays unreachable, readers reread once and so find out that their data may be
-        // stale.
+        // If a node stays unreachable, tell readers once to reread everything, which shows them
+        // that their data may be stale.
         if (isEarlier || ++failures === FAILURES_UNTIL_NOTIFY) this.#feed.notifyAllChanged();
       }
       await sleep(scheduler, pauseMs, signal);

@@ -23,7 +23,10 @@ export interface InvocationChangeReader {
 
 /** Lets other modules subscribe to the ids of changed invocations. */
 export interface InvocationChanges {
-  /** Reads the changes of one invocation, or of all in partitions with a replica on this node. */
+  /**
+   * Subscribes to the changes of one invocation or, without an id, of all invocations in the
+   * partitions that have a replica on this node.
+   */
   subscribe(invocationId?: InvocationId): InvocationChangeReader;
 }
 

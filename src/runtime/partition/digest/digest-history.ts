@@ -15,9 +15,10 @@ export class DigestHistory {
   #passedIndex = 0;
 
   /**
-   * Records the digest at an index. It may still be computing, or may have been skipped.
+   * Records this replica's digest at a log index, and resolves the comparisons that wait for it.
    *
-   * @param digest never rejects; undefined if it could not be computed
+   * @param digest may still be pending; never rejects, and gives undefined if the digest was
+   *   skipped or failed
    */
   note(index: number, digest: Promise<string | undefined>): void {
     this.#passedIndex = index;

@@ -11,7 +11,10 @@ import type { InspectedPartition } from "./inspectors.ts";
 const PAGE_ENTRIES = 1_000;
 /** A page ends once its entries have this many bytes. */
 const PAGE_BYTES = 1024 * 1024;
-/** Entries that are read before the first pause: few, since a list reads a hundred journals. */
+/**
+ * Journal entries to read before first yielding to the event loop. The number is small, since one
+ * list view reads a hundred journals.
+ */
 const FREE_ENTRIES = 50;
 
 type JournalSource = Pick<InspectedPartition, "read">;
@@ -26,7 +29,8 @@ function selectPage(state: PartitionState, id: InvocationId, from: number, end: 
 
 /**
  * Yields the entries `from` to `end` of a journal in pages.
- * @param incarnation the pages end early if this invocation's journal is removed meanwhile
+ * @param incarnation identifies the invocation among those with the same id; reading ends early if
+ *   its journal is removed
  */
 export async function* readJournalPages(
   partition: JournalSource,
@@ -53,8 +57,9 @@ export async function* readJournalPages(
 }
 
 /**
- * The outlines by the store's index of each journal, so that they leave memory together. Journals
- * without notifications share one empty index, so their key is the invocation's metadata.
+ * Caches journal outlines (summaries without payloads). The weak key is the journal's notification
+ * map in the store, so both leave memory together. Journals without notifications share one map, so
+ * they use the invocation's metadata as key.
  */
 const outlines = new WeakMap<object, StepReader>();
 
@@ -78,8 +83,8 @@ function extendOutline(state: PartitionState, id: InvocationId, countMax: number
 
 /**
  * Returns a journal's outline: its open steps without their payloads, and the positions of its
- * commands. The outline is cached, and later calls read only the entries that are new. Call
- * `readJournalOutline` first, since the store evicts no page during one read.
+ * commands. The outline is cached, and later calls read only new entries. Call `readJournalOutline`
+ * first, or all pages of a long journal are in memory at once.
  */
 export function journalOutlineOf(state: PartitionState, id: InvocationId): StepReader {
   for (;;) {

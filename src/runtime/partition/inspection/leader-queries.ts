@@ -59,7 +59,8 @@ export const SCOPES_QUERY: LeaderQuery<
 export const INDEX_WATCH_QUERY: LeaderQuery<IndexWatchRequest, IndexWatchReply | undefined> = {
   service: "partition.watch",
   request: indexWatchRequestCodec,
-  // Only local calls return undefined, so the codec never has to encode it.
+  // The cast is safe: the query returns undefined only to a caller on the same node, so the codec
+  // never has to encode that.
   answer: indexWatchReplyCodec as LeaderQuery<
     IndexWatchRequest,
     IndexWatchReply | undefined

@@ -23,8 +23,9 @@ import {
 import type { LeaderQueryContext, LeaderQueryNode } from "./leader-query.ts";
 
 /**
- * How a handler stopped waiting for a signed link's result. With `left`, it waits for other things
- * or was cancelled. With `busy`, it may wait again.
+ * How a handler stopped waiting for a signed link's result. `left`: it now waits for something
+ * else, or was cancelled. `busy`: it waits for nothing at present, and may wait for the result
+ * again.
  */
 export type LinkWaitEndReason = "left" | "busy";
 
@@ -96,7 +97,10 @@ function readWait(state: PartitionState, awaited: AwakeableOrPromise) {
   };
 }
 
-/** Lists what the handler has awaited before and in its latest suspensions, oldest first. */
+/**
+ * Lists the futures that an invocation's latest `suspended` events record, oldest first: what the
+ * handler awaited at each suspension, and in races before it.
+ */
 async function readSuspensions(node: LeaderQueryNode, partitionId: number, id: InvocationId) {
   await node.flush();
   const futures: Future[] = [];

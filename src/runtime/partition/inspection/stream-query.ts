@@ -58,7 +58,10 @@ export interface StreamReadRequest {
    * a recreated stream with the same name.
    */
   readonly born: number | undefined;
-  /** Starts at this append instead of `offset`, without checking the offset's hash. */
+  /**
+   * If set, the read starts at the append with this number instead of at `offset`, and skips the
+   * check of the offset's hash.
+   */
   readonly position?: number | undefined;
 }
 
@@ -115,8 +118,8 @@ export const STREAM_QUERY: LeaderQuery<
     const { clock, scheduler } = node;
     const read = () => readStream(processor.store, request, { clock, scheduler, signal });
     const leader = requireLeader(processor);
-    // Messages are never retracted, so a reader that continues can get a page without a leadership
-    // check. Any other response needs that check.
+    // A reader that continues a stream can get a page without confirming leadership, since even a
+    // stale leader's messages are never retracted. Any other response needs the confirmation.
     if (request.born !== undefined) {
       const answer = await read();
       if (answer.kind === "page") return answer;

@@ -26,7 +26,10 @@ const MESSAGE_LENGTH_MAX = 1_000;
 export interface JournalSource {
   /** Returns undefined if the journal is short. */
   longInfo(id: InvocationId): Pick<LongJournal, "bytes" | "lastEntryAtMs"> | undefined;
-  /** Yields the first `length` entries, decrypted, for as long as this handover lasts. */
+  /**
+   * Yields the first `length` entries of a journal, decrypted. Throws once the invocation no longer
+   * runs under `token`.
+   */
   pieces(id: InvocationId, token: HandoverToken, length: number): ReturnType<LongJournal["pieces"]>;
 }
 
@@ -42,7 +45,8 @@ export function readAttemptInput(
 ): AttemptInput | ServerError {
   const status = state.invocations.get(id);
   if (status?.kind !== "invoked") {
-    // The invocation ended after it was handed to the invoker, which is about to get the abort.
+    // The invocation ended after it was handed to the invoker. The invoker will soon be told to
+    // abort the attempt.
     throw new ServerError("INVOCATION_NOT_FOUND", `Invocation "${id}" no longer runs`, {
       details: { invocationId: id },
     });
@@ -133,9 +137,9 @@ export function findEventDecryptionError(
 }
 
 /**
- * Returns an error if a rerun must not start, because the object's state has changed since the
- * journal entries that it keeps read it. Queued calls or an operator can cause that. The rerun
- * holds the key's lock by now, so the check stays valid.
+ * Returns an error if a rerun must not start: the journal entries that it reuses have read object
+ * state that a queued call or an operator has changed since. The rerun holds the key's lock by now,
+ * so the check stays valid.
  */
 function findRerunProblem(
   state: PartitionState,

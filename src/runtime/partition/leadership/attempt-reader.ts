@@ -71,7 +71,8 @@ export class AttemptReader implements JournalSource {
     length: number,
   ): AsyncGenerator<readonly JournalEntry[]> {
     for await (const piece of this.#store.journals.pieces(id, length)) {
-      // Another invocation may have taken the id, and the piece may be from its journal.
+      // Check that the same invocation still runs. If another has reused its id, this piece may be
+      // from the wrong journal.
       const status = await this.#store.readStored((state) => state.invocations.get(id));
       if (status?.kind !== "invoked" || status.token !== token) {
         throw new Error(`Invocation "${id}" no longer runs`);
@@ -84,8 +85,9 @@ export class AttemptReader implements JournalSource {
   }
 
   /**
-   * Returns the input. If no attempt can ever start, for example because a key was destroyed, fails
-   * the invocation so that its callers get the error, and throws.
+   * Returns the attempt's input, or throws `read` if that is an error, such as a destroyed
+   * encryption key. No attempt can ever start then, so it also fails the invocation, and its
+   * callers get the error.
    */
   #require(id: InvocationId, read: AttemptInput | ServerError): AttemptInput {
     if (!(read instanceof Error)) return read;

@@ -5,7 +5,8 @@ import type { Clock, Scheduler } from "#base/clock";
 /** After a step, the next step waits `factor` times its duration, at most `msMax`. */
 const REST = { factor: 2, msMax: 200 };
 /**
- * Longest time that one step blocks other partitions, for example if its partition cannot commit.
+ * Longest time that one background step keeps the steps of other partitions waiting, for example
+ * when its own partition cannot commit.
  */
 const STEP_MS_MAX = 1_000;
 

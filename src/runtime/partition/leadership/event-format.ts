@@ -2,14 +2,14 @@ import type { AttemptEvent } from "#core/model/index";
 import { formatAllows } from "#core/records/formats";
 
 /**
- * The `end` event with its format flag set. It is shared, because nearly every call ends this way
- * and copying an event to add a field is slow.
+ * A shared `end` event with the `notesCancel` flag already set. Nearly every call ends with this
+ * event, and copying it each time to add the flag is slow.
  */
 const END: AttemptEvent = { kind: "end", notesCancel: true };
 
 /**
- * Adapts reported events to the storage format: sets the flags that it supports, and removes the
- * fields that earlier versions do not store.
+ * Adapts an attempt's events to the storage format that the cluster has enabled: sets the feature
+ * flags that the format allows, and removes the fields that it does not.
  */
 export function adaptEventsToFormat(
   reported: readonly AttemptEvent[],

@@ -7,7 +7,10 @@ const NEVER = Number.POSITIVE_INFINITY;
  * Caches the front of one service's expiry queue. All times are the timestamps of queue entries.
  */
 export class ExpiryQueueCache {
-  /** All entries up to and including this entry have been taken. */
+  /**
+   * The read cursor in the expiry queue: `take` has returned all entries up to and including this
+   * one.
+   */
   #after: ExpiryQueueEntry = { timeMs: 0, instance: "" };
   #page: ExpiryQueueEntry[] = [];
   /** Lower bound on the time of any entry that is not in `#page`. */

@@ -36,8 +36,8 @@ export class PartitionRuleCache {
 
   /**
    * Makes a new leader propose this node's rules if they differ from the partition's, as after a
-   * change while the partition had no leader. It refreshes the node's rules first: they may be the
-   * outdated ones, and invocations would then end without publishing their events.
+   * change while the partition had no leader. The node refreshes its rules first, since proposing
+   * outdated event rules would let invocations end without publishing their events.
    *
    * @param stored the partition's rules when its leader was elected
    */

@@ -60,7 +60,10 @@ export interface LeaderServices {
     command: CommandOf<"deliver">,
     outcome: DeliveryCallbacks,
   ): DeliveryAcceptance;
-  /** Returns the invocations of a partition whose handlers are still running for other nodes. */
+  /**
+   * Returns a partition's invocations whose handlers are still running in attempts that other nodes
+   * started, as earlier leaders.
+   */
   busyElsewhere(partitionId: number): Promise<ReadonlySet<InvocationId>>;
   /** Queries the leader of any partition, without going through the log. */
   readonly inspect: InspectorClient["inspect"];

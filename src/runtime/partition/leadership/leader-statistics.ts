@@ -1,7 +1,7 @@
 export interface ObjectExpiryProgress {
   /**
-   * Time at which the leader next checks objects for expiry. They may turn out to have been written
-   * again, or to be in use.
+   * Time at which the leader next checks for expired objects. The check may expire none, since they
+   * may have been written again or be in use.
    */
   readonly nextMs: number | undefined;
   /** Number of objects expired under this leader, plus the expiry handlers that it has called. */
@@ -14,7 +14,10 @@ export interface LeaderStatistics {
   readonly timersLoaded: number;
   /** Due time of the next timer; undefined if there is none. */
   readonly nextTimerMs: number | undefined;
-  /** Undefined while no service has had an expiry or an index. */
+  /**
+   * The progress of expiring idle objects. Undefined while no service has had an object expiry or
+   * an index.
+   */
   readonly expiry?: ObjectExpiryProgress | undefined;
   /**
    * Outbox messages sent but not yet applied by their receiver. `outboxWaiting` counts unsent ones.

@@ -29,7 +29,10 @@ export interface LeaderTaskContext {
 export interface LeaderTask {
   /** The kinds of effects that `onEffect` gets. Each kind belongs to one task. */
   readonly effectKinds?: readonly Effect["kind"][];
-  /** @param written resolves when the store has everything that was applied before */
+  /**
+   * Starts the task under a new leader.
+   * @param written resolves when all records applied before the start are flushed
+   */
   start(written: Promise<void>): void;
   onEffect?(effect: Effect): void;
   /** Called when an operator has resumed more services of a paused cluster. */

@@ -9,7 +9,10 @@ import type { DeliveredMessage } from "#core/state-machine/index";
 export const OUTBOX_BATCH_MESSAGES_MAX = 64;
 /** Most bytes in one delivery, unless its only message is larger. */
 const BATCH_BYTES_MAX = 1024 * 1024;
-/** Limits on the messages that one queue keeps in memory. Its first message may be larger. */
+/**
+ * Limits on the number and bytes of the outbox messages that one queue keeps in memory. The first
+ * message may exceed the byte limit.
+ */
 const COUNT_MAX = 4_096;
 const BYTES_MAX = 4 * 1024 * 1024;
 const NODE_BYTES_MAX = 64 * 1024 * 1024;
@@ -20,7 +23,10 @@ const GAP_MAX = 1_024;
 export interface OutboxMemoryLimits {
   /** Bytes that all queues of a node share. One large message may exceed them. */
   readonly bytesMax?: number;
-  /** Bytes that each queue may keep in any case, so that small messages never wait for others. */
+  /**
+   * Bytes that each outbox queue may keep even when the shared budget is used up, so that small
+   * messages never wait for memory.
+   */
   readonly reservedBytes?: number;
 }
 
@@ -52,7 +58,10 @@ export class OutboxQueue {
   isAlone = false;
   retry: ScheduledCall | undefined;
   retryCount = 0;
-  /** Incremented when messages are lost, so that outcomes of earlier sends are ignored. */
+  /**
+   * Incremented whenever a delivery is lost, so that late outcomes of the deliveries sent before
+   * can be ignored.
+   */
   round = 0;
   /** True from `stall` until the receiver has answered a probe. */
   isStalled = false;
@@ -97,7 +106,10 @@ export class OutboxQueue {
     return this.readyCount + (this.#recent?.length ?? 0) + this.#storedCount;
   }
 
-  /** Sequence number below which all messages are acknowledged; undefined if all messages are. */
+  /**
+   * The sequence number of the first message that the receiver has not acknowledged; undefined if
+   * there is none.
+   */
   get firstOpen(): number | undefined {
     const first = this.#held[this.#start];
     if (first !== undefined) return first.item.sequence;
@@ -118,7 +130,10 @@ export class OutboxQueue {
     return hasCapacity ? this.#takenTo + 1 : undefined;
   }
 
-  /** True if all messages are in the table, so that no acknowledgement will trigger a read. */
+  /**
+   * True if messages wait in the outbox table but none is in memory, so no acknowledgement will
+   * come to trigger a read. False while stalled.
+   */
   get needsRead(): boolean {
     return this.#storedCount > 0 && this.#held.length === this.#start && !this.isStalled;
   }
@@ -154,8 +169,9 @@ export class OutboxQueue {
   }
 
   /**
-   * Begins a refill. An empty queue takes the memory for its next message now, so that the node's
-   * queues do not all read a large message that only one of them can keep.
+   * Begins to refill this queue from the outbox table. An empty queue reserves memory for its next
+   * message first, so that the node's queues do not all read large messages when only one of them
+   * fits.
    */
   startReading(): void {
     this.#isReading = true;
@@ -191,7 +207,8 @@ export class OutboxQueue {
     this.#takenTo = item.sequence;
     this.#nextBytes = 0;
     this.#storedCount--;
-    // No further message can fit, so the read need not fetch one.
+    // If the queue's memory is full, end the read now rather than fetch a message that cannot be
+    // kept.
     if (this.#bytes < BYTES_MAX || this.#storedCount === 0) return;
     this.#dropRecent();
     this.#isReading = false;
@@ -236,7 +253,8 @@ export class OutboxQueue {
     let end = this.#start;
     for (let next = this.#held[end]; next && next.item.sequence <= upTo; next = this.#held[end]) {
       this.#hold(-next.bytes);
-      // The slot stays until the array is compacted, and must not keep the message alive.
+      // Clear the array element, so that the message can be garbage collected before the array is
+      // compacted.
       this.#held[end++] = undefined;
     }
     this.#inFlightCount -= end - this.#start;
@@ -287,7 +305,10 @@ export class OutboxQueue {
     return true;
   }
 
-  /** A queue's first message may have any size, but only one at a time may exceed the budget. */
+  /**
+   * Whether an empty queue may load a message of this size. A small one always fits. A large one
+   * fits unless the node's budget is already exceeded.
+   */
   #fitsFirst(bytes: number): boolean {
     return bytes <= this.#memory.reservedBytes || !this.#memory.isExceeded;
   }

@@ -23,8 +23,9 @@ export interface OutboxShuffleOptions {
   /** Called with the number of messages sent. */
   onSent(count: number): void;
   /**
-   * Proposes to delete the outbox messages up to a sequence number. The log record must come after
-   * `cut`, the latest backup cut that their receivers have reached.
+   * Proposes to delete the outbox messages up to a sequence number. `cut` is the latest backup cut
+   * (a consistent point across partitions) that their receivers have reached; the deletion must be
+   * logged after it.
    */
   truncate(upTo: number, cut: number | undefined): boolean;
 }
@@ -177,7 +178,10 @@ export class OutboxShuffle {
     if (from <= this.#last) this.#read(from, this.#options.flush());
   }
 
-  /** Polls, since the memory that a queue waits for may be held by other leaders of the node. */
+  /**
+   * Retries reading the outbox table after a short delay. It has to poll, since the memory that a
+   * queue waits for may be held by other leaders on this node.
+   */
   #readLater(): void {
     this.#delayedRead ??= this.#options.scheduler.after(READ_DELAY_MS, () => {
       this.#delayedRead = undefined;

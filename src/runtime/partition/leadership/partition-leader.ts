@@ -65,7 +65,7 @@ import { TimerTask } from "./tasks/timer-task.ts";
 import { ObsoleteGroupFlushTask } from "./tasks/window-review-task.ts";
 import { findHoldersToSuspend } from "./wanted-slots.ts";
 
-/** The caller of a request that needs a record. */
+/** Describes the caller of a request that goes through the log. */
 interface RequestSource {
   readonly deduplicationId: string | undefined;
   readonly caller: WaitingCaller | undefined;
@@ -111,12 +111,13 @@ export class PartitionLeader implements InvokerHost {
   readonly #digestCheck: DigestCheck;
   /** Reports, messages and large requests that wait for space in the log. */
   readonly #backlog = new ProposalBacklog();
-  /** Undefined unless the cluster is paused. */
+  /** Decides which work a cluster pause holds back. Undefined unless the cluster is paused. */
   #hold: PausedServices | undefined;
   readonly #unusedGrants = new UnusedLimitGrants();
   readonly #recovered = Promise.withResolvers<void>();
   #isClosed = false;
-  // `buildLogCommand` gets these members for every request, so they are created only once.
+  // The following members are passed to `buildLogCommand` on every request. They are fields to
+  // avoid allocating them each time.
   readonly #read: PartitionStore["read"] = (query) => this.#options.store.read(query);
   readonly #triggers = { lastMs: 0 };
   readonly #isReplicated = () => this.#options.services.replicaNodes(this.partitionId).length > 1;
@@ -201,9 +202,8 @@ export class PartitionLeader implements InvokerHost {
   }
 
   /**
-   * Starts, from the tables, the work that a cluster pause held back for the services that are
-   * resumed now. A pause can also begin during a leadership, but only in an empty cluster, where
-   * nothing has to be stopped.
+   * Starts the work that a cluster pause held back for the services that have now been resumed. It
+   * never has to stop work: a pause begins under a running leader only if the cluster is empty.
    */
   followPause(): void {
     if (this.#isClosed) return;
@@ -355,7 +355,8 @@ export class PartitionLeader implements InvokerHost {
 
   findInTheWay(ids: readonly InvocationId[]): Promise<ReadonlySet<InvocationId>> {
     return findHoldersToSuspend(this.#options, ids).catch((error: unknown) => {
-      // Preempt no handler. They still suspend after their inactivity timeout.
+      // If the query fails, suspend no handler early. Idle handlers still suspend after their
+      // inactivity timeout.
       if (!this.#isClosed) this.#options.logger.warn("Limits could not be asked", { error });
       return new Set();
     });
@@ -374,7 +375,8 @@ export class PartitionLeader implements InvokerHost {
   }
 
   /**
-   * Notifies change readers directly, because no record is written when an attempt starts or waits.
+   * Tells the subscribers to invocation changes that an attempt has started or is waiting. No log
+   * record reports those changes.
    */
   #notifyChange(invocationId: InvocationId): void {
     const { changes } = this.#options.services;
@@ -451,8 +453,9 @@ export class PartitionLeader implements InvokerHost {
   }
 
   /**
-   * Queues a large request while other large values fill the log's buffer. Returns false if too
-   * much is queued, or if the request is small: the log refuses those only when there are too many.
+   * Queues a large request that the log refused because its buffer is full. Returns false if too
+   * much is queued already, or if the request is small: a small one is refused only when there are
+   * too many requests.
    */
   #waitForCapacity(requested: Command, requestId: RequestId, onApplied?: () => void): boolean {
     const { waitingRequests } = this.#options.services;
@@ -527,7 +530,7 @@ export class PartitionLeader implements InvokerHost {
 
   async #recover(): Promise<void> {
     const { services, store } = this.#options;
-    // Flush first, so any flush that a task requests comes after this flush.
+    // Start the flush before the tasks, so that any flush that they request is ordered after it.
     const written = services.flush();
     for (const task of this.#tasks) task.start(written);
     services.rules.catchUp(this, store.rules()).catch((error: unknown) => this.#fail(error));

@@ -34,8 +34,8 @@ export class PausedServices {
       "service" in owner
         ? owner.service
         : await this.#store.readStored((state) => serviceOf(state, owner.invocationId));
-    // A request for an unknown invocation gets the usual reply, unless the pause still holds all
-    // services.
+    // If the invocation is unknown, let the request through to get its usual reply. Refuse it only
+    // if no service has been resumed yet.
     if (service === undefined && this.released.size > 0) return;
     if (!this.#runs(service)) throw clusterPausedError(this.#store.partitionId, service);
   }
@@ -73,8 +73,8 @@ export class PausedServices {
 }
 
 /**
- * Maximum of remembered grants (admissions by a limit). Further invocations request admission again
- * when they are resumed.
+ * The most limit grants (admissions by a limit) that are remembered during a cluster pause.
+ * Invocations beyond that request admission again when they are resumed.
  */
 const UNUSED_GRANTS_MAX = 100_000;
 

@@ -61,7 +61,8 @@ export async function recoverAttempts(recovery: AttemptRecoveryContext): Promise
 export async function startAttemptsLeftInStore(recovery: AttemptRecoveryContext): Promise<void> {
   const { services, store, leader, isClosed } = recovery;
   const { invoker, clock, scheduler, random } = services;
-  // Add jitter. Otherwise the same partition would always come first and take all the capacity.
+  // Add jitter to the polling. Otherwise the same partition would always poll first and take all of
+  // the invoker's free capacity.
   const pause = () => sleep(scheduler, CAPACITY_POLL_MS + random.nextBelow(CAPACITY_POLL_MS));
   invoker.stored.setReader(leader, (id, wokenBy) => {
     recoverAttempt(recovery, id, { wokenBy }).catch((error: unknown) => {
@@ -130,7 +131,8 @@ async function recoverAttempt(
   if (!recovery.includes(metadata.target.service)) return;
   if (origin.wokenBy === "operator" && stored.waitsFor !== "retry") return;
   if (isPausing === true) {
-    // The invocation was to pause after its current step, and that step ended with the old leader.
+    // A pause was requested for the end of the current step. That step ended with the old leader,
+    // so pause the invocation now.
     const pause = { kind: "pause", cause: undefined, isAskedFor: true } as const;
     leader.report(id, token, [pause], metadata.target);
     return;

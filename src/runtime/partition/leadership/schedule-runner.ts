@@ -114,7 +114,8 @@ export class ScheduleRunner {
         this.#due.set(id, timeMs);
         continue;
       }
-      // The clock may have jumped back since the timer fired, and the timer will not fire again.
+      // Use at least the timer's due time, in case the clock has jumped back since it fired. The
+      // timer will not fire again.
       const nowMs = Math.max(clock.nowMs(), timeMs);
       const status = store.schedules.get(id);
       const wakeMs = status && scheduleWakeTimeOf(status);
@@ -138,7 +139,7 @@ export function planScheduleWakeUp(
   const revision = formatAllows(sources.format, "read-firings") ? status.revision : undefined;
   const startsWaiting = mayStartQueuedFiring(status) || undefined;
   const plan = startsWaiting ? NO_PLAN : computeWakeUpPlan(status, nowMs, isStrict);
-  // A plan contains at most one due time at which the schedule makes its call.
+  // A wake-up of a schedule makes at most one call, so only the first due time matters.
   const [firing] = startsWaiting ? waiting : plan.firings;
   const callee = resolveScheduleCallee(sources, definition, firing?.dueMs);
   return { incarnation, callee, ...plan, isStrict, revision, startsWaiting };

@@ -42,8 +42,8 @@ export class TimerQueue {
   readonly #options: TimerQueueOptions;
   readonly #heap = new TimerHeap();
   /**
-   * Last timer of the loaded window; undefined until a timer has been loaded. Ignored if
-   * `#isComplete`.
+   * The last timer that is loaded into memory; later timers are only in the store. Undefined before
+   * the first load, and ignored if `#isComplete`.
    */
   #horizon: Timer | undefined;
   /** True if the window holds all timers of the partition. */

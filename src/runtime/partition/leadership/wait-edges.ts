@@ -1,4 +1,7 @@
-/** One step of the search in `wait-graph.ts`: what some invocations of a partition wait for. */
+/**
+ * Reports what given invocations of one partition wait for directly. The search in `wait-graph.ts`
+ * repeats this query at each depth.
+ */
 import { traitsOfCommand } from "#core/journal/index";
 import {
   completionIdsOfCommand,
@@ -26,7 +29,10 @@ import { awaitedCompletionIds, type OpenCall, OpenCallSearch } from "../lost-wai
 export interface WaitEdgesRequest {
   /** Ids of invocations or groups. */
   readonly ids: readonly InvocationId[];
-  /** A random number that selects which part of an overlong list is used. */
+  /**
+   * A random start position for lists that are too long to use in full, so that repeated searches
+   * cover different parts.
+   */
   readonly offset: number;
 }
 
@@ -49,8 +55,8 @@ const NEXT_MAX = 10_000;
 const ENTRIES_MAX = 20_000;
 
 /**
- * Caches an invocation's calls that have no result yet, keyed by its status object. Each journal
- * entry replaces that object, so the journal of an invocation that only waits is read once.
+ * Caches an invocation's outgoing calls that have no result yet. The key is its status object,
+ * which is replaced with every new journal entry, so an unchanged journal is read only once.
  */
 const openCalls = new WeakMap<InvocationStatus, readonly OpenCall[]>();
 
@@ -136,9 +142,9 @@ function queueEdges(
   if (group !== undefined && group.mode !== "debounce" && group.mode !== "batch") {
     return { levels: [], next: [group.id] };
   }
-  // A debounced or batched call does not have the id of the invocation that will run for it. But
-  // that invocation calls the same handler, so it usually needs the same limit slots and the same
-  // key lock.
+  // For a debounced or batched call, the invocation that will do its work has another id, so use
+  // this call's own needs instead. Both call the same handler, and usually need the same limit
+  // slots and key lock.
   const levels = group === undefined ? [] : neededLevels(state, id, status);
   const { target } = metadata;
   const owner =
@@ -147,9 +153,9 @@ function queueEdges(
 }
 
 /**
- * Returns all limit paths at which an invocation's next attempt needs a slot, not only the path at
- * which it is queued. The invocation may be queued at its scope's limit, behind calls that wait for
- * its own limit.
+ * Returns all limit paths at which an invocation's next attempt needs a slot. The path at which it
+ * is queued is not enough: it may be queued at its scope's limit, and need its handler's limit
+ * afterwards.
  */
 function neededLevels(
   state: PartitionState,
@@ -157,8 +163,8 @@ function neededLevels(
   { metadata }: InvocationStatus,
 ): readonly string[] {
   const claims = metadata.hasClaims === true ? state.limits.claims.get(id) : undefined;
-  // Include the limits of the invocation's permits: it may have freed their slots, and will then
-  // request them again.
+  // Include the limit paths of the permits that the invocation holds: it may have freed their slots
+  // for now, and must get them back to continue.
   const paths = claims?.permits.map(({ path }) => path) ?? [];
   return [...new Set([...scopeAndLimitPaths(state.rules(), metadata), ...paths].flatMap(levelsOf))];
 }
@@ -171,7 +177,8 @@ function openCallsOf(
   const known = openCalls.get(status);
   if (known !== undefined || budget.entries <= 0) return known ?? [];
   const { notifications } = state.journals.index(id);
-  // The store caches the selection, so it may still have calls that were answered since.
+  // The store caches the filtered entries, so they may include calls that have got a result since.
+  // Those are removed below.
   const filter = { name: "open calls", keep: keepOpenCalls(notifications) };
   const entries = state.journals.select(id, { filter });
   budget.entries -= status.journal.length;
@@ -182,7 +189,10 @@ function openCallsOf(
   return found;
 }
 
-/** Keeps the calls that have no result, and the ids of callees. It leaves out all results. */
+/**
+ * Creates a journal filter that keeps only the calls without a result, and the notifications that
+ * give callees' ids.
+ */
 function keepOpenCalls(answered: Pick<ReadonlySet<number>, "has">) {
   return (entry: JournalEntry): JournalEntry | undefined => {
     const { type, body } = entry;

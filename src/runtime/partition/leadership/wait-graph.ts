@@ -1,7 +1,8 @@
 /**
- * Follows what some invocations wait for, across all partitions: their callees, transitively, and
- * the holders of the keys and groups at which any of them is queued. A deep search also follows the
- * holders of full levels, since two handlers may each await a call that needs the other's level.
+ * Builds the graph of what some invocations wait for, across all partitions: their callees,
+ * transitively, and the holders of the keys and call groups at which any of them is queued. A deep
+ * search also follows the slot holders of full limits, since two handlers may each await a call
+ * that needs the other's slot.
  *
  * The search is breadth first, with one request per partition and depth. It omits anything beyond
  * its bounds or in a partition that does not respond. If there are too many invocations, it takes a

@@ -18,8 +18,8 @@ import {
 const WANTED_SLOTS = "limits.wanted-slots";
 const SPENT_BUDGETS = "limits.spent-budgets";
 /**
- * Minimum time between a partition's deep searches of the wait graph. They also follow the holders
- * of limit slots, and finding those may read many rows.
+ * Minimum time between a partition's deep searches of the wait graph. A deep search also follows
+ * the holders of limit slots, and finding those may read many rows.
  */
 const DEEP_PAUSE_MS = 2_000;
 const deepSearchAtMs = new WeakMap<PartitionStore, number>();
@@ -53,12 +53,12 @@ export const SLOT_INSPECTORS: ReadonlyMap<string, Inspector> = new Map([
 
 /**
  * Given invocations whose handlers are only waiting, chooses those that should suspend to free
- * their slots.
+ * their concurrency slots.
  *
- * A holder of a full level suspends if something that it waits for needs a slot at that level.
- * Among the holders that wait for a permit, or for a call whose budget is spent, one suspends per
- * waiting ticket. All other holders keep their slots until they suspend by themselves, as on
- * Restate.
+ * An invocation suspends if it holds a slot of a full limit, and waits for something that needs a
+ * slot of that limit. Of those that wait for a permit, or for a call whose budget is spent, one
+ * suspends for each request queued at the limit. All others keep their slots until they suspend by
+ * themselves, as on Restate.
  */
 export async function findHoldersToSuspend(
   { store, services }: { readonly store: PartitionStore; readonly services: WaitSearchServices },

@@ -23,8 +23,8 @@ export type CallDependency =
   | { readonly kind: "group"; readonly id: InvocationId; readonly homeId: InvocationId };
 
 /**
- * A call's current activity. If it has neither `moves` nor `needs`, it waits for an operator, a
- * client or its timer.
+ * What a call is doing now. If it is not working (`moves`) and depends on nothing in the cluster
+ * (`needs`), it waits for an operator, a client or its timer.
  */
 interface Activity {
   /**
@@ -62,8 +62,8 @@ export interface CallStatusContext {
 }
 
 /**
- * Number of attempts after which a call counts as failing. A single failure means little, and the
- * next attempt may run for as long as a step takes.
+ * A call counts as failing after this many attempts. One failure is not enough: the retry may be
+ * working, and run for as long as a step takes.
  */
 const FAILING_ATTEMPTS = 3;
 const NEEDS_MAX = 20;

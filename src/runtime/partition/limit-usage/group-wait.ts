@@ -23,7 +23,8 @@ export interface GroupWaitStatus {
 }
 
 /**
- * Most rows to scan for the debounces or batches of one group that have stopped collecting calls.
+ * The most rows to scan when looking for a call group's debounces or batches that have stopped
+ * collecting calls. Each of those has its own row.
  */
 const RUNS_MAX = 200;
 

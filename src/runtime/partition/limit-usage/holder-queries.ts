@@ -185,8 +185,8 @@ export async function* scanSlotHolders(
 }
 
 /**
- * Converts a slot holder to its API form. If the call has not received the grant yet, its kind is
- * reported as `slot`.
+ * Converts a slot holder to its API form. `kind` defaults to `slot` if the call's own partition has
+ * not yet learned that the slot was granted.
  */
 function holderOf({ number, sinceMs }: SlotGrant, { id, target, holds }: CallStatus) {
   const { kind = "slot", leaseUntilMs } = holds.find((held) => held.number === number) ?? {};

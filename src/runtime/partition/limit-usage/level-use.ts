@@ -43,7 +43,10 @@ interface Listing {
   readonly oldest: ReadonlyMap<string, number>;
 }
 
-/** Building a listing visits all keys of a partition, so the pages of a scan share one listing. */
+/**
+ * Caches each partition's list of limit paths in use, so that the pages of a scan share it.
+ * Building the list visits all of the partition's limit keys.
+ */
 const listings = new WeakMap<object, Listing>();
 
 /**
@@ -120,8 +123,8 @@ function levelUse(
       : [...blocks, ...limits.order.tagBlocksAt(path)].flatMap(
           (name) => limits.blocks.get(name) ?? [],
         );
-  // Ignore a block caused by placeholders (slots reserved for calls that wait at another limit):
-  // this limit itself is not short of capacity.
+  // Report why calls are queued, but not if the reason is only that slots are reserved for calls
+  // that wait at another limit (placeholders). This limit itself is not short of capacity then.
   const block = lacks.find((each) => each.cause === "budget" || !isTagBlock(each));
   const resets = lacks.flatMap(({ cause, untilMs }) => (cause === "budget" && untilMs) || []);
   const backOff = backOffOf(reading);

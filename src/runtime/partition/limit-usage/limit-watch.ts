@@ -152,8 +152,8 @@ function addUse(
 }
 
 /**
- * Returns true if a limit has been backing off for too long. Time after the last back-off pause
- * does not count, since possibly no call has been tried since.
+ * Returns true if a limit has been backing off for too long. The time is measured only until its
+ * latest pause ended, since no call may have been tried after that.
  */
 function isStuck({ back_off }: LimitPathUsage, nowMs: number): boolean {
   if (back_off === null) return false;

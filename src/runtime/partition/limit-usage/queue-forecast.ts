@@ -29,8 +29,8 @@ interface Sibling {
 class Siblings {
   readonly all: readonly Sibling[];
   /**
-   * Running sums by index in `all`: the number of tickets queued at all earlier siblings, and the
-   * total weight of that sibling and all later siblings.
+   * Prefix sums over `all`: element i is the number of tickets queued at the siblings before i.
+   * `#weightFrom[i]` is the total weight of the siblings from i on.
    */
   readonly #waitingBefore = [0];
   readonly #weightFrom: number[] = [];
@@ -63,8 +63,8 @@ class Siblings {
 
 interface Tree {
   /**
-   * The children of each node in the queue tree. Their counts exclude tickets that are deferred to
-   * a budget's next period, which all other tickets overtake.
+   * The children of each node in the queue tree, with their numbers of waiting tickets. Tickets
+   * that wait for a budget's next period are not counted, since all others overtake them.
    */
   readonly children: ReadonlyMap<string, Siblings>;
   /**
@@ -79,16 +79,17 @@ function isDeferred(queue: string): boolean {
 }
 
 /**
- * A tree with more nodes than this is cached briefly, since pages and lists query it repeatedly.
+ * A queue tree with more nodes than this is cached for `KEPT_MS` instead of being rebuilt for each
+ * query, since views query it repeatedly.
  */
 const FRESH_NODES_MAX = 200;
 const KEPT_MS = 2_000;
 const trees = new WeakMap<object, { readonly tree: Tree; readonly atMs: number }>();
 
 /**
- * Computes queue positions without counting tickets. A ticket's number gives its position in its
- * own queue. At each level above, the siblings are served in proportion to their weights until they
- * are empty, which adds the tickets that go first.
+ * Estimates a ticket's position in the tree of weighted fair queues, without visiting each ticket.
+ * Its number gives the position in its own queue. Each level above adds the tickets that sibling
+ * queues get first, in proportion to their weights.
  */
 export class QueueForecast {
   readonly #state: PartitionState;
@@ -114,8 +115,8 @@ export class QueueForecast {
     const density = last === first ? 0 : ((row?.waiting ?? 1) - 1) / (last - first);
     let position = 1 + Math.max(0, number - first) * density;
     const names = levelsOf(queue);
-    // A ticket that was deferred for lack of budget goes ahead of other tickets when the budget's
-    // next period begins.
+    // A ticket that waits for a budget's next period goes first when that period begins, so only
+    // its position in its own queue counts.
     if (isDeferred(queue))
       return levelsOf(limitPathOfQueueNode(queue)).map(() => Math.round(position));
     const positions: number[] = [];
@@ -166,8 +167,8 @@ export class QueueForecast {
   }
 
   /**
-   * Returns true if the limit key of this queue node has spent its budget. Such a key takes no
-   * share from its sibling keys.
+   * Returns true if the limit path of this queue node has spent its budget. The sibling queues are
+   * then served without it.
    */
   #isSpent(name: string): boolean {
     const components = name.split("/");

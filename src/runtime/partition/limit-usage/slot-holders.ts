@@ -82,8 +82,8 @@ export async function readSlotGrants(
 }
 
 /**
- * Returns true if these grants are still all the slots that are held at a limit path, which saves a
- * new search.
+ * Returns true if the given grants still account for all slots held at a limit path, so that its
+ * holders need not be searched again.
  */
 export async function areSlotHoldersUnchanged(
   coordinator: CoordinatorReader,

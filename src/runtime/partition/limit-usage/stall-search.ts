@@ -98,7 +98,8 @@ export class StallSearch {
     ].sort((a, b) => Number(known.has(b.name)) - Number(known.has(a.name)));
     const stalls: Stall[] = [];
     for (const { name, examine } of candidates) {
-      // If a partition has no leader, keep the previous verdict: a stall neither begins nor ends.
+      // If the check fails, for example because a partition has no leader, keep the previous
+      // round's verdict on this candidate.
       const stall = await examine().catch((error: unknown) => {
         if (error instanceof ServerError) return known.get(name);
         throw error;
@@ -213,8 +214,8 @@ function longFullLevels(state: PartitionState, nowMs: number): ReadonlyMap<strin
   const oldest = full.length === 0 ? undefined : oldestWaitByLevel(state);
   const long = full.filter(({ path }) => {
     const sinceMs = oldest?.get(path);
-    // If a rule refuses calls that wait too long, even a stalled limit may have no old call in its
-    // queue.
+    // Include limits whose rule drops calls that have waited long: even when stalled, they may have
+    // no old call in the queue.
     const refuses = ({ limits }: LimitLevel) =>
       limits.maxWaitMs !== undefined || limits.dropsOldest;
     if (sinceMs === undefined) return false;

@@ -57,9 +57,9 @@ export async function findStalledCalls(
 }
 
 /**
- * Returns true if a call is making progress. Waiting only for a timer counts, since workflows sleep
- * for days on purpose. But under a permit, which is meant for one step, the timer must be due soon.
- * A timer does not count if the call has other needs, so a timeout cannot hide that it is stuck.
+ * Returns true if a call is making progress. Sleeping counts as progress, since workflows sleep for
+ * days on purpose. There are two exceptions: a long sleep under a permit, which is meant for one
+ * step, and a timer beside other waits, which may just be their timeout.
  */
 function moves(call: CallStatus, nowMs: number, isUnderPermit: boolean): boolean {
   const { progressMs = 0, wakesAtMs, needs = [] } = call;
@@ -86,8 +86,8 @@ async function callsBehind(
   }
   const tickets = needs.flatMap((need) => (need.kind === "ticket" ? need.ticket : []));
   const positions = await queryTicketPositions(partitions, tickets);
-  // A call may be held back by placeholders (slots reserved for earlier calls with the same limit).
-  // It then waits for whichever prefix of its limit path is full.
+  // Collect the limit paths whose slots the calls wait for. A call that is held back by slots
+  // reserved for earlier calls (placeholders) waits for whichever prefix of its limit path is full.
   const wanted: (readonly string[])[] = [];
   for (const ticket of tickets) {
     const position = positions.get(ticketName(ticket));
@@ -107,8 +107,9 @@ async function callsBehind(
   const full = await querySlotGrants(partitions, query);
   if (!wanted.every((levels) => levels.some((level) => full.has(level)))) return undefined;
   for (const { grants, newestMs } of full.values()) {
-    // The query may find no slot holders if their rows are stored behind a long queue. That limit's
-    // coordinator partition scans further, and reports the stall itself.
+    // Report no stall after a recent grant, or if no slot holder was found. The holders' rows may
+    // lie behind a long queue; that limit's coordinator partition scans further, and reports the
+    // stall itself.
     if (grants.length === 0 || nowMs - newestMs < STALL_THRESHOLD_MS) return undefined;
     ids.push(...grants.map(({ invocationId }) => invocationId));
   }

@@ -69,7 +69,8 @@ export function estimateTicketWait(
     .filter(({ untilMs }) => untilMs > context.nowMs);
   const lastMs = Math.max(context.nowMs, ...delays.map(({ untilMs }) => untilMs));
   const longest = delays.findLast(({ untilMs }) => untilMs === lastMs);
-  // Prefer a spent budget as the cause: it is more informative than slots that are briefly taken.
+  // If the wait has no predictable end, report a spent budget as its cause, if there is one. That
+  // is more informative than slots that are briefly taken.
   const spent = lastMs === UNKNOWN ? delays.findLast(({ cause }) => cause === "budget") : undefined;
   const { level, cause = null, allows = null, resetsAtMs } = spent ?? longest ?? {};
   const isKnown = longest !== undefined && lastMs - context.nowMs < WAIT_MS_MAX;
@@ -87,7 +88,7 @@ export function estimateTicketWait(
 /**
  * Describes the wait of a call that is held back by placeholders (slots reserved for earlier calls
  * with the same limit), or returns undefined for any other call. While its scope has a free slot,
- * such a call really waits for the limit that it requests next.
+ * the wait is attributed to the next limit that the call needs.
  */
 function behindPlaceholders(
   context: ForecastContext,
@@ -141,8 +142,8 @@ function delaysAt(
     const untilMs = Math.max(fitsMs, isSpent ? resetsAtMs : 0);
     delays.push({ level, cause: "budget", allows: printBudget(budget), untilMs, resetsAtMs });
   }
-  // During a back-off, only the first few calls have a predictable start: the outcome of those
-  // calls decides whether more are admitted.
+  // While a limit backs off, it admits only a few calls after each pause. Only their start is
+  // predictable, since their outcome decides whether more are admitted.
   const backOff = backOffOf(reading);
   if (backOff !== undefined) {
     const isNext = position <= backOff.allowance;
@@ -170,8 +171,8 @@ function rateAllowsAtMs(reading: MeterReading, rate: Rate, position: number, cos
     if (excess > 0) freeMs = returnsAtMs;
     excess -= returned;
   }
-  // The rest of the rate goes to calls that are about to start, and becomes available again one
-  // period later.
+  // If the expiry of past usage does not free enough of the rate, wait a full period: the rest is
+  // taken by calls that are about to start.
   if (excess > 0) freeMs = reading.nowMs + periodMs;
   return Math.max(pacedMs, freeMs + periods * periodMs);
 }

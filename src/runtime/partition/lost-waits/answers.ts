@@ -43,8 +43,8 @@ export async function filterNotInTransit(
   waits: readonly CallWait[],
 ): Promise<readonly CallWait[]> {
   const rest = new Map(waits.map((wait) => [resultReceiverKeyOf(wait), wait]));
-  // Read the stored pages of waiting callers before the outbox, since responses pass through them
-  // in this order.
+  // Read the stored pages of waiting callers before the outbox. A response moves from those pages
+  // to the outbox, so this order cannot miss it.
   for await (const sinks of tables.sinkPages()) {
     for (const sink of sinks) rest.delete(resultReceiverKeyOfSink(sink) ?? "");
   }

@@ -34,7 +34,8 @@ export async function* findLostWaits(
   for (const partitionId of inspection.allPartitionIds) {
     let suspects: CallWait[] = [];
     for await (const { waits, next } of pagesOf(inspection, partitionId)) {
-      // Partitions split the key space evenly and in order, so the key shows the overall progress.
+      // Report progress as the cursor's position in the key space, which the partitions split
+      // evenly and in order.
       if (next !== undefined) onProgress(partitionKeyHigh32(next) / 2 ** 32);
       // Nearly all callees list their waiting callers, so few waits remain suspect after this
       // filter.

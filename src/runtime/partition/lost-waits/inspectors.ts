@@ -13,7 +13,8 @@ interface WaitsPageRequest {
 }
 
 /**
- * Request and response of a filter. The response lists the requested waits that pass the filter.
+ * The request and the response of the inspectors that filter waits. The response lists the waits
+ * that still look lost.
  */
 interface WaitList {
   readonly waits: readonly CallWait[];

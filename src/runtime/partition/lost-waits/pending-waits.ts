@@ -92,8 +92,9 @@ async function waitsOf(
   const waits: CallWait[] = [];
   for (const { named, ...call } of await unansweredCalls(tables.latestEntries(id), awaited)) {
     const wait = { callerId, ...started, ...call };
-    // The journal does not say whether an attach command inherited the caller's scope. If it did,
-    // the callee is in this partition and lists the caller as waiting.
+    // An attach command may have inherited the caller's scope, which the journal does not record.
+    // Assume that it did if the callee in that scope, which is in this partition, lists the caller
+    // as waiting.
     const inScope = scope &&
       named && { ...wait, calleeId: invocationIdOfLookupKey({ ...named, scope }) };
     waits.push(
@@ -113,7 +114,10 @@ function startedOf(
   return { incarnation: status.metadata.incarnation, journalLength: journal.length };
 }
 
-/** @param entries the journal, newest entry first */
+/**
+ * Returns the calls in a journal that have no result yet.
+ * @param entries the journal, newest entry first
+ */
 async function unansweredCalls(
   entries: AsyncIterable<JournalEntry>,
   awaited: Set<number> | undefined,

@@ -96,7 +96,8 @@ export function readProgress(
   const isJournalKept = !isEnded || status.journalLength > 0;
   const from = known?.incarnation === incarnation ? known.entryCount : 0;
   const { length } = journalSizeOf(status);
-  // A caller that only waits for news has all entries, so its polls do not touch the journal.
+  // Read the journal only if the caller lacks entries. A caller that is up to date then polls
+  // without touching it.
   const isRead = known !== undefined && from < length;
   const query = { from, end: from + ENTRIES_MAX, bytesMax: ENTRY_BYTES_MAX };
   const entries = isRead ? state.journals.select(invocationId, query) : [];

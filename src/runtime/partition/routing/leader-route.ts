@@ -58,8 +58,8 @@ export interface LeaderRouteOptions {
 const LEADER_WAIT_MS = 30_000;
 const RETRY_DELAY_MS = 50;
 /**
- * Longest delays between retries. A node with a local replica is notified of a new leader; a node
- * without a replica must poll, and uses the shorter delay.
+ * The longest delay between retries on a node that has a replica, and so is notified of a new
+ * leader. A node without one must poll, and uses the shorter `POLL_DELAY_MAX_MS`.
  */
 const RETRY_DELAY_MAX_MS = 1_000;
 const POLL_DELAY_MAX_MS = 250;
@@ -107,8 +107,8 @@ export class LeaderRoute {
     let giveUpAtMs = clock.monotonicMs() + timeoutMs;
     let delayMs = RETRY_DELAY_MS;
     let isDoubtful = task.isRepeated === true;
-    // A leader with a full disk responds "not leader" although it still leads, which makes every
-    // new call look like a retry. Count such a call as new.
+    // Count the call as new even on a retry if this node still leads. A leader with a full disk
+    // answers "not leader", which makes every new call look like a retry.
     let isNew = !isDoubtful || this.#options.processor(partitionId)?.isLeader === true;
     for (;;) {
       if (task.signal?.aborted === true) throw requestAbortedError();
@@ -132,8 +132,8 @@ export class LeaderRoute {
       try {
         answer = await this.#tryNode(task, node);
       } catch (error) {
-        // If an earlier try may have taken effect, this refusal does not settle the outcome, so
-        // retry until there is a reply.
+        // If an earlier try may have taken effect, passing on this refusal would wrongly say that
+        // nothing happened. Keep retrying until there is a reply.
         if (!isDoubtful || !NOT_ACCEPTED.some((code) => hasCode(error, code))) throw error;
         if (this.#options.isClosed() || clock.monotonicMs() > giveUpAtMs) {
           throw doubtful(partitionId, error as ServerError);

@@ -14,8 +14,8 @@ const CALL_BYTES = 4 * 1024;
 interface Waiting {
   bytes: number;
   /**
-   * Start times of the first and the latest wait for this partition's leader. Calls wait in short
-   * intervals, and retry in between.
+   * The time at which calls began to wait for this partition's leader. They wait in short intervals
+   * between retries, and `lastAtMs` is when the latest interval began.
    */
   readonly firstAtMs: number;
   lastAtMs: number;
@@ -57,8 +57,8 @@ export class LeaderWaitBudget {
   #waitingFor(partitionId: number): Waiting {
     const nowMs = this.#clock.monotonicMs();
     let waiting = this.#byPartition.get(partitionId);
-    // If no call has waited for longer than an election takes, the partition has had a leader in
-    // between, so start timing anew.
+    // If no call is waiting and the last wait is longer ago than an election takes, the partition
+    // has had a leader in between, so restart the timing.
     if (waiting === undefined || (waiting.bytes === 0 && nowMs - waiting.lastAtMs > ELECTION_MS)) {
       waiting = { bytes: 0, firstAtMs: nowMs, lastAtMs: nowMs };
       this.#byPartition.set(partitionId, waiting);

@@ -14,13 +14,16 @@ export interface LocalBucketsOptions {
 
 /** Time between two checks of the nodes' load. */
 const CHECK_MS = 1_000;
-/** Below this load, a node keeps all the calls that it receives. */
+/**
+ * Below this load (from 0 to 1), a node routes all calls to plain services that it receives to
+ * partitions that it leads.
+ */
 const BUSY_SHARE_MIN = 0.5;
 /** A node passes calls to other nodes once its load exceeds the mean by this factor. */
 const BUSIER_MAX = 1.25;
 /**
- * Above this share of its attempt slots, a node stops keeping calls local. Attempts that wait for
- * long take slots but add hardly any load.
+ * A node stops preferring its own partitions for new calls once it uses more than this fraction of
+ * its attempt slots. Load alone would miss waiting attempts, which take slots but hardly any CPU.
  */
 const ATTEMPT_SHARE_MAX = 0.5;
 const SERVICES_MAX = 1_000;
@@ -74,7 +77,7 @@ export class LocalBuckets {
   #findShare(): number {
     const { table, isLedHere, peers, invoker } = this.#options;
     const ledCount = table.partitions.filter(({ partitionId }) => isLedHere(partitionId)).length;
-    // A node that leads all partitions or none has no choice.
+    // If this node leads all partitions or none, preferring local ones changes nothing.
     if (ledCount === 0 || ledCount === table.count) return 0;
     const { invocations, concurrentAttemptsMax } = invoker.statistics();
     if (invocations > concurrentAttemptsMax * ATTEMPT_SHARE_MAX) return 0;

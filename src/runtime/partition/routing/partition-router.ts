@@ -231,7 +231,8 @@ export class PartitionRouter {
         timeoutMs: DIGEST_TIMEOUT_MS,
       });
       const { digest, build } = decode(digestReplyCodec, answer);
-      // During an upgrade, rows may differ by a new field without being corrupt.
+      // Ignore the digest of a replica that runs another version: during an upgrade, its rows may
+      // have a new field without being corrupt.
       return build === peers.build ? digest : undefined;
     } catch {
       // A replica that does not respond is left out of the digest comparison.

@@ -106,7 +106,8 @@ export class PartitionRpcService {
     }
     if (turn === undefined) return this.#request(forwarded, caller);
     return turn.then(() => {
-      // Another leader may have accepted a retry of this request meanwhile.
+      // If leadership changed while the request waited for admission, another leader may have
+      // accepted a retry of it, so clear its `fresh` flag.
       const isSame = processor(partitionId)?.leader === leader;
       return this.#request(
         isSame ? forwarded : { ...forwarded, request: withoutFreshFlag(request) },
@@ -122,8 +123,8 @@ export class PartitionRpcService {
     const plain = received.kind === "append-invocation" ? "" : undefined;
     const { deduplicationId = plain } = forwarded;
     this.#options.observer.onServed();
-    // A request that must wait for this node to lead may meanwhile be retried and accepted
-    // elsewhere.
+    // If this node does not lead yet, clear the `fresh` flag (the invocation cannot exist): while
+    // the request waits here, a retry may be accepted elsewhere.
     const isOnTime = this.#options.processor(partitionId)?.isLeader === true;
     const request = isOnTime ? received : withoutFreshFlag(received);
     const name = this.#answers.nameOf(request, deduplicationId);
@@ -203,8 +204,8 @@ export class PartitionRpcService {
 }
 
 /**
- * Returns true if the request starts an invocation whose id no other call can have. Nodes of
- * earlier versions do not distinguish a retried call from another call with the same key.
+ * Returns true if the request starts an invocation with a random id, which no other call can have.
+ * For an id derived from a key, nodes of earlier versions cannot tell a retry from another call.
  */
 function isOneCall(received: PartitionRequest): boolean {
   if (received.kind !== "append-invocation") return false;

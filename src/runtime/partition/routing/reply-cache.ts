@@ -21,9 +21,9 @@ interface KeptAnswer {
 }
 
 /**
- * Caches the results of calls forwarded by other nodes, if the partition's tables do not retain
- * them for long enough. If the response gets lost, the retried call does not run again, and only
- * this cache still has its result.
+ * Caches the results of calls that other nodes forwarded, where the partition's tables do not
+ * retain them for long enough. If a response gets lost, the retry is answered from here, since the
+ * call does not run again.
  */
 export class ReplyCache {
   readonly #clock: Clock;

@@ -178,8 +178,8 @@ function buildRestart(
   const uuid = ulidFromParts(clock.nowMs(), random.nextBytes(ULID_RANDOM_BYTES));
   const newInvocationId = invocationIdWithUuid(invocationId, uuid);
   const retention = restartRetention(schema, status.metadata);
-  // Only invocations created since the storage format `flow-control` can hold permits; they have
-  // `hasClaims` set.
+  // Only an invocation with `hasClaims` can hold permits. Invocations from before the storage
+  // format `flow-control` never have that flag.
   const mayHavePermits = from > 0 && status.metadata.hasClaims === true;
   const builtIn = from > 0 && formatAllows(context.format, "streams") ? context.builtIn : undefined;
   const open = context.read((state) => ({

@@ -14,7 +14,8 @@ export function buildPutSchedule(
   { definition, expected }: RequestOf<"put-schedule">,
   { clock, format, schema, encryption }: CommandBuildContext,
 ): BuiltCommand {
-  // Nodes of the previous version could not read this command.
+  // Refuse until the cluster upgrade is finished, since nodes of the previous version cannot read
+  // this command.
   if (!formatAllows(format, "schedules")) return refuse("upgrade-unfinished");
   const scheduleId = scheduleIdOf(definition.name);
   const next = nextDueOf(definition, clock.nowMs());
@@ -62,8 +63,8 @@ export function buildScheduleChange(
 }
 
 /**
- * Picks an unused timestamp for triggering a schedule. The leader remembers the last timestamp,
- * since the schedule's row lacks triggers that are not applied yet.
+ * Picks a unique timestamp for a manual trigger of a schedule. The leader also remembers the last
+ * one that it picked, since the schedule's row does not show triggers that are not applied yet.
  */
 function takeTriggerTime({ clock, triggers }: CommandBuildContext, status: ScheduleStatus): number {
   triggers.lastMs = unusedTriggerTime(status, Math.max(clock.nowMs(), triggers.lastMs + 1));
@@ -71,8 +72,8 @@ function takeTriggerTime({ clock, triggers }: CommandBuildContext, status: Sched
 }
 
 function planResume({ definition, pause, next: left }: ScheduleStatus, nowMs: number) {
-  // Count the pending due time as missed too: failures may have paused the schedule while jitter
-  // was delaying that call.
+  // Count missed due times from the pending one on, even if it precedes the pause: the schedule may
+  // have been paused while jitter was delaying that call.
   const fromMs = Math.min(pause?.atMs ?? nowMs, (left?.dueMs ?? nowMs) - 1);
   const missed = pause && dueTimeRangeBetween(definition, fromMs, nowMs);
   return { kind: "resume", next: nextDueOf(definition, nowMs), missed } as const;

@@ -71,8 +71,7 @@ function callResultsOf(entries: readonly JournalEntry[]): ReadonlyMap<number, Ui
 
 /**
  * Extracts a permit's name from the result of an acquire call. Returns undefined for any other
- * value, such as a result that an operator entered in an earlier restart, which must stay
- * encrypted.
+ * value, so that a result entered by an operator is never copied out unencrypted.
  */
 function nameIn(result: Uint8Array): string | undefined {
   return /^"(inv_\w{1,64}\.\d{1,10})"$/.exec(

@@ -35,8 +35,8 @@ export function findOpenStreamWriters(
   const { target } = status.metadata;
   const deploymentId = status.pin?.deploymentId;
   const { service, handler } = target;
-  // Use the scope rule of the deployment that made the journal's calls, as long as the registry has
-  // that deployment.
+  // Take the `stet.scope` rule from the deployment that the invocation ran on. If the registry no
+  // longer has it, use the latest revision's.
   const known = schema.forAcceptedCalls ?? schema;
   const pinned = deploymentId && known.resolvePinnedHandler(deploymentId, service, handler);
   const caller = {

@@ -165,8 +165,8 @@ const REQUEST_KINDS: { readonly [Kind in PartitionRequest["kind"]]: RequestKind<
       ids: ({ promisesOf }) => (promisesOf === undefined ? [] : [promisesOf]),
       owner: (request) => request,
     },
-    // Schedule requests belong to the cluster, since a schedule's name does not reveal what it
-    // calls.
+    // For access checks, schedule requests count as requests to the whole cluster, since a
+    // schedule's name does not reveal which service it calls.
     "put-schedule": {
       ...OF_CLUSTER,
       contents: encryptSchedule,

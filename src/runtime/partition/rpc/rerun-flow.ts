@@ -49,6 +49,7 @@ export function findRerunFlowControl(
   if (request.input === undefined) return before && { ...before, group: flow?.group };
   if (problem !== undefined) throw new ServerError("INVALID_ARGUMENT", problem);
   if (flow === undefined && before === undefined) return undefined;
-  // Keep the earlier priority as a fallback: it may come from the handler that made the first call.
+  // If the new input sets no priority, keep that of the original call, which its calling handler
+  // may have set.
   return { cost: [], ...flow, priority: flow?.priority ?? before?.priority };
 }

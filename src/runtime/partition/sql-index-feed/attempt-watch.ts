@@ -31,8 +31,8 @@ export class AttemptWatch {
 
   /** Makes the next scan report this invocation's attempt, if any, even if it is unchanged. */
   forget(id: InvocationId): void {
-    // Remember the id only if its attempt is tracked, since the next scan reports new attempts
-    // anyway. Ids must not pile up: that scan may be days away.
+    // Mark the id only if its attempt is tracked; the next scan reports untracked ones anyway.
+    // Other ids would pile up, since that scan may be days away.
     if (this.#known.has(id) || this.#unvisited.has(id)) this.#forgotten.add(id);
   }
 

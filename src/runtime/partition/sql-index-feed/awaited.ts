@@ -13,8 +13,8 @@ import {
 } from "#core/model/index";
 
 /**
- * Bit flags for what an invocation waits for. `step` is set for any awaited journal command: a
- * timer, a call, a promise, or something that ends soon.
+ * Bit flags for what an invocation waits for. `step` is set whenever it awaits any journal command,
+ * in addition to the more specific `timer`, `call` or `promise`.
  */
 export const AWAIT_KIND_BITS = {
   step: 1,
@@ -31,8 +31,8 @@ export const AWAIT_KIND_BITS = {
  */
 const ENTRIES_MAX = 2_000;
 /**
- * A search through more entries than this is cached, since repeating it for each arriving result
- * would be slow.
+ * The result of a journal search is cached if the search covered more entries than this. Otherwise
+ * it would be repeated for each result that the invocation receives.
  */
 const ENTRIES_NEAR = 100;
 
@@ -90,8 +90,8 @@ export class AwaitKindSearch {
 }
 
 /**
- * Caches the wait bits that long journal searches found, by future. The future object stays the
- * same while its results arrive.
+ * Caches the `AWAIT_KIND_BITS` flags that long journal searches found. The key is the awaited
+ * future, an object that stays the same while its results arrive.
  */
 const found = new WeakMap<Future, number>();
 

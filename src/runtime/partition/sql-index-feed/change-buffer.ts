@@ -15,8 +15,8 @@ export interface RowChange {
   /** The 24 bytes of the invocation's id; empty for `reset` and `reached`. */
   readonly id: Uint8Array;
   /**
-   * Creation time of the invocation according to the replaced row, or 0 if unknown. For `reached`,
-   * the log index.
+   * The invocation's creation time in the row that this change replaces, or 0 if unknown. A change
+   * of kind `reached` carries its log index here instead.
    */
   readonly beforeMs: number;
   /** The `AWAIT_KIND_BITS` flags that say what the invocation waits for in its journal. */

@@ -43,8 +43,8 @@ export class IndexRowEncoder {
   readonly #options: IndexRowEncoderOptions;
   readonly #watch: AttemptWatch;
   /**
-   * The suspended invocations whose rows lack what they wait for, since their journals were not in
-   * memory. `addUnreadWaits` empties it every few seconds.
+   * Suspended invocations that were sent to the SQL index without what they wait for, since their
+   * journals were not in memory. `addUnreadWaits` sends them again every few seconds.
    */
   readonly #unread = new Map<InvocationId, readonly [partitionId: number, SuspendedStatus]>();
   readonly writer = new RowChangeWriter();
@@ -56,7 +56,8 @@ export class IndexRowEncoder {
 
   onWritten(row: WrittenRow<InvocationStatus>): void {
     const { name, key, value, before, isNew } = row;
-    // This row replaces the attempt status sent earlier, so the next scan must send it again.
+    // In the SQL index, this row overwrites the attempt status that was sent earlier, so the next
+    // scan of attempts must send that again.
     if (value?.kind === "invoked") this.#watch.forget(name as InvocationId);
     else if (!isNew && (value === undefined || value.kind === "completed")) {
       this.#watch.drop(name as InvocationId);
@@ -83,8 +84,8 @@ export class IndexRowEncoder {
   }
 
   /**
-   * Adds the rows again that lacked what their invocations wait for. It reads that from the ends of
-   * their stored journals.
+   * Resends the rows of suspended invocations that went to the SQL index without what they wait
+   * for, after reading that from their stored journals.
    *
    * @param flush writes all applied records to the engine
    */
@@ -100,7 +101,7 @@ export class IndexRowEncoder {
         id,
         status.awaiting,
       );
-      // A later row may have replaced this one meanwhile.
+      // Skip the invocation if a newer row of it was written during the read.
       if (this.#unread.get(name) !== unread) continue;
       this.#unread.delete(name);
       rememberAwaitKindBits(status.awaiting, awaits);
@@ -167,7 +168,7 @@ export class IndexRowEncoder {
       const awaits = await this.#readAwaited(members);
       await store.invocations.preload(members.map(({ invocationId }) => invocationId));
       for (const { invocationId, status } of members) {
-        // If the row is not stored yet, the next scan reports the attempt.
+        // Skip an invocation whose row is not stored yet. The next scan of attempts reports it.
         const row = store.invocations.getIfStored(invocationId);
         if (row?.kind !== "invoked") continue;
         this.writer.add({
@@ -193,7 +194,8 @@ export class IndexRowEncoder {
     for (const { invocationId: id, partitionId, status } of changes) {
       const future = status?.phase === "running" ? status.lastAwaitingOn : undefined;
       if (future === undefined) continue;
-      // After a long wait, the unused journal may have been evicted from memory.
+      // Read the journal from the engine if it was evicted from memory, as happens during a long
+      // wait.
       const isLoaded = this.#journalOf(id, partitionId) !== undefined;
       const bits = isLoaded
         ? this.#awaitedBy(id, partitionId, future)

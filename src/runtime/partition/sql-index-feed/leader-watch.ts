@@ -47,8 +47,8 @@ export class IndexWatchClient {
   }
 
   /**
-   * Stops watching all partitions but these. This drops the partitions of which this node has
-   * become the leader.
+   * Stops watching all partitions except the given ones, for example those that this node now leads
+   * itself.
    */
   keep(partitionIds: readonly number[]): void {
     for (const partitionId of this.#watched.keys()) {

@@ -23,8 +23,8 @@ export interface SqlIndexFeedListener {
   /** Receives changes in order, to be decoded with `readChanges`. The listener owns the memory. */
   onChanges(bytes: Uint8Array<ArrayBuffer>): void;
   /**
-   * True while the listener has a large backlog to merge. The feed then sends only the rows that
-   * this node's stores write.
+   * True while the listener has a large backlog of changes to merge. The feed then holds back
+   * everything but the rows that this node's own stores write.
    */
   isBehind(): boolean;
 }
@@ -162,12 +162,13 @@ export class SqlIndexFeed implements InvocationWriteListener {
     const { notes } = this.#options;
     if (!notes.isNoting && !this.hasListener) return;
     const state = notes.collect(batch, write);
-    // There are too many change notes, so delete them all. Defer that until this batch is
-    // submitted, so that its note is deleted too.
+    // If there are too many change notes, delete them all. Do so after this write batch is
+    // submitted, so that the note in it is deleted too.
     if (notes.isFull) queueMicrotask(() => void this.forget().catch(() => undefined));
     if (!this.hasListener) return;
     if (state !== undefined) this.#encoder.reach(write.partitionId, state);
-    // Hand over only between writes, so that the SQL index saves all of a write or none of it.
+    // Pass changes to the listener only at the end of a store write, so that the SQL index saves
+    // all of a write or none of it.
     this.#handOverLarge();
   }
 
@@ -214,7 +215,8 @@ export class SqlIndexFeed implements InvocationWriteListener {
       const isThere = await this.#learn(elsewhere);
       if (!isThere) return false;
     } catch (error) {
-      // The caller falls back to scanning the rows, and that scan reports the error.
+      // If a leader cannot be polled, return false. The caller then scans the rows instead, and
+      // that scan reports the error.
       if (error instanceof ServerError) return false;
       throw error;
     }
@@ -293,8 +295,8 @@ export class SqlIndexFeed implements InvocationWriteListener {
     const listener = this.#listener;
     for (const bytes of rows.flatMap((all) => splitRowChanges(all, HAND_OVER_BYTES))) {
       while (this.#isBehind(listener)) await sleep(LISTENER_CHECK_MS);
-      // Stop if the listener has changed or this node has got a replica, since the partition is
-      // then read again from the start.
+      // Stop sending the leader's rows if the listener was replaced or this node now has its own
+      // replica. In both cases the partition is read again from the start.
       if (this.#listener !== listener || this.#options.processor(partitionId)) return false;
       listener?.onChanges(new Uint8Array(bytes));
     }

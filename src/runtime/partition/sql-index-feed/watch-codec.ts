@@ -35,8 +35,8 @@ export interface IndexWatchReply {
   /** True if a new session has begun, which invalidates everything in earlier replies. */
   readonly isNew: boolean;
   /**
-   * Index of the last log record that the leader had applied when it began this series of replies,
-   * which continues while `isMore` is true.
+   * The leader's applied log index when it began this reply. If the changes span several replies
+   * (`isMore`), the index at the first of them.
    */
   readonly appliedIndex: number;
   readonly attempts: readonly WatchedAttempt[];

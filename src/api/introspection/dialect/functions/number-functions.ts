@@ -21,7 +21,7 @@ export const NUMBER_FUNCTIONS: readonly SqlFunctionSpec[] = [
   ...["acos", "asin", "atanh"].map(bounded),
   ["abs(number)", "$1", "abs($1)"],
   ["acosh(float)", "float", "CASE WHEN $1 < 1 THEN 0e0 / 0 ELSE acosh($1) END"],
-  // Round the result for a perfect cube, so that its cube root is exact.
+  // If the argument is a perfect cube, round the cube root to remove floating-point error.
   [
     "cbrt(float)",
     "float",

@@ -199,7 +199,7 @@ const regexpInstr: SpecialFunction = ([text, pattern, start, ...others], name) =
   }
   const tail = tailOf(text, start);
   const patternSql = asText(pattern ?? text).sql;
-  // The position of the first match follows from the length of the text before it.
+  // Compute the position of the first match from the length of the text that precedes it.
   const before = `regexp_extract(${tail}, '(?s)^(.*?)(?:' || ${patternSql} || ')', 1)`;
   const offset = start === undefined ? "1" : sqlWithExactType(start);
   const matches = `regexp_matches(${tail}, ${patternSql})`;

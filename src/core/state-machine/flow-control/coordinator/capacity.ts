@@ -41,8 +41,8 @@ export function meterReadingOf(
 }
 
 /**
- * Finds the longest prefix of a ticket's limit path that lacks capacity for the ticket, and returns
- * the reason as a block. Returns undefined if the ticket fits.
+ * Checks whether a ticket fits under every prefix of its limit path, longest first. Returns the
+ * first shortage of capacity as a `LevelBlock`, or undefined if the ticket fits.
  */
 export function findCapacityBlock(
   turn: Pick<Turn, "state" | "nowMs">,
@@ -91,8 +91,8 @@ export function takeCapacity(
 }
 
 /**
- * Adjusts the number of concurrency slots in use on one limit path. Placeholder tickets are counted
- * separately, under their tag.
+ * Adds to or subtracts from the concurrency slots in use on one limit path. A placeholder, which
+ * only stands in for a freed slot, has a separate counter.
  */
 function countSlot(
   { state: { flow } }: Turn,
@@ -150,8 +150,8 @@ function afterStart(
   const { charge } = granted.ticket;
   if (report.hasStarted) return meterAfterStart(reading, charge);
   const meter = meterAfterRefund(reading, charge, granted.sinceMs);
-  // Undo the pacing delay only if no attempt used the grant. An attempt that failed to reach its
-  // deployment has an outcome, and keeps the delay.
+  // Each grant delays the next, to space out starts. Undo that delay only if no attempt used the
+  // grant; an attempt that failed to reach its deployment counts as a use.
   const isUnused = report.outcome === undefined && hasWaitsFeature(turn.state);
   return isUnused ? meterWithoutPacingDelay({ ...reading, meter }, charge, granted.sinceMs) : meter;
 }

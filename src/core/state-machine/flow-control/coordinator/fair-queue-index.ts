@@ -20,8 +20,8 @@ interface Entry {
   readonly name: string;
   readonly above: Entry | undefined;
   /**
-   * The limit path that this entry stands for. Undefined for the tree's root, and for the `=`
-   * marker node and the queues below it.
+   * The limit path that this node of the fair queueing tree stands for. Undefined for the root, and
+   * for the end-of-path marker (`=`) and the queues below it.
    */
   readonly path: string | undefined;
   /**
@@ -51,14 +51,20 @@ interface Due {
  */
 export class FairQueueIndex implements FairQueueOrder {
   readonly #entries = new Map<string, Entry>();
-  /** The entries of each limit path, one for each ticket class. */
+  /**
+   * The tree nodes of each limit path. A path has one node for each class of tickets (priority and
+   * kind of capacity).
+   */
   readonly #byPath = new Map<string, Entry[]>();
   /**
-   * The tagged queues, whose tickets were moved aside so that others can pass, by the name of the
-   * block that stops them.
+   * The side queues, which hold tickets that were moved aside to let others pass. Keyed by the name
+   * of the shortage marker (`LevelBlock`) that would stop them.
    */
   readonly #byTag = new Map<string, Set<Entry>>();
-  /** For each limit path, the names of the blocks that stop only the queues with a certain tag. */
+  /**
+   * For each limit path, the names of its shortage markers (`LevelBlock`) that stop only certain
+   * side queues, not the whole path.
+   */
   readonly #tagBlocks = new Map<string, Set<string>>();
   /** Heaps of queues, oldest first. A queue is listed under each key that `ageKeysOf` returns. */
   readonly #byAge = new Map<string, IndexedHeap<Entry>>();
@@ -225,9 +231,9 @@ const WITHOUT_ROW = { row: undefined, childCount: 0, open: undefined, isOpen: fa
 const DEFERRED = "deferred";
 
 /**
- * Returns the keys under which a queue is listed in `#byAge`. A queue of refusable tickets is
- * listed under each prefix of its limit path. A queue of tickets that a budget has deferred is
- * listed under that budget's path.
+ * Returns the keys under which `#byAge` lists a queue, so that the oldest ticket can be found. If
+ * its tickets may be refused, the keys include each prefix of its limit path. If they cost more
+ * than a budget has left, the keys include one for that budget.
  */
 function ageKeysOf(queue: string): readonly string[] {
   const tag = parseQueueTag(queue);

@@ -97,8 +97,8 @@ export function dequeue(turn: Turn, position: QueuePosition, how: "served" | "re
       limits.nodes.set(name, left.waiting === 0 ? undefined : left);
       continue;
     }
-    // A tree node that was blocked is served once right away, but does not catch up on all the
-    // turns that it missed.
+    // Move the node's virtual time up to its parent's if it lags. A node that was blocked is thus
+    // served once right away, but does not catch up on all the turns that it missed.
     const servedAt = Math.max(row.turn, rows[depth - 1]?.present ?? 0);
     const present = Math.max(row.present, rows[depth + 1]?.turn ?? 0);
     limits.nodes.set(name, {
@@ -111,9 +111,9 @@ export function dequeue(turn: Turn, position: QueuePosition, how: "served" | "re
 }
 
 /**
- * Resets the virtual time of the nodes whose rates or weights have changed to their parent's
- * current time. Otherwise a long step under the old rate or weight would delay a node for many
- * grants.
+ * After a change of rules, resets the virtual time of each node whose rates or weight changed to
+ * its parent's current time. Otherwise a large charge under the old rule would delay the node for
+ * many grants.
  */
 export function resetVirtualTimes({ state }: Turn, before: readonly PartitionRule[]): void {
   const { nodes } = state.limits;
@@ -189,16 +189,17 @@ export function levelWithShortestMaxWait(levels: readonly LimitLevel[]): LimitLe
 }
 
 /**
- * Returns whether a ticket queues in the class that needs rate and budget units. If its limit path
- * has no rate, budget or back-off, all tickets do, so resumed and new calls share one class.
+ * Returns whether a ticket queues with the tickets that need rate and budget units. Under a path
+ * without rate, budget or back-off this is true for all tickets, so that resumed and new calls
+ * queue together.
  */
 function needsUnits({ charge }: Ticket, levels: readonly LimitLevel[]): boolean {
   return charge.length > 0 || !levels.some(({ isMetered }) => isMetered);
 }
 
 export function weightOfClass(each: Omit<TicketClass, "needsUnits">): number {
-  // Tickets that are not ordinary starts get a higher weight, since their calls finish started work
-  // or hold slots while they wait.
+  // A ticket that needs less than a normal start (only some slots, or no budget) is weighted one
+  // priority higher, since its call is finishing started work or holds slots while it waits.
   const isOrdinary = each.slotLevels === ALL_LEVEL_BITS && each.needsBudget;
   return PRIORITY_FACTOR ** (PRIORITIES.max - each.priority + (isOrdinary ? 0 : 1));
 }
@@ -214,9 +215,9 @@ function stepsOf(ticket: Ticket, levels: readonly LimitLevel[]): readonly number
     1,
     ticket.kind === "again" || ticket.isYielded === true ? RESUMED_CALL_WEIGHT : 1,
   ];
-  // Each tree node is charged by the rates that it shares with its siblings: the root and class
-  // nodes by those of the first path component, and lower nodes by those of the prefixes above
-  // them.
+  // Charge each tree node by the rates that it shares with its siblings. For the root and the
+  // ticket-class nodes, those are the rates of the first path component. For lower nodes, they are
+  // the rates of all prefixes above.
   return weights.map((weight, depth) => shareOf(ticket, levels, Math.max(1, depth - 1)) / weight);
 }
 

@@ -2,8 +2,8 @@
  * The coordinator of a limit: the partition that queues, grants and refuses its tickets.
  *
  * A ticket is granted on arrival if it fits and no other ticket of the limit waits. Otherwise it
- * joins the fair queueing tree. The coordinator serves that tree until blocks skip every waiting
- * ticket, and continues when a report or a deadline ends a block.
+ * joins the fair queueing tree. A path that runs out of capacity is marked as blocked, and its
+ * tickets are skipped until an invocation's report or a deadline unblocks it.
  */
 
 import type { InvocationId } from "#core/model/index";
@@ -61,8 +61,8 @@ export function applyTicketRequest(turn: Turn, request: TicketMessageOf<"ask-tic
     return;
   }
   const levels = limitLevelsWithRules(turn.state.rules(), ticket.path);
-  // An ingested record that is not acknowledged yet may be refused on arrival like a new call. Once
-  // queued, its `patient` ticket is never refused.
+  // The ticket of an ingested record (`patient`) is never refused once it is queued. On arrival,
+  // while the record is not acknowledged yet, treat it like a new call's, which may be refused.
   const isUnconfirmed =
     ticket.kind === "patient" && request.wantsReceipt && ticket.isYielded !== true;
   const kind = isUnconfirmed ? "new" : ticket.kind;
@@ -87,8 +87,8 @@ export function applyTicketRequest(turn: Turn, request: TicketMessageOf<"ask-tic
   });
   grantWaiting(turn, root);
   const currentPosition = () => tickets.get(name)?.place;
-  // A repeated request may already have been refused, with the refusal still in transit. So it must
-  // not evict another ticket from a full queue.
+  // Do not enforce the queue's size limit for a repeated request. Its first copy may already have
+  // been refused, with the refusal still in transit, so it must not evict another ticket.
   const isCounted = kind === "new" && !request.isRepeated && ticket.isYielded !== true;
   for (const level of isCounted ? levels.toReversed() : []) {
     const newest = currentPosition();
@@ -156,7 +156,10 @@ export function unblockPath(turn: Turn, path: string): void {
   grantWaiting(turn, limitRootOf(path));
 }
 
-/** Grants tickets in fair order until blocks skip all that remain. Returns how many it examined. */
+/**
+ * Grants a limit's waiting tickets in fair order, until all that remain lack capacity. Returns the
+ * number of tickets that it examined.
+ */
 function grantWaiting(turn: Turn, root: string): number {
   const { state } = turn;
   const { order, tickets, claims } = state.limits;
@@ -214,8 +217,8 @@ function holdBackIfBlocked(turn: Turn, head: Head, levels: readonly LimitLevel[]
 }
 
 /**
- * Returns the tag of a queue in which earlier calls wait that need the same limit next as this
- * ticket's call. The ticket must join that queue instead of overtaking them.
+ * Looks for a side queue of earlier calls that need the same limit next as this ticket's call, and
+ * returns that queue's tag. The ticket must join those calls instead of overtaking them.
  */
 function findEarlierTag(turn: Turn, { ticket, lane: queue }: Head, levels: readonly LimitLevel[]) {
   if (ticket.nextLimit === undefined || parseQueueTag(queue) !== undefined) return undefined;

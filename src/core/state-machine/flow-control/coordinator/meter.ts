@@ -98,9 +98,9 @@ export function findSpentBudget(reading: MeterReading, charge: CostAmounts): Bud
 }
 
 /**
- * Returns the free units that a rate or budget must have to grant a charge. That is at least one,
- * since a call that reserves nothing may report its usage later. It is at most the whole capacity,
- * so an oversized call that cannot be refused still runs, and overdraws.
+ * Returns how many units a rate or budget must have left to grant a call with this cost. The result
+ * is at least 1, since a call that reserves nothing may report usage later. It is at most the full
+ * capacity, so that an oversized call that cannot be refused still runs.
  */
 export function unitsNeededFor(charge: CostAmounts, { unit, count }: Rate | Budget): number {
   return Math.min(Math.max(1, unitCountOf(charge, unit)), count);
@@ -205,8 +205,8 @@ function taken(use: RateUse, { count, nowMs }: Amount): RateUse {
   const sliceMs = Math.ceil(use.periodMs / SLICES);
   const returnsAtMs = (Math.floor((nowMs + use.periodMs) / sliceMs) + 1) * sliceMs;
   const last = use.slices.at(-1);
-  // Merge into the last slice of the sliding window if that ends no earlier. It may even end later,
-  // since a new leader's clock may be behind.
+  // Add the units to the last slice of the sliding window, unless they need a later one. The last
+  // slice may expire later than they need, if a new leader's clock is behind.
   const slices =
     last !== undefined && last[0] >= returnsAtMs
       ? use.slices.with(-1, [last[0], clampUnitCount(last[1] + count)])
@@ -255,9 +255,8 @@ export function meterAfterSettlement(reading: MeterReading, settlement: UsageSet
 }
 
 /**
- * Refunds `count` units from a rate's sliding window, beginning with the earliest slice in which
- * the call can have started. If the call started in a later slice, its units stay counted for
- * longer, so usage is never underestimated.
+ * Removes `count` refunded units from a rate's sliding window. The call's exact slice is unknown,
+ * so this begins with the earliest possible one, which never underestimates the usage.
  */
 function returned(use: RateUse, count: number, earliestMs: number): RateUse {
   let left = count;

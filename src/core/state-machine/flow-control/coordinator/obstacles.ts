@@ -1,9 +1,9 @@
 /**
- * Finds the obstacles that prevent a ticket's grant. Most obstacles stop all tickets of a level.
- * Two stop only some tickets, which then move to a tagged queue so that the rest can pass:
- * - A budget cannot cover a large ticket, but still has at least 1 % left. The ticket is
- *   *deferred*.
- * - Placeholders fill a scope for the new calls that would wait for the same limit next.
+ * Finds out why a ticket cannot be granted. Usually the reason stops all tickets of a limit path.
+ * Two reasons stop only some, which move to a side queue (tag) so that the rest can pass:
+ * - A budget has at least 1 % left, but not enough for a large ticket. The ticket is *deferred*.
+ * - A scope's slots are taken up by placeholders of calls that wait for another limit. That stops
+ *   only new calls that need the same limit next.
  */
 import type { Budget, CostAmounts } from "#core/model/index";
 import type { Turn } from "../../turn.ts";
@@ -20,8 +20,9 @@ import { deferralTag, parseQueueTag, placeholderTag, splitTagAndMinCost } from "
 type StateAtTime = Pick<Turn, "state" | "nowMs">;
 
 /**
- * The cost of a ticket that a budget defers is rounded down to one of this many steps of the
- * budget. Each step has its own queue, so this bounds their number.
+ * Tickets that cost more than a budget has left wait in separate queues by cost. The cost is
+ * rounded down to a multiple of the budget divided by this number, which bounds the number of
+ * queues.
  */
 const BUDGET_STEPS = 100;
 
@@ -88,9 +89,9 @@ function findPlaceholderBlock(
 }
 
 /**
- * Returns the cost thresholds of the placeholders under a counter name, cheapest first. A
- * placeholder of a call that a budget has deferred counts only against tickets that cost at least
- * its threshold.
+ * Returns the cost thresholds of the placeholders under a counter name, lowest first. A placeholder
+ * has a threshold if its call waits for a budget, and then occupies its slot only for tickets that
+ * cost at least that much.
  */
 function minCostsAt({ state }: StateAtTime, name: string): readonly CostAmounts[number][] {
   return state.flow
@@ -101,8 +102,8 @@ function minCostsAt({ state }: StateAtTime, name: string): readonly CostAmounts[
 }
 
 /**
- * Returns whether the slots in use plus the placeholders that count against this tag reach the
- * concurrency of a limit path.
+ * Returns whether a limit path has no free slot for the tickets with this tag. It counts the slots
+ * in use, plus the placeholders (stand-ins for freed slots) that apply to those tickets.
  */
 function isFilled(
   { state: { flow } }: StateAtTime,
@@ -119,8 +120,8 @@ function isFilled(
 }
 
 /**
- * Returns whether the reason for blocking the queues with a tag still holds. Removing the block
- * needlessly would touch every queue with that tag.
+ * Returns whether the side queues with a tag are still blocked, by a budget or by full slots.
+ * Checking this first avoids unblocking them in vain, which would touch every such queue.
  */
 export function tagBlockStillApplies(
   turn: StateAtTime,
@@ -133,9 +134,9 @@ export function tagBlockStillApplies(
 }
 
 /**
- * Returns a queue of deferred tickets that must be served before this ticket, if there is one.
- * While a budget is completely unused, its oldest deferred ticket goes first, since even one small
- * ticket could make it wait for another period.
+ * Returns a queue whose first ticket must be granted before this one, if any. When a budget is
+ * still completely unused, the oldest ticket that was too costly for it goes first. Otherwise even
+ * one small ticket could make it wait for another period.
  */
 export function findDeferredQueueToServe(
   turn: StateAtTime,
@@ -154,8 +155,8 @@ export function findDeferredQueueToServe(
       continue;
     const first = firstQueuedTicket(state, queue).ticket;
     const block = findObstacle(turn, first, limitLevelsWithRules(state.rules(), first.path));
-    // A rate that both tickets share also blocks `ticket`, so the deferred ticket stays first. If
-    // anything else blocks the deferred ticket, `ticket` may pass.
+    // The costly ticket goes first if it fits, or if it waits only for a rate that `ticket` needs
+    // too. If anything else blocks it, `ticket` may pass.
     const isShared = block?.cause === "rate" && levelsOf(ticket.path).includes(block.path);
     if (block === undefined || isShared) return queue;
   }

@@ -8,8 +8,8 @@ import type { CostAmounts } from "#core/model/index";
 import { ALL_LEVEL_BITS, limitRootOf, type Ticket } from "../tickets.ts";
 
 /**
- * A marker in the names of fair-queueing nodes. No component of a limit path can contain it, or the
- * two markers below.
+ * Marks the end of the limit path in the name of a fair-queueing node. Like `TAG_MARK` and
+ * `COST_MARK`, it cannot occur in a limit path.
  */
 export const PATH_END_MARK = "=";
 const TAG_MARK = "~";
@@ -42,8 +42,9 @@ export function queueName(ticket: Ticket, needsUnits: boolean, tag?: string): st
 }
 
 /**
- * Returns the last component of a ticket's queue name. `yielded` is for a new call that gave an
- * earlier grant back: it is served as early as a resumed call, but may still be refused.
+ * Returns the last component of a ticket's queue name, normally the ticket's kind. A new call that
+ * had to give a grant back gets `yielded`: it is served as early as a resumed call, but may still
+ * be refused.
  */
 function kindOf({ kind, isYielded }: Ticket): string {
   if (isYielded !== true) return kind;
@@ -89,24 +90,28 @@ export function deferralTag(depth: number, unit: string, count: number): string 
 }
 
 /**
- * Returns the tag under which placeholders are counted, and under which the tickets that they block
- * wait. It consists of the path depth, the priority, and the limit that the call needs next.
+ * Returns the tag that groups placeholders (stand-ins for freed scope slots) with the tickets that
+ * they hold back. It consists of the path depth, the priority, and the limit that the call needs
+ * next.
  *
- * @param minCost the deferred cost, for placeholders whose calls a budget has deferred
+ * @param minCost the call's cost, if it waits because a budget cannot cover that
  */
 export function placeholderTag(
   depth: number,
   ticket: Ticket,
   minCost?: CostAmounts[number],
 ): string {
-  // Tickets of ingested records get a separate tag. Their backlog is never refused, so its
-  // placeholders would keep other calls from reaching the limit that would refuse them.
+  // Ingested records get a separate tag. Their backlog is never refused, so its placeholders would
+  // otherwise hold other calls in the scope, although their next limit would refuse them promptly.
   const rank = ticket.kind === "patient" ? `${ticket.priority}p` : ticket.priority;
   const tag = `next.${depth}.${rank}.${ticket.nextLimit?.replaceAll("/", "|")}`;
   return minCost === undefined ? tag : [tag, ...minCost].join(COST_MARK);
 }
 
-/** Splits a placeholder tag or counter name into its base and its optional minimum cost. */
+/**
+ * Splits a name of the form `base>unit>count`, as placeholders use it, into the base and the
+ * minimum cost. The cost part is optional.
+ */
 export function splitTagAndMinCost(
   name: string,
 ): readonly [base: string, minCost?: CostAmounts[number]] {

@@ -24,8 +24,8 @@ const GRPC_HEADERS: Headers = [
 const UNIMPLEMENTED = "12";
 const OK = "0";
 /**
- * gRPC statuses that mean, in a response head, that nothing ran: permission denied,
- * unauthenticated, unimplemented.
+ * The gRPC statuses that prove that no handler ran, if they come in the response head: permission
+ * denied, unauthenticated and unimplemented.
  */
 const REFUSALS: ReadonlySet<string> = new Set(["7", "16", UNIMPLEMENTED]);
 

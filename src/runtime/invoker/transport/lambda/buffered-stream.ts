@@ -13,7 +13,7 @@ const CHUNK_BYTES = 256 * 1024;
 
 export interface BufferedStreamOptions {
   readonly handlers: StreamHandlers;
-  /** The size of a request that `exchange` certainly refuses. */
+  /** The size above which `exchange` is sure to refuse a request, so that buffering can stop. */
   readonly bytesMax: number;
   /**
    * Sends the whole request and resolves with the whole response. Rejects with a `TransportError`.
@@ -57,7 +57,8 @@ export class BufferedStream implements RequestStream {
       this.bufferedBytes += chunk.length;
     }
     if (this.bufferedBytes <= this.#parts.bytesMax) return true;
-    // The exchange refuses a body of this size, so the rest need not be read.
+    // The body is already too large to send. Stop buffering and end the request, so that `exchange`
+    // refuses it.
     this.end();
     return false;
   }

@@ -5,8 +5,8 @@ import { LAMBDA_PAYLOAD_BYTES_MAX } from "./lambda-event.ts";
 
 const PRINTED_BYTES_MAX = 2_000;
 /**
- * Distinguishes Lambda's own errors from those of a proxy, which may time out while a function
- * runs.
+ * The header that only Lambda's own errors have. It tells them from errors of a proxy, which may
+ * time out while the function still runs.
  */
 const ERROR_HEADER = "x-amzn-errortype";
 

@@ -47,9 +47,9 @@ export interface LambdaTransportOptions {
 }
 
 /**
- * A call fails after Lambda has throttled it this many times while finishing no other call, which
- * takes some 4 s. Until then it is resent without counting as a failed attempt, since it has not
- * run.
+ * The most times that a throttled call is sent while Lambda finishes no other call, which takes
+ * about 4 s. Then the call fails. These resends do not count as failed attempts, since the function
+ * has not run.
  */
 const SENDS_MAX = 8;
 /** The timeout of a call. A Lambda function runs for 15 minutes at most. */

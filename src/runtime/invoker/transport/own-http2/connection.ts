@@ -51,7 +51,9 @@ import { KeepAlive } from "./keep-alive.ts";
 import { type ResponseHead, responseHeadDecoder } from "./response-head.ts";
 import type { Http2Stream } from "./stream.ts";
 
-/** A nearby peer that sends no window update for this long counts as not reading. */
+/**
+ * A peer with a short round trip counts as not reading if it sends no window update for this long.
+ */
 const STALLED_MS = 100;
 /** Time for which a connection is avoided after it refused a stream, if there is another. */
 const REFUSAL_PAUSE_MS = 100;
@@ -345,8 +347,8 @@ export class Http2Connection implements FrameEvents<ResponseHead>, SocketWriterO
   }
 
   onSettingsAck(): void {
-    // Only measure the round trip. Our settings just raise windows or request smaller header
-    // limits, so what we accept does not depend on this acknowledgement.
+    // Use the SETTINGS acknowledgement only to measure the round trip. Our settings just raise
+    // windows or request smaller header limits, so they need not wait for it to take effect.
     this.path.noteAnswer(this.#connectedAtMs);
   }
 

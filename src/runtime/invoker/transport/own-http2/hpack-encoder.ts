@@ -22,7 +22,10 @@ interface CachedHead {
   readonly bytes: Buffer;
 }
 
-/** Each transport has its own encoder, since the cache is keyed only by request path. */
+/**
+ * Encodes the request heads of one transport with HPACK. Transports must not share an encoder,
+ * since its cache is keyed only by request path.
+ */
 export class HpackEncoder {
   readonly #scheme: "http" | "https";
   readonly #authority: string;

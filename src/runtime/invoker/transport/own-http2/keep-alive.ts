@@ -20,8 +20,8 @@ const JITTER = 0.2;
 /** Multiples of this ratio spread consecutive connection numbers evenly over [0, 1). */
 const GOLDEN_RATIO = 0.618_033_988_749_895;
 /**
- * A quiet connection counts as alive for this many round trips. A ping costs one, which is little
- * compared with that idle time.
+ * A connection may be reused without a ping until it has been quiet for this many round-trip times.
+ * After that, the one round trip of a ping adds little.
  */
 const TRUSTED_ROUND_TRIPS = 25;
 const TRUSTED_MS_MIN = 20;
@@ -99,9 +99,9 @@ export class KeepAlive {
   }
 
   /**
-   * Starts the checks when the peer's settings arrive. They do not measure a round trip: the peer
-   * sends them unprompted, and they may have arrived before a busy node notices that it is
-   * connected.
+   * Starts the keep-alive and idle checks when the peer's SETTINGS frame arrives. That frame is no
+   * measure of the round trip: the peer sends it unprompted, perhaps before a busy node notices
+   * that it is connected.
    */
   start(connectedAtMs: number): void {
     this.#usualAnswerMs = this.heardAtMs - connectedAtMs;
@@ -135,7 +135,7 @@ export class KeepAlive {
     return Math.min(PROBE_TIMEOUT_MS_MIN + 2 * this.#usualAnswerMs, PROBE_TIMEOUT_MS_MAX);
   }
 
-  /** True if the outstanding ping has exceeded its time. */
+  /** True if a ping has been waiting for its acknowledgement for `probeTimeoutMs` or longer. */
   isOverdue(nowMs: number): boolean {
     return this.#probedAtMs !== undefined && nowMs - this.#probedAtMs >= this.probeTimeoutMs;
   }

@@ -28,8 +28,8 @@ import { Http2Stream, type StreamQueue } from "./stream.ts";
 /** Maximum of connections that are opened to spread load, rather than because slots ran out. */
 const SPREAD_CONNECTIONS_MAX = 64;
 /**
- * For a distant peer, the pool opens one connection for every this many flow-control windows of
- * queued request data.
+ * The pool opens one connection to a peer with a long round trip for each this many flow-control
+ * windows of queued request data.
  */
 const PEER_WINDOWS_PER_CONNECTION = 2;
 /** After a failure to add a connection, no other is opened for this long. */
@@ -118,7 +118,8 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
   }
 
   onQueuedReset(stream: Http2Stream): void {
-    // The stream stays in the array and is skipped later. The bound counts only live streams.
+    // The reset stream stays in the queue's array and is skipped later. It no longer counts against
+    // the queue's limit.
     if (stream.queued) this.#queuedCount -= 1;
     stream.queued = false;
   }
@@ -137,7 +138,8 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
   onDraining(connection: Http2Connection): void {
     this.#connections = this.#connections.filter((each) => each !== connection);
     this.#closing.add(connection);
-    // A connection that never had a stream closes immediately, and `onClosed` handles that.
+    // If the draining connection never had a stream, it closes immediately, and `onClosed` takes
+    // care of the queued streams.
     if (this.#queuedCount > 0 && connection.streamsOpened > 0) this.#connectIfNeeded();
   }
 
@@ -184,7 +186,10 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     this.#connectPause = undefined;
   }
 
-  /** The connection for the next stream, unless it is better to wait for one. */
+  /**
+   * Picks a connection with a free slot for the next stream. Returns undefined if the stream should
+   * wait, for example for a ping's acknowledgement.
+   */
   #connectionWithSlot(): Http2Connection | undefined {
     const nowMs = this.#nowMs();
     let spare: Http2Connection | undefined;
@@ -193,8 +198,8 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     for (const connection of this.#connections) {
       if (connection.freeSlots <= 0) continue;
       if (!connection.path.isTrusted(nowMs)) {
-        // Do not ping a busy connection. Pinging many of them in turn takes so long that the first
-        // would need another ping.
+        // Do not ping a busy connection. Pinging many busy connections in turn takes so long that
+        // the first would need another ping by the end.
         if (mayConnect && connection.isBusy(nowMs)) continue;
         if (!connection.path.isOverdue(nowMs)) {
           this.#probe(connection);
@@ -298,7 +303,10 @@ export class OwnHttp2Transport implements Transport, ConnectionOwner, StreamQueu
     }
   }
 
-  /** Opens as many connections as the queue needs beyond those that will soon be of use. */
+  /**
+   * Opens more connections if the queued streams exceed the slots that existing connections are
+   * expected to offer soon.
+   */
   #connectIfNeeded(): void {
     const isPaused = this.#connectPause !== undefined && this.#connections.length > 0;
     if (this.#isClosed || isPaused) return;

@@ -20,7 +20,10 @@ import type { TransportOptions } from "../transport-options.ts";
 /** Size of one socket read. The buffer is reused, so each connection allocates this once. */
 const READ_BUFFER_BYTES = 64 * 1024;
 
-/** The connection's callbacks. It listens for "error" and "close" on the socket itself. */
+/**
+ * The callbacks that a socket makes to its HTTP/2 connection. There are none for "error" and
+ * "close": the connection listens for those events directly.
+ */
 export interface SocketHooks {
   readonly onRead: (buffer: Buffer, bytes: number) => void;
   /** Called when connected, after TLS and ALPN. `error` is set if the connection is unusable. */

@@ -68,7 +68,8 @@ export class Http2Stream implements RequestStream {
 
   #waiting: Uint8Array[] = [];
   /**
-   * Index of the first chunk of `#waiting` that is not fully sent, and the bytes of it that are.
+   * Index of the first chunk in `#waiting` that is not fully sent. `#waitingOffset` counts that
+   * chunk's sent bytes.
    */
   #waitingHead = 0;
   #waitingOffset = 0;
@@ -334,10 +335,11 @@ export class Http2Stream implements RequestStream {
   }
 
   /**
-   * Handles a reset by the peer. After a complete response that is not delivered yet, a reset only
-   * means that the rest of the request is not needed, and `fail` keeps the successful end.
+   * Handles RST_STREAM from the peer. If the whole response has already arrived, the reset only
+   * means that the rest of the request is not needed, and the stream still ends successfully.
    *
-   * A peer that is short of memory sends ENHANCE_YOUR_CALM instead of REFUSED_STREAM.
+   * ENHANCE_YOUR_CALM before the response head counts as a refusal: peers send it when they are
+   * short of memory.
    */
   receiveReset(http2Code: number): void {
     const isRefused =

@@ -16,8 +16,8 @@ const PAGE_ROWS = 256;
 const PAGE_PAUSE_MS = 10;
 
 /**
- * An invocation with its flow control state (claims), which is undefined if it comes from the index
- * of running invocations.
+ * An invocation's id and its flow control state (claims). The claims are undefined if the id was
+ * read from the index of running invocations.
  */
 type Row = readonly [InvocationId, Claims | undefined];
 
@@ -105,8 +105,8 @@ export class LimitClaimReviewTask implements LeaderTask {
   async #review(page: readonly Row[]): Promise<boolean> {
     const { store, paused, apply } = this.#context;
     const holders = paused() === undefined || this.#isClosed ? [] : await this.#findHolders(page);
-    // No service can resume between this check and the proposal, so the review frees only the slots
-    // of paused invocations.
+    // Read the resumed services only now, with no `await` before the proposal. The review then
+    // frees only the slots of invocations that are still paused.
     const released = paused()?.released;
     const held = holders.flatMap(([id, service]) => (released?.has(service) === false ? id : []));
     const reviewed = page.flatMap(([id, claims]) =>

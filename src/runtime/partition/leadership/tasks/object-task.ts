@@ -49,8 +49,8 @@ const EXPIRY_CALL = {
 class ServiceState {
   window = new ExpiryQueueCache();
   /**
-   * Monotonic time since which the maximum of running expiry handlers has kept further ones from
-   * starting. Undefined if expiry is not blocked.
+   * Monotonic time since which expiry has been blocked, because the maximum number of expiry
+   * handlers is running. Undefined if it is not blocked.
    */
   blockedAtMs: number | undefined;
   /**
@@ -207,8 +207,8 @@ export class ObjectMaintenanceTask implements LeaderTask {
         : findHandler(services.schema(), { service, handler: row.handler });
     const callee = entry && { handler: entry.plainTarget.handler, retention: entry.retention };
     if (!isCurrent || (callee === undefined && row.handler !== undefined)) {
-      // This node's registry briefly differs from the one that the stored expiry rule came from.
-      // Try again after a pause.
+      // This node's service registry does not match the stored expiry rule. That is transient, so
+      // try again after a pause.
       await this.#pause();
       return;
     }

@@ -13,7 +13,8 @@ const FIRST_ROUND_MS = 5_000;
 const ROUND_PAUSE_MS = 60_000;
 const PAGE_PAUSE_MS = 1_000;
 /**
- * A page of a table ends after this many rows. A row with several tickets counts once per ticket.
+ * The most rows that one page of the resend scan covers. A row with several tickets counts once per
+ * ticket.
  */
 const PAGE_SIZE = 256;
 

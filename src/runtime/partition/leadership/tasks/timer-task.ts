@@ -28,8 +28,8 @@ export class TimerTask implements LeaderTask {
       queue.set(effect.timer);
       return;
     }
-    // If a paused service resumes during this check, the timer queue is replaced, and the new queue
-    // finds the timer in the store.
+    // Queue the timer only if its service is not paused. If the service resumes during this
+    // asynchronous check, the queue is rebuilt from the store, which has the timer.
     paused
       .select([effect.timer])
       .then(([timer]) => timer && queue.set(timer), this.#context.onError);

@@ -61,8 +61,8 @@ export class ObsoleteGroupFlushTask implements LeaderTask {
       if (window === undefined || handler === undefined) continue;
       const mode = waiting[0]?.call === undefined ? "debounce" : "batch";
       if (this.#gathers({ service, handler, mode })) continue;
-      // Fire a timer for both the wake time and the due time: if later calls extended the window,
-      // the first timer only reschedules itself.
+      // Fire the group's timer for both its next wake-up and its due time. If later calls have
+      // extended the debounce or batch, the first firing only reschedules the timer.
       for (const timeMs of new Set([window.wakeMs, window.dueMs])) {
         timers.push({ kind: "group", timeMs, groupId });
       }
