@@ -275,8 +275,9 @@ export class MultiRaft implements ReplicaHost {
   }
 
   /**
-   * Makes a replica that has not started the only member of its group, discarding entries that only
-   * other replicas have. Resolves when that is durable.
+   * Makes `replica` the only member of its group, for an unsafe recovery. Call it before the
+   * replica starts. Entries that only the other replicas have are lost. Resolves when the change is
+   * durable.
    */
   leaveOthersBehind(replica: Replica, appliedIndex: number): Promise<void> {
     const { log, replicaId } = replica;

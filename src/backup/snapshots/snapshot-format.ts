@@ -97,7 +97,10 @@ export const CLUSTER_FILE_KEY = "cluster.json";
 
 export const HEARTBEAT_FILE_KEY = "alive.json";
 
-/** The parent folder for clusters that were not the first at a destination. */
+/**
+ * The first cluster that writes snapshots to a destination owns its root. Each later cluster gets a
+ * subfolder of this folder.
+ */
 export const OTHER_CLUSTERS_FOLDER = "clusters";
 
 /** Returns the folder of a cluster that was not the first at its destination. */

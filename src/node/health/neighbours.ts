@@ -34,7 +34,7 @@ export function neighbourMetrics(cluster: Cluster | undefined): Promise<readonly
  * Fetches the conditions and notices of the other nodes of this machine. Returns none unless this
  * is the machine's first node.
  */
-export async function neighbourConditions(
+export async function fetchSameMachineConditions(
   cluster: Cluster | undefined,
 ): Promise<readonly Condition[]> {
   const service = "cluster.report";

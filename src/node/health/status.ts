@@ -10,7 +10,7 @@ import type { NodeOptions } from "../options.ts";
 import type { NodeStatusSource } from "../ports/node-endpoint.ts";
 import { reportClusterConditions } from "./conditions.ts";
 import { type NodeHealth, readHealth, startingHealth } from "./health.ts";
-import { neighbourConditions, neighbourMetrics } from "./neighbours.ts";
+import { fetchSameMachineConditions, neighbourMetrics } from "./neighbours.ts";
 
 /** The phase of a node's start or stop, and the components that exist so far. */
 export interface NodeLifecycleState {
@@ -74,7 +74,7 @@ export class NodeStatus implements NodeStatusSource {
     const { clusterName, roles } = configuration.node;
     const { cluster, backups, isServing, isStopping } = this.#progress();
     if (cluster !== undefined) reportClusterConditions(conditions, cluster);
-    const problems = [...conditions.list(), ...(await neighbourConditions(cluster))];
+    const problems = [...conditions.list(), ...(await fetchSameMachineConditions(cluster))];
     const age = { startedAtMs: this.#startedAtMs, nowMs: world.clock.monotonicMs() };
     if (cluster === undefined) return startingHealth({ clusterName, roles, problems, ...age });
     return {

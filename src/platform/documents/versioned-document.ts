@@ -44,7 +44,8 @@ export interface DocumentFormat<Content> {
    */
   weigh?(contents: Uint8Array): number;
   /**
-   * Called after each write attempt, whether it succeeded or not, with the old and new contents.
+   * Called with the old and new contents after a write, or after one is refused for its size or a
+   * version conflict. It is not called if the store throws.
    */
   onWritten?(before: Uint8Array | undefined, after: Uint8Array, isWritten: boolean): void;
 }

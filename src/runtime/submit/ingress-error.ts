@@ -29,7 +29,7 @@ export class IngressError extends Error {
   }
 }
 
-/** The error for an unknown path under a reserved prefix. */
+/** Returns the error for a reserved path that is unknown, or whose feature is not available. */
 export function notFound(): IngressError {
   return new IngressError("NOT_FOUND", "not found");
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { Cluster } from "#cluster";
-import { neighbourConditions } from "#node/health/neighbours";
+import { fetchSameMachineConditions } from "#node/health/neighbours";
 
 /** What probes of Kubernetes wait for an answer, unless told otherwise. */
 const PROBE_MS = 1_000;
@@ -24,7 +24,7 @@ test("a node that hangs does not hold up probes of its neighbour", async () => {
     },
   };
 
-  expect(await neighbourConditions(cluster as unknown as Cluster)).toEqual([]);
+  expect(await fetchSameMachineConditions(cluster as unknown as Cluster)).toEqual([]);
   expect(asked).toHaveLength(1);
   expect(asked[0]).toBeLessThan(PROBE_MS);
 });

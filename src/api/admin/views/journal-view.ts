@@ -149,7 +149,7 @@ export function stepResultDigestOf({
   return hash("sha256", result ?? "");
 }
 
-/** Returns the last few steps that match the index or name. */
+/** Returns the last few steps with the given index, name, or call target (`service/handler`). */
 export async function findSteps(
   partition: InspectedPartition,
   { id, step: wanted }: StepsQuery,

@@ -57,7 +57,7 @@ export const INTERVAL: ArrowType = {
   kind: "interval",
   engine: "INTERVAL",
 };
-export const JSON_VALUE: ArrowType = { name: "Union", kind: "json", engine: "VARCHAR" };
+export const JSON_ARROW_TYPE: ArrowType = { name: "Union", kind: "json", engine: "VARCHAR" };
 export const FLOAT32: ArrowType = { name: "Float32", kind: "float", engine: "FLOAT", bits: 32 };
 export const FLOAT64: ArrowType = { name: "Float64", kind: "float", engine: "DOUBLE", bits: 64 };
 

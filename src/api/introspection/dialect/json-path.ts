@@ -5,7 +5,7 @@ import {
   BOOLEAN,
   FLOAT64,
   INT64,
-  JSON_VALUE,
+  JSON_ARROW_TYPE,
   UINT64,
   UTF8,
 } from "./arrow-type.ts";
@@ -61,7 +61,7 @@ export function extractJsonMember(
 ): Value {
   return {
     sql: `CAST(${member(document, path, "->")} AS VARCHAR)`,
-    type: JSON_VALUE,
+    type: JSON_ARROW_TYPE,
     isExact: true,
   };
 }

@@ -22,7 +22,10 @@ const BACKOFF = { firstMs: 200, maxMs: 5_000 };
  */
 const QUIET_FAILURES = 2;
 const TOPIC_AGE_MAX_MS = 5_000;
-/** Maximum time that a member waits for its deliveries before it gives up its partitions. */
+/**
+ * Timeout for each of the two steps before a member gives up its partitions: finishing its
+ * deliveries, and committing its positions.
+ */
 const HANDOVER_MS = 2_000;
 /** Maximum time that a stopping consumer spends on its last commit and on leaving the group. */
 const SHUTDOWN_TIMEOUT_MS = 3_000;

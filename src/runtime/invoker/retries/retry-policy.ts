@@ -1,7 +1,7 @@
 import type { Random } from "#base/random";
 import type { RetryPolicy } from "#runtime/schema/index";
 
-/** The longest delay that a deployment may request, one year. Longer delays are clamped. */
+/** The longest retry delay, whether from a policy or a deployment: one year. */
 export const RETRY_DELAY_MS_MAX = 365 * 24 * 3600 * 1000;
 
 /**

@@ -15,7 +15,7 @@ interface Run {
   readonly chunks: StreamChunk[];
 }
 
-/** Appends of one stream that were read from the engine, by position. */
+/** The chunks of one stream that were read from the engine, by their position in the stream. */
 export type LoadedChunks = Map<number, StreamChunk>;
 
 /**

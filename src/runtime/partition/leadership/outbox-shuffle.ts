@@ -179,8 +179,8 @@ export class OutboxShuffle {
   }
 
   /**
-   * Retries reading the outbox table after a short delay. It has to poll, since the memory that a
-   * queue waits for may be held by other leaders on this node.
+   * Schedules another read of the outbox table, for a queue that lacks memory for its next message.
+   * It polls, since the node's other leaders share that memory and do not signal when they free it.
    */
   #readLater(): void {
     this.#delayedRead ??= this.#options.scheduler.after(READ_DELAY_MS, () => {
