@@ -127,7 +127,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
       deadlines,
       limits: this.#limits,
       memory: new MemoryBudget(this.#limits.memoryBytesMax),
-      replays: new ReplayMemory(this.#limits.memoryBytesMax),
+      replays: new ReplayMemory(this.#limits.memoryBytesMax, options),
       suspects,
       observer: this.#observer,
       silent,

@@ -98,10 +98,8 @@ export class AttemptStarter {
     const { schema, refreshSchema } = this.#options;
     const { replays } = this.#parts.environment;
     if (input.long !== undefined && !replays.isLong(active.memory)) {
-      const id = input.pinnedDeploymentId;
-      const isLambda = id !== undefined && schema().deployment(id)?.lambda !== undefined;
       active.freeMemory();
-      active.memory = replays.requestLong(id ?? active.service, input.long.bytes, isLambda);
+      active.memory = replays.requestLong(active, input.long.bytes);
       if (active.memory.granted !== undefined) {
         this.#whenGranted(active, active.memory);
         return;
@@ -160,7 +158,7 @@ export class AttemptStarter {
   /** Calls `proceed` when the read resolves, unless the attempt is no longer the current one. */
   #whenRead<T>(active: ActiveInvocation, read: Promise<T>, proceed: (value: T) => void): void {
     const { attemptCount } = active;
-    active.memory ??= this.#parts.environment.replays.takeForRead(active.service);
+    active.memory ??= this.#parts.environment.replays.takeForRead(active);
     const isCurrent = () => active.phase === "starting" && active.attemptCount === attemptCount;
     read
       .then((value) => {
@@ -194,8 +192,8 @@ export class AttemptStarter {
     const attempt = createAttempt(context, findUnfinishedSteps(input.entries));
     active.journalLength = context.knownEntries;
     const mode = deployment.protocolMode;
-    const { invocationId, service } = active;
-    const parts = { owner, attempt, invocationId, service, inactivityTimeoutMs, mode };
+    const { invocationId } = active;
+    const parts = { owner, attempt, invocationId, inactivityTimeoutMs, mode };
     const stream = new AttemptStream(parts, environment);
     stream.isLimited = active.limits !== undefined;
     active.stream = stream;

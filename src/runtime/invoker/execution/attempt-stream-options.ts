@@ -44,7 +44,6 @@ export interface AttemptStreamOptions {
   readonly owner: AttemptOwner;
   readonly attempt: Attempt;
   readonly invocationId: InvocationId;
-  readonly service: string;
   readonly inactivityTimeoutMs: number;
   /** The protocol mode, used only for metrics. */
   readonly mode: AttemptMode;

@@ -65,7 +65,6 @@ export class AttemptStream
   readonly #owner: AttemptOwner;
   readonly #attempt: Attempt;
   readonly #invocationId: InvocationId;
-  readonly #service: string;
   readonly #inactivityTimeoutMs: number;
   readonly #mode: AttemptMode;
   readonly #environment: AttemptStreamDependencies;
@@ -127,7 +126,6 @@ export class AttemptStream
     this.#owner = parts.owner;
     this.#attempt = parts.attempt;
     this.#invocationId = parts.invocationId;
-    this.#service = parts.service;
     this.#inactivityTimeoutMs = parts.inactivityTimeoutMs;
     this.#mode = parts.mode;
     this.#environment = environment;
@@ -191,7 +189,7 @@ export class AttemptStream
   ): void {
     this.transport = transport;
     this.#request = transport.open(request, this);
-    const options = { service: this.#service, mode: this.#mode };
+    const options = { deploymentId: this.#attempt.context.deploymentId, mode: this.#mode };
     this.#writer = new RequestWriter(this.#request, options, this.#environment);
     if (long === undefined) this.#writer.write(replay);
     else this.#writer.replay(replay, long, this);
@@ -311,7 +309,6 @@ export class AttemptStream
   onData(chunk: Uint8Array): void {
     this.#environment.observer.onBytesReceived?.(chunk.length, this.#mode);
     if (this.#attempt.phase === "over") return;
-    this.#writer?.recount();
     if (this.#held === undefined) this.#readMessages(chunk);
     else this.#held.chunks.push(Buffer.from(chunk));
   }

@@ -1,30 +1,44 @@
+import type { ScheduledCall } from "#base/clock";
 import type { ActiveInvocation } from "../active-invocation.ts";
+import type { InvokerOptions } from "../invoker-options.ts";
 import { type BudgetShare, SharedBudget } from "./shared-budget.ts";
 
-/** The memory to reserve for a read from the disk, until its real size is known. */
+/** The bytes that a read from the disk counts as, until its real size is known. */
 const READ_BYTES = 1024 * 1024;
 /**
  * Bytes of journals that are replayed to one deployment at a time. An SDK keeps a whole journal
  * before it starts the handler, so many interleaved replays would fill its memory.
  */
 const DEPLOYMENT_BYTES_MAX = 64 * 1024 * 1024;
+/** The interval at which streams with unsent bytes count them again. */
+const RECOUNT_MS = 25;
+
+/** A stream whose transport has not sent all that it was given. */
+export interface UnsentBytesHolder {
+  recount(): void;
+}
 
 /**
  * Bounds the memory for everything that the invoker sends: journals, state and notifications.
+ * Deployments own the shares, so one that stops reading blocks no other.
  *
  * Long journals have a budget of their own, so that short ones never wait behind them. A long
  * journal counts with its whole size, which paces the deployment and covers a Lambda request.
  */
 export class ReplayMemory {
+  readonly #options: Pick<InvokerOptions, "schema" | "scheduler">;
   /** Reads from the disk that are in flight, and bytes that a transport has not sent. */
   readonly #short: SharedBudget;
   readonly #long: SharedBudget;
   readonly #shortBytesMax: number;
-  /** The bytes that transports have buffered but not sent, as counted in the budget `#short`. */
+  /** The part of the short budget that transports hold. */
   #unsentBytes = 0;
+  readonly #holders = new Set<UnsentBytesHolder>();
+  #recount: ScheduledCall | undefined;
 
   /** @param memoryBytesMax the invoker's memory limit, of which this uses up to half */
-  constructor(memoryBytesMax: number) {
+  constructor(memoryBytesMax: number, options: Pick<InvokerOptions, "schema" | "scheduler">) {
+    this.#options = options;
     this.#shortBytesMax = memoryBytesMax / 8;
     this.#short = new SharedBudget(this.#shortBytesMax, READ_BYTES);
     this.#long = new SharedBudget(memoryBytesMax / 4, 1);
@@ -34,52 +48,68 @@ export class ReplayMemory {
     return this.#short.usedBytes + this.#long.usedBytes;
   }
 
-  /**
-   * Reserves memory for reading an attempt's journal and state. Returns a reservation whose grant
-   * the attempt must await, or undefined if it may read now.
-   */
-  admit({ service, host, invocationId, target }: ActiveInvocation): BudgetShare | undefined {
-    if (!this.#short.isFullFor(service)) return undefined;
-    // An attempt whose data is in memory does not queue behind reads from the disk.
-    if (!this.isCongested(service) && host.isStartCached?.(invocationId, target)) return undefined;
-    return this.#short.request(service, READ_BYTES);
+  /** Returns a share that the attempt must be granted before it reads, unless it may read now. */
+  admit(active: ActiveInvocation): BudgetShare | undefined {
+    if (!this.#short.isContended) return undefined;
+    const owner = this.#deploymentOf(active);
+    if (!this.#short.isFullFor(owner)) return undefined;
+    // An attempt whose data is in memory does not queue behind reads from the disk. It may overtake
+    // them only while it leaves them half of the budget.
+    const { host, invocationId, target } = active;
+    const mayOvertake = this.#unsentBytes < this.#shortBytesMax / 2;
+    if (mayOvertake && host.isStartCached?.(invocationId, target)) return undefined;
+    return this.#short.request(owner, READ_BYTES);
   }
 
-  /** Reserves memory for a disk read that has already begun, even beyond the budget. */
-  takeForRead(service: string): BudgetShare {
-    return this.#short.take(service, READ_BYTES);
+  /** Counts a read that has begun. */
+  takeForRead(active: ActiveInvocation): BudgetShare {
+    return this.#short.take(this.#deploymentOf(active), READ_BYTES);
   }
 
-  /**
-   * Requests memory for the replay of a long journal.
-   * @param isLambda lifts the cap per deployment, since each Lambda request has its own process
-   */
-  requestLong(deployment: string, bytes: number, isLambda: boolean): BudgetShare {
-    if (isLambda) return this.#long.request(deployment, bytes);
-    const counted = Math.min(bytes, DEPLOYMENT_BYTES_MAX);
-    return this.#long.request(deployment, counted, DEPLOYMENT_BYTES_MAX);
+  /** Requests the memory for the replay of a long journal. */
+  requestLong(active: ActiveInvocation, bytes: number): BudgetShare {
+    const id = this.#deploymentOf(active);
+    // Each request to Lambda goes to a process of its own, which needs no pacing.
+    const isLambda = id !== "" && this.#options.schema().deployment(id)?.lambda !== undefined;
+    if (isLambda) return this.#long.request(id, bytes);
+    return this.#long.request(id, Math.min(bytes, DEPLOYMENT_BYTES_MAX), DEPLOYMENT_BYTES_MAX);
   }
 
   isLong(share: BudgetShare | undefined): boolean {
     return share?.budget === this.#long;
   }
 
-  /**
-   * Returns whether bytes that transports have not sent fill the budget, and this service holds at
-   * least its guaranteed share of the budget.
-   */
-  isCongested(service: string): boolean {
-    return this.#unsentBytes >= this.#shortBytesMax && this.#short.isFullFor(service);
+  /** Returns whether unsent bytes fill the budget, and a good part of them is this deployment's. */
+  isCongested(deployment: string): boolean {
+    return this.#unsentBytes >= this.#shortBytesMax && this.#short.isFullFor(deployment);
+  }
+
+  /** Updates the bytes that a transport holds for one stream. Returns the share, unless it is 0. */
+  countUnsent(deployment: string, share: BudgetShare | undefined, bytes: number) {
+    this.#unsentBytes += bytes - (share?.bytes ?? 0);
+    if (share === undefined) return this.#short.take(deployment, bytes);
+    this.#short.resize(share, bytes);
+    return bytes === 0 ? undefined : share;
   }
 
   /**
-   * Sets the number of unsent bytes that a transport buffers for one stream. Returns the stream's
-   * reservation, or undefined once it has shrunk to zero.
+   * Polls a stream for as long as it holds a share. Transports report neither that a small backlog
+   * has been sent, nor the end of a request that is complete.
    */
-  countUnsent(service: string, share: BudgetShare | undefined, bytes: number) {
-    this.#unsentBytes += bytes - (share?.bytes ?? 0);
-    if (share === undefined) return this.#short.take(service, bytes);
-    this.#short.resize(share, bytes);
-    return bytes === 0 ? undefined : share;
+  watch(holder: UnsentBytesHolder): void {
+    this.#holders.add(holder);
+    this.#recount ??= this.#options.scheduler.after(RECOUNT_MS, () => {
+      this.#recount = undefined;
+      for (const each of this.#holders) each.recount();
+    });
+  }
+
+  unwatch(holder: UnsentBytesHolder): void {
+    this.#holders.delete(holder);
+  }
+
+  /** Returns the deployment that an attempt will most likely go to, or "" if there is none. */
+  #deploymentOf({ pinnedId, target: { service, handler } }: ActiveInvocation) {
+    return pinnedId ?? this.#options.schema().resolveHandler(service, handler)?.deploymentId ?? "";
   }
 }

@@ -1,9 +1,10 @@
 import type { JournalEntry } from "#core/model/index";
 import { encodeFrames } from "#core/service-protocol/index";
 import type { LongJournal } from "../invoker-contract.ts";
+import type { AttemptMode } from "../invoker-observer.ts";
 import type { RequestStream } from "../transport/transport.ts";
 import { WRITE_HIGH_WATER_BYTES } from "../transport/transport-options.ts";
-import type { AttemptStreamDependencies, AttemptStreamOptions } from "./attempt-stream-options.ts";
+import type { AttemptStreamDependencies } from "./attempt-stream-options.ts";
 import type { BudgetShare } from "./shared-budget.ts";
 
 /**
@@ -35,6 +36,12 @@ export interface ReplayListener {
   onReplayFailed(error: unknown): void;
 }
 
+/** Says for which deployment a request's bytes count, and under which mode in metrics. */
+interface RequestLabels {
+  readonly deploymentId: string;
+  readonly mode: AttemptMode;
+}
+
 /** The state of a long replay that is being written. */
 interface RunningReplay {
   /** Messages that follow the last piece. */
@@ -51,7 +58,7 @@ interface RunningReplay {
  */
 export class RequestWriter {
   readonly #request: RequestStream;
-  readonly #options: Pick<AttemptStreamOptions, "mode" | "service">;
+  readonly #options: RequestLabels;
   readonly #environment: AttemptStreamDependencies;
   #replay: RunningReplay | undefined;
   #longShare: BudgetShare | undefined;
@@ -60,7 +67,7 @@ export class RequestWriter {
 
   constructor(
     request: RequestStream,
-    options: Pick<AttemptStreamOptions, "mode" | "service">,
+    options: RequestLabels,
     environment: AttemptStreamDependencies,
   ) {
     this.#request = request;
@@ -77,8 +84,8 @@ export class RequestWriter {
   fits({ length }: Uint8Array): boolean {
     const unsentBytes = (this.#unsentShare?.bytes ?? 0) + (this.#replay?.queuedBytes ?? 0);
     if (unsentBytes > UNSENT_BYTES_MAX) return false;
-    const { service } = this.#options;
-    return length <= SMALL_BYTES_MAX || !this.#environment.replays.isCongested(service);
+    const { deploymentId } = this.#options;
+    return length <= SMALL_BYTES_MAX || !this.#environment.replays.isCongested(deploymentId);
   }
 
   write(buffers: readonly Uint8Array[]): void {
@@ -135,21 +142,19 @@ export class RequestWriter {
     this.recount();
   }
 
-  /**
-   * Updates the memory that this stream holds. Transports report only when a large backlog has
-   * drained, so the stream also calls this when the deployment responds.
-   */
+  /** Updates the memory that this stream holds. */
   recount(): void {
-    if (this.#replay !== undefined) {
-      this.#countUnsent(this.#replay.queuedBytes);
-      return;
+    const bytes = this.#replay?.queuedBytes ?? this.#request.bufferedBytes;
+    if (bytes < COUNTED_BYTES_MIN && (this.#unsentShare ?? this.#longShare) === undefined) return;
+    if (this.#replay !== undefined) this.#countUnsent(bytes);
+    // The end of a long journal stays in its own budget, as does a whole Lambda request.
+    else if (this.#longShare === undefined || bytes <= WRITE_HIGH_WATER_BYTES) {
+      this.#freeLongShare();
+      this.#countUnsent(bytes);
     }
-    const { bufferedBytes } = this.#request;
-    // While much of a long journal or a Lambda request is unsent, keep counting it in the budget
-    // for long journals.
-    if (this.#longShare !== undefined && bufferedBytes > WRITE_HIGH_WATER_BYTES) return;
-    this.#freeLongShare();
-    this.#countUnsent(bufferedBytes);
+    const { replays } = this.#environment;
+    if ((this.#unsentShare ?? this.#longShare) === undefined) replays.unwatch(this);
+    else replays.watch(this);
   }
 
   /** Drops the rest of a replay, and frees the stream's memory. The attempt is over. */
@@ -158,8 +163,10 @@ export class RequestWriter {
     this.#replay = undefined;
     replay?.onDrain?.();
     if (replay !== undefined && this.#isEnded) this.#request.end();
+    if ((this.#unsentShare ?? this.#longShare) === undefined) return;
     this.#freeLongShare();
     this.#countUnsent(0);
+    this.#environment.replays.unwatch(this);
   }
 
   #freeLongShare(): void {
@@ -170,8 +177,12 @@ export class RequestWriter {
   #countUnsent(bytes: number): void {
     const counted = bytes < COUNTED_BYTES_MIN ? 0 : bytes;
     if (counted === 0 && this.#unsentShare === undefined) return;
-    const { service } = this.#options;
-    this.#unsentShare = this.#environment.replays.countUnsent(service, this.#unsentShare, counted);
+    const { deploymentId } = this.#options;
+    this.#unsentShare = this.#environment.replays.countUnsent(
+      deploymentId,
+      this.#unsentShare,
+      counted,
+    );
   }
 
   #send(buffers: readonly Uint8Array[]): boolean {

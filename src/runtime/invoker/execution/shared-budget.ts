@@ -29,10 +29,10 @@ interface Owner {
 }
 
 /**
- * Bytes of memory that several owners, such as services, share.
+ * Bytes of memory that several owners, such as deployments, share.
  *
  * The requests of one owner are granted in order, and owners take turns. An owner that holds less
- * than `assuredBytes` is always served, even beyond the budget. So an owner whose deployment has
+ * than `assuredBytes` is always served, even beyond the budget. So an owner that has
  * stopped reading cannot block the others.
  */
 export class SharedBudget {
@@ -52,13 +52,16 @@ export class SharedBudget {
     return this.#usedBytes;
   }
 
-  /**
-   * Returns whether an owner has to wait: the budget is used up, and the owner already holds its
-   * guaranteed minimum, `assuredBytes`.
-   */
-  isFullFor(owner: string): boolean {
-    if (this.#usedBytes < this.#bytesMax) return false;
-    return (this.#owners.get(owner)?.bytes ?? 0) >= this.#assuredBytes;
+  /** True if the budget is used up, or a request waits for it. */
+  get isContended(): boolean {
+    return this.#usedBytes >= this.#bytesMax || this.#queued.size > 0;
+  }
+
+  /** Returns whether a further request of an owner would have to wait. */
+  isFullFor(name: string): boolean {
+    const owner = this.#owners.get(name);
+    if (owner === undefined || owner.waiting.size > 0) return owner !== undefined;
+    return this.#usedBytes >= this.#bytesMax && owner.bytes >= this.#assuredBytes;
   }
 
   /** Counts bytes that are in use already, even beyond the budget. */

@@ -68,9 +68,16 @@ export class IdTokenTransport implements Transport {
   }
 
   #openWith(token: IdToken, request: TransportRequest, handlers: StreamHandlers): RequestStream {
-    const headers = [...request.headers, [ID_TOKEN_HEADER, `Bearer ${token.value}`] as const];
+    // The token replaces a header of the same name from `additional-request-headers`.
+    const isOther = ([name]: readonly [string, string]) => name !== ID_TOKEN_HEADER;
+    const { staticHeaders = [] } = request;
+    const kept = staticHeaders.every(isOther) ? staticHeaders : staticHeaders.filter(isOther);
+    const headers = [
+      ...request.headers.filter(isOther),
+      [ID_TOKEN_HEADER, `Bearer ${token.value}`] as const,
+    ];
     const stream = this.#inner.open(
-      { ...request, headers },
+      { ...request, staticHeaders: kept, headers },
       {
         onHead: (status, head) => {
           // Pass on a refusal that has `x-restate-server`: it comes from the SDK, and concerns the

@@ -175,6 +175,9 @@ export class NodeHttp2Transport implements Transport {
       ...this.#wayThroughProxy(),
       ...tlsOptions(this.#target, options),
       settings: { enablePush: false, initialWindowSize: options.streamWindowBytes },
+      // The invoker bounds unsent bytes itself. Beyond this many megabytes, Node resets its own
+      // streams, which would look like refusals of the peer.
+      maxSessionMemory: 2 ** 16,
     });
     const session: Session = {
       client,

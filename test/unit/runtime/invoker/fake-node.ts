@@ -348,8 +348,9 @@ export class FakeNode implements InvokerHost {
 
   /** Hands an invocation to the invoker, for another host if one is named. */
   handOver(id: InvocationId, token: HandoverToken, host: InvokerHost = this): void {
-    const { target } = this.inputs.get(id) as AttemptInput;
-    this.invoker.invoke(host, { invocationId: id, token, target });
+    const { target, long, pinnedDeploymentId } = this.inputs.get(id) as AttemptInput;
+    const pinned = long && { pinnedId: pinnedDeploymentId };
+    this.invoker.invoke(host, { invocationId: id, token, target, ...pinned });
   }
 
   /** Appends to the journal that the next attempt reads. */

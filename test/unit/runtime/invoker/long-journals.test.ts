@@ -9,7 +9,7 @@ import {
   NOTIFICATION_TYPES,
 } from "#core/model/index";
 import type { AttemptInput, LongJournal } from "#runtime/invoker/index";
-import { DEPLOYMENT, entryOf, FakeNode, OBJECT, OTHER_DEPLOYMENT, SERVICE } from "./fake-node.ts";
+import { DEPLOYMENT, entryOf, FakeNode, OTHER_DEPLOYMENT, SERVICE } from "./fake-node.ts";
 import { END, output, run } from "./messages.ts";
 
 const MEBIBYTE = 2 ** 20;
@@ -162,11 +162,13 @@ describe("a long journal", () => {
 });
 
 describe("short journals", () => {
-  test("wait while a deployment leaves too much unread, and other services go on", async () => {
+  test("wait while a deployment leaves too much unread, and other deployments go on", async () => {
     const node = stalledNode(16 * MEBIBYTE);
     for (let count = 0; count < 100; count++) node.invoke(SERVICE, { entries: [input(200_000)] });
     expect(node.streams).toHaveLength(11);
-    node.invoke(OBJECT);
+    node.schema.addDeployment({ id: OTHER_DEPLOYMENT });
+    node.schema.latest = OTHER_DEPLOYMENT;
+    node.invoke();
     expect(node.streams).toHaveLength(12);
 
     let mostBytes = 0;
@@ -180,6 +182,42 @@ describe("short journals", () => {
 
     expect([node.reports.length, heldBytes(node)]).toEqual([101, 0]);
     expect(mostBytes).toBeLessThan(3 * MEBIBYTE);
+  });
+
+  test.each(["short", "long"])(
+    "stop counting, like %s ones, once sent in silence",
+    async (kind) => {
+      const node = stalledNode();
+      node.invoke(SERVICE, kind === "long" ? longJournal() : { entries: [input(50_000)] });
+      for (const _ of PIECES.slice(1)) {
+        await settle();
+        if (kind === "long") node.stream.drain();
+      }
+      node.stream.side.bufferedBytes += 100_000;
+      await settle();
+      node.pass(1_000);
+      expect(heldBytes(node)).toBeGreaterThan(0);
+
+      node.stream.side.bufferedBytes = 0;
+      node.pass(100);
+
+      expect(heldBytes(node)).toBe(0);
+    },
+  );
+
+  test("that wait are not overtaken by later ones", async () => {
+    const node = stalledNode(16 * MEBIBYTE);
+    Object.assign(node, { isStartCached: () => true });
+    const invoke = () => node.invoke(SERVICE, { entries: [input(200_000)] });
+    const ids = Array.from({ length: 12 }, invoke);
+    for (let index = 0; index < 30; index++) {
+      node.streams[index]?.drain();
+      await settle();
+      ids.push(invoke());
+    }
+
+    const started = node.streams.map(({ request }) => request.headers[0]?.[1]);
+    expect(started.slice(0, 20)).toEqual(ids.slice(0, 20));
   });
 
   test("are read from the disk a few at a time", async () => {
