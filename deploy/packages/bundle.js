@@ -81,6 +81,18 @@ const PLATFORM = {
 };
 
 /**
+ * Pino looks up its caller to resolve transports, which Stet does not use. For that, V8 would find
+ * all line ends of the script at each start.
+ */
+const NO_PINO_CALLER = {
+  name: "no-pino-caller",
+  setup({ onLoad }) {
+    const filter = /\/pino\/lib\/caller\.js$/;
+    onLoad({ filter }, () => ({ contents: "module.exports = () => [];" }));
+  },
+};
+
+/**
  * The server and all commands are one script: V8 keeps what it has compiled of a script, and only
  * what is used is compiled. The query process is another. Libraries and threads are modules.
  */
@@ -94,7 +106,7 @@ async function bundleServer() {
     define: { "import.meta.url": "url", "import.meta.keepCompiled": "keepCompiled" },
     banner: { js: `((${GLOBALS})=>(function(${PARAMETERS}){` },
     footer: { js: `}))(${GLOBALS})` },
-    plugins: [PLATFORM],
+    plugins: [PLATFORM, NO_PINO_CALLER],
     ...PLACED,
     outdir: folder,
   };

@@ -7,6 +7,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { ROOT } from "./places.ts";
+import { makeSampleCalls } from "./sample-calls.ts";
 
 const TIMEOUT_MS = 120_000;
 const POLL_MS = 100;
@@ -38,24 +39,31 @@ function isComplete(file: string): boolean {
 }
 
 async function runEachKind(): Promise<void> {
-  // The node says by this file that it is ready.
+  // The node writes this file some seconds after its start, with what it has used until then.
   rmSync(OF_NODES, { force: true });
   const folder = mkdtempSync(join(tmpdir(), "stet-compile-"));
   const place = ["--listen-mode", "unix", "--bind-ip", "127.0.0.1"];
   const words = ["server", "--base-dir", folder, "--node-name", "n", ...place];
-  const node = spawn(LAUNCHER, words, { cwd: folder, stdio: "ignore" });
+  const node = spawn(LAUNCHER, words, { cwd: folder, stdio: ["ignore", "pipe", "ignore"] });
+  let log = "";
+  node.stdout.on("data", (chunk) => {
+    log += chunk;
+  });
   const ended = once(node, "exit");
+  const giveUpAtMs = Date.now() + TIMEOUT_MS;
+  const waitUntil = async (isDone: () => boolean): Promise<void> => {
+    while (!isDone() && node.exitCode === null && Date.now() < giveUpAtMs) await sleep(POLL_MS);
+  };
   try {
-    const giveUpAtMs = Date.now() + TIMEOUT_MS;
-    while (!existsSync(OF_NODES) && node.exitCode === null && Date.now() < giveUpAtMs) {
-      await sleep(POLL_MS);
-    }
+    await waitUntil(() => log.includes("Node is ready") || existsSync(OF_NODES));
+    await makeSampleCalls(join(folder, "n"));
     const run = (...command: string[]) => promisify(execFile)(LAUNCHER, command);
     await run("--help");
     const admin = ["--admin", `unix:${join(folder, "n", "admin.sock")}`];
     await run("services", "list", ...admin);
     await run("sql", "SELECT count(*) FROM sys_invocation", ...admin);
     await run("nodes", "list", "--address", `unix:${join(folder, "n", "fabric.sock")}`);
+    await waitUntil(() => existsSync(OF_NODES));
   } finally {
     node.kill();
     await ended;
