@@ -60,8 +60,9 @@ const TOO_NESTED = new QueryError(
   "The statement is too large or too deeply nested to be translated; ask in parts",
 );
 
+/** Returns the CPU time of this thread alone. The engine's threads work for other requests. */
 function cpuMs(): number {
-  const { user, system } = process.cpuUsage();
+  const { user, system } = process.threadCpuUsage();
   return (user + system) / 1_000;
 }
 

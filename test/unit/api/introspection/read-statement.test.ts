@@ -4,8 +4,10 @@ import { prepareStatementAsync } from "#api/introspection/queries/read-statement
 import { UNRESTRICTED_VISIBILITY } from "#security/permissions/view";
 
 test("a statement whose turn passes without the processor needs no thread", async () => {
-  const usage = vi.spyOn(process, "cpuUsage").mockReturnValue({ user: 0, system: 0 });
-  onTestFinished(() => usage.mockRestore());
+  vi.spyOn(process, "threadCpuUsage").mockReturnValue({ user: 0, system: 0 });
+  // Other threads of the process work all the time.
+  vi.spyOn(process, "cpuUsage").mockImplementation(() => ({ user: Date.now() * 1e3, system: 0 }));
+  onTestFinished(() => void vi.restoreAllMocks());
   let looks = 0;
   // The first look waits until the turn is over. No thread could be given a proxy.
   const view = new Proxy(UNRESTRICTED_VISIBILITY, {
