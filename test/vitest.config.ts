@@ -54,6 +54,13 @@ const FEW_COLLECTIONS = [
   // Other workers use the other cores, so helping threads would only wait for each other.
   "--no-parallel-scavenge",
 ];
+/** Most code of a test runs too briefly to repay its optimization at V8's default thresholds. */
+const LATE_OPTIMIZATION = [
+  "--invocation-count-for-maglev=1600",
+  "--invocation-count-for-turbofan=15000",
+];
+/** With huge pages for `malloc`, a worker has about half as many page faults. */
+const HUGE_PAGES = { GLIBC_TUNABLES: "glibc.malloc.hugetlb=1" };
 /** Bounds for hangs, not for speed. `expect.poll` has that of `fixtures/eventually.ts`. */
 const timeouts = {
   testTimeout: 120_000,
@@ -122,7 +129,7 @@ function integrationProjects(choice: string | undefined) {
     },
   ].map((project) => ({
     extends: true as const,
-    test: { ...project, ...timeouts, setupFiles: ["test/integration/setup.ts"] },
+    test: { ...project, ...timeouts, env: HUGE_PAGES, setupFiles: ["test/integration/setup.ts"] },
   }));
 }
 
@@ -141,7 +148,7 @@ export default defineConfig({
       // Workers, and the threads and programs that tests start, strip and compile a file once.
       NODE_COMPILE_CACHE: `${root}node_modules/.cache/compiled`,
     },
-    execArgv: [NO_NEW_WRAPPERS, ...FEW_COLLECTIONS],
+    execArgv: [NO_NEW_WRAPPERS, ...FEW_COLLECTIONS, ...LATE_OPTIMIZATION],
     projects: [
       ...Object.entries(WITHOUT_IO).map(([name, include]) => ({
         extends: true as const,
@@ -156,6 +163,9 @@ export default defineConfig({
           // No I/O and no shared state, so files share a process: half of the run time.
           isolate: false,
           maxWorkers: WORKERS,
+          env: HUGE_PAGES,
+          // Copying Node's own code to huge pages repays only in workers that run this long.
+          execArgv: ["--use-largepages=silent"],
         },
       })),
       {

@@ -21,6 +21,9 @@ function isAtRest(): boolean {
   return active.length <= OWN_PIPES && active.every((kind) => kind === "PipeWrap");
 }
 
+// This variable is for the worker alone. Nodes and commands allocate as they do for users.
+delete process.env["GLIBC_TUNABLES"];
+
 // Node writes its cache only when a worker ends. Until then, other workers would compile it all.
 beforeAll(() => flushCompileCache());
 
