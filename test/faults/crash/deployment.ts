@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { createServer } from "node:http2";
 import process from "node:process";
 import * as restate from "@restatedev/restate-sdk";
+import "#fixtures/keep-compiled";
 import type { DeploymentReport } from "./deployment-report.ts";
 
 /** An addition to a counter; `dueAtMs` when it was sent with a delay. */

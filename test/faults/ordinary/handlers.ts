@@ -6,6 +6,7 @@ import type { AddressInfo } from "node:net";
 import process from "node:process";
 import { setTimeout as sleep } from "node:timers/promises";
 import * as restate from "@restatedev/restate-sdk";
+import "#fixtures/keep-compiled";
 
 const handlers = restate.service({
   name: "Handlers",

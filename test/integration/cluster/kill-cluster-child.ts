@@ -2,6 +2,7 @@
 // flushes and compacts on the way. The parent kills it.
 import { writeSync } from "node:fs";
 
+import "#fixtures/keep-compiled";
 import { startToyCluster } from "./toy-cluster.ts";
 
 const { cluster, machines } = await startToyCluster(process.argv[2] as string);

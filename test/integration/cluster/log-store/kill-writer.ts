@@ -2,6 +2,7 @@
 // and then. The parent kills it.
 import { writeSync } from "node:fs";
 
+import "#fixtures/keep-compiled";
 import { LogHarness } from "./log-harness.ts";
 
 const GROUPS = [1, 2, 3, 4];
