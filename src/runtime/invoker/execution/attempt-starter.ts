@@ -193,7 +193,16 @@ export class AttemptStarter {
     active.journalLength = context.knownEntries;
     const mode = deployment.protocolMode;
     const { invocationId } = active;
-    const parts = { owner, attempt, invocationId, inactivityTimeoutMs, mode };
+    const memoryOwner = active.memory?.owner;
+    const parts = {
+      owner,
+      attempt,
+      invocationId,
+      destination: active,
+      memoryOwner,
+      inactivityTimeoutMs,
+      mode,
+    };
     const stream = new AttemptStream(parts, environment);
     stream.isLimited = active.limits !== undefined;
     active.stream = stream;

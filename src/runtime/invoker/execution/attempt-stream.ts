@@ -10,7 +10,6 @@ import type {
 } from "../attempt/attempt.ts";
 import { hasUnfinishedStep } from "../attempt/attempt.ts";
 import { type Deadline, NOT_SCHEDULED } from "../deadlines.ts";
-import type { AttemptMode } from "../invoker-observer.ts";
 import type { IntrusiveQueue, IntrusiveQueueItem } from "../queues/intrusive-queue.ts";
 import { parseRetryAfter } from "../retries/retry-after.ts";
 import {
@@ -66,7 +65,7 @@ export class AttemptStream
   readonly #attempt: Attempt;
   readonly #invocationId: InvocationId;
   readonly #inactivityTimeoutMs: number;
-  readonly #mode: AttemptMode;
+  readonly #options: AttemptStreamOptions;
   readonly #environment: AttemptStreamDependencies;
   readonly #decoder: FrameDecoder;
   #request: RequestStream | undefined;
@@ -127,7 +126,7 @@ export class AttemptStream
     this.#attempt = parts.attempt;
     this.#invocationId = parts.invocationId;
     this.#inactivityTimeoutMs = parts.inactivityTimeoutMs;
-    this.#mode = parts.mode;
+    this.#options = parts;
     this.#environment = environment;
     this.#decoder = new FrameDecoder(environment.limits.messageBytesMax);
   }
@@ -189,8 +188,7 @@ export class AttemptStream
   ): void {
     this.transport = transport;
     this.#request = transport.open(request, this);
-    const options = { deploymentId: this.#attempt.context.deploymentId, mode: this.#mode };
-    this.#writer = new RequestWriter(this.#request, options, this.#environment);
+    this.#writer = new RequestWriter(this.#request, this.#options, this.#environment);
     if (long === undefined) this.#writer.write(replay);
     else this.#writer.replay(replay, long, this);
     this.#lastActivityMs = this.#environment.clock.monotonicMs();
@@ -293,7 +291,7 @@ export class AttemptStream
   onHead(status: number, headers: ResponseHeaders): void {
     this.neverStarted = HANDLER_NEVER_RAN_STATUSES.has(status);
     const { clock, observer } = this.#environment;
-    observer.onResponseHead?.(status, this.#mode);
+    observer.onResponseHead?.(status, this.#options.mode);
     this.server = headers.get("x-restate-server");
     this.isGatewayError = status === 502 || status === 503;
     if (!this.isGatewayError) this.#environment.onResponse(this.#invocationId);
@@ -307,7 +305,7 @@ export class AttemptStream
   }
 
   onData(chunk: Uint8Array): void {
-    this.#environment.observer.onBytesReceived?.(chunk.length, this.#mode);
+    this.#environment.observer.onBytesReceived?.(chunk.length, this.#options.mode);
     if (this.#attempt.phase === "over") return;
     if (this.#held === undefined) this.#readMessages(chunk);
     else this.#held.chunks.push(Buffer.from(chunk));

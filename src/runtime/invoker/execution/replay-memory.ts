@@ -1,6 +1,7 @@
 import type { ScheduledCall } from "#base/clock";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
+import type { InvocationDestination } from "../queues/stored-queues.ts";
 import { type BudgetShare, SharedBudget } from "./shared-budget.ts";
 
 /** The bytes that a read from the disk counts as, until its real size is known. */
@@ -51,7 +52,7 @@ export class ReplayMemory {
   /** Returns a share that the attempt must be granted before it reads, unless it may read now. */
   admit(active: ActiveInvocation): BudgetShare | undefined {
     if (!this.#short.isContended) return undefined;
-    const owner = this.#deploymentOf(active);
+    const owner = this.ownerOf(active);
     if (!this.#short.isFullFor(owner)) return undefined;
     // An attempt whose data is in memory does not queue behind reads from the disk. It may overtake
     // them only while it leaves them half of the budget.
@@ -63,12 +64,12 @@ export class ReplayMemory {
 
   /** Counts a read that has begun. */
   takeForRead(active: ActiveInvocation): BudgetShare {
-    return this.#short.take(this.#deploymentOf(active), READ_BYTES);
+    return this.#short.take(this.ownerOf(active), READ_BYTES);
   }
 
   /** Requests the memory for the replay of a long journal. */
   requestLong(active: ActiveInvocation, bytes: number): BudgetShare {
-    const id = this.#deploymentOf(active);
+    const id = this.ownerOf(active);
     // Each request to Lambda goes to a process of its own, which needs no pacing.
     const isLambda = id !== "" && this.#options.schema().deployment(id)?.lambda !== undefined;
     if (isLambda) return this.#long.request(id, bytes);
@@ -108,8 +109,11 @@ export class ReplayMemory {
     this.#holders.delete(holder);
   }
 
-  /** Returns the deployment that an attempt will most likely go to, or "" if there is none. */
-  #deploymentOf({ pinnedId, target: { service, handler } }: ActiveInvocation) {
+  /**
+   * Returns the owner of an attempt's shares: the deployment that it will most likely go to, or "".
+   * The attempt keeps that owner even if it goes elsewhere, or nothing would hold back the next one.
+   */
+  ownerOf({ pinnedId, target: { service, handler } }: InvocationDestination) {
     return pinnedId ?? this.#options.schema().resolveHandler(service, handler)?.deploymentId ?? "";
   }
 }

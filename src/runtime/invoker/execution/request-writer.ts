@@ -1,10 +1,9 @@
 import type { JournalEntry } from "#core/model/index";
 import { encodeFrames } from "#core/service-protocol/index";
 import type { LongJournal } from "../invoker-contract.ts";
-import type { AttemptMode } from "../invoker-observer.ts";
 import type { RequestStream } from "../transport/transport.ts";
 import { WRITE_HIGH_WATER_BYTES } from "../transport/transport-options.ts";
-import type { AttemptStreamDependencies } from "./attempt-stream-options.ts";
+import type { AttemptStreamDependencies, AttemptStreamOptions } from "./attempt-stream-options.ts";
 import type { BudgetShare } from "./shared-budget.ts";
 
 /**
@@ -20,6 +19,8 @@ const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 /** A notification up to this size is sent even while the node is short of memory. */
 const SMALL_BYTES_MAX = 16 * 1024;
 
+type RequestWriterOptions = Pick<AttemptStreamOptions, "mode" | "destination" | "memoryOwner">;
+
 /** A long journal that is about to be replayed. */
 export interface LongReplay {
   readonly journal: LongJournal;
@@ -34,12 +35,6 @@ export interface ReplayListener {
   /** Called after each piece is written, and once more when the replay is complete. */
   onReplayProgress(): void;
   onReplayFailed(error: unknown): void;
-}
-
-/** Says for which deployment a request's bytes count, and under which mode in metrics. */
-interface RequestLabels {
-  readonly deploymentId: string;
-  readonly mode: AttemptMode;
 }
 
 /** The state of a long replay that is being written. */
@@ -58,7 +53,7 @@ interface RunningReplay {
  */
 export class RequestWriter {
   readonly #request: RequestStream;
-  readonly #options: RequestLabels;
+  readonly #options: RequestWriterOptions;
   readonly #environment: AttemptStreamDependencies;
   #replay: RunningReplay | undefined;
   #longShare: BudgetShare | undefined;
@@ -67,7 +62,7 @@ export class RequestWriter {
 
   constructor(
     request: RequestStream,
-    options: RequestLabels,
+    options: RequestWriterOptions,
     environment: AttemptStreamDependencies,
   ) {
     this.#request = request;
@@ -84,8 +79,7 @@ export class RequestWriter {
   fits({ length }: Uint8Array): boolean {
     const unsentBytes = (this.#unsentShare?.bytes ?? 0) + (this.#replay?.queuedBytes ?? 0);
     if (unsentBytes > UNSENT_BYTES_MAX) return false;
-    const { deploymentId } = this.#options;
-    return length <= SMALL_BYTES_MAX || !this.#environment.replays.isCongested(deploymentId);
+    return length <= SMALL_BYTES_MAX || !this.#environment.replays.isCongested(this.#ownerOf());
   }
 
   write(buffers: readonly Uint8Array[]): void {
@@ -169,6 +163,11 @@ export class RequestWriter {
     this.#environment.replays.unwatch(this);
   }
 
+  #ownerOf(): string {
+    const { memoryOwner, destination } = this.#options;
+    return memoryOwner ?? this.#environment.replays.ownerOf(destination);
+  }
+
   #freeLongShare(): void {
     this.#longShare?.free();
     this.#longShare = undefined;
@@ -177,9 +176,8 @@ export class RequestWriter {
   #countUnsent(bytes: number): void {
     const counted = bytes < COUNTED_BYTES_MIN ? 0 : bytes;
     if (counted === 0 && this.#unsentShare === undefined) return;
-    const { deploymentId } = this.#options;
     this.#unsentShare = this.#environment.replays.countUnsent(
-      deploymentId,
+      this.#ownerOf(),
       this.#unsentShare,
       counted,
     );
