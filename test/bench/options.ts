@@ -9,6 +9,7 @@ const SCALE_PARTS = [
   "suspended",
   "pending",
   "journal",
+  "long-journals",
   "completed",
   "schedules",
   "operations",

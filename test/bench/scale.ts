@@ -4,6 +4,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { SENDS_PER_CALL, SERVICES } from "./deployment/services.ts";
 import { Deployment, Generator } from "./helpers.ts";
 import type { JobResult, Requests } from "./load/jobs.ts";
+import { measureLongJournals } from "./long-journals.ts";
 import { measureOperations } from "./operations.ts";
 import type { Options } from "./options.ts";
 import { measureOverload } from "./overload.ts";
@@ -55,6 +56,7 @@ export async function runScale(options: Options, directory: string): Promise<str
         if (part === "suspended") await scale.suspended();
         else if (part === "pending") await scale.pending();
         else if (part === "journal") await scale.journal();
+        else if (part === "long-journals") await scale.longJournals();
         else if (part === "completed") await scale.completed();
         else if (part === "schedules") await scale.schedules();
         else if (part === "outage") await scale.outage();
@@ -130,6 +132,16 @@ class Scale {
         this.#report(`${what}: time per step`, `${((seconds * 1e6) / steps).toFixed(0)} µs`);
         this.#report(`${what}: CPU per step`, `${((serverCpuMs * 1e3) / steps).toFixed(0)} µs`);
       }
+    });
+  }
+
+  /** Replays of one very long journal, and of many long ones. */
+  longJournals(): Promise<void> {
+    const { portBase } = this.#options;
+    return measureLongJournals({
+      server: { target: this.#target, directory: this.#directory, portBase },
+      scaled: (count) => this.#scaled(count),
+      report: (what, value) => this.#report(what, value),
     });
   }
 
