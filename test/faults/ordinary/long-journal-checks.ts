@@ -7,12 +7,15 @@ import { peakBytes, residentBytes } from "../../bench/process-usage.ts";
 import type { Stage } from "./stage.ts";
 
 export const MB = 1_000_000;
-/** Longer than the 128 MiB that a transport queues for one stream. */
-export const OVERSIZE: JournalPlan = { steps: 150, stepBytes: MB };
 export const SIX_MB: JournalPlan = { steps: 60, stepBytes: 100_000 };
 export const SMALL_LIMIT = { WORKER__INVOKER__MEMORY_LIMIT: "64 MiB" };
 export const SLOW_READS = { bytesPerSecond: 4 * MB };
 const GROWTH_BYTES_MAX = 300 * MB;
+
+/** Returns a journal beyond the 128 MiB that a transport queues for a stream; 5 MB if short. */
+export function oversizePlan({ isShort }: Stage): JournalPlan {
+  return isShort ? { steps: 21, stepBytes: 250_000 } : { steps: 150, stepBytes: MB };
+}
 
 /** Starts and registers the deployment, which ends with the scenario. */
 export async function deployLongJournals(stage: Stage, node: NodeProcess, protocol?: Protocol) {

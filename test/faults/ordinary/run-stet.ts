@@ -11,7 +11,7 @@ export interface CommandResult {
   readonly text: string;
 }
 
-export const LAUNCHER = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
+const LAUNCHER = fileURLToPath(new URL("../../../src/cli/launcher.js", import.meta.url));
 
 /** Runs `stet` with some words; against a node, if there is one. */
 export function runStet(

@@ -1,7 +1,5 @@
-import { deployLongJournals, OVERSIZE } from "../long-journal-checks.ts";
+import { deployLongJournals, oversizePlan } from "../long-journal-checks.ts";
 import type { Scenario } from "../scenario.ts";
-
-const SHORT = { steps: 20, stepBytes: 250_000 };
 
 export const scenario: Scenario = {
   says: "a handler with a journal of 150 MB fails once, suspends, and sees its cancellation",
@@ -9,7 +7,7 @@ export const scenario: Scenario = {
   isQuick: true,
   async run(stage) {
     const journals = await deployLongJournals(stage, await stage.node());
-    const plan = { ...(stage.isShort ? SHORT : OVERSIZE), failsOnce: true };
+    const plan = { ...oversizePlan(stage), failsOnce: true };
     const [id = ""] = await journals.record("suspending", 1, plan);
     await journals.whenSuspended();
 

@@ -1,5 +1,5 @@
 import type { NodeProcess } from "#fixtures/node-process";
-import { checkResults, deployLongJournals, OVERSIZE } from "../long-journal-checks.ts";
+import { checkResults, deployLongJournals, oversizePlan } from "../long-journal-checks.ts";
 import type { Scenario } from "../scenario.ts";
 
 interface ClusterStatus {
@@ -15,9 +15,10 @@ export const scenario: Scenario = {
     const nodes = await stage.cluster(3, { DEFAULT_NUM_PARTITIONS: "1" });
     const [first] = nodes as [NodeProcess];
     const journals = await deployLongJournals(stage, first);
-    const ids = await journals.record("suspending", 1, OVERSIZE);
+    const plan = oversizePlan(stage);
+    const ids = await journals.record("suspending", 1, plan);
     await journals.whenSuspended();
-    await journals.setPace({ stallsAtBytes: (OVERSIZE.steps * OVERSIZE.stepBytes) / 2 });
+    await journals.setPace({ stallsAtBytes: (plan.steps * plan.stepBytes) / 2 });
     await journals.wake();
     await journals.until(({ stalledCount }) => stalledCount > 0);
 
@@ -29,6 +30,6 @@ export const scenario: Scenario = {
     journals.server = nodes.find((node) => node.isRunning) as NodeProcess;
     await journals.setPace({});
 
-    await checkResults(stage, journals, { what: "on the new leader", ids, plan: OVERSIZE });
+    await checkResults(stage, journals, { what: "on the new leader", ids, plan });
   },
 };

@@ -1,19 +1,15 @@
-import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import process from "node:process";
 import type { Protocol } from "#fixtures/long-journals/deployment";
 import { LongJournals } from "#fixtures/long-journals/long-journals";
 import type { NodeProcess } from "#fixtures/node-process";
 import { peakBytes } from "../../../bench/process-usage.ts";
-import { checkResults, MB, OVERSIZE } from "../long-journal-checks.ts";
-import { LAUNCHER } from "../run-stet.ts";
+import { connectBeside } from "../../../compat/conformance/support/serving/connect-beside.ts";
+import { DIAL_IN_SECRET } from "../../../compat/conformance/support/serving/served.ts";
+import { checkResults, MB, oversizePlan } from "../long-journal-checks.ts";
 import type { Scenario } from "../scenario.ts";
 import type { Stage } from "../stage.ts";
-
-const SECRET = "long-journals";
 
 export const scenario: Scenario = {
   says: "a handler with a journal of 150 MB fails once and ends, over each protocol and encrypted",
@@ -27,7 +23,7 @@ export const scenario: Scenario = {
       ["HTTP/2 of Node", "http2", { STET_WORKER__INVOKER__TRANSPORT: "node" }],
       ["HTTP/1.1", "http1"],
       ["gRPC", "grpc"],
-      ["dial-in", "dial-in", { INGRESS__DIAL_IN_SECRET: SECRET }],
+      ["dial-in", "dial-in", { INGRESS__DIAL_IN_SECRET: DIAL_IN_SECRET }],
       ["encrypted", "http2", { ENCRYPTION__MASTER_KEY_FILE: keyFile }],
     ];
     for (const [what, protocol, settings = {}] of ways) {
@@ -36,8 +32,9 @@ export const scenario: Scenario = {
       stage.onClose(() => journals.stop());
       if (protocol === "dial-in") await dialIn(stage, node, await journals.start());
       else await journals.deploy(protocol);
-      const stepsAtOnce = protocol === "http1" ? OVERSIZE.steps / 3 : 1;
-      const plan = { ...OVERSIZE, stepsAtOnce, failsOnce: true };
+      const { steps, stepBytes } = oversizePlan(stage);
+      const stepsAtOnce = protocol === "http1" ? steps / 3 : 1;
+      const plan = { steps, stepBytes, stepsAtOnce, failsOnce: true };
 
       const ids = [await journals.send("running", plan)];
 
@@ -50,12 +47,9 @@ export const scenario: Scenario = {
   },
 };
 
-/** Runs `stet connect`, and resolves when it has registered the deployment. */
 async function dialIn(stage: Stage, node: NodeProcess, uri: string): Promise<void> {
-  const words = ["connect", uri, "--to", node.ingress, "--admin", node.admin, "--secret", SECRET];
-  const child = spawn(process.execPath, [LAUNCHER, ...words], {
-    stdio: ["ignore", "pipe", "ignore"],
-  });
-  stage.onClose(() => child.kill("SIGKILL"));
-  await Promise.race([once(child.stdout, "data"), once(child, "exit")]);
+  const connector = connectBeside(uri, () => {});
+  stage.onClose(() => connector.close());
+  await connector.follow(node);
+  await stage.register(node, connector.uri);
 }
