@@ -1,4 +1,10 @@
-import { checkGrowth, checkResults, deployLongJournals, MB, restart } from "../long-journal-checks.ts";
+import {
+  checkGrowth,
+  checkResults,
+  deployLongJournals,
+  MB,
+  restart,
+} from "../long-journal-checks.ts";
 import type { Scenario } from "../scenario.ts";
 
 const LONG = { steps: 200, stepBytes: MB };
