@@ -31,10 +31,10 @@ async function measureOneJournal({ server: options, scaled, report }: Run): Prom
   const server = opened.adopt(await Server.start(options), (each) => each.stop());
   const journals = await deploy(server, opened);
   const startCpuMs = server.cpuMs;
-  const id = await journals.send("suspending", plan);
+  const id = await journals.send("running", plan);
   for (let count = 0; count < SUSPENSIONS; count++) {
     await journals.whenWaiting(1);
-    await journals.whenSuspended();
+    await journals.suspend();
     await journals.wake();
   }
   await requireResults(journals, [id], plan);

@@ -9,7 +9,7 @@ import type { Stage } from "./stage.ts";
 export const MB = 1_000_000;
 export const SIX_MB: JournalPlan = { steps: 60, stepBytes: 100_000 };
 export const SMALL_LIMIT = { WORKER__INVOKER__MEMORY_LIMIT: "64 MiB" };
-export const SLOW_READS = { bytesPerSecond: 4 * MB };
+export const SLOW_READS = { bytesPerSecond: 10 * MB };
 const GROWTH_BYTES_MAX = 300 * MB;
 
 /** Returns a journal beyond the 128 MiB that a transport queues for a stream; 5 MB if short. */
