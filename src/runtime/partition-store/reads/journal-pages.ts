@@ -13,6 +13,13 @@ import { journalEntriesInRow } from "../rows/ended-rows.ts";
 import { AdaptivePageSize, readRangeInPages } from "./large-rows.ts";
 
 const PAGE_ROWS_MAX = 256;
+const FIRST_ROWS = 8;
+/**
+ * Many journals are read at once, and each read holds a page while it fetches the next. Small pages
+ * keep that within the 1 MiB that the invoker counts for a read. They also become garbage before V8
+ * moves them to its old generation, where hundreds of megabytes would wait for a full collection.
+ */
+const PAGE_BYTES = 256 * 1024;
 
 /** The entries of one stored row of a journal. */
 export interface JournalRow {
@@ -40,7 +47,8 @@ export class StoredJournals {
       const [row] = await this.#reader.scan({ start, end }, LAST_KEY);
       start = row?.key ?? start;
     }
-    const paging = { size: new AdaptivePageSize(PAGE_ROWS_MAX), isUneven: true };
+    const size = new AdaptivePageSize(PAGE_ROWS_MAX, FIRST_ROWS, PAGE_BYTES);
+    const paging = { size, isUneven: true };
     for await (const page of readRangeInPages(
       this.#reader,
       { start, end: prefixEnd(all) },

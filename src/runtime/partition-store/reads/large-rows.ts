@@ -15,17 +15,19 @@ const FIRST_ROWS = 8;
  */
 export class AdaptivePageSize {
   rows: number;
+  readonly pageBytes: number;
   readonly #rowsMax: number;
 
-  constructor(rowsMax: number, firstRows = FIRST_ROWS) {
+  constructor(rowsMax: number, firstRows = FIRST_ROWS, pageBytes = PAGE_BYTES) {
     this.rows = firstRows;
     this.#rowsMax = rowsMax;
+    this.pageBytes = pageBytes;
   }
 
   /** Adapts to a page that was read. A short last page of a range does not reduce the size. */
   note(count: number, bytes: number): void {
     const wanted = Math.min(Math.max(this.rows, count * GROWTH), this.#rowsMax);
-    this.rows = fitting(wanted, count, bytes);
+    this.rows = fitting(wanted, count, bytes, this.pageBytes);
   }
 }
 
@@ -44,7 +46,7 @@ export async function* readRangeInPages(
   { start: from, end }: KeyRange,
   { size, isUneven = false }: RangePaging,
 ): AsyncIterable<readonly KeyValueRow[]> {
-  const bytesMax = isUneven ? 2 * PAGE_BYTES : Number.POSITIVE_INFINITY;
+  const bytesMax = isUneven ? 2 * size.pageBytes : Number.POSITIVE_INFINITY;
   for (let start = from; ; ) {
     const limit = size.rows;
     const rows = await reader.scan({ start, end }, isUneven ? { limit, bytesMax } : { limit });
@@ -84,6 +86,6 @@ function bytesOf(rows: readonly { readonly value: Uint8Array }[]): number {
 /**
  * Returns how many of the wanted rows fit into a page, given the previous page's rows and bytes.
  */
-function fitting(wanted: number, count: number, bytes: number): number {
-  return Math.max(1, Math.min(wanted, Math.floor((PAGE_BYTES * count) / bytes)));
+function fitting(wanted: number, count: number, bytes: number, pageBytes = PAGE_BYTES): number {
+  return Math.max(1, Math.min(wanted, Math.floor((pageBytes * count) / bytes)));
 }
