@@ -54,6 +54,11 @@ export function regionOf(location: string): string {
   return location.split(".", 1)[0] as string;
 }
 
+/** Says in how many regions or zones nodes must run, so that every majority spans `copies`. */
+export function describeDomainNeed(name: "region" | "zone", copies: number): string {
+  return `${copies} ${name}s need nodes in ${2 * copies - 1}`;
+}
+
 function readCopies(text: string): ReadonlyMap<string, number> | undefined {
   if (/^\d+$/.test(text)) return new Map([["node", Number(text)]]);
   const body = text.replace(/^\{(.*)\}$/s, "$1");

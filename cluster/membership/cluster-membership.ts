@@ -16,6 +16,8 @@ export interface ClusterMembershipOptions {
   readonly peers: NodePeers;
   /** Called with the error if a listener throws. */
   onListenerFailed(error: unknown): void;
+  /** Called once if the node has no location configured, and so keeps its stored one. */
+  onLocationKept(location: string): void;
 }
 
 /**
@@ -84,7 +86,10 @@ export class ClusterMembership implements Membership {
     };
     this.meet(records.filter((record) => !isKnown(record)));
     this.#records = records;
+    const { location: before } = this.self;
     this.#refresh();
+    const { location } = this.self;
+    if (before === "" && location !== "") this.#options.onLocationKept(location);
   }
 
   close(): void {

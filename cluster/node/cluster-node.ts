@@ -94,6 +94,11 @@ export class ClusterNode implements Cluster {
       description: { address, roles, location, machine },
       peers: transport,
       onListenerFailed: (error) => options.logger.error("A listener failed", { error }),
+      onLocationKept: (kept) => {
+        const text =
+          "No location is configured, so the node keeps its last one. Set another to change it";
+        options.logger.warn(text, { location: kept });
+      },
     });
     this.#neighbours = new ConnectivityProber({
       calls: transport,

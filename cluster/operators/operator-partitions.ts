@@ -6,6 +6,7 @@ import { nodesOrMachinesLabel, oneNodePerMachine } from "../membership/machines.
 import type { NodeInfo } from "../membership/membership.ts";
 import { mayHoldReplicas } from "../membership/nodes-document.ts";
 import { requestLiveNodeReports, TRANSFER_LEADER_SERVICE } from "../placement/controller.ts";
+import { spreadWarning } from "../placement/failure-domains.ts";
 import {
   type LeaderReport,
   leaderReportsByPartition,
@@ -269,11 +270,11 @@ export class PartitionOperatorService {
 }
 
 function weaknessOn(replication: Replication, nodes: readonly NodeInfo[]): string | undefined {
-  return replicationWarning(
-    replication,
-    oneNodePerMachine(nodes).length,
-    nodesOrMachinesLabel(nodes),
-  );
+  const warnings = [
+    replicationWarning(replication, oneNodePerMachine(nodes).length, nodesOrMachinesLabel(nodes)),
+    spreadWarning(replication, nodes),
+  ];
+  return warnings.filter((warning) => warning !== undefined).join("; ") || undefined;
 }
 
 /**

@@ -6,7 +6,7 @@
  */
 import type { ConditionFinding } from "#base/conditions";
 import { plural } from "#base/plural";
-import { formatReplication, regionOf } from "#base/replication-text";
+import { describeDomainNeed, formatReplication, regionOf } from "#base/replication-text";
 import type { VoterSpread } from "../metadata/plan-voters.ts";
 import type { PlacementTable } from "./placement-table.ts";
 import type { Replication } from "./replication.ts";
@@ -132,12 +132,40 @@ export function findUnkeptReplication(
       .map(fewestDomainsOfMajority)
       .filter((count) => count < copies);
     if (short.length === 0) continue;
+    const hosts = nodes.filter(({ nodeId }) =>
+      partitions.some(({ replicas }) => replicas.some((replica) => replica.nodeId === nodeId)),
+    );
     const fewest = short.reduce((left, right) => Math.min(left, right));
     const detail =
       `with ${formatReplication(replication)}, ${short.length} of ${partitions.length} ` +
       `partitions can confirm a call that is in only ${fewest} ${plural(fewest, name)}; ` +
-      `${copies} ${name}s need nodes in ${2 * copies - 1}`;
+      `${describeDomainNeed(name, copies)}${describeUnlocated(hosts)}`;
     return [{ detail }];
   }
   return [];
+}
+
+/** Returns a warning if the nodes are in fewer regions or zones than the replication needs. */
+export function spreadWarning(
+  replication: Replication,
+  nodes: readonly LocatedNode[],
+): string | undefined {
+  const located = nodes.filter(({ location }) => location !== "");
+  for (const { name, copies, domainOf } of scopesOf(replication)) {
+    const { size } = new Set(located.map(({ location }) => domainOf(location)));
+    if (size >= 2 * copies - 1) continue;
+    return `${describeDomainNeed(name, copies)}, but they are in ${size}${describeUnlocated(nodes)}`;
+  }
+  return undefined;
+}
+
+const NODES_NAMED_MAX = 10;
+
+/** Returns a clause that names the nodes without a location, or an empty string. */
+function describeUnlocated(nodes: readonly LocatedNode[]): string {
+  const names = nodes.filter(({ location }) => location === "").map(({ nodeId }) => `N${nodeId}`);
+  if (names.length === 0) return "";
+  const more = names.length > NODES_NAMED_MAX ? " and others" : "";
+  const verb = names.length === 1 ? "has" : "have";
+  return `; ${names.slice(0, NODES_NAMED_MAX).join(", ")}${more} ${verb} no location`;
 }

@@ -1,4 +1,4 @@
-import { regionOf } from "#base/replication-text";
+import { describeDomainNeed, regionOf } from "#base/replication-text";
 import type { NodesOrMachinesLabel } from "../membership/machines.ts";
 
 /**
@@ -54,12 +54,13 @@ export function explainImpossibleReplication(
     return `${nodeCopies} replicas need as many ${hosts} that may hold them; there are ${count}`;
   }
   const regions = new Set(zonesOfEligibleHosts.map(regionOf)).size;
-  if (regions < regionCopies) {
-    return `replicas in ${regionCopies} regions need nodes in as many; there are ${regions}`;
-  }
+  if (regions < regionCopies) return tooFewDomains("region", regionCopies, regions);
   const zoneCount = new Set(zonesOfEligibleHosts).size;
-  if (zoneCount >= zoneCopies) return undefined;
-  return `replicas in ${zoneCopies} zones need nodes in as many zones; there are ${zoneCount}`;
+  return zoneCount < zoneCopies ? tooFewDomains("zone", zoneCopies, zoneCount) : undefined;
+}
+
+function tooFewDomains(name: "region" | "zone", copies: number, count: number): string {
+  return `${describeDomainNeed(name, copies)}, each with its location; there are ${count}`;
 }
 
 /**

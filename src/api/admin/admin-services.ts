@@ -177,6 +177,8 @@ export interface AdminServices {
   readonly introspection: QueryRunner | undefined;
   /** The timeout of one query, list or search. */
   readonly queryTimeoutMs: number;
+  /** The factor by which memory bounds shrink on a small node. The default is 1. */
+  readonly memoryScale?: number;
   readonly discover: SendDiscoveryRequest;
   readonly post: PostToDeployment;
   readonly pause: (durationMs: number) => Promise<void>;

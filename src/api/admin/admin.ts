@@ -68,8 +68,6 @@ export type AdminOptions = Omit<
     readonly callInventory?: InvocationScanDependencies;
     /** The maximum number of concurrent requests. Further requests get status 429. */
     readonly concurrentRequestsMax?: number | undefined;
-    /** The factor by which memory bounds shrink on a small node. The default is 1. */
-    readonly memoryScale?: number;
     /** Enforces the rate limits of tokens. Without it, the admin API does not limit rates. */
     readonly rates?: RateLimitOptions | undefined;
     /** Reaches the admin APIs of the other nodes. Without it, the node acts as a single node. */

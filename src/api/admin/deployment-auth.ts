@@ -2,6 +2,7 @@
 
 import { z } from "zod";
 import type { DeploymentAuthReply } from "#core/api-types/registry";
+import { suggestKey } from "#platform/config/suggestion";
 import { ID_TOKEN_HEADER } from "#platform/google/id-tokens";
 import { AddressRules } from "#platform/outbound/index";
 import {
@@ -14,6 +15,7 @@ import {
 import type { Identity } from "#security/auth/identity";
 import { AdminError, invalidField } from "./admin-error.ts";
 
+const MEMBER_LENGTH_MAX = 100;
 const AUDIENCE = /^[\x21-\x7e]{1,1000}$/;
 /** Matches the email address of a service account, or its numeric id. */
 const SERVICE_ACCOUNT = /^(?:[\w.+-]{1,100}@[\w.-]{1,200}|\d{1,30})$/;
@@ -25,14 +27,17 @@ const TAGGED_ORIGIN = /^https:\/\/[a-z\d-]+?---([a-z\d.-]+\.run\.app)$/;
 /** The hosts that may get tokens without TLS: loopback and private addresses. */
 const PRIVATE_HOSTS = "localhost 127.0.0.0/8 ::1 10.0.0.0/8 172.16.0.0/12 192.168.0.0/16 fc00::/7";
 
+const ID_TOKEN_FIELDS = {
+  audience: z.string().nullish().describe("The origin of `uri` if left out"),
+  impersonate_service_account: z.string().nullish().describe("Its email address"),
+  allow_insecure_transport: z.boolean().nullish().describe("Allow http to a public host"),
+  workload_identity_provider: z.string().nullish().describe("Not supported"),
+};
+
 export const deploymentAuthSchema = z
   .strictObject({
-    GoogleIdToken: z.object({
-      audience: z.string().nullish().describe("The origin of `uri` if left out"),
-      impersonate_service_account: z.string().nullish().describe("Its email address"),
-      allow_insecure_transport: z.boolean().nullish().describe("Allow http to a public host"),
-      workload_identity_provider: z.string().nullish().describe("Not supported"),
-    }),
+    // Refuse unknown members, since ignoring a misspelled one would send another identity's tokens.
+    GoogleIdToken: z.strictObject(ID_TOKEN_FIELDS, { error: describeUnknownMember }),
   })
   .nullish()
   .describe("Send a Google ID token with each request, as a private Cloud Run service needs");
@@ -134,6 +139,15 @@ function keptFieldsOf(present: DeploymentConnection | undefined) {
   const fields = authReplyOf(present.googleAuth).GoogleIdToken;
   const isDerived = fields.audience === originOf(requireUrlAddress(present.uri));
   return isDerived ? { ...fields, audience: undefined } : fields;
+}
+
+function describeUnknownMember(issue: z.core.$ZodRawIssue): string | undefined {
+  if (issue.code !== "unrecognized_keys") return undefined;
+  const name = (issue.keys[0] ?? "").slice(0, MEMBER_LENGTH_MAX);
+  const known = Object.keys(ID_TOKEN_FIELDS);
+  const meant = suggestKey(name, known);
+  const advice = meant ? `did you mean \`${meant}\`?` : `expected one of ${known.join(", ")}`;
+  return `unknown field \`${name}\`: ${advice}`;
 }
 
 function requireUrlAddress(uri: string): UrlAddress {

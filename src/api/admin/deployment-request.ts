@@ -40,7 +40,10 @@ export const additionalHeadersSchema = z
 export const requireReplayFlagSchema = z
   .boolean()
   .default(false)
-  .describe("Change nothing unless recorded calls take the same steps with this code");
+  .describe(
+    "Change nothing unless recorded calls take the same steps with this code. " +
+      "`skipped_calls` in the response names those that were not checked",
+  );
 
 /** The fields of a request that say where a deployment is, and how it is reached. */
 export interface DeploymentConnectionFields {

@@ -3,8 +3,13 @@
  */
 
 import { revealHeaders } from "#base/secret";
-import type { ReplayReport } from "#core/api-types/replay-check";
-import { formatDependentCount, hasSkippedAllJournals } from "#core/api-types/replay-check";
+import {
+  formatDependentCount,
+  hasSkippedAllJournals,
+  REPLAYED_JOURNAL_BYTES_MAX,
+  type ReplayReport,
+  type SkippedCalls,
+} from "#core/api-types/replay-check";
 import type { InvocationId } from "#core/model/index";
 import type { ReplayCallSelection, ReplayRequest } from "#runtime/replay-check/index";
 import {
@@ -33,8 +38,8 @@ export const REPLAY_SAMPLE_SIZE_DEFAULT = 1_000;
  * minute.
  */
 export const REPLAY_CHECK_MS_MAX = 45_000;
-/** A replay check skips invocations whose journal is larger than this. */
-export const REPLAYED_JOURNAL_BYTES_MAX = 16 * 1024 * 1024;
+/** The smallest node still replays journals of this size. */
+const SMALL_NODE_JOURNAL_BYTES_MAX = 16 * 1024 * 1024;
 export const REPLAY_CHECKS_MAX = 2;
 /** The maximum number of problems that a refusal lists. */
 const PROBLEMS_SHOWN = 5;
@@ -44,6 +49,12 @@ const PROBLEMS_SHOWN = 5;
  * clock object serves as its key.
  */
 const running = new WeakMap<object, number>();
+
+/** Returns the size above which a node's replay check skips a journal. */
+export function replayedJournalBytesMax(memoryScale = 1): number {
+  const scaled = Math.floor(REPLAYED_JOURNAL_BYTES_MAX * memoryScale);
+  return Math.max(SMALL_NODE_JOURNAL_BYTES_MAX, scaled);
+}
 
 /**
  * Returns the query runner that a replay check needs.
@@ -123,7 +134,7 @@ export async function checkReplay(
           headers: [...headers, ...revealHeaders(additionalHeaders)],
         }),
       ),
-      journalBytesMax: REPLAYED_JOURNAL_BYTES_MAX,
+      journalBytesMax: replayedJournalBytesMax(services.memoryScale),
       isOver: () => signal.aborted || clock.monotonicMs() > endMs,
     });
   } catch (cause) {
@@ -142,22 +153,24 @@ export async function checkReplay(
 /**
  * Runs a replay check, and refuses the change unless all replayed calls take the same steps with
  * the new code. It also refuses if every journal had to be skipped.
+ * @returns the calls that were not checked, which the response must name
  * @throws AdminError `REPLAY_FAILED`
  */
 export async function requireReplaySuccess(
   services: AdminServices,
   check: ReplayCheck,
   caller: RequestCaller,
-): Promise<void> {
+): Promise<readonly SkippedCalls[]> {
   const report = await checkReplay(services, check, caller);
-  const { calls, failures, skipped, handlers } = report;
+  const { calls, failures, skipped, handlers, skipped_calls: unchecked = [] } = report;
   // An aborted check is incomplete, so it must not permit a change.
   if (caller.signal.aborted) throw aborted();
   if (hasSkippedAllJournals(report)) {
-    const text = `None of ${skipped} calls could be replayed within the limits: use "stet replay"`;
-    throw new AdminError("REPLAY_FAILED", text);
+    const text = `None of ${skipped} calls could be replayed within the limits`;
+    const reasons = unchecked.map(({ message }) => message);
+    throw new AdminError("REPLAY_FAILED", [text, ...reasons].join("\n"));
   }
-  if (failures === 0) return;
+  if (failures === 0) return unchecked;
   const problems = handlers.flatMap(({ handler, problems: found }) =>
     found.map(
       ({ kind, count, example, problem }) =>

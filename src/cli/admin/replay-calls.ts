@@ -16,6 +16,7 @@ import { readDeployments } from "./registry.ts";
 interface LocalReplayOptions {
   readonly deployment: string;
   readonly usesHttp1: boolean;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
   /** Defaults to all services of the deployment. */
   readonly services?: readonly string[] | undefined;
   readonly ids?: readonly string[] | undefined;
@@ -45,13 +46,13 @@ export async function replayOnNode(
  */
 export async function replayLocally(
   { client, note }: Pick<CommandRun, "client" | "note">,
-  { deployment, usesHttp1, services, ids, count }: LocalReplayOptions,
+  { deployment, usesHttp1, headers, services, ids, count }: LocalReplayOptions,
 ): Promise<ReplayReport> {
   const { ReplayTarget, ReplayResponseError, replayCalls } = await import(
     "#runtime/replay-check/index"
   );
   const refuse = (problem: string) => new OperatorError("DEPLOYMENT_UNREACHABLE", problem);
-  const target = await ReplayTarget.open(deployment, usesHttp1).catch((error: Error) => {
+  const target = await ReplayTarget.open(deployment, usesHttp1, headers).catch((error: Error) => {
     throw refuse(`${deployment} cannot be asked: ${error.message}`);
   });
   try {
@@ -94,8 +95,10 @@ export function reportReplayOutcome(
   if (unstarted > 0)
     note(`${unstarted} of the calls are still to start, and need only their handler`);
   if (old > 0) note(`${old} of the calls fail without this code, too, and do not count against it`);
-  if (skipped > 0)
-    note(`${skipped} more were skipped: their journals are too long, or time ran out`);
+  // A node of version 0.4.0 only counts the calls that it skips.
+  if (skipped > 0 && report.skipped_calls === undefined)
+    note(`Warning: ${skipped} more were NOT checked: their journals are too long, or time ran out`);
+  for (const { message } of report.skipped_calls ?? []) note(`Warning: ${message}`);
   if (report.has_more) note("That is a sample: further calls were not checked");
   return failures === 0 && !hasSkippedAllJournals(report);
 }

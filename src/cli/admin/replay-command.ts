@@ -2,6 +2,7 @@ import type { Command } from "commander";
 import { adminCommand, withAction } from "../command.ts";
 import { usageError } from "../operator/operator-error.ts";
 import { authFieldOf, type IdTokenFlags, withIdTokenFlags } from "./deployments/id-token-flags.ts";
+import { readPairs, repeated } from "./deployments/pair-flags.ts";
 import {
   describeReplay,
   replayLocally,
@@ -16,6 +17,7 @@ interface ReplayOptions extends IdTokenFlags {
   readonly sample: string;
   readonly "useHttp1.1"?: true;
   readonly assumeRoleArn?: string;
+  readonly extraHeader?: readonly string[];
 }
 
 const SAMPLE_MAX = 100_000;
@@ -27,13 +29,18 @@ export function replayCommand(): Command {
   )
     .requiredOption(
       "--deployment <url>",
-      "URL or Lambda ARN of the new code; it need not be registered",
+      "URL or Lambda ARN of the new code, which need not be registered; or a deployment's id",
     )
     .option("--service <names...>", "only these; all of the deployment if left out")
     .option("--invocation <ids...>", "only these calls")
     .option("--sample <number>", "calls to replay: running ones first, then the latest", "1000")
     .option("--use-http1.1", "for deployments without HTTP/2")
     .option("--assume-role-arn <arn>", "role that the node assumes to call a Lambda function")
+    .option(
+      "--extra-header <name=value>",
+      "header for all requests to the new code; repeatable",
+      repeated,
+    )
     .addHelpText(
       "after",
       "\nThe handlers get what was recorded and repeat their steps, without running any function" +
@@ -47,18 +54,35 @@ export function replayCommand(): Command {
     }
     const { deployment, service: services, invocation: ids, "useHttp1.1": http1 } = run.options;
     const usesHttp1 = http1 === true;
-    const auth = authFieldOf(run.options);
-    const isLambda = deployment.startsWith("arn:");
-    const address = isLambda
-      ? { arn: deployment, assume_role_arn: run.options.assumeRoleArn }
-      : { uri: deployment, use_http_11: usesHttp1 };
-    // Replay on a node, not locally, if calling the deployment needs cloud credentials, which the
-    // nodes have.
+    const headers = readPairs("--extra-header", run.options.extraHeader);
+    const target = nodeTargetOf(run.options, headers);
     const report =
-      isLambda || auth !== undefined
-        ? await replayOnNode(run, { ...address, auth, services, invocations: ids, sample: count })
-        : await replayLocally(run, { deployment, services, ids, usesHttp1, count });
+      target === undefined
+        ? await replayLocally(run, { deployment, services, ids, usesHttp1, headers, count })
+        : await replayOnNode(run, { ...target, services, invocations: ids, sample: count });
     run.report(report, () => describeReplay(run, report));
     return reportReplayOutcome(run, report) ? 0 : 1;
   });
+}
+
+/**
+ * Returns the fields that tell a node where the new code is, or undefined if this process can call
+ * it. Only the nodes have cloud credentials and the headers of a registered deployment.
+ */
+function nodeTargetOf(options: ReplayOptions, additional_headers: object | undefined) {
+  const { deployment, assumeRoleArn, "useHttp1.1": http1 } = options;
+  const auth = authFieldOf(options);
+  if (deployment.startsWith("dp_")) {
+    if ((auth ?? additional_headers ?? assumeRoleArn ?? http1) === undefined) return { deployment };
+    throw usageError(
+      `${deployment} is called as it was registered. To use other settings, give its address`,
+    );
+  }
+  if (deployment.startsWith("arn:"))
+    return { arn: deployment, assume_role_arn: assumeRoleArn, auth, additional_headers };
+  if (!deployment.includes("://"))
+    throw usageError(
+      "--deployment takes a URL such as http://new:9080, a Lambda ARN or an id dp_…",
+    );
+  return auth && { uri: deployment, use_http_11: http1 === true, auth, additional_headers };
 }

@@ -79,8 +79,21 @@ export function toCommandFailure(error: unknown): {
   const { code, exitCode = 1, advice } = error as Partial<OperatorError>;
   const message = errorMessage(error);
   // An error without a code comes from the CLI itself, so it gets no hint to check a node's log.
-  const hint = advice ?? (code && findErrorDefinition(code)?.advice);
+  const hint = advice ?? (code && adviceOn(code, message));
   return { code: code ?? "INTERNAL", message, hint: hint === "" ? undefined : hint, exitCode };
+}
+
+/**
+ * Matches a deployment's 401 or 403, in the words of discovery and of a replay. It has no error code
+ * of its own, since programs expect `DEPLOYMENT_UNREACHABLE` for every status.
+ */
+const DEPLOYMENT_REFUSAL = /(?:got status code '|It answers with status )40[13]\b/;
+
+function adviceOn(code: ErrorCode, message: string): string | undefined {
+  return code === "DEPLOYMENT_UNREACHABLE" && DEPLOYMENT_REFUSAL.test(message)
+    ? "The deployment needs credentials: add --extra-header name=value, or --gcp-id-token for a " +
+        "private Cloud Run service"
+    : findErrorDefinition(code)?.advice;
 }
 
 /** Returns the reason for a connection failure in plain words. */

@@ -1,6 +1,8 @@
 /** The replies of `/deployments` and `/services`. */
+
 import type { ExpiryForecast } from "./expiry.ts";
 import type { ReleaseReply, ReleaseSummary } from "./releases.ts";
+import type { SkippedCalls } from "./replay-check.ts";
 
 /**
  * A handler, as the admin API returns it. Members not listed here are the service settings that the
@@ -118,6 +120,8 @@ export interface RegisteredDeployment<Service = ServiceReply, Release = ReleaseR
   readonly expiry?: readonly ExpiryForecast[] | undefined;
   /** Present only if the deployment was registered with a share of calls, as a gradual release. */
   readonly release?: Release | undefined;
+  /** The calls that `require_replay` did not check. Present only if the request has that field. */
+  readonly skipped_calls?: readonly SkippedCalls[] | undefined;
 }
 
 /** The Google ID tokens that requests to a deployment carry. */

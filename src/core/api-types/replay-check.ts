@@ -102,6 +102,19 @@ export interface HandlerReplayReport {
   readonly already_failing?: readonly ReplayProblem[];
 }
 
+/** The calls that a replay check skipped for one cause. They may fail with the new code. */
+export interface SkippedCalls {
+  readonly cause: "too-long" | "out-of-time";
+  readonly count: number;
+  /** The ids of the first few. */
+  readonly examples: readonly string[];
+  /** States the count, cause, ids and remedy for people. */
+  readonly message: string;
+}
+
+/** The largest journal that a replay check reads. */
+export const REPLAYED_JOURNAL_BYTES_MAX = 64 * 1024 * 1024;
+
 /** The result of a replay check. Nodes of earlier versions omit the optional members. */
 export interface ReplayReport {
   /**
@@ -113,6 +126,7 @@ export interface ReplayReport {
   readonly failures: number;
   /** The number of calls not replayed, because they are too long or the time ran out. */
   readonly skipped: number;
+  readonly skipped_calls?: readonly SkippedCalls[];
   /**
    * True if the check replayed only a sample, and further calls have recorded steps. Those are not
    * counted in `skipped`.

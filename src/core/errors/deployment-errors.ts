@@ -33,7 +33,7 @@ export const DEPLOYMENT_ERRORS = defineErrors({
       "services",
     advice:
       "Start it, and check the address as the server sees it: in a container, localhost is the " +
-      "container itself",
+      "container itself. If it answers 401 or 403, register it with credentials",
   },
   DEPLOYMENT_FORBIDDEN: {
     status: 403,

@@ -90,7 +90,8 @@ function conditionOf(word: FilterWord): FilterCondition {
   }
   if (name === "took" || name === "tries") return { field: name, ...comparisonOf(name, word) };
   if (isTextField(name)) return { field: name, values };
-  const known = ["state", ...TEXT_FIELDS, "waits", "since", "until", "took", "tries"].join(", ");
+  const times = ["since", "until", "ended-since", "ended-until"];
+  const known = ["state", ...TEXT_FIELDS, "waits", ...times, "took", "tries"].join(", ");
   throw new WordError(`No word begins with "${written}:"; there are ${known}`);
 }
 

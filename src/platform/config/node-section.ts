@@ -74,7 +74,8 @@ export const nodeShape = {
     .optional()
     .describe(
       "Location of the machine, as region or region.zone. The cluster spreads the replicas of a " +
-        "partition over different locations, so that enough remain if one is lost.",
+        "partition over different locations, so that enough remain if one is lost. If you " +
+        "remove the setting, the node keeps its last location, and logs that at its start.",
     ),
   "base-dir": text()
     .default("./stet-data")

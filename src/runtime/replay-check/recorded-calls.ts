@@ -1,3 +1,4 @@
+import { REPLAYED_JOURNAL_BYTES_MAX } from "#core/api-types/replay-check";
 import {
   COMMAND_TYPES,
   entryTypeName,
@@ -81,7 +82,6 @@ const SERVICE_TYPES: Readonly<Record<string, ServiceType>> = {
 const STOPPED = ["backing-off", "paused", "completed"];
 /** The longest chain of restarts that is followed back. */
 const RESTARTS_MAX = 16;
-const JOURNAL_BYTES_MAX = 64 * 1024 * 1024;
 /** Journals up to this size are read in batches, and larger ones individually. */
 const SHORT_JOURNAL_BYTES_MAX = 64 * 1024;
 
@@ -208,7 +208,7 @@ export class JournalTooLong extends Error {}
 export async function readJournal(
   ask: QueryRows,
   id: string,
-  bytesMax = JOURNAL_BYTES_MAX,
+  bytesMax = REPLAYED_JOURNAL_BYTES_MAX,
 ): Promise<RecordedCall["entries"]> {
   // If the journal is too long, the query returns only its first row.
   const rows = await ask<EntryRow & Pick<SizeRow, "bytes">>(
@@ -223,21 +223,28 @@ export async function readJournal(
   return rows.map(entryOf);
 }
 
+/** Returns the size of each call's journal in bytes, unless the journal no longer exists. */
+export async function readJournalSizes(
+  ask: QueryRows,
+  ids: readonly string[],
+): Promise<ReadonlyMap<string, number>> {
+  const sizes = await ask<SizeRow>(
+    "SELECT id, sum(raw_length) AS bytes FROM sys_journal " +
+      `WHERE id IN (${sqlListOf(ids)}) GROUP BY id`,
+  );
+  return new Map(sizes.map(({ id, bytes }) => [id, Number(bytes)]));
+}
+
 /**
  * Reads the short journals of the given calls in one batch, since a query costs more than a replay.
  */
 export async function readShortJournals(
   ask: QueryRows,
-  ids: readonly string[],
-  bytesMax = JOURNAL_BYTES_MAX,
+  sizes: ReadonlyMap<string, number>,
 ): Promise<ReadonlyMap<string, RecordedCall["entries"]>> {
-  const sizes = await ask<SizeRow>(
-    "SELECT id, sum(raw_length) AS bytes FROM sys_journal " +
-      `WHERE id IN (${sqlListOf(ids)}) GROUP BY id`,
-  );
-  const short = sizes
-    .filter(({ bytes }) => Number(bytes) <= Math.min(bytesMax, SHORT_JOURNAL_BYTES_MAX))
-    .map(({ id }) => id);
+  const short = [...sizes]
+    .filter(([, bytes]) => bytes <= SHORT_JOURNAL_BYTES_MAX)
+    .map(([id]) => id);
   if (short.length === 0) return new Map();
   const rows = await ask<EntryRow & Pick<SizeRow, "id">>(
     "SELECT id, entry_type, raw, raw_length FROM sys_journal " +

@@ -1,4 +1,8 @@
-import type { CodeDependents, ReplayReport } from "#core/api-types/replay-check";
+import {
+  type CodeDependents,
+  REPLAYED_JOURNAL_BYTES_MAX,
+  type ReplayReport,
+} from "#core/api-types/replay-check";
 import type { InvocationId } from "#core/model/index";
 import { describeReplayProblem, type ReplayFinding } from "./describe-problem.ts";
 import { failsOnOldCode, readOldCodeFailures } from "./old-failures.ts";
@@ -9,10 +13,12 @@ import {
   type QueryRows,
   type ReplayCallSelection,
   readJournal,
+  readJournalSizes,
   readShortJournals,
 } from "./recorded-calls.ts";
 import type { ReplayTarget } from "./replay-target.ts";
 import { ReplayReportBuilder } from "./report-draft.ts";
+import type { SkippedCall } from "./skipped-calls.ts";
 import type { ReplayDifference, ReplayVerdict } from "./verdict.ts";
 
 /** Says which calls to replay, and against which code. */
@@ -67,6 +73,11 @@ interface Broken {
 
 /** The number of journals that are read and replayed concurrently. */
 const CONCURRENCY = 4;
+/**
+ * Larger journals are read and replayed one at a time, since a journal takes several times its size
+ * in memory on its way from the query to the deployment.
+ */
+const CONCURRENT_JOURNAL_BYTES_MAX = 4 * 1024 * 1024;
 const BATCH_CALLS_MAX = 50;
 const NOTE_EVERY = 100;
 
@@ -75,9 +86,8 @@ const NOTE_EVERY = 100;
  * @throws ReplayResponseError, or any error that `ask` throws
  */
 export async function replayCalls(request: ReplayRequest): Promise<ReplayReport> {
-  const { ask, journalBytesMax, onProgress, isOver = () => false } = request;
-  const journalOf = (id: InvocationId) =>
-    readJournal(ask, id, journalBytesMax).catch(skipIfTooLong);
+  const { ask, onProgress, isOver = () => false } = request;
+  const { journalBytesMax = REPLAYED_JOURNAL_BYTES_MAX } = request;
   const choice = choiceOf(request);
   // Fetch one call more than requested, to find out whether any are left out.
   const oneMore = { ...choice, count: choice.count + 1 };
@@ -87,16 +97,35 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
   let done = 0;
   let hasFailed = false;
   const batchSize = Math.min(BATCH_CALLS_MAX, Math.ceil(calls.length / CONCURRENCY));
+  const skip = (id: string, cause: SkippedCall["cause"]) => {
+    draft.skipped.push({ id, cause });
+    return [];
+  };
+  const replayCall = async (call: Broken["call"], known?: RecordedCall["entries"]) => {
+    if (hasFailed) return [];
+    if (isOver()) return skip(call.id, "out-of-time");
+    const entries =
+      known ?? (await readJournal(ask, call.id, journalBytesMax).catch(skipIfTooLong));
+    if (entries === undefined) return skip(call.id, "too-long");
+    // The journal is empty if it has been deleted in the meantime.
+    return entries.length > 1 ? await replayOne(request, call, entries, draft) : [];
+  };
+  let lastLongReplay: Promise<readonly Broken[]> = Promise.resolve([]);
+  const replayBySize = (call: Broken["call"], bytes = 0, known?: RecordedCall["entries"]) => {
+    if (bytes > journalBytesMax) return skip(call.id, "too-long");
+    if (bytes <= CONCURRENT_JOURNAL_BYTES_MAX) return replayCall(call, known);
+    // A failure ends the whole check, so it may reject the replays that wait behind it.
+    lastLongReplay = lastLongReplay.then(() => replayCall(call));
+    return lastLongReplay;
+  };
   const replayBatch = async (batch: typeof calls): Promise<void> => {
     const ids = batch.map(({ id }) => id);
-    const short = isOver() ? undefined : await readShortJournals(ask, ids, journalBytesMax);
+    const sizes = isOver() ? new Map<string, number>() : await readJournalSizes(ask, ids);
+    const short = await readShortJournals(ask, sizes);
     const broken: Broken[] = [];
     for (const call of batch) {
       if (hasFailed) return;
-      const entries = isOver() ? undefined : (short?.get(call.id) ?? (await journalOf(call.id)));
-      if (entries === undefined) draft.skipped++;
-      // The journal is empty if it has been deleted in the meantime.
-      else if (entries.length > 1) broken.push(...(await replayOne(request, call, entries, draft)));
+      broken.push(...(await replayBySize(call, sizes.get(call.id), short.get(call.id))));
       if (++done % NOTE_EVERY === 0) onProgress?.(done);
     }
     await noteBroken(request, broken, draft);
@@ -111,7 +140,7 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
     throw error;
   }
   noteUnstarted(request, choice, draft);
-  return { ...draft.finish(), has_more: found.length > choice.count };
+  return { ...draft.finish(journalBytesMax), has_more: found.length > choice.count };
 }
 
 function choiceOf(request: ReplayRequest): ReplayCallSelection {

@@ -67,24 +67,34 @@ export class ReplayTarget {
   /**
    * Connects to a deployment and fetches its manifest.
    *
+   * @param extraHeaders the headers to add to every request
    * @throws Error if the deployment does not return a valid manifest
    */
-  static async open(uri: string, usesHttp1: boolean): Promise<ReplayTarget> {
+  static async open(
+    uri: string,
+    usesHttp1: boolean,
+    extraHeaders: Readonly<Record<string, string>> = {},
+  ): Promise<ReplayTarget> {
+    const extra = Object.entries(extraHeaders).map(
+      ([name, value]) => [name.toLowerCase(), value] as const,
+    );
     const transport = createTransport({ uri, protocol: usesHttp1 ? "http1" : "h2" });
     const { status, headers, body } = await fetchWholeResponse(transport, {
       method: "GET",
       path: deploymentPath(uri, DISCOVERY_PATH),
-      headers: [["accept", DISCOVERY_ACCEPT]],
+      headers: [["accept", DISCOVERY_ACCEPT], ...extra],
       timeoutMs: DISCOVERY_MS_MAX,
       bodyBytesMax: ANSWER_BYTES_MAX,
     });
     const parsed = parseManifest(headers.get("content-type"), body);
     if (status === 200 && parsed.ok) {
-      const exchange = exchangeOver(transport, uri);
+      const exchange = exchangeOver(transport, uri, extra);
       return new ReplayTarget(parsed.manifest, exchange, () => transport.close());
     }
     await transport.close();
-    throw new Error(parsed.ok ? `It answers with status ${status}` : parsed.message);
+    throw new Error(
+      status === 200 && !parsed.ok ? parsed.message : `It answers with status ${status}`,
+    );
   }
 
   /** Returns the reason why the code cannot serve any call of a handler, or undefined if it can. */
@@ -178,11 +188,16 @@ function stopOf(answer: Uint8Array): HandlerStopMessage {
   throw new Error("Its answer is cut off, or does not come from an SDK");
 }
 
-function exchangeOver(transport: Transport, uri: string): PostToDeployment {
-  return ({ path, ...request }) =>
+function exchangeOver(
+  transport: Transport,
+  uri: string,
+  extraHeaders: Parameters<PostToDeployment>[0]["headers"],
+): PostToDeployment {
+  return ({ path, headers, ...request }) =>
     fetchWholeResponse(transport, {
       ...request,
       method: "POST",
+      headers: [...headers, ...extraHeaders],
       path: deploymentPath(uri, path),
       timeoutMs: REPLAY_MS_MAX,
       bodyBytesMax: ANSWER_BYTES_MAX,

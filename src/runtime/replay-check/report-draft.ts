@@ -4,6 +4,7 @@ import type {
   ReplayReport,
 } from "#core/api-types/replay-check";
 import type { ReplayFinding } from "./describe-problem.ts";
+import { describeSkippedCalls, type SkippedCall } from "./skipped-calls.ts";
 
 /** The replay outcome of a set of similar calls. */
 interface Outcome extends Pick<ReplayProblem, "example" | "count"> {
@@ -25,7 +26,7 @@ interface Collected {
 
 /** Builds a replay report, which lists each problem of a handler once, with a count. */
 export class ReplayReportBuilder {
-  skipped = 0;
+  readonly skipped: SkippedCall[] = [];
   unstarted = 0;
   readonly #handlers = new Map<string, Collected>();
 
@@ -43,7 +44,7 @@ export class ReplayReportBuilder {
     problems.set(finding.sort, { ...known, count: known.count + count });
   }
 
-  finish(): ReplayReport {
+  finish(journalBytesMax: number): ReplayReport {
     const handlers = [...this.#handlers].map(
       ([handler, { calls, problems, old }]): HandlerReplayReport => ({
         handler,
@@ -55,7 +56,8 @@ export class ReplayReportBuilder {
     return {
       calls: handlers.reduce((sum, { calls }) => sum + calls, 0),
       failures: countOf(handlers.flatMap(({ problems }) => problems)),
-      skipped: this.skipped,
+      skipped: this.skipped.length,
+      skipped_calls: describeSkippedCalls(this.skipped, journalBytesMax),
       unstarted: this.unstarted,
       already_failing: countOf(handlers.flatMap(({ already_failing: old = [] }) => old)),
       handlers,

@@ -104,7 +104,7 @@ test("a registration that requires replay stores only code that understands the 
   const before = await ask("GET /deployments");
   expect(await register("pay")).toMatchObject({ code: "REPLAY_FAILED", json: { message } });
   expect(await ask("GET /deployments")).toEqual(before);
-  expect((await register("charge")).status).toBe(201);
+  expect(await register("charge")).toMatchObject({ status: 201, json: { skipped_calls: [] } });
 });
 
 async function move(deployment: string | undefined, first: string): Promise<number> {
@@ -222,6 +222,21 @@ test("short journals are read together, and a long one is replayed all the same"
 
   expect(report).toMatchObject({ calls: 40, failures: 40, skipped: 0 });
   expect(queries).toBeLessThan(lengths.length / 2);
+});
+
+test("a node replays a journal of 18 MB, and refuses code that would break it", async () => {
+  const loads = (name: string) => {
+    const load = async (context: restate.Context) => {
+      for (const step of ["a", "b", name]) await context.run(step, () => "x".repeat(6_000_000));
+    };
+    return restate.service({ name: "Loads", handlers: { load } });
+  };
+  await ask("POST /deployments", await serve(loads("c")));
+  await server.ingress.serviceClient(loads("c")).load();
+
+  const { json } = await ask("POST /stet/replay", await serve(loads("d")));
+
+  expect(json).toMatchObject({ calls: 1, failures: 1, skipped: 0 });
 });
 
 // Last: from the first token on, the admin API asks for one.

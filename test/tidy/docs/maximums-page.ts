@@ -371,12 +371,12 @@ const ADMIN: readonly Limit[] = [
   [
     "time of a replay check on a node",
     ["src/api/admin/replay-check.ts", "REPLAY_CHECK_MS_MAX"],
-    "the other calls count as skipped",
+    "the other calls are [not checked](changing-code.md#calls-that-are-not-checked)",
   ],
   [
-    "a journal in such a check",
-    ["src/api/admin/replay-check.ts", "REPLAYED_JOURNAL_BYTES_MAX"],
-    "it counts as skipped",
+    "a journal in a replay check; less on a small node",
+    ["src/core/api-types/replay-check.ts", "REPLAYED_JOURNAL_BYTES_MAX"],
+    "its call is [not checked](changing-code.md#calls-that-are-not-checked)",
   ],
   [
     "ids in one request that changes many",

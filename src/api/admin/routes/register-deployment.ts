@@ -87,8 +87,9 @@ export const registerDeploymentRoute = route({
     }
     requireAudienceAllowed(connection, request.identity, snapshot);
     const discovered = await discoverDeployment(services, connection, request);
-    if (body.require_replay)
-      await requireReplaySuccess(services, { ...connection, discovered }, request);
+    const skipped_calls = body.require_replay
+      ? await requireReplaySuccess(services, { ...connection, discovered }, request)
+      : undefined;
     const registration = {
       ...connection,
       metadata: body.metadata,
@@ -114,17 +115,18 @@ export const registerDeploymentRoute = route({
     if (!body.dry_run)
       await awaitServiceSettingsApplied(services, outcome.deployment.services, snapshot);
     if (!body.dry_run) await awaitObjectExpiryApplied(services, snapshot);
-    return reply({ ...outcome, snapshot: stored, before: snapshot }, apiVersion, services);
+    const registered = { ...outcome, snapshot: stored, before: snapshot, skipped_calls };
+    return reply(registered, apiVersion, services);
   },
 });
 
-interface Registered extends Outcome, Pick<RegisteredDeployment, "expiry"> {
+interface Registered extends Outcome, Pick<RegisteredDeployment, "expiry" | "skipped_calls"> {
   /** The registry of services and deployments as it was before this registration. */
   readonly before: SchemaSnapshot;
 }
 
 async function reply(
-  { outcome, deployment, snapshot, expiry, before }: Registered,
+  { outcome, deployment, snapshot, expiry, before, skipped_calls }: Registered,
   apiVersion: number,
   services: AdminServices,
 ): Promise<RouteReply> {
@@ -147,6 +149,7 @@ async function reply(
       sdk_version: deployment.sdkVersion,
       expiry,
       release: release && describeRelease(release),
+      skipped_calls,
     } satisfies RegisteredDeployment,
   };
 }

@@ -101,12 +101,12 @@ async function update(
   const connection = parseDeploymentConnection(body, present);
   requireAudienceAllowed(connection, request.identity, snapshot);
   const discovered = await discoverDeployment(services, connection, request);
-  if (body.require_replay) {
-    // Replay only this deployment's calls, since the update does not affect those of other
-    // deployments.
-    const calls = { onlyDeployment: id, services: present.services.map(({ name }) => name) };
-    await requireReplaySuccess(services, { ...connection, discovered, ...calls }, request);
-  }
+  // Replay only this deployment's calls, since the update does not affect those of other
+  // deployments.
+  const calls = { onlyDeployment: id, services: present.services.map(({ name }) => name) };
+  const skipped_calls = body.require_replay
+    ? await requireReplaySuccess(services, { ...connection, discovered, ...calls }, request)
+    : undefined;
   const change = { ...connection, id, discovered, isOverwriting: body.overwrite };
   const plan = { isDryRun: body.dry_run, names: discovered.services.map(({ name }) => name) };
   const updated = await changeWithExpiryForecast(services, plan, (isDryRun) =>
@@ -118,5 +118,6 @@ async function update(
   const details = deploymentDetails(updated.deployment, updated.snapshot, { rules });
   const changed = { before: snapshot, after: updated.snapshot };
   const described = await withCallsOnOldLimits(services, details.services, changed);
-  return { status: 200, json: { ...details, services: described, expiry: updated.expiry } };
+  const json = { ...details, services: described, expiry: updated.expiry, skipped_calls };
+  return { status: 200, json };
 }

@@ -15,6 +15,12 @@ import {
   timestampSql,
 } from "./row-source.ts";
 
+/**
+ * The size that an entry counts with if its journal's size is unknown. It is more than most entries
+ * have, so that such a journal ranks ahead of those that are known to be small.
+ */
+const ASSUMED_ENTRY_BYTES = 16 * 1024;
+
 type Order = readonly [value: string, order: "ASC" | "DESC"];
 /** The sort expression and direction for each sort order. */
 const ORDERS: Readonly<Record<Exclude<InvocationSortOrder, "longest">, Order>> = {
@@ -22,10 +28,8 @@ const ORDERS: Readonly<Record<Exclude<InvocationSortOrder, "longest">, Order>> =
   oldest: ["epoch_us(created_at)", "ASC"],
   changed: ["epoch_us(modified_at)", "DESC"],
   tries: ["coalesce(retry_count, 0)::BIGINT", "DESC"],
-  // Sort by journal size in bytes. Journals whose size is unknown come last, ordered by their
-  // number of entries.
   journal: [
-    "coalesce(journal_bytes::BIGINT, coalesce(journal_size, 0)::BIGINT - 4294967296)",
+    `coalesce(journal_bytes::BIGINT, coalesce(journal_size, 0)::BIGINT * ${ASSUMED_ENTRY_BYTES})`,
     "DESC",
   ],
 };
@@ -176,7 +180,7 @@ export async function listInvocationIds(
  * Returns the sort expression and direction. Running invocations get longer between pages, so all
  * pages of `longest` use the duration at the time of the first page.
  */
-function orderOf(sort: InvocationSortOrder, atMs: number): Order {
+export function orderOf(sort: InvocationSortOrder, atMs: number): Order {
   if (sort !== "longest") return ORDERS[sort];
   const until = `least(coalesce(epoch_ms(completed_at), ${atMs}), ${atMs})`;
   return [`coalesce(${until} - epoch_ms(running_at), -1)`, "DESC"];

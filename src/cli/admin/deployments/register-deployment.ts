@@ -21,6 +21,7 @@ import { describeReplay, replayOnNode, reportReplayOutcome } from "../replay-cal
 import { noteOverridingSettings, reportExpiryForecasts } from "../services/service-expiry.ts";
 import { readDeploymentDependents } from "./deployment-states.ts";
 import { authFieldOf, type IdTokenFlags, withIdTokenFlags } from "./id-token-flags.ts";
+import { readPairs, repeated } from "./pair-flags.ts";
 
 interface RegisterOptions extends ReleaseFlags, IdTokenFlags {
   readonly breaking?: true;
@@ -42,8 +43,6 @@ interface ServiceChange {
   readonly removed: readonly string[];
   readonly kept: readonly string[];
 }
-
-const repeated = (text: string, before: readonly string[] = []) => [...before, text];
 
 export function registerDeploymentCommand(): Command {
   const command = mutatingCommand("register", "register a program that serves handlers")
@@ -243,18 +242,6 @@ function bodyOf({ options, parameters }: CommandRun<RegisterOptions>): Record<st
 function urlOf(address: string): string {
   if (/^\d+$/.test(address)) return `http://localhost:${address}`;
   return /^[\w+-]+:\/\//.test(address) ? address : `http://${address}`;
-}
-
-function readPairs(
-  flag: string,
-  pairs: readonly string[] | undefined,
-): Readonly<Record<string, string>> | undefined {
-  const entries = pairs?.map((pair) => {
-    const [, name = "", value = ""] = /^([^=]+)=(.*)$/s.exec(pair) ?? [];
-    if (name === "") throw usageError(`${flag} takes name=value, not "${pair}"`);
-    return [name, value] as const;
-  });
-  return entries && Object.fromEntries(entries);
 }
 
 function compare(service: ServiceReply, services: readonly ServiceReply[]): ServiceChange {

@@ -1,7 +1,7 @@
 /** Lists invocations by filter words, in the same syntax as the console. */
 
 import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
-import { parseFilter, printFilterWord } from "#core/filter-words/index";
+import { type InvocationSortOrder, parseFilter, printFilterWord } from "#core/filter-words/index";
 import type { CommandRun } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import {
@@ -27,6 +27,7 @@ export interface ListOptions extends ScopeOptions {
   readonly virtualObjectsOnly?: true;
   readonly zombie?: true;
   readonly oldestFirst?: true;
+  readonly sort?: InvocationSortOrder;
   readonly limit: string;
   readonly payloads?: boolean;
 }
@@ -42,7 +43,7 @@ export async function listInvocationsByFilter(
   limit: number,
 ): Promise<0> {
   const { options } = run;
-  const sort = options.oldestFirst === true ? "oldest" : "newest";
+  const sort = options.sort ?? (options.oldestFirst === true ? "oldest" : "newest");
   const invocations: ListedInvocation[] = [];
   let page: InvocationList | undefined;
   let show = "";
@@ -67,7 +68,12 @@ export async function listInvocationsByFilter(
       each.sentence,
     ]),
   );
-  if (invocations.length === 0 && show.endsWith(" unfinished")) run.note(NONE_UNFINISHED_NOTE);
+  const sortWord = run.parameters.find((word) => word.startsWith("sort="));
+  if (sortWord !== undefined)
+    run.note(
+      `"${sortWord}" is a text to search for. To sort, write --${sortWord.replace("=", " ")}`,
+    );
+  else if (invocations.length === 0 && show.endsWith(" unfinished")) run.note(NONE_UNFINISHED_NOTE);
   if (page?.search_notice !== undefined) run.note(page.search_notice);
   if (next_page !== null) run.note(`These are ${invocations.length} of ${count}: add --limit`);
   return 0;
@@ -91,7 +97,7 @@ function meaningsOf(parameters: readonly string[]): readonly string[] {
  */
 function filterOf({ options }: CommandRun<ListOptions>, given: string): string {
   if (options.zombie === true || options.virtualObjectsOnly === true) {
-    throw usageError("--zombie and --virtual-objects-only do not go with filter words");
+    throw usageError("--zombie and --virtual-objects-only do not go with filter words or --sort");
   }
   const { service, handler, key, deployment = [], dp = [], status, completionResult } = options;
   const results = completionResult === "success" ? ["succeeded"] : FAILURES;

@@ -1,5 +1,5 @@
 import { type Command, Option } from "commander";
-import { INVOCATION_STATES, STATE_WORDS } from "#core/filter-words/index";
+import { INVOCATION_SORT_ORDERS, INVOCATION_STATES, STATE_WORDS } from "#core/filter-words/index";
 import { type CommandRun, watchableCommand, withAction } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import { parseCount } from "../../operator/operator-values.ts";
@@ -51,6 +51,11 @@ export function listInvocationsCommand(): Command {
     .option("--virtual-objects-only", "of virtual objects")
     .option("--zombie", "whose deployment is no longer registered")
     .option("--oldest-first", "the oldest first instead of the newest")
+    .addOption(
+      new Option("--sort <order>", "the order of the list")
+        .choices(INVOCATION_SORT_ORDERS)
+        .conflicts("oldestFirst"),
+    )
     .option("--limit <count>", "so many at most", "100")
     .option("--no-payloads", "leave inputs and results out of --json");
   return withAction<ListOptions>(withScopeOptions(command), listInvocations);
@@ -67,7 +72,7 @@ async function listInvocations(run: CommandRun<ListOptions>): Promise<0> {
     );
   }
   const hasWords = run.parameters.length > 0 || status.some((word) => !STATUSES.test(word));
-  if (hasWords) return listInvocationsByFilter(run, limit);
+  if (hasWords || options.sort !== undefined) return listInvocationsByFilter(run, limit);
   const order = options.oldestFirst === true ? "ASC" : "DESC";
   // Fetch one extra row to find out whether there are more.
   const found = await client.rows<InvocationRow>(

@@ -1,4 +1,5 @@
 import type { Command } from "commander";
+import { describeDomainNeed } from "#base/replication-text";
 import type { ProvisionReply, Replication } from "#cluster";
 import {
   type CommandRun,
@@ -44,6 +45,7 @@ async function provision(run: CommandRun<ProvisionOptions>): Promise<ExitCode> {
     ...request,
     isDryRun: true,
   });
+  noteNeededDomains(run, planned.settings);
   if (options.dryRun === true) {
     run.report(planned, () => renderSettings(planned));
     return 0;
@@ -99,6 +101,22 @@ function requestOf({ numPartitions, replication }: ProvisionOptions): Partial<Re
     ...(numPartitions && { partitionCount: parseCount(numPartitions, counts) }),
     ...(replication && parseReplication(replication)),
   };
+}
+
+/** States what the replication needs. Nobody can check that yet, since the nodes join later. */
+function noteNeededDomains(
+  { environment }: CommandRun<ProvisionOptions>,
+  { regionCopies = 1, zoneCopies }: Replication,
+): void {
+  const needs = [
+    ...(regionCopies > 1 ? [describeDomainNeed("region", regionCopies)] : []),
+    ...(zoneCopies > regionCopies ? [describeDomainNeed("zone", zoneCopies)] : []),
+  ];
+  if (needs.length === 0) return;
+  environment.terminal.note(
+    `Mind: ${needs.join(", and ")}, each with its location. Once the nodes have joined, ` +
+      '"stet config get" warns if they are in fewer',
+  );
 }
 
 function renderSettings({ settings }: ProvisionReply): string {

@@ -42,7 +42,8 @@ export function ReplayReportView({ report }: { readonly report: ReplayReport }) 
     <>
       <p>
         <strong>{verdictOf(report)}</strong>
-        {skipped > 0 && ` ${counted(skipped, "run")} could not be checked: too long, or too many.`}
+        {report.skipped_calls?.map(({ message }) => ` ${message}.`) ??
+          (skipped > 0 && ` ${counted(skipped, "run")} could not be checked.`)}
         {report.has_more && " That is a sample: further runs were not checked."}
         {old > 0 && ` Failing already, and not counted: ${counted(old, "run")}.`}
         {calls > 0 && failures === 0 && " No step has run for this check."}

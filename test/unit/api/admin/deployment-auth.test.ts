@@ -1,6 +1,6 @@
 // Which addresses may get Google ID tokens, and from whom.
 import { expect, test } from "vitest";
-import { requireAudienceAllowed } from "#api/admin/deployment-auth";
+import { deploymentAuthSchema, requireAudienceAllowed } from "#api/admin/deployment-auth";
 import { parseDeploymentConnection } from "#api/admin/deployment-request";
 import { describeErrorResponse } from "#api/admin/discovery-failure";
 import { Secret } from "#base/secret";
@@ -82,4 +82,13 @@ test("an error page that repeats the request's headers does not reveal the token
   const text = describeErrorResponse({ status: 500, headers: new Map(), body }, "");
 
   expect(text).toContain("Got Bearer *** and more");
+});
+
+test.each([
+  ["impersonate_service_acount", "did you mean `impersonate_service_account`?"],
+  ["account", "expected one of audience, impersonate_service_account"],
+])("the unknown member %s is refused, since calls would use another identity", (name, advice) => {
+  const { error } = deploymentAuthSchema.safeParse({ GoogleIdToken: { [name]: "a@b" } });
+
+  expect(error?.issues[0]?.message).toContain(`unknown field \`${name}\`: ${advice}`);
 });

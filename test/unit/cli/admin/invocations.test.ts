@@ -307,3 +307,14 @@ test("a server that closes the connection is no server: 5", async () => {
   expect(exitCode).toBe(5);
   expect(JSON.parse(noted)).toMatchObject({ error: { code: "NODE_UNREACHABLE" } });
 });
+
+test("--sort gives the list its order, and a word like sort=journal points to it", async () => {
+  const page = { indexing: null, invocations: [], next_page: null };
+  const { run, asked } = await serve({ "GET /stet/invocations?": page });
+
+  const sorted = await run("invocations list --sort journal");
+  const searched = await run("invocations list sort=journal");
+
+  expect([sorted.exitCode, asked[0]?.line]).toEqual([0, expect.stringContaining("sort=journal")]);
+  expect(searched.noted).toContain("--sort journal");
+});

@@ -1,5 +1,6 @@
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { findDeploymentAt } from "#cli/admin/replay-calls";
+import { type Answers, Refusal, startAdmin } from "./fake-admin.ts";
 
 test.each(["http://shop:9080/v2?code=secret", "http://shop:9080/v2?***"])(
   "a replay finds the deployment that it replaces when the node shows it as %s",
@@ -11,5 +12,60 @@ test.each(["http://shop:9080/v2?code=secret", "http://shop:9080/v2?***"])(
     const client = { call: async () => ({ deployments }) } as never;
 
     expect(await findDeploymentAt(client, "http://shop:9080/v2?code=secret")).toBe("dp_1");
+  },
+);
+
+const REPORT = { calls: 1, failures: 0, skipped: 0, unstarted: 0, handlers: [] };
+
+async function serve(answers: Answers) {
+  const admin = await startAdmin(answers);
+  onTestFinished(admin.close);
+  return admin;
+}
+
+test.each([401, 403])("a replay that gets status %d advises credentials", async (status) => {
+  const { run, url, asked } = await serve({ "GET /discover": new Refusal(status, "<html>") });
+
+  const { noted } = await run(
+    `replay --deployment ${url} --use-http1.1 --extra-header Authorization=key`,
+  );
+
+  expect(noted).toMatch(new RegExp(`status ${status}.*--extra-header.*--gcp-id-token`, "s"));
+  expect(noted).not.toContain("Start it");
+  expect(asked).toMatchObject([{ authorization: "key" }]);
+});
+
+test.each([
+  ["403 Forbidden", "--gcp-id-token"],
+  ["502 Bad Gateway", "Start it"],
+])("a registration that gets %s advises %s", async (status, advice) => {
+  const message = `[META0003] got status code '${status}'. Response headers: {}`;
+  const { run } = await serve({
+    "GET /deployments": { deployments: [] },
+    "GET /services": { services: [] },
+    "POST /deployments": new Refusal(500, message, "DEPLOYMENT_UNREACHABLE"),
+  });
+
+  expect((await run("deployments register http://shop.test --yes")).noted).toContain(advice);
+});
+
+test("a node replays against a registered deployment, and the command names skipped calls", async () => {
+  const skipped_calls = [{ message: "1 call was NOT checked: inv_1" }];
+  const { run, asked } = await serve({
+    "POST /stet/replay": { ...REPORT, skipped: 1, skipped_calls },
+  });
+
+  const { noted, exitCode } = await run("replay --deployment dp_1");
+
+  expect([exitCode, asked[0]?.body]).toEqual([0, { deployment: "dp_1", sample: 1000 }]);
+  expect(noted).toContain("Warning: 1 call was NOT checked: inv_1");
+});
+
+test.each(["shop", "dp_1 --gcp-id-token"])(
+  "replay --deployment %s is wrong usage",
+  async (words) => {
+    const { run } = await serve({});
+
+    expect((await run(`replay --deployment ${words}`)).exitCode).toBe(2);
   },
 );

@@ -114,6 +114,16 @@ describe("cluster provision", () => {
     expect(outcome.calls.map(({ request }) => request)).toEqual([{}]);
   });
 
+  test("a replication over regions says how many it needs", async () => {
+    const regional = { settings: { ...settings, zoneCopies: 2, regionCopies: 2 } };
+    const { noted } = await runCommand("cluster provision --dry-run", {
+      answers: { "cluster.provision": () => regional },
+      waiting,
+    });
+
+    expect(noted).toContain("Mind: 2 regions need nodes in 3");
+  });
+
   test("a cluster that exists is fine unless it differs from what was asked for", async () => {
     const same = await runCommand("cluster provision -n 8 --yes", { answers });
     const other = await runCommand("cluster provision -r 3 --yes", { answers });

@@ -4,6 +4,7 @@ import { parseReplicationSetting } from "#base/replication-text";
 import { planMetadataMembers } from "../../../../cluster/metadata/plan-voters.ts";
 import {
   findUnkeptReplication,
+  spreadWarning,
   voterSpreadOf,
   withConfiguredRegions,
 } from "../../../../cluster/placement/failure-domains.ts";
@@ -12,7 +13,10 @@ import {
   decodePartitionTable,
   encodePartitionTable,
 } from "../../../../cluster/placement/partition-table-codec.ts";
-import type { Replication } from "../../../../cluster/placement/replication.ts";
+import {
+  explainImpossibleReplication,
+  type Replication,
+} from "../../../../cluster/placement/replication.ts";
 import { PlacementModel, placementNodes } from "./placement-model.ts";
 
 const parse = (text: string) => parseReplicationSetting(text) as Replication;
@@ -53,8 +57,8 @@ test.each([
   ["{region: 2, zone: 3}", "eu.a,eu.a,us.a,us.b,ap.a", "only 2 zones; 3 zones need nodes in 5"],
   ["{zone: 2, node: 2}", "eu.a,eu.b,eu.c", "kept"],
   ["{zone: 2, node: 2}", "eu.a,eu.a,eu.a", "only 1 zone"],
-  ["{zone: 2, node: 2}", "eu.a,eu.b,", "only 1 zone"],
-  ["{zone: 2, node: 2}", ",,", "only 1 zone"],
+  ["{zone: 2, node: 2}", "eu.a,eu.b,", "only 1 zone.*; N3 has no location"],
+  ["{zone: 2, node: 2}", ",,", "only 1 zone.*; N1, N2, N3 have no location"],
   ["2", ",,", "kept"],
 ])("%s on nodes in %j: %s", (replication, locations, expected) => {
   const cluster = clusterOf(replication, locations);
@@ -102,4 +106,21 @@ test("a cluster of 0.4.0 takes its regions from the configuration, unless overru
   expect(reportOf(cluster)).toContain("only 1 region");
   expect(withConfiguredRegions(decided, configured)).toBe(decided);
   expect(withConfiguredRegions(table, parse("{region: 2, node: 3}"))).toBe(table);
+});
+
+test.each([
+  ["{region: 2}", "eu.a,eu.b,us.a", "2 regions need nodes in 3, but they are in 2"],
+  ["{zone: 2}", "eu.a,eu.b,", "2 zones need nodes in 3, but they are in 2; N3 has no location"],
+  ["{region: 2}", "eu.a,ap.a,us.a", undefined],
+  ["2", ",,", undefined],
+])("the warning for %s on nodes in %j is %j", (replication, locations, warning) => {
+  const nodes = locations.split(",").map((location, index) => ({ nodeId: index + 1, location }));
+
+  expect(spreadWarning(parse(replication), nodes)).toBe(warning);
+});
+
+test("the refusal of three regions names the five that they need", () => {
+  const refusal = explainImpossibleReplication(parse("{region: 3}"), ["eu.a", "eu.b", "us.a"]);
+
+  expect(refusal).toContain("need nodes in 5");
 });

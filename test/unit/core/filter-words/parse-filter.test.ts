@@ -56,6 +56,7 @@ describe("filter words", () => {
 
   test.each([
     ['error:"open', "has no end"],
+    ["ended:1h", "until, ended-since, ended-until, took"],
     ["servise:a", 'No word begins with "servise:"'],
     ["service:", "needs a value"],
     ["since:soon", "is no time"],

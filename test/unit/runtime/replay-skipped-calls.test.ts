@@ -1,0 +1,66 @@
+// Which journals a replay check skips, how it names them, and how many it holds at a time.
+import { setImmediate } from "node:timers/promises";
+import { expect, test } from "vitest";
+import { replayedJournalBytesMax } from "#api/admin/replay-check";
+import { COMMAND_TYPES, entryTypeName } from "#core/model/index";
+import { type ReplayRequest, replayCalls } from "#runtime/replay-check/index";
+
+const MIB = 1024 * 1024;
+const idOf = (index: number) => `inv_1gdJBtdVEcM942bjcDmb1c1khoaJe11Hb${index}`;
+
+/** Checks one call for each size, in MiB. Also returns the most journals held at a time. */
+async function check(sizes: readonly number[], options: Partial<ReplayRequest> = {}) {
+  const calls = sizes.map((size, index) => ({
+    ...{ id: idOf(index), bytes: size * MIB, entry_type: entryTypeName(COMMAND_TYPES.input) },
+    ...{ target_service_name: "Job", target_handler_name: "run" },
+  }));
+  let [held, heldMax] = [0, 0];
+  const ask = async (query: string) => {
+    if (query.includes("sys_invocation")) return calls;
+    const named = calls.filter(({ id }) => query.includes(id));
+    if (query.includes("GROUP BY")) return named;
+    heldMax = Math.max(heldMax, ++held);
+    return [...named, ...named];
+  };
+  const replay = async () => {
+    await setImmediate();
+    held--;
+    return { kind: "same" };
+  };
+  const request = { ask, target: { replay }, services: ["Job"], count: 100, ...options };
+  return { report: await replayCalls(request as ReplayRequest), heldMax };
+}
+
+test.each([
+  [1, 64],
+  [1 / 2, 32],
+  [1 / 16, 16],
+])("a node with the memory scale %d replays journals of up to %d MiB", (scale, size) => {
+  expect(replayedJournalBytesMax(scale)).toBe(size * MIB);
+});
+
+test("long journals are read and replayed one at a time, and others together", async () => {
+  expect(await check([18, 64, 18, 30])).toMatchObject({ report: { calls: 4 }, heldMax: 1 });
+  expect(await check([1, 1, 1, 1])).toMatchObject({ report: { calls: 4 }, heldMax: 4 });
+});
+
+test("journals over the bound are not read, and the report names a few", async () => {
+  const { report, heldMax } = await check(Array(8).fill(65));
+
+  expect([report.skipped, heldMax]).toEqual([8, 0]);
+  expect(report.skipped_calls).toMatchObject([
+    { cause: "too-long", count: 8, examples: { length: 5 } },
+  ]);
+  expect(report.skipped_calls?.[0]?.message).toMatch(/^8 calls were NOT checked.* 64 MiB.*inv_/);
+});
+
+test("a check that runs out of time says so, and starts no long journal that waits", async () => {
+  let isOver = false;
+  const onReplayed = () => {
+    isOver = true;
+  };
+
+  const { report } = await check([18, 18], { onReplayed, isOver: () => isOver });
+
+  expect(report.skipped_calls).toMatchObject([{ cause: "out-of-time", examples: [idOf(1)] }]);
+});
