@@ -154,7 +154,8 @@ export function spreadWarning(
   for (const { name, copies, domainOf } of scopesOf(replication)) {
     const { size } = new Set(located.map(({ location }) => domainOf(location)));
     if (size >= 2 * copies - 1) continue;
-    return `${describeDomainNeed(name, copies)}, but they are in ${size}${describeUnlocated(nodes)}`;
+    const need = describeDomainNeed(name, copies);
+    return `${need}, but they are in ${size}${describeUnlocated(nodes)}`;
   }
   return undefined;
 }

@@ -84,7 +84,7 @@ export function toCommandFailure(error: unknown): {
 }
 
 /**
- * Matches a deployment's 401 or 403, in the words of discovery and of a replay. It has no error code
+ * Matches a deployment's 401 or 403, in the words of discovery and of a replay. It has no code
  * of its own, since programs expect `DEPLOYMENT_UNREACHABLE` for every status.
  */
 const DEPLOYMENT_REFUSAL = /(?:got status code '|It answers with status )40[13]\b/;
