@@ -82,6 +82,8 @@ const SERVICE_TYPES: Readonly<Record<string, ServiceType>> = {
 const STOPPED = ["backing-off", "paused", "completed"];
 /** The longest chain of restarts that is followed back. */
 const RESTARTS_MAX = 16;
+/** Journals are read in pages of about this size, since hex in JSON takes much more memory. */
+const PAGE_BYTES = 4 * 1024 * 1024;
 /** Journals up to this size are read in batches, and larger ones individually. */
 const SHORT_JOURNAL_BYTES_MAX = 64 * 1024;
 
@@ -210,17 +212,35 @@ export async function readJournal(
   id: string,
   bytesMax = REPLAYED_JOURNAL_BYTES_MAX,
 ): Promise<RecordedCall["entries"]> {
-  // If the journal is too long, the query returns only its first row.
-  const rows = await ask<EntryRow & Pick<SizeRow, "bytes">>(
-    'SELECT entry_type, raw, raw_length, bytes FROM (SELECT "index", entry_type, raw, ' +
-      "raw_length, sum(raw_length) OVER () AS bytes FROM sys_journal " +
-      `WHERE id = '${id}') AS entries WHERE bytes <= ${bytesMax} OR "index" = 0 ORDER BY "index"`,
-    "raw",
+  const lengths = await ask<{ readonly raw_length: number }>(
+    `SELECT raw_length FROM sys_journal WHERE id = '${id}' ORDER BY "index"`,
   );
-  if (Number(rows[0]?.bytes) > bytesMax) {
+  const sizes = lengths.map(({ raw_length }) => Number(raw_length));
+  if (sizes.reduce((sum, size) => sum + size, 0) > bytesMax) {
     throw new JournalTooLong(`The journal of ${id} has more than ${bytesMax} bytes`);
   }
-  return rows.map(entryOf);
+  const entries: JournalEntry[] = [];
+  for (const end of pageEndsOf(sizes)) {
+    const rows = await ask<EntryRow>(
+      `SELECT entry_type, raw, raw_length FROM sys_journal WHERE id = '${id}' ` +
+        `AND "index" >= ${entries.length} AND "index" < ${end} ORDER BY "index"`,
+      "raw",
+    );
+    for (const row of rows) entries.push(entryOf(row));
+    if (entries.length < end) return [];
+  }
+  return entries;
+}
+
+/** Splits entries of these sizes into pages, and yields the index after each page. */
+function* pageEndsOf(sizes: readonly number[]): Generator<number> {
+  let bytes = 0;
+  for (const [index, size] of sizes.entries()) {
+    bytes += size;
+    if (bytes < PAGE_BYTES && index + 1 < sizes.length) continue;
+    yield index + 1;
+    bytes = 0;
+  }
 }
 
 /** Returns the size of each call's journal in bytes, unless the journal no longer exists. */

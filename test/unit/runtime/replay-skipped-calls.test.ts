@@ -3,7 +3,12 @@ import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { replayedJournalBytesMax } from "#api/admin/replay-check";
 import { COMMAND_TYPES, entryTypeName } from "#core/model/index";
-import { type ReplayRequest, replayCalls } from "#runtime/replay-check/index";
+import {
+  type QueryRows,
+  type ReplayRequest,
+  readJournal,
+  replayCalls,
+} from "#runtime/replay-check/index";
 
 const MIB = 1024 * 1024;
 const idOf = (index: number) => `inv_1gdJBtdVEcM942bjcDmb1c1khoaJe11Hb${index}`;
@@ -19,6 +24,7 @@ async function check(sizes: readonly number[], options: Partial<ReplayRequest> =
     if (query.includes("sys_invocation")) return calls;
     const named = calls.filter(({ id }) => query.includes(id));
     if (query.includes("GROUP BY")) return named;
+    if (query.startsWith("SELECT raw_length")) return [{ raw_length: 1 }, { raw_length: 1 }];
     heldMax = Math.max(heldMax, ++held);
     return [...named, ...named];
   };
@@ -63,4 +69,22 @@ test("a check that runs out of time says so, and starts no long journal that wai
   const { report } = await check([18, 18], { onReplayed, isOver: () => isOver });
 
   expect(report.skipped_calls).toMatchObject([{ cause: "out-of-time", examples: [idOf(1)] }]);
+});
+
+test("a long journal is read in pages, and counts as deleted if a page is missing", async () => {
+  const entry = { entry_type: entryTypeName(COMMAND_TYPES.input), raw_length: 2 * MIB };
+  const rows = ["00", "01", "02", "03", "04"].map((raw) => ({ ...entry, raw }));
+  const pages: number[] = [];
+  const askUpTo = (pageCount: number) => async (query: string) => {
+    const [, from, to] = />= (\d+) AND "index" < (\d+)/.exec(query) ?? [];
+    if (from === undefined) return rows;
+    const page = rows.slice(Number(from), Number(to));
+    return pages.push(page.length) > pageCount ? [] : page;
+  };
+
+  const entries = await readJournal(askUpTo(3) as QueryRows, "inv_1");
+
+  expect(entries.map(({ body }) => body[0])).toEqual([0, 1, 2, 3, 4]);
+  expect(pages.splice(0)).toEqual([2, 2, 1]);
+  expect(await readJournal(askUpTo(1) as QueryRows, "inv_1")).toEqual([]);
 });
