@@ -3,12 +3,7 @@ import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { replayedJournalBytesMax } from "#api/admin/replay-check";
 import { COMMAND_TYPES, entryTypeName } from "#core/model/index";
-import {
-  type QueryRows,
-  type ReplayRequest,
-  readJournal,
-  replayCalls,
-} from "#runtime/replay-check/index";
+import { type ReplayRequest, readJournal, replayCalls } from "#runtime/replay-check/index";
 
 const MIB = 1024 * 1024;
 const idOf = (index: number) => `inv_1gdJBtdVEcM942bjcDmb1c1khoaJe11Hb${index}`;
@@ -82,9 +77,9 @@ test("a long journal is read in pages, and counts as deleted if a page is missin
     return pages.push(page.length) > pageCount ? [] : page;
   };
 
-  const entries = await readJournal(askUpTo(3) as QueryRows, "inv_1");
+  const entries = await readJournal(askUpTo(3) as never, "inv_1");
 
   expect(entries.map(({ body }) => body[0])).toEqual([0, 1, 2, 3, 4]);
   expect(pages.splice(0)).toEqual([2, 2, 1]);
-  expect(await readJournal(askUpTo(1) as QueryRows, "inv_1")).toEqual([]);
+  expect(await readJournal(askUpTo(1) as never, "inv_1")).toEqual([]);
 });
