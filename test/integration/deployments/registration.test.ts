@@ -183,11 +183,12 @@ describe("a private Cloud Run service", () => {
     const services = [service({ name, handlers: { greet } })];
     const handler = createEndpointHandler({ services, logger: () => undefined });
     const front = { uri: "", invoker, admitted: [] as string[] };
-    front.uri = await serve(async (request, response) => {
-      const caller = await google.callerOf(request.headers, front.uri);
-      if (caller !== front.invoker) return void response.writeHead(caller ? 403 : 401).end();
-      front.admitted.push(request.url);
-      handler(request, response);
+    front.uri = await serve((request, response) => {
+      void google.callerOf(request.headers, front.uri).then((caller) => {
+        if (caller !== front.invoker) return void response.writeHead(caller ? 403 : 401).end();
+        front.admitted.push(request.url);
+        handler(request, response);
+      });
     });
     return front;
   }

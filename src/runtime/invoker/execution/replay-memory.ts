@@ -111,7 +111,8 @@ export class ReplayMemory {
 
   /**
    * Returns the owner of an attempt's shares: the deployment that it will most likely go to, or "".
-   * The attempt keeps that owner even if it goes elsewhere, or nothing would hold back the next one.
+   * The attempt keeps that owner even if it goes elsewhere, or nothing would hold back the next
+   * one.
    */
   ownerOf({ pinnedId, target: { service, handler } }: InvocationDestination) {
     return pinnedId ?? this.#options.schema().resolveHandler(service, handler)?.deploymentId ?? "";

@@ -25,9 +25,10 @@ test("a journal's page and the next one fit into the memory that a read counts a
   };
   const journals = new StoredJournals({ scan } as unknown as KeyValueReader, PREFIXES);
 
-  const read = await Array.fromAsync(journals.rows(ID));
+  const firstIndexes: number[] = [];
+  for await (const { first } of journals.rows(ID)) firstIndexes.push(first);
 
-  expect(read.map(({ first }) => first)).toEqual(rows.map((_, index) => index));
+  expect(firstIndexes).toEqual(rows.map((_, index) => index));
   const pairs = pageBytes.map((bytes, index) => bytes + (pageBytes[index + 1] ?? 0));
   expect(Math.max(...pairs)).toBeLessThanOrEqual(COUNTED_BYTES);
 });
