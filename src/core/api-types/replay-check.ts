@@ -104,7 +104,7 @@ export interface HandlerReplayReport {
 
 /** The calls that a replay check skipped for one cause. They may fail with the new code. */
 export interface SkippedCalls {
-  readonly cause: "too-long" | "out-of-time";
+  readonly cause: "too-long" | "not-accepted" | "out-of-time";
   readonly count: number;
   /** The ids of the first few. */
   readonly examples: readonly string[];

@@ -78,6 +78,11 @@ const CONCURRENCY = 4;
  * in memory on its way from the query to the deployment.
  */
 const CONCURRENT_JOURNAL_BYTES_MAX = 4 * 1024 * 1024;
+/**
+ * Lambda and proxies refuse large requests, so a missing response to a larger journal says nothing
+ * about the new code. The check skips such a call instead of failing.
+ */
+const ALWAYS_ACCEPTED_BYTES_MAX = 16 * 1024 * 1024;
 const BATCH_CALLS_MAX = 50;
 const NOTE_EVERY = 100;
 
@@ -115,7 +120,13 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
     if (bytes > journalBytesMax) return skip(call.id, "too-long");
     if (bytes <= CONCURRENT_JOURNAL_BYTES_MAX) return replayCall(call, known);
     // A failure ends the whole check, so it may reject the replays that wait behind it.
-    lastLongReplay = lastLongReplay.then(() => replayCall(call));
+    lastLongReplay = lastLongReplay.then(() =>
+      replayCall(call).catch((error: unknown) => {
+        if (bytes <= ALWAYS_ACCEPTED_BYTES_MAX || !(error instanceof ReplayResponseError))
+          throw error;
+        return skip(call.id, "not-accepted");
+      }),
+    );
     return lastLongReplay;
   };
   const replayBatch = async (batch: typeof calls): Promise<void> => {

@@ -30,6 +30,10 @@ function explain(cause: SkippedCalls["cause"], journalBytesMax: number) {
     return { reason: "the time of the check ran out", remedy };
   }
   const keep = "keep the old code running at its address until such calls have ended";
+  if (cause === "not-accepted") {
+    const remedy = `If a proxy limits the size of requests, raise that limit. Otherwise, ${keep}`;
+    return { reason: "the new code did not answer the replay of a long journal", remedy };
+  }
   const remedy =
     journalBytesMax < REPLAYED_JOURNAL_BYTES_MAX
       ? `A node with 2 GiB, or "stet replay" on your machine, checks up to ` +

@@ -66,6 +66,15 @@ test("a check that runs out of time says so, and starts no long journal that wai
   expect(report.skipped_calls).toMatchObject([{ cause: "out-of-time", examples: [idOf(1)] }]);
 });
 
+test("a long journal that the new code refuses is skipped, while a short one fails the check", async () => {
+  const target = { replay: () => Promise.reject(new Error("It answers with status 413")) } as never;
+
+  const { report } = await check([17], { target });
+
+  expect(report.skipped_calls).toMatchObject([{ cause: "not-accepted", examples: [idOf(0)] }]);
+  await expect(check([16], { target })).rejects.toThrow("status 413");
+});
+
 test("a long journal is read in pages, and counts as deleted if a page is missing", async () => {
   const entry = { entry_type: entryTypeName(COMMAND_TYPES.input), raw_length: 2 * MIB };
   const rows = ["00", "01", "02", "03", "04"].map((raw) => ({ ...entry, raw }));
