@@ -85,7 +85,8 @@ export class StepReader {
 
   /** Returns whether any unfinished step is waiting for a completion that `isRecorded` accepts. */
   awaitsAny(isRecorded: (completionId: number, step: Step) => boolean): boolean {
-    return this.#open.entries().some(([id, step]) => isRecorded(id, step));
+    for (const [id, step] of this.#open) if (isRecorded(id, step)) return true;
+    return false;
   }
 
   /** Reads the next entry. Returns the step that the entry created or changed, if any. */
