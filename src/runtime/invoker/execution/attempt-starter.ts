@@ -22,6 +22,7 @@ import { AttemptStream } from "./attempt-stream.ts";
 import type { AttemptOwner, AttemptStreamDependencies } from "./attempt-stream-options.ts";
 import type { AttemptRequestBuilder } from "./deployment-call.ts";
 import { assignReleaseSide, mayBeUnawareOfRelease } from "./release-trial.ts";
+import { NO_OWNER } from "./replay-memory.ts";
 import type { LongReplay } from "./request-writer.ts";
 import type { BudgetShare } from "./shared-budget.ts";
 
@@ -97,10 +98,9 @@ export class AttemptStarter {
     active.owner = input.owner ?? active.target;
     const { schema, refreshSchema } = this.#options;
     const { replays } = this.#parts.environment;
-    if (input.long !== undefined && !replays.isLong(active.memory)) {
-      active.freeMemory();
-      active.memory = replays.requestLong(active, input.long.bytes);
-      if (active.memory.granted !== undefined) {
+    if (input.long !== undefined || replays.isContended) {
+      replays.reserve(active, this.#deploymentOf(active, input), input.long);
+      if (active.memory?.granted !== undefined) {
         this.#whenGranted(active, active.memory);
         return;
       }
@@ -108,6 +108,16 @@ export class AttemptStarter {
     if (refreshSchema && mayBeUnawareOfRelease(input, schema(), active.lastStartAtMs ?? 0))
       this.#whenRead(active, refreshSchema(), () => this.#plan(active, input));
     else this.#plan(active, input);
+  }
+
+  /** Returns the deployment that `#plan` would choose now, without counting the attempt. */
+  #deploymentOf(active: ActiveInvocation, input: AttemptInput): string {
+    if (input.pinnedDeploymentId !== undefined) return input.pinnedDeploymentId;
+    const { service, handler } = input.target;
+    const schema = this.#options.schema();
+    const split = schema.splitOf?.(service, handler);
+    if (split !== undefined) return assignReleaseSide(active, input, split, undefined).deploymentId;
+    return schema.resolveHandler(service, handler)?.deploymentId ?? NO_OWNER;
   }
 
   #plan(active: ActiveInvocation, input: AttemptInput): void {
@@ -193,16 +203,8 @@ export class AttemptStarter {
     active.journalLength = context.knownEntries;
     const mode = deployment.protocolMode;
     const { invocationId } = active;
-    const memoryOwner = active.memory?.owner;
-    const parts = {
-      owner,
-      attempt,
-      invocationId,
-      destination: active,
-      memoryOwner,
-      inactivityTimeoutMs,
-      mode,
-    };
+    const deploymentId = deployment.id;
+    const parts = { owner, attempt, invocationId, deploymentId, inactivityTimeoutMs, mode };
     const stream = new AttemptStream(parts, environment);
     stream.isLimited = active.limits !== undefined;
     active.stream = stream;

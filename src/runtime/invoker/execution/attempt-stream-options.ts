@@ -1,10 +1,9 @@
 import type { Clock } from "#base/clock";
-import type { AttemptEvent, InvocationId } from "#core/model/index";
+import type { AttemptEvent, DeploymentId, InvocationId } from "#core/model/index";
 import type { Attempt, AttemptOutcome } from "../attempt/attempt.ts";
 import type { Deadlines } from "../deadlines.ts";
 import type { AttemptMode, InvokerObserver } from "../invoker-observer.ts";
 import type { IntrusiveQueue } from "../queues/intrusive-queue.ts";
-import type { InvocationDestination } from "../queues/stored-queues.ts";
 import type { InvokerLimits } from "../resource-limits.ts";
 import type { AttemptStream } from "./attempt-stream.ts";
 import type { CrashSuspects } from "./crash-suspects.ts";
@@ -45,9 +44,7 @@ export interface AttemptStreamOptions {
   readonly owner: AttemptOwner;
   readonly attempt: Attempt;
   readonly invocationId: InvocationId;
-  readonly destination: InvocationDestination;
-  /** The owner under which the attempt has reserved memory to start, if it had to. */
-  readonly memoryOwner: string | undefined;
+  readonly deploymentId: DeploymentId;
   readonly inactivityTimeoutMs: number;
   /** The protocol mode, used only for metrics. */
   readonly mode: AttemptMode;

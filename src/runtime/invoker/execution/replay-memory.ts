@@ -1,7 +1,7 @@
 import type { ScheduledCall } from "#base/clock";
 import type { ActiveInvocation } from "../active-invocation.ts";
+import type { LongJournal } from "../invoker-contract.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
-import type { InvocationDestination } from "../queues/stored-queues.ts";
 import { type BudgetShare, SharedBudget } from "./shared-budget.ts";
 
 /** The bytes that a read from the disk counts as, until its real size is known. */
@@ -13,6 +13,8 @@ const READ_BYTES = 1024 * 1024;
 const DEPLOYMENT_BYTES_MAX = 64 * 1024 * 1024;
 /** The interval at which streams with unsent bytes count them again. */
 const RECOUNT_MS = 25;
+/** Owns the shares of attempts whose deployment is unknown. */
+export const NO_OWNER = "";
 
 /** A stream whose transport has not sent all that it was given. */
 export interface UnsentBytesHolder {
@@ -49,35 +51,34 @@ export class ReplayMemory {
     return this.#short.usedBytes + this.#long.usedBytes;
   }
 
+  /** True if some attempts may have to wait before they replay a short journal. */
+  get isContended(): boolean {
+    return this.#short.isContended;
+  }
+
   /** Returns a share that the attempt must be granted before it reads, unless it may read now. */
   admit(active: ActiveInvocation): BudgetShare | undefined {
-    if (!this.#short.isContended) return undefined;
-    const owner = this.ownerOf(active);
-    if (!this.#short.isFullFor(owner)) return undefined;
-    // An attempt whose data is in memory does not queue behind reads from the disk. It may overtake
-    // them only while it leaves them half of the budget.
-    const { host, invocationId, target } = active;
-    const mayOvertake = this.#unsentBytes < this.#shortBytesMax / 2;
-    if (mayOvertake && host.isStartCached?.(invocationId, target)) return undefined;
-    return this.#short.request(owner, READ_BYTES);
+    return this.isContended ? this.#requestShort(active, this.#knownOwnerOf(active)) : undefined;
   }
 
   /** Counts a read that has begun. */
   takeForRead(active: ActiveInvocation): BudgetShare {
-    return this.#short.take(this.ownerOf(active), READ_BYTES);
+    return this.#short.take(this.#knownOwnerOf(active), READ_BYTES);
   }
 
-  /** Requests the memory for the replay of a long journal. */
-  requestLong(active: ActiveInvocation, bytes: number): BudgetShare {
-    const id = this.ownerOf(active);
-    // Each request to Lambda goes to a process of its own, which needs no pacing.
-    const isLambda = id !== "" && this.#options.schema().deployment(id)?.lambda !== undefined;
-    if (isLambda) return this.#long.request(id, bytes);
-    return this.#long.request(id, Math.min(bytes, DEPLOYMENT_BYTES_MAX), DEPLOYMENT_BYTES_MAX);
-  }
-
-  isLong(share: BudgetShare | undefined): boolean {
-    return share?.budget === this.#long;
+  /**
+   * Replaces the attempt's share if its input shows that it needs another one: the journal is long,
+   * or the attempt goes to another deployment than the one that admitted it.
+   */
+  reserve(active: ActiveInvocation, deployment: string, long: LongJournal | undefined): void {
+    const { memory } = active;
+    const isOwner = (memory?.owner ?? this.#knownOwnerOf(active)) === deployment;
+    if (isOwner && (long === undefined || memory?.budget === this.#long)) return;
+    active.freeMemory();
+    active.memory =
+      long === undefined
+        ? this.#requestShort(active, deployment)
+        : this.#requestLong(deployment, long.bytes);
   }
 
   /** Returns whether unsent bytes fill the budget, and a good part of them is this deployment's. */
@@ -109,12 +110,30 @@ export class ReplayMemory {
     this.#holders.delete(holder);
   }
 
+  #requestShort({ host, invocationId, target }: ActiveInvocation, owner: string) {
+    if (!this.#short.isFullFor(owner)) return undefined;
+    // An attempt whose data is in memory does not queue behind reads from the disk. It may overtake
+    // them only while it leaves them half of the budget.
+    const mayOvertake = this.#unsentBytes < this.#shortBytesMax / 2;
+    if (mayOvertake && host.isStartCached?.(invocationId, target)) return undefined;
+    return this.#short.request(owner, READ_BYTES);
+  }
+
+  #requestLong(id: string, bytes: number): BudgetShare {
+    // Each request to Lambda goes to a process of its own, which needs no pacing.
+    const isLambda = id !== NO_OWNER && this.#options.schema().deployment(id)?.lambda !== undefined;
+    if (isLambda) return this.#long.request(id, bytes);
+    return this.#long.request(id, Math.min(bytes, DEPLOYMENT_BYTES_MAX), DEPLOYMENT_BYTES_MAX);
+  }
+
   /**
-   * Returns the owner of an attempt's shares: the deployment that it will most likely go to, or "".
-   * The attempt keeps that owner even if it goes elsewhere, or nothing would hold back the next
-   * one.
+   * Returns the deployment of an attempt, if that is known before its input is read. In a gradual
+   * release it is not, and a guess would let one side wait for the other.
    */
-  ownerOf({ pinnedId, target: { service, handler } }: InvocationDestination) {
-    return pinnedId ?? this.#options.schema().resolveHandler(service, handler)?.deploymentId ?? "";
+  #knownOwnerOf({ pinnedId, target: { service, handler } }: ActiveInvocation): string {
+    if (pinnedId !== undefined) return pinnedId;
+    const schema = this.#options.schema();
+    if (schema.splitOf?.(service, handler) !== undefined) return NO_OWNER;
+    return schema.resolveHandler(service, handler)?.deploymentId ?? NO_OWNER;
   }
 }

@@ -19,7 +19,7 @@ const UNSENT_BYTES_MAX = 64 * 1024 * 1024;
 /** A notification up to this size is sent even while the node is short of memory. */
 const SMALL_BYTES_MAX = 16 * 1024;
 
-type RequestWriterOptions = Pick<AttemptStreamOptions, "mode" | "destination" | "memoryOwner">;
+type RequestWriterOptions = Pick<AttemptStreamOptions, "mode" | "deploymentId">;
 
 /** A long journal that is about to be replayed. */
 export interface LongReplay {
@@ -79,7 +79,8 @@ export class RequestWriter {
   fits({ length }: Uint8Array): boolean {
     const unsentBytes = (this.#unsentShare?.bytes ?? 0) + (this.#replay?.queuedBytes ?? 0);
     if (unsentBytes > UNSENT_BYTES_MAX) return false;
-    return length <= SMALL_BYTES_MAX || !this.#environment.replays.isCongested(this.#ownerOf());
+    const { replays } = this.#environment;
+    return length <= SMALL_BYTES_MAX || !replays.isCongested(this.#options.deploymentId);
   }
 
   write(buffers: readonly Uint8Array[]): void {
@@ -163,11 +164,6 @@ export class RequestWriter {
     this.#environment.replays.unwatch(this);
   }
 
-  #ownerOf(): string {
-    const { memoryOwner, destination } = this.#options;
-    return memoryOwner ?? this.#environment.replays.ownerOf(destination);
-  }
-
   #freeLongShare(): void {
     this.#longShare?.free();
     this.#longShare = undefined;
@@ -177,7 +173,7 @@ export class RequestWriter {
     const counted = bytes < COUNTED_BYTES_MIN ? 0 : bytes;
     if (counted === 0 && this.#unsentShare === undefined) return;
     this.#unsentShare = this.#environment.replays.countUnsent(
-      this.#ownerOf(),
+      this.#options.deploymentId,
       this.#unsentShare,
       counted,
     );

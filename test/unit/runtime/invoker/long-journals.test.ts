@@ -5,6 +5,7 @@ import {
   COMMAND_TYPES,
   encodeCompletion,
   encodeInput,
+  type InvocationId,
   type JournalEntry,
   NOTIFICATION_TYPES,
 } from "#core/model/index";
@@ -235,6 +236,28 @@ describe("short journals", () => {
 
     expect([node.streams.length, heldBytes(node)]).toEqual([100, 0]);
   });
+});
+
+test.each([
+  ["short", () => ({ entries: [input(200_000)] })],
+  ["long", () => ({ ...longJournal(), pinnedDeploymentId: undefined })],
+])("%s journals that one side of a release leaves unread block only that side", async (_, of) => {
+  const node = stalledNode(16 * MEBIBYTE);
+  node.schema.addDeployment({ id: OTHER_DEPLOYMENT });
+  const history = [{ atMs: 0, percent: 50 }];
+  const release = { deploymentId: OTHER_DEPLOYMENT, history, services: ["Svc"] };
+  Object.assign(node.schema, { splitOf: () => ({ oldId: DEPLOYMENT, release }) });
+  const sideOf = ({ request }: FakeNode["stream"]) =>
+    node.invoker.status(request.headers[0]?.[1] as InvocationId)?.lastAttemptDeploymentId;
+
+  for (let count = 0; count < 100; count++) node.invoke(SERVICE, of());
+  for (const [index, stream] of node.streams.entries()) {
+    if (sideOf(stream) === DEPLOYMENT) await readAll(node, index);
+  }
+
+  const sides = Map.groupBy(node.streams, sideOf);
+  expect(sides.get(DEPLOYMENT)?.length).toBeGreaterThan(35);
+  expect(sides.get(OTHER_DEPLOYMENT)?.length).toBeLessThan(12);
 });
 
 test("a handler is asked to suspend instead of getting more results than fit", () => {
