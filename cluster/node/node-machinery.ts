@@ -145,6 +145,7 @@ export class NodeComponents {
       conditions: options.conditions,
       defaultReplication: options.defaultReplication,
       isLeader: () => this.metadataReplica.isLeader && !host.isStopping(),
+      metadataVoters: () => this.metadataReplica.status().confState.voters,
     });
   }
 

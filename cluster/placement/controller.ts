@@ -61,6 +61,8 @@ export interface PlacementControllerOptions {
   readonly defaultReplication?: Replication | undefined;
   /** True while this node leads the metadata group. */
   isLeader(): boolean;
+  /** Returns the ids of the nodes that vote in the metadata group. */
+  metadataVoters?(): readonly number[];
 }
 
 /** A node that does not report within this time is left out of the round. */
@@ -208,7 +210,7 @@ export class PlacementController {
     const nodes = decodeNodesDocument(nodesDocument.contents);
     conditions?.replace(
       "REPLICATION_NOT_KEPT",
-      table ? findUnkeptReplication(table, nodes.nodes) : [],
+      table ? findUnkeptReplication(table, nodes.nodes, this.#options.metadataVoters?.()) : [],
     );
     const reports = table === undefined ? [] : await requestLiveNodeReports(this.#options);
     const isBalancing = this.#isBalancingDue(nowMs);

@@ -63,15 +63,16 @@ export function isSpreadEnough(replication: Replication, locations: readonly str
 }
 
 /**
- * The weight of a shared region relative to a shared zone in `crowdingOf`. It exceeds the number of
- * pairs among a partition's at most 31 replicas, so regions always decide first.
+ * The weight of a shared region relative to a shared zone in `crowdingOf`. It exceeds the highest
+ * score of a partition's at most 31 replicas, so regions always decide first.
  */
 const SCOPE_WEIGHT = 1_000;
 
 /**
  * Scores how badly replicas are spread; lower is better. It counts the pairs of replicas that may
- * share a region and, with less weight, those that may share a zone. The score is 0 if the
- * replication setting requires neither several regions nor several zones.
+ * share a region and, with less weight, those that may share a zone. Each replica without a
+ * location counts once more, so that replacing it lowers the score even while the others have none.
+ * The score is 0 if the replication setting requires neither several regions nor several zones.
  */
 export function crowdingOf(replication: Replication, locations: readonly string[]): number {
   let score = 0;
@@ -79,6 +80,7 @@ export function crowdingOf(replication: Replication, locations: readonly string[
     const domains = locations.map(domainOf);
     score *= SCOPE_WEIGHT;
     for (const [index, domain] of domains.entries()) {
+      if (domain === "") score++;
       const others = domains.slice(0, index);
       score += others.filter((other) => other === domain || other === "" || domain === "").length;
     }
@@ -119,11 +121,13 @@ export function withConfiguredRegions(
 
 /**
  * Reports the partitions whose replicas span too few regions for the replication setting or, if
- * there are none, those that span too few zones.
+ * there are none, those that span too few zones. If all partitions are spread, it judges the voters
+ * of the metadata group in the same way.
  */
 export function findUnkeptReplication(
   { replication, partitions }: PlacementTable,
   nodes: readonly LocatedNode[],
+  metadataVoters?: readonly number[],
 ): ConditionFinding[] {
   for (const { name, copies, domainOf } of scopesOf(replication)) {
     const domains = new Map(nodes.map(({ nodeId, location }) => [nodeId, domainOf(location)]));
@@ -140,6 +144,24 @@ export function findUnkeptReplication(
       `with ${formatReplication(replication)}, ${short.length} of ${partitions.length} ` +
       `partitions can confirm a call that is in only ${fewest} ${plural(fewest, name)}; ` +
       `${describeDomainNeed(name, copies)}${describeUnlocated(hosts)}`;
+    return [{ detail }];
+  }
+  return metadataVoters === undefined ? [] : findUnspreadVoters(replication, nodes, metadataVoters);
+}
+
+function findUnspreadVoters(
+  replication: Replication,
+  nodes: readonly LocatedNode[],
+  voterIds: readonly number[],
+): ConditionFinding[] {
+  const voters = nodes.filter(({ nodeId }) => voterIds.includes(nodeId));
+  for (const { name, copies, domainOf } of scopesOf(replication)) {
+    const fewest = fewestDomainsOfMajority(voters.map(({ location }) => domainOf(location)));
+    if (fewest >= copies) continue;
+    const detail =
+      `with ${formatReplication(replication)}, the metadata voters can confirm a change that is ` +
+      `in only ${fewest} ${plural(fewest, name)}; ` +
+      `${describeDomainNeed(name, copies)}${describeUnlocated(voters)}`;
     return [{ detail }];
   }
   return [];

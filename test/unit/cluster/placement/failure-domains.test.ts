@@ -83,6 +83,8 @@ test.each(["{zone: 2}", "{region: 2}"])("%s is reported while a third is lost", 
 test.each([
   ["{region: 2}", "eu,eu,eu,eu,us,us,ap", [1, 2, 5, 6, 7]],
   ["{region: 2}", "eu,eu,eu,us,ap", [1, 4, 5]],
+  ["{region: 2, node: 2}", ",eu,us,ap", [2, 3, 4]],
+  ["2", ",eu,us,ap", [1, 2, 3]],
   ["2", "eu,eu,eu,eu,us,us,ap", [1, 2, 3, 4, 5]],
 ])("with %s on nodes in %s, the metadata has the voters %j", (replication, text, expected) => {
   const nodes = text.split(",").map((location, i) => ({
@@ -123,4 +125,23 @@ test("the refusal of three regions names the five that they need", () => {
   const refusal = explainImpossibleReplication(parse("{region: 3}"), ["eu.a", "eu.b", "us.a"]);
 
   expect(refusal).toContain("need nodes in 5");
+});
+
+test("replicas move from nodes without a location to nodes in three regions", () => {
+  const nodes = placementNodes(6, ["", "", "", "eu", "us", "ap"]);
+  const replication = parse("{region: 2, node: 2}");
+  const table = planInitialTable({ partitionCount: 24, nodes: nodes.slice(0, 3), replication });
+  const cluster = new PlacementModel(table, nodes);
+
+  cluster.converge();
+
+  expect([regionsOf(cluster), reportOf(cluster)]).toEqual([["ap,eu,us"], "kept"]);
+});
+
+test("metadata voters in too few regions are reported", () => {
+  const { table, nodes } = clusterOf("{region: 2, node: 2}", "eu,eu,us,ap");
+  const records = nodes.map(({ nodeId, zone }) => ({ nodeId, location: zone }));
+
+  expect(findUnkeptReplication(table, records, [1, 2, 3])[0]?.detail).toMatch(/metadata.*1 region/);
+  expect(findUnkeptReplication(table, records, [1, 3, 4])).toEqual([]);
 });
