@@ -2,6 +2,7 @@
 
 import type { InvocationList, ListedInvocation } from "#core/api-types/lists";
 import { type InvocationSortOrder, parseFilter, printFilterWord } from "#core/filter-words/index";
+import { describeJournalSize } from "#core/journal/journal-size";
 import type { CommandRun } from "../../command.ts";
 import { usageError } from "../../operator/operator-error.ts";
 import {
@@ -59,12 +60,22 @@ export async function listInvocationsByFilter(
   }
   const { count = 0, next_page = null } = page ?? {};
   const listed = await withPayloads(run, invocations);
+  const showsJournal = sort === "journal";
+  const columns = [
+    "ID",
+    "TARGET",
+    "STATUS",
+    "CREATED",
+    ...(showsJournal ? ["JOURNAL"] : []),
+    "WHY",
+  ];
   run.report({ invocations: listed, count, has_more: next_page !== null }, () =>
-    tableWithScopes(run, ["ID", "TARGET", "STATUS", "CREATED", "WHY"], invocations, (each) => [
+    tableWithScopes(run, columns, invocations, (each) => [
       each.id,
       formatTarget(each),
       each.state,
       run.times.at(each.created_at),
+      ...(showsJournal ? [describeJournalSize(each.journal_length, each.journal_bytes)] : []),
       each.sentence,
     ]),
   );

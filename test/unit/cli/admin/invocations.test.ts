@@ -318,3 +318,16 @@ test("--sort gives the list its order, and a word like sort=journal points to it
   expect([sorted.exitCode, asked[0]?.line]).toEqual([0, expect.stringContaining("sort=journal")]);
   expect(searched.noted).toContain("--sort journal");
 });
+
+test("only a list that is sorted by journal shows the journals' sizes", async () => {
+  const found = { id: "inv_1", service: "Job", handler: "run", key: null, state: "running" };
+  const sizes = { journal_length: 12, journal_bytes: 2048, created_at: ROW.created_at };
+  const page = { indexing: null, invocations: [{ ...found, ...sizes }], next_page: null };
+  const { run } = await serve({ "GET /stet/invocations?": page });
+
+  const sorted = await run("invocations list --sort journal");
+  const newest = await run("invocations list --sort newest");
+
+  expect(sorted.printed).toMatch(/JOURNAL +WHY.*12 entries, 2/s);
+  expect(newest.printed).toMatch(/CREATED +WHY/);
+});
