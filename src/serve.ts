@@ -110,7 +110,9 @@ export async function serve(
   const link = machinePart && new ParentProcessLink();
   const stopped = link?.stopped ?? stopSignal(logger, companion);
   if (link === undefined) {
-    for (const notice of notices) logger[notice.level](notice.message);
+    // The condition has logged the settings that are not kept, but `stet dev` hides that line.
+    const unlogged = notices.filter((each) => companion !== undefined || !unkept.includes(each));
+    for (const notice of unlogged) logger[notice.level](notice.message);
     process.on("SIGUSR1", () => printToStderr(dumpConfiguration(values)));
     process.on("SIGHUP", () => logger.info("Ignored SIGHUP: stop with SIGTERM or SIGINT"));
     try {
