@@ -5,12 +5,12 @@ import {
   type ReplayReport,
 } from "#core/api-types/replay-check";
 import type { CommandRun } from "../command.ts";
-import { OperatorError } from "../operator/operator-error.ts";
+import { adviceOnDeploymentStatus, notFound, OperatorError } from "../operator/operator-error.ts";
 import {
   OLD_NODE_DEPENDENTS_WARNING,
   readDeploymentDependents,
 } from "./deployments/deployment-states.ts";
-import { readDeployments } from "./registry.ts";
+import { readDeployments, readServices } from "./registry.ts";
 
 /** The calls to replay, and the deployment to replay them against. */
 interface LocalReplayOptions {
@@ -48,14 +48,20 @@ export async function replayLocally(
   { client, note }: Pick<CommandRun, "client" | "note">,
   { deployment, usesHttp1, headers, services, ids, count }: LocalReplayOptions,
 ): Promise<ReplayReport> {
-  const { ReplayTarget, ReplayResponseError, replayCalls } = await import(
+  const { DeploymentStatusError, ReplayTarget, ReplayResponseError, replayCalls } = await import(
     "#runtime/replay-check/index"
   );
-  const refuse = (problem: string) => new OperatorError("DEPLOYMENT_UNREACHABLE", problem);
+  const refuse = (problem: string, cause: unknown) => {
+    const advice =
+      cause instanceof DeploymentStatusError && adviceOnDeploymentStatus(cause.status, "command");
+    return new OperatorError("DEPLOYMENT_UNREACHABLE", problem, advice ? { advice } : {});
+  };
   const target = await ReplayTarget.open(deployment, usesHttp1, headers).catch((error: Error) => {
-    throw refuse(`${deployment} cannot be asked: ${error.message}`);
+    throw refuse(`${deployment} cannot be asked: ${error.message}`, error);
   });
   try {
+    const offered = target.manifest.services.map(({ name }) => name);
+    await requireServicesExist(client, services?.filter((name) => !offered.includes(name)) ?? []);
     return await replayCalls({
       ...{ target, services, ids, count },
       needs: (await readDeploymentDependents({ client, note }, ids))?.needs,
@@ -64,10 +70,25 @@ export async function replayLocally(
       onProgress: (done) => note(`${done} calls replayed`),
     });
   } catch (error) {
-    throw error instanceof ReplayResponseError ? refuse(error.message) : error;
+    throw error instanceof ReplayResponseError ? refuse(error.message, error.cause) : error;
   } finally {
     await target.close();
   }
+}
+
+/** Refuses the names of services that the new code lacks, unless they are registered. */
+async function requireServicesExist(
+  client: CommandRun["client"],
+  names: readonly string[],
+): Promise<void> {
+  if (names.length === 0) return;
+  const registered = new Set((await readServices(client)).map(({ name }) => name));
+  const unknown = names.filter((name) => !registered.has(name));
+  if (unknown.length === 0) return;
+  throw notFound(
+    `There is no service ${unknown.join(", ")}, in the new code or among the registered ones`,
+    'See the names with "stet services list"',
+  );
 }
 
 /**

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
 import { adminCommand, withAction } from "../command.ts";
-import { usageError } from "../operator/operator-error.ts";
+import { notFound, usageError } from "../operator/operator-error.ts";
 import { authFieldOf, type IdTokenFlags, withIdTokenFlags } from "./deployments/id-token-flags.ts";
-import { readPairs, repeated } from "./deployments/pair-flags.ts";
+import { readExtraHeaders, repeated } from "./deployments/pair-flags.ts";
 import {
   describeReplay,
   replayLocally,
@@ -54,14 +54,20 @@ export function replayCommand(): Command {
     }
     const { deployment, service: services, invocation: ids, "useHttp1.1": http1 } = run.options;
     const usesHttp1 = http1 === true;
-    const headers = readPairs("--extra-header", run.options.extraHeader);
+    const headers = readExtraHeaders(run.options.extraHeader);
     const target = nodeTargetOf(run.options, headers);
     const report =
       target === undefined
         ? await replayLocally(run, { deployment, services, ids, usesHttp1, headers, count })
         : await replayOnNode(run, { ...target, services, invocations: ids, sample: count });
     run.report(report, () => describeReplay(run, report));
-    return reportReplayOutcome(run, report) ? 0 : 1;
+    const hasPassed = reportReplayOutcome(run, report);
+    const { unknown_invocations: unknown } = report;
+    if (unknown === undefined) return hasPassed ? 0 : 1;
+    throw notFound(
+      `These calls were not found, and so not checked: ${unknown.join(", ")}`,
+      'See the ids with "stet invocations list --all"',
+    );
   });
 }
 

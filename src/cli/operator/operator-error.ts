@@ -84,16 +84,36 @@ export function toCommandFailure(error: unknown): {
 }
 
 /**
- * Matches a deployment's 401 or 403, in the words of discovery and of a replay. It has no code
- * of its own, since programs expect `DEPLOYMENT_UNREACHABLE` for every status.
+ * Matches a deployment's status in a node's message on discovery or on a replay. The admin API has
+ * the status only as text, since programs expect `DEPLOYMENT_UNREACHABLE` for every status.
  */
-const DEPLOYMENT_REFUSAL = /(?:got status code '|It answers with status )40[13]\b/;
+const DEPLOYMENT_STATUS = /(?:got status code '|It answers with status )(\d{3})\b/;
 
 function adviceOn(code: ErrorCode, message: string): string | undefined {
-  return code === "DEPLOYMENT_UNREACHABLE" && DEPLOYMENT_REFUSAL.test(message)
-    ? "The deployment needs credentials: add --extra-header name=value, or --gcp-id-token for a " +
-        "private Cloud Run service"
-    : findErrorDefinition(code)?.advice;
+  const status = code === "DEPLOYMENT_UNREACHABLE" ? DEPLOYMENT_STATUS.exec(message) : null;
+  const advice = status === null ? undefined : adviceOnDeploymentStatus(Number(status[1]), "node");
+  return advice ?? findErrorDefinition(code)?.advice;
+}
+
+/** Returns advice on the status of a deployment's response, if the status reveals the cause. */
+export function adviceOnDeploymentStatus(
+  status: number,
+  sender: "node" | "command",
+): string | undefined {
+  if (status === 413) {
+    return (
+      "A replay sends a whole journal in one request: raise the maximum request size of the " +
+      "proxy in front of the deployment"
+    );
+  }
+  if (status !== 401 && status !== 403) return undefined;
+  const advice =
+    "The deployment needs credentials: add --extra-header name=value, or --gcp-id-token for a " +
+    "private Cloud Run service";
+  return sender === "node"
+    ? advice
+    : `${advice}. This check does not send the node's additional-request-headers; ` +
+        '"stet deployments register --require-replay" and --deployment with an id do';
 }
 
 /** Returns the reason for a connection failure in plain words. */

@@ -127,6 +127,8 @@ export interface ReplayReport {
   /** The number of calls not replayed, because they are too long or the time ran out. */
   readonly skipped: number;
   readonly skipped_calls?: readonly SkippedCalls[];
+  /** The requested ids that name no call, or a call that the client cannot see. Omitted if none. */
+  readonly unknown_invocations?: readonly string[];
   /**
    * True if the check replayed only a sample, and further calls have recorded steps. Those are not
    * counted in `skipped`.

@@ -13,5 +13,5 @@ export {
   ReplayResponseError,
   replayCalls,
 } from "./replay-calls.ts";
-export { type PostToDeployment, ReplayTarget } from "./replay-target.ts";
+export { DeploymentStatusError, type PostToDeployment, ReplayTarget } from "./replay-target.ts";
 export { type ReplayVerdict, toReplayDifference } from "./verdict.ts";

@@ -146,6 +146,19 @@ export async function findCallsToReplay(
   });
 }
 
+/** Returns the service of each of these calls, by id. Omits calls that this client cannot see. */
+export async function findServicesOfCalls(
+  ask: QueryRows,
+  ids: readonly string[],
+): Promise<ReadonlyMap<string, string>> {
+  if (ids.length === 0) return new Map();
+  const rows = await ask<{ readonly id: string; readonly service: string }>(
+    "SELECT id, target_service_name AS service FROM sys_invocation " +
+      `WHERE id IN (${sqlListOf(ids)})`,
+  );
+  return new Map(rows.map(({ id, service }) => [id, service]));
+}
+
 function awaitingOf(row: CallRow): AwaitedNotifications | undefined {
   const { status, journal_size: journalLength } = row;
   const said = status === "running" ? row.last_awaiting_on_future_json : undefined;

@@ -9,6 +9,7 @@ import { failsOnOldCode, readOldCodeFailures } from "./old-failures.ts";
 import type { RecordedCall } from "./recorded-call.ts";
 import {
   findCallsToReplay,
+  findServicesOfCalls,
   JournalTooLong,
   type QueryRows,
   type ReplayCallSelection,
@@ -36,8 +37,8 @@ export interface ReplayRequest extends Omit<ReplayCallSelection, "services" | "a
   readonly journalBytesMax?: number;
   readonly target: ReplayTarget;
   /**
-   * The services whose calls are replayed. Defaults to all services of the target and of the
-   * deployment that it replaces.
+   * The services whose calls are replayed. Defaults to all services of the target, of the
+   * deployment that it replaces, and of the calls in `ids`.
    */
   readonly services?: readonly string[] | undefined;
   /** Called periodically with the number of calls processed so far. */
@@ -93,7 +94,9 @@ const NOTE_EVERY = 100;
 export async function replayCalls(request: ReplayRequest): Promise<ReplayReport> {
   const { ask, onProgress, isOver = () => false } = request;
   const { journalBytesMax = REPLAYED_JOURNAL_BYTES_MAX } = request;
-  const choice = choiceOf(request);
+  const named = await findServicesOfCalls(ask, request.ids ?? []);
+  const unknown = [...new Set(request.ids)].filter((id) => !named.has(id));
+  const choice = choiceOf(request, named.values());
   // Fetch one call more than requested, to find out whether any are left out.
   const oneMore = { ...choice, count: choice.count + 1 };
   const found = choice.services.length === 0 ? [] : await findCallsToReplay(ask, oneMore);
@@ -151,14 +154,22 @@ export async function replayCalls(request: ReplayRequest): Promise<ReplayReport>
     throw error;
   }
   noteUnstarted(request, choice, draft);
-  return { ...draft.finish(journalBytesMax), has_more: found.length > choice.count };
+  return {
+    ...draft.finish(journalBytesMax),
+    has_more: found.length > choice.count,
+    ...(unknown.length > 0 && { unknown_invocations: unknown }),
+  };
 }
 
-function choiceOf(request: ReplayRequest): ReplayCallSelection {
+function choiceOf(request: ReplayRequest, servicesOfIds: Iterable<string>): ReplayCallSelection {
   const { services, target, replaces } = request;
   if (services !== undefined) return { ...request, services };
   const names = target.manifest.services.map(({ name }) => name);
-  return { ...request, services: names, alsoDeployment: replaces };
+  return {
+    ...request,
+    services: [...new Set([...names, ...servicesOfIds])],
+    alsoDeployment: replaces,
+  };
 }
 
 function skipIfTooLong(error: unknown): undefined {

@@ -47,6 +47,16 @@ const DISCOVERY_MS_MAX = 30_000;
 const REPLAY_MS_MAX = 30_000;
 const ANSWER_BYTES_MAX = 64 * 1024 * 1024;
 
+/** Thrown if a deployment, or a proxy in front of it, responds with a status other than 200. */
+export class DeploymentStatusError extends Error {
+  readonly status: number;
+
+  constructor(status: number) {
+    super(`It answers with status ${status}`);
+    this.status = status;
+  }
+}
+
 /** A deployment that recorded calls are replayed against; it need not be registered. */
 export class ReplayTarget {
   readonly #exchange: PostToDeployment;
@@ -79,22 +89,23 @@ export class ReplayTarget {
       ([name, value]) => [name.toLowerCase(), value] as const,
     );
     const transport = createTransport({ uri, protocol: usesHttp1 ? "http1" : "h2" });
-    const { status, headers, body } = await fetchWholeResponse(transport, {
-      method: "GET",
-      path: deploymentPath(uri, DISCOVERY_PATH),
-      headers: [["accept", DISCOVERY_ACCEPT], ...extra],
-      timeoutMs: DISCOVERY_MS_MAX,
-      bodyBytesMax: ANSWER_BYTES_MAX,
-    });
-    const parsed = parseManifest(headers.get("content-type"), body);
-    if (status === 200 && parsed.ok) {
+    try {
+      const { status, headers, body } = await fetchWholeResponse(transport, {
+        method: "GET",
+        path: deploymentPath(uri, DISCOVERY_PATH),
+        headers: [["accept", DISCOVERY_ACCEPT], ...extra],
+        timeoutMs: DISCOVERY_MS_MAX,
+        bodyBytesMax: ANSWER_BYTES_MAX,
+      });
+      if (status !== 200) throw new DeploymentStatusError(status);
+      const parsed = parseManifest(headers.get("content-type"), body);
+      if (!parsed.ok) throw new Error(parsed.message);
       const exchange = exchangeOver(transport, uri, extra);
       return new ReplayTarget(parsed.manifest, exchange, () => transport.close());
+    } catch (error) {
+      await transport.close();
+      throw error;
     }
-    await transport.close();
-    throw new Error(
-      status === 200 && !parsed.ok ? parsed.message : `It answers with status ${status}`,
-    );
   }
 
   /** Returns the reason why the code cannot serve any call of a handler, or undefined if it can. */
@@ -167,7 +178,7 @@ export class ReplayTarget {
       ],
       body,
     });
-    if (answer.status !== 200) throw new Error(`It answers with status ${answer.status}`);
+    if (answer.status !== 200) throw new DeploymentStatusError(answer.status);
     return stopOf(answer.body);
   }
 }

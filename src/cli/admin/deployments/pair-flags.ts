@@ -1,5 +1,6 @@
 /** Repeatable flags of the form `--flag name=value`. */
 
+import { HTTP1_CONNECTION_FIELDS, VALID_FIELD_NAME } from "#platform/http2/head-decoder";
 import { usageError } from "../../operator/operator-error.ts";
 
 export const repeated = (text: string, before: readonly string[] = []) => [...before, text];
@@ -14,4 +15,29 @@ export function readPairs(
     return [name, value] as const;
   });
   return entries && Object.fromEntries(entries);
+}
+
+const HEADER_VALUE = /^[\t\x20-\x7e\x80-\u{10ffff}]*$/u;
+
+/**
+ * Reads the values of `--extra-header`. Its errors quote neither a value nor an invalid name, since
+ * both may contain a credential.
+ */
+export function readExtraHeaders(
+  pairs: readonly string[] | undefined,
+): Readonly<Record<string, string>> | undefined {
+  const flag = "--extra-header";
+  for (const pair of pairs ?? []) {
+    const name = pair.slice(0, Math.max(0, pair.indexOf("="))).toLowerCase();
+    if (!VALID_FIELD_NAME.test(name)) {
+      throw usageError(`${flag} takes name=value, with no colon or space in the header's name`);
+    }
+    if (HTTP1_CONNECTION_FIELDS.has(name)) {
+      throw usageError(`${flag} cannot set "${name}": that header belongs to the connection`);
+    }
+    if (!HEADER_VALUE.test(pair)) {
+      throw usageError(`${flag}: the value of "${name}" has a line break or a control character`);
+    }
+  }
+  return readPairs(flag, pairs);
 }

@@ -21,7 +21,7 @@ import { describeReplay, replayOnNode, reportReplayOutcome } from "../replay-cal
 import { noteOverridingSettings, reportExpiryForecasts } from "../services/service-expiry.ts";
 import { readDeploymentDependents } from "./deployment-states.ts";
 import { authFieldOf, type IdTokenFlags, withIdTokenFlags } from "./id-token-flags.ts";
-import { readPairs, repeated } from "./pair-flags.ts";
+import { readExtraHeaders, readPairs, repeated } from "./pair-flags.ts";
 
 interface RegisterOptions extends ReleaseFlags, IdTokenFlags {
   readonly breaking?: true;
@@ -230,7 +230,7 @@ function bodyOf({ options, parameters }: CommandRun<RegisterOptions>): Record<st
   return {
     ...endpoint,
     auth: authFieldOf(options),
-    additional_headers: readPairs("--extra-header", options.extraHeader) ?? null,
+    additional_headers: readExtraHeaders(options.extraHeader) ?? null,
     breaking: options.breaking === true,
     force: options.force === true,
     ...(metadata === undefined ? {} : { metadata }),

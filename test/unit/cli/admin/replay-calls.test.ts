@@ -1,5 +1,6 @@
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { findDeploymentAt } from "#cli/admin/replay-calls";
+import { ReplayTarget } from "#runtime/replay-check/index";
 import { type Answers, Refusal, startAdmin } from "./fake-admin.ts";
 
 test.each(["http://shop:9080/v2?code=secret", "http://shop:9080/v2?***"])(
@@ -31,12 +32,14 @@ test.each([401, 403])("a replay that gets status %d advises credentials", async 
   );
 
   expect(noted).toMatch(new RegExp(`status ${status}.*--extra-header.*--gcp-id-token`, "s"));
+  expect(noted).toMatch(/additional-request-headers.*--require-replay/s);
   expect(noted).not.toContain("Start it");
   expect(asked).toMatchObject([{ authorization: "key" }]);
 });
 
 test.each([
   ["403 Forbidden", "--gcp-id-token"],
+  ["413 Payload Too Large", "request size"],
   ["502 Bad Gateway", "Start it"],
 ])("a registration that gets %s advises %s", async (status, advice) => {
   const message = `[META0003] got status code '${status}'. Response headers: {}`;
@@ -69,3 +72,60 @@ test.each(["shop", "dp_1 --gcp-id-token"])(
     expect((await run(`replay --deployment ${words}`)).exitCode).toBe(2);
   },
 );
+
+test("a replay that gets status 413 advises on the proxy's request size", async () => {
+  const { run, url } = await serve({ "GET /discover": new Refusal(413, "<html>") });
+
+  expect((await run(`replay --deployment ${url} --use-http1.1`)).noted).toContain("request size");
+});
+
+test.each([
+  "replay --deployment dp_1 --extra-header Authorization:secret",
+  "replay --deployment URL --extra-header Authorization:secret=b",
+  "replay --deployment URL --extra-header Connection=secret",
+  "deployments register URL --yes --extra-header Authorization:secret=b",
+  "deployments register URL --yes --extra-header Authorization=secret\u0001",
+])("%j is wrong usage, and does not print the value", async (words) => {
+  const { run, url } = await serve({
+    "GET /deployments": { deployments: [] },
+    "GET /services": { services: [] },
+  });
+
+  const { exitCode, noted } = await run(words.replace("URL", url));
+
+  expect([exitCode, noted]).toEqual([2, expect.stringContaining("--extra-header")]);
+  expect(noted).not.toContain("secret");
+});
+
+test("a replay fails with the ids that the node has not found", async () => {
+  const { run } = await serve({
+    "POST /stet/replay": { ...REPORT, unknown_invocations: ["inv_2"] },
+  });
+
+  const { exitCode, noted } = await run("replay --deployment dp_1 --invocation inv_1 inv_2");
+
+  expect([exitCode, noted]).toEqual([4, expect.stringContaining("not checked: inv_2")]);
+});
+
+test.each([
+  ["--service Cart Idle", 0, "0 of 0"],
+  ["--service Cart Crat", 4, "no service Crat"],
+  ["--invocation inv_1", 0, "0 of 0"],
+  ["--invocation inv_1 nonsense", 4, "not checked: nonsense"],
+])("a local replay with %s exits with %d", async (words, code, text) => {
+  const manifest = { services: [{ name: "Cart", handlers: [] }] } as never;
+  const target = new ReplayTarget(manifest, () => Promise.reject(new Error("No call is expected")));
+  const open = vi.spyOn(ReplayTarget, "open").mockResolvedValue(target);
+  onTestFinished(() => open.mockRestore());
+  const { run, url } = await serve({
+    "GET /services": { services: [{ name: "Idle" }] },
+    "GET /deployments": { deployments: [] },
+    "GET /stet/deployments/needs": { needs: [] },
+    "SELECT id, target_service_name AS service": [{ id: "inv_1", service: "Cart" }],
+    SELECT: [],
+  });
+
+  const { exitCode, noted } = await run(`replay --deployment ${url} ${words}`);
+
+  expect([exitCode, noted]).toEqual([code, expect.stringContaining(text)]);
+});
