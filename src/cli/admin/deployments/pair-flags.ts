@@ -1,6 +1,6 @@
 /** Repeatable flags of the form `--flag name=value`. */
 
-import { HTTP1_CONNECTION_FIELDS, VALID_FIELD_NAME } from "#platform/http2/head-decoder";
+import { VALID_FIELD_NAME } from "#platform/http2/head-decoder";
 import { usageError } from "../../operator/operator-error.ts";
 
 export const repeated = (text: string, before: readonly string[] = []) => [...before, text];
@@ -31,9 +31,6 @@ export function readExtraHeaders(
     const name = pair.slice(0, Math.max(0, pair.indexOf("="))).toLowerCase();
     if (!VALID_FIELD_NAME.test(name)) {
       throw usageError(`${flag} takes name=value, with no colon or space in the header's name`);
-    }
-    if (HTTP1_CONNECTION_FIELDS.has(name)) {
-      throw usageError(`${flag} cannot set "${name}": that header belongs to the connection`);
     }
     if (!HEADER_VALUE.test(pair)) {
       throw usageError(`${flag}: the value of "${name}" has a line break or a control character`);

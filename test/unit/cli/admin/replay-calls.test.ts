@@ -82,7 +82,6 @@ test("a replay that gets status 413 advises on the proxy's request size", async 
 test.each([
   "replay --deployment dp_1 --extra-header Authorization:secret",
   "replay --deployment URL --extra-header Authorization:secret=b",
-  "replay --deployment URL --extra-header Connection=secret",
   "deployments register URL --yes --extra-header Authorization:secret=b",
   "deployments register URL --yes --extra-header Authorization=secret\u0001",
 ])("%j is wrong usage, and does not print the value", async (words) => {
