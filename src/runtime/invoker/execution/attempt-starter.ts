@@ -22,7 +22,7 @@ import { AttemptStream } from "./attempt-stream.ts";
 import type { AttemptOwner, AttemptStreamDependencies } from "./attempt-stream-options.ts";
 import type { AttemptRequestBuilder } from "./deployment-call.ts";
 import { assignReleaseSide, mayBeUnawareOfRelease } from "./release-trial.ts";
-import { NO_OWNER } from "./replay-memory.ts";
+import { NO_OWNER, type ReplayOwner } from "./replay-memory.ts";
 import type { LongReplay } from "./request-writer.ts";
 import type { BudgetShare } from "./shared-budget.ts";
 
@@ -111,7 +111,7 @@ export class AttemptStarter {
   }
 
   /** Returns the deployment that `#plan` would choose now, without counting the attempt. */
-  #deploymentOf(active: ActiveInvocation, input: AttemptInput): string {
+  #deploymentOf(active: ActiveInvocation, input: AttemptInput): ReplayOwner {
     if (input.pinnedDeploymentId !== undefined) return input.pinnedDeploymentId;
     const { service, handler } = input.target;
     const schema = this.#options.schema();

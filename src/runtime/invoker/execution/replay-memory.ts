@@ -1,4 +1,5 @@
 import type { ScheduledCall } from "#base/clock";
+import type { DeploymentId } from "#core/model/index";
 import type { ActiveInvocation } from "../active-invocation.ts";
 import type { LongJournal } from "../invoker-contract.ts";
 import type { InvokerOptions } from "../invoker-options.ts";
@@ -15,6 +16,7 @@ const DEPLOYMENT_BYTES_MAX = 64 * 1024 * 1024;
 const RECOUNT_MS = 25;
 /** Owns the shares of attempts whose deployment is unknown. */
 export const NO_OWNER = "";
+export type ReplayOwner = DeploymentId | typeof NO_OWNER;
 
 /** A stream whose transport has not sent all that it was given. */
 export interface UnsentBytesHolder {
@@ -70,7 +72,7 @@ export class ReplayMemory {
    * Replaces the attempt's share if its input shows that it needs another one: the journal is long,
    * or the attempt goes to another deployment than the one that admitted it.
    */
-  reserve(active: ActiveInvocation, deployment: string, long: LongJournal | undefined): void {
+  reserve(active: ActiveInvocation, deployment: ReplayOwner, long: LongJournal | undefined): void {
     const { memory } = active;
     const isOwner = (memory?.owner ?? this.#knownOwnerOf(active)) === deployment;
     if (isOwner && (long === undefined || memory?.budget === this.#long)) return;
@@ -119,7 +121,7 @@ export class ReplayMemory {
     return this.#short.request(owner, READ_BYTES);
   }
 
-  #requestLong(id: string, bytes: number): BudgetShare {
+  #requestLong(id: ReplayOwner, bytes: number): BudgetShare {
     // Each request to Lambda goes to a process of its own, which needs no pacing.
     const isLambda = id !== NO_OWNER && this.#options.schema().deployment(id)?.lambda !== undefined;
     if (isLambda) return this.#long.request(id, bytes);
