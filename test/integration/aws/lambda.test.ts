@@ -229,7 +229,9 @@ test("what exceeds the limit of Lambda fails with advice, a request without bein
   const result = await failureOf("Huge/b/noise", 7 * MEBIBYTE);
 
   expect(sent).toBe(0);
-  expect(request).toMatch(/has \d+ bytes in base64, and AWS Lambda takes at most 6291456.*S3/);
+  expect(request).toMatch(
+    /has at least \d+ bytes in base64, and AWS Lambda takes at most 6291456.*S3/,
+  );
   expect(result).toMatch(/ResponseSizeTooLarge.*keep large results in a store/);
 });
 

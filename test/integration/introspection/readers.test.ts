@@ -94,7 +94,7 @@ async function fill(tenant: string): Promise<string> {
 
 describe("a token with limits", () => {
   /** Members that change with the time alone. */
-  const TIMES = /^(?:as_of|from|now|sentence|waited_ms|renew_in_ms)$/;
+  const TIMES = /^(?:as_of|from|now|(?:short_)?sentence|waited_ms|renew_in_ms)$/;
 
   function withoutTimes(key: string, value: unknown): unknown {
     if (TIMES.test(key)) return 0;

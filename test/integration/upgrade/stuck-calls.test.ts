@@ -34,7 +34,7 @@ let deployment: Http2Server;
 function buildWithPeers(): string {
   const copy = copyBuild();
   const file = join(copy, "stet-code.mjs");
-  const parts = readFileSync(file, "latin1").split(/(?<=function isOnlyNode\(\{nodes\},\w+\)\{)/);
+  const parts = readFileSync(file, "latin1").split(/(?<=function isOnlyNode\([^)]*\)\{)/);
   expect(parts, "the code before and after the start of isOnlyNode").toHaveLength(2);
   // The file is a hard link to that of the build.
   rmSync(file);

@@ -28,6 +28,7 @@ const ELSEWHERE: readonly (readonly [start: RegExp, runner: string])[] = [
   [/^install -m 600 ca\.key/, PROTECTED_CLUSTER],
   [/stet login\b/, "test/integration/sign-on/login.test.ts"],
   [/^stet deployments register arn:/, "test/integration/aws/lambda.test.ts"],
+  [/^stet deployments register .* --gcp-/, "test/integration/deployments/registration.test.ts"],
   [/^stet kafka-clusters /, "test/integration/admin/kafka-clusters.test.ts"],
   [/^stet subscriptions (seek|create kafka:)/, "test/compat/kafka/consumer.test.ts"],
   [/stet subscriptions (create|describe|pause|resume|outbox-sql)\b/, OUTBOX],
