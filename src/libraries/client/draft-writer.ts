@@ -4,6 +4,7 @@ import { sleep } from "#async/sleep";
 import { systemScheduler } from "#async/timers";
 import { errorMessage } from "#base/error-message";
 import { utf8Length } from "#base/utf8";
+import type { IngressUrl } from "./ingress-url.ts";
 
 const BATCH_BYTES_MAX = 64 * 1024;
 const QUEUED_BYTES_MAX = 16 * 1024 * 1024;
@@ -38,7 +39,7 @@ export class DraftWriter {
   readonly signal: AbortSignal;
   /** The number of messages appended so far. */
   count = 0;
-  readonly #url: string;
+  readonly #ingress: IngressUrl;
   readonly #ending = new AbortController();
   readonly #queue: { readonly json: string; readonly bytes: number }[] = [];
   #queuedBytes = 0;
@@ -47,8 +48,8 @@ export class DraftWriter {
   #sequence = 0;
   #sending: Promise<void> | undefined;
 
-  constructor(url: string, signal: AbortSignal) {
-    this.#url = url;
+  constructor(ingress: IngressUrl, signal: AbortSignal) {
+    this.#ingress = ingress;
     this.signal = AbortSignal.any([signal, this.#ending.signal]);
   }
 
@@ -145,7 +146,7 @@ export class DraftWriter {
       late.abort(new Error(`no answer in ${REQUEST_MS_MAX / 1_000} s`)),
     );
     try {
-      const response = await fetch(this.#url + path, {
+      const response = await fetch(this.#ingress.url + path, {
         method: "POST",
         headers: { "content-type": "application/json", ...headers },
         body,
@@ -167,10 +168,12 @@ export class DraftWriter {
    */
   #failureOf(answer: HttpResult, finalStatuses: readonly number[]): Error {
     const { status, text } = answer;
-    if (status === 0) return new Error(`The step cannot reach Stet at ${this.#url}: ${text}`);
+    const { url, remedy } = this.#ingress;
+    if (status === 0) return new Error(`The step cannot reach Stet at ${url}: ${text}. ${remedy}`);
     const { source, message } = membersOf(answer);
     if (source !== "ingress") {
-      return new Error(`${this.#url} answers the step with ${status}, and not as Stet's ingress`);
+      const problem = `${url} answers the step with ${status}, and not as Stet's ingress`;
+      return new Error(`${problem}. ${remedy}`);
     }
     const reason = `Stet refuses the step: ${String(message).slice(0, REASON_CHARACTERS_MAX)}`;
     return finalStatuses.includes(status) ? new FinalRefusal(reason) : new Error(reason);

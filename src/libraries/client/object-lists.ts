@@ -1,6 +1,6 @@
 /** Lists of objects, for handlers and for clients of the ingress. */
 import { urlPath } from "#base/url-path";
-import { JSON_SERDE } from "./streams.ts";
+import { JSON_SERDES } from "./json-serde.ts";
 
 export type ListValue = string | number | boolean | null;
 
@@ -75,12 +75,10 @@ export async function listObjects<Values = Record<string, ListValue>>(
   service: string,
   query: ListQuery = {},
 ): Promise<ListPage<Values>> {
-  requireValues(query);
   if ("genericCall" in from) {
-    const call = { service: "stet.objects", method: "list", parameter: { ...query, service } };
-    const serdes = { inputSerde: JSON_SERDE, outputSerde: JSON_SERDE };
-    return await from.genericCall<object, ListPage<Values>>({ ...call, ...serdes });
+    return await from.genericCall<object, ListPage<Values>>(listCall(service, query));
   }
+  requireValues(query);
   const { scope, ...rest } = query;
   const path = scope
     ? urlPath`/stet.objects/@${scope}/${service}`
@@ -93,6 +91,13 @@ export async function listObjects<Values = Record<string, ListValue>>(
   if (response.ok) return (await response.json()) as ListPage<Values>;
   const error = new Error(`The objects of ${service} cannot be listed: ${await response.text()}`);
   throw Object.assign(error, { status: response.status });
+}
+
+/** Describes a call of the built-in service `stet.objects`, for the SDK's `genericCall`. */
+export function listCall(service: string, query: ListQuery) {
+  requireValues(query);
+  const parameter = { ...query, service };
+  return { service: "stet.objects", method: "list", parameter, ...JSON_SERDES };
 }
 
 /**

@@ -25,7 +25,10 @@ export interface StepRetries {
 
 /** The part of a handler's context that streams use. Every context of the SDK has it. */
 export interface StreamContext {
-  request(): { readonly attemptCompletedSignal: AbortSignal };
+  request(): {
+    readonly attemptCompletedSignal: AbortSignal;
+    readonly attemptHeaders?: ReadonlyMap<string, string | string[] | undefined>;
+  };
   genericCall<Input, Output>(call: {
     service: string;
     key: string;
@@ -43,8 +46,8 @@ export interface StreamContext {
 
 export interface StreamOptions {
   /**
-   * The URL at which this process reaches Stet's ingress, or its port for streams. Only `run` needs
-   * it.
+   * The URL at which `run` reaches Stet's ingress, or its port for streams. It defaults to the
+   * variable `STET_INGRESS_URL`, and then to the address that Stet sends with each attempt.
    */
   readonly url?: string | undefined;
 }

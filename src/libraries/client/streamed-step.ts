@@ -1,0 +1,118 @@
+/** A step that writes a draft to a stream: its journal entries, and each of its runs. */
+import { DraftWriter, FinalRefusal } from "./draft-writer.ts";
+import type { IngressUrl } from "./ingress-url.ts";
+import { JSON_SERDE, JSON_SERDES } from "./json-serde.ts";
+import { type Operation, wait } from "./operation.ts";
+import type { Draft, StreamContext, StreamedStepOptions } from "./stream-types.ts";
+
+/** The journaled result of a streamed step. */
+type Written<T> =
+  | { readonly result: T; readonly draft: string; readonly messages: number }
+  | { readonly refusal: string; readonly hasBegun: boolean };
+
+/** An offset that no stream has. A read from it returns at once, and changes nothing. */
+const NO_OFFSET = "9000000000000000_0000000000000000";
+
+export interface StreamedStep<Message, T> {
+  readonly context: StreamContext;
+  readonly stream: string;
+  readonly ingress: IngressUrl;
+  readonly name: string;
+  action(draft: Draft<Message>): Promise<T>;
+}
+
+/** Describes a call of the built-in service `stet.streams`, for the SDK's `genericCall`. */
+export function streamCall(stream: string, method: string, parameter: object = {}) {
+  return { service: "stet.streams", key: stream, method, parameter, ...JSON_SERDES };
+}
+
+/** Opens the stream's writer, runs the step, and commits its draft or abandons it. */
+export function* streamedStep<Message, T>(
+  step: StreamedStep<Message, T>,
+  { reset, keep, ...retries }: StreamedStepOptions,
+): Operation<T> {
+  const { context, stream, name } = step;
+  const call = <Result>(method: string, parameter?: object) =>
+    wait(context.genericCall<object, Result>(streamCall(stream, method, parameter)));
+  let begin: string;
+  try {
+    ({ begin } = yield* call<{ begin: string }>("open", { reset, keep }));
+  } catch (error) {
+    // If `open` was cancelled, the stream has still opened this step's writer, so abandon it. If
+    // `open` was refused, do nothing: an open writer would belong to another step.
+    if (isCancelled(error)) yield* call("abandon");
+    throw error;
+  }
+  const { signal, abort } = stepSignal(context);
+  const options = { ...retries, serde: JSON_SERDE };
+  const write = () =>
+    wait(context.run<Written<T>>(name, () => writeDraft(step, begin, signal), options));
+  let written: Written<T>;
+  try {
+    written = yield* write();
+    if ("refusal" in written && !written.hasBegun) {
+      // After a restart from a journal prefix, the step may run before the stream has reopened its
+      // writer. The stream answers this dummy read only afterwards.
+      try {
+        yield* call("read", { offset: NO_OFFSET });
+      } catch (error) {
+        if (isCancelled(error)) throw error;
+      }
+      written = yield* write();
+    }
+    if ("refusal" in written) return yield* failTerminally(context, name, written.refusal);
+  } catch (error) {
+    abort(error);
+    yield* call("abandon");
+    throw error;
+  }
+  yield* call("commit", { draft: written.draft, messages: written.messages });
+  return written.result;
+}
+
+/**
+ * Returns a signal that aborts with the attempt, or by `abort`. The SDK's own is not enough: it does
+ * not abort a cancelled step, and the handler may keep running for a long time.
+ */
+export function stepSignal(context: StreamContext) {
+  const ending = new AbortController();
+  const signal = AbortSignal.any([ending.signal, context.request().attemptCompletedSignal]);
+  return { signal, abort: (reason: unknown) => ending.abort(reason) };
+}
+
+function isCancelled(error: unknown): boolean {
+  return error instanceof Error && error.name === "CancelledError";
+}
+
+async function writeDraft<Message, T>(
+  { ingress, action }: StreamedStep<Message, T>,
+  begin: string,
+  signal: AbortSignal,
+): Promise<Written<T>> {
+  const writer = new DraftWriter(ingress, signal);
+  let draft: string | undefined;
+  try {
+    draft = await writer.begin(begin);
+    const result = await action(writer);
+    // `flush` also throws after an abort, in case the action has caught the abort and returned a
+    // partial result.
+    await writer.flush();
+    return { result, draft, messages: writer.count };
+  } catch (error) {
+    const cause: unknown = writer.signal.aborted ? writer.signal.reason : error;
+    // Record a final refusal as the result. A retry would repeat costly work, and be refused again.
+    if (!(cause instanceof FinalRefusal)) throw cause;
+    return { refusal: cause.message, hasBegun: draft !== undefined };
+  } finally {
+    writer.end();
+  }
+}
+
+/**
+ * Throws a terminal error. The SDK recognises those by their class, which is not imported here, but
+ * creates one when a step has no retries left.
+ */
+function failTerminally(context: StreamContext, name: string, message: string): Operation<never> {
+  const fail = () => Promise.reject(new Error(message));
+  return wait(context.run<never>(`${name}: refused`, fail, { maxRetryAttempts: 1 }));
+}

@@ -1,0 +1,35 @@
+/** Checks of options at run time, for programs that no compiler has checked. */
+import type { Duration } from "@restatedev/restate-sdk/fetch";
+import { printCompactDuration } from "#core/model/flow/rate-text";
+
+const UNIT_MS = {
+  days: 86_400_000,
+  hours: 3_600_000,
+  minutes: 60_000,
+  seconds: 1_000,
+  milliseconds: 1,
+} as const satisfies Required<Duration>;
+
+/** @param others the options that remain after the known ones are taken out */
+export function refuseUnknown(others: object, owner: string): void {
+  const [name] = Object.keys(others);
+  if (name !== undefined) throw new TypeError(`${owner} has no option "${name}"`);
+}
+
+/** Prints a duration as Stet reads it. An absent one stays absent. */
+export function printDuration(duration: Duration, name: string): string;
+export function printDuration(duration: Duration | undefined, name: string): string | undefined;
+export function printDuration(duration: Duration | undefined, name: string): string | undefined {
+  if (duration === undefined) return undefined;
+  let ms = 0;
+  for (const [unit, count = 0] of Object.entries<number | undefined>(duration)) {
+    ms += UNIT_MS[unit as keyof Duration] * count;
+  }
+  if (ms >= 1 && ms <= Number.MAX_SAFE_INTEGER) return printCompactDuration(Math.round(ms));
+  const units = Object.keys(UNIT_MS).join(", ");
+  throw new TypeError(`${name} must be a duration such as { minutes: 5 }, in ${units}`);
+}
+
+export function listOf<T>(value: T | readonly T[] | undefined): readonly T[] {
+  return value === undefined ? [] : Array.isArray(value) ? value : [value as T];
+}

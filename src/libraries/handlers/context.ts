@@ -1,0 +1,114 @@
+/** The context that handlers get: that of the SDK, with the features of Stet. */
+import type * as restate from "@restatedev/restate-sdk/fetch";
+import { type ListPage, type ListQuery, listCall } from "#libraries/client/object-lists";
+import type { SelectedLimit } from "./limit.ts";
+import { type ApprovalOptions, approval, type CallbackOptions, callback } from "./links.ts";
+import type { ListOptions, ValuesOf } from "./lists.ts";
+import { type Budget, readBudget } from "./permits.ts";
+import { Scheduler } from "./scheduler.ts";
+import { limitedStep, plainStep, type StepOptions, type StepRun } from "./steps.ts";
+import { openStream, type Stream } from "./streams.ts";
+
+/**
+ * Steps, approvals and callbacks begin when they are awaited. `Promise.all` runs several of them in
+ * parallel, but must not combine them with promises of the SDK.
+ */
+export interface Features<Tenant = string> {
+  /** The scope of this call. */
+  readonly tenant: Tenant;
+  /** Like `run`, but the step may have a limit, and backs off if its provider answers 429. */
+  step<T, Unit extends string = never>(
+    name: string,
+    action: (run: StepRun) => T | Promise<T>,
+    options?: StepOptions<T, Unit>,
+  ): Promise<T>;
+  /** Returns the stream of this name. A confined handler reaches only those of its tenant. */
+  stream<Message = string>(name: string): Stream<Message>;
+  /** Asks a person, and returns the first choice that is made, or undefined after the timeout. */
+  approval<const Choice extends string>(
+    options: ApprovalOptions<Choice>,
+  ): Promise<Choice | undefined>;
+  /** Waits for a POST from another system, and returns its JSON, or undefined after the timeout. */
+  callback<T = unknown>(options: CallbackOptions<T>): Promise<T | undefined>;
+  /** Returns a page of the objects or workflows of a definition that has an `index`. */
+  list<Definition extends { readonly name: string }>(
+    definition: Definition,
+    options?: ListOptions<ValuesOf<Definition>>,
+  ): restate.RestatePromise<ListPage<ValuesOf<Definition>>>;
+  /** Returns the limit's budget in a unit, or undefined if it has none. Of several, the lowest. */
+  budget<Unit extends string>(
+    limit: SelectedLimit<Unit>,
+    unit: NoInfer<Unit> | "calls",
+  ): restate.RestatePromise<Budget | undefined>;
+}
+
+type State = restate.TypedState;
+type Untyped = restate.UntypedState;
+
+export interface Context<Tenant = string> extends restate.Context, Features<Tenant> {}
+export interface ObjectContext<TState extends State = Untyped, Tenant = string>
+  extends restate.ObjectContext<TState>,
+    Features<Tenant> {}
+export interface ObjectSharedContext<TState extends State = Untyped, Tenant = string>
+  extends restate.ObjectSharedContext<TState>,
+    Features<Tenant> {}
+export interface WorkflowContext<TState extends State = Untyped, Tenant = string>
+  extends restate.WorkflowContext<TState>,
+    Features<Tenant> {}
+export interface WorkflowSharedContext<TState extends State = Untyped, Tenant = string>
+  extends restate.WorkflowSharedContext<TState>,
+    Features<Tenant> {}
+
+/** Each attempt has one extension, so that all its operations share a scheduler. */
+const extensions = new WeakMap<object, object>();
+
+/** Adds the features of Stet to a plain context of the SDK, which stays unchanged. */
+export function extend<Plain extends restate.Context>(
+  context: Plain,
+): Plain & Features<string | undefined> {
+  let extended = extensions.get(context);
+  if (extended === undefined) {
+    extended = createExtension(context);
+    extensions.set(context, extended).set(extended, extended);
+  }
+  return extended as Plain & Features<string | undefined>;
+}
+
+function createExtension(context: restate.Context): object {
+  const scheduler = new Scheduler();
+  const features = createFeatures(context, scheduler);
+  return new Proxy(context, {
+    get(_, name) {
+      const owner = Object.hasOwn(features, name) ? features : context;
+      const member: unknown = Reflect.get(owner, name);
+      if (typeof member !== "function") return member;
+      return (...parameters: unknown[]) => {
+        if (name !== "request") scheduler.requireIdle(`context.${String(name)}`);
+        return member.apply(owner, parameters);
+      };
+    },
+  });
+}
+
+function createFeatures(
+  context: restate.Context,
+  scheduler: Scheduler,
+): Features<string | undefined> {
+  return {
+    tenant: context.request().scope,
+    step: (name, action, options) =>
+      scheduler.schedule(
+        limitedStep(context, { ...(options as object) }, (retries) =>
+          plainStep(context, name, action, retries),
+        ),
+      ),
+    stream: (name) => openStream(context, scheduler, name),
+    approval: (options) => scheduler.schedule(approval(context, scheduler, options)),
+    callback: (options) => scheduler.schedule(callback(context, options)),
+    list({ name }, { allScopes, ...query } = {}) {
+      const call = listCall(name, { ...(query as ListQuery), all_scopes: allScopes });
+      return context.genericCall<object, never>(call);
+    },
+    budget: (limit, unit) => readBudget(context, limit, unit),
+  };
+}

@@ -1,0 +1,202 @@
+/** Defines services, objects and workflows of the SDK from typed options. */
+import * as restate from "@restatedev/restate-sdk/fetch";
+import {
+  type Context,
+  extend,
+  type Features,
+  type ObjectContext,
+  type WorkflowContext,
+  type WorkflowSharedContext,
+} from "./context.ts";
+import type { Indexed } from "./lists.ts";
+import { type CallOptions, callMetadata, type ScopeRule, serviceMetadata } from "./metadata.ts";
+import type { IndexField, IndexValues } from "./paths.ts";
+
+type Handler<TContext> = (context: TContext, input: never) => Promise<unknown>;
+/** Keeps the compiler from inferring a handler's input from the place where the handler is used. */
+type Given<Input> = [Input] extends [infer Parameters extends unknown[]] ? Parameters : never;
+type TenantOf<Scope> =
+  | ("none" extends Scope ? undefined : "inherit" extends Scope ? undefined : never)
+  | string;
+
+/** Workflow handlers other than `run` are shared. As a method, this type also accepts `run`. */
+interface WorkflowHandlers<TState extends restate.TypedState, Tenant> {
+  readonly run: Handler<WorkflowContext<TState, Tenant>>;
+  readonly [name: string]: {
+    shared(context: WorkflowSharedContext<TState, Tenant>, input: never): Promise<unknown>;
+  }["shared"];
+}
+
+/** The parts of a definition that the SDK gets as they are. */
+interface SdkParts<Options> {
+  readonly description?: string;
+  readonly metadata?: Readonly<Record<string, string>>;
+  /** The SDK's options, such as `ingressPrivate` and `retryPolicy`. */
+  readonly options?: Options;
+}
+
+export type HandlerOptions<Input, Output, Unit extends string> = CallOptions<Input, Output, Unit> &
+  SdkParts<Omit<restate.ObjectHandlerOpts<Input, Output>, "description" | "metadata">>;
+
+type Definition<Name, Handlers, Scope, Unit extends string, Options> = {
+  readonly name: Name;
+  /** By default, each call needs a scope, and reaches only its own. `none` is for no tenants. */
+  readonly scope?: Scope;
+  readonly handlers: Handlers;
+} & CallOptions<never, never, Unit> &
+  SdkParts<Options>;
+
+declare const STATE: unique symbol;
+
+/** Carries the type of an object's state. */
+export interface StateType<TState> {
+  readonly [STATE]?: TState;
+}
+
+interface StateOptions<TState, Field> {
+  /** Gives `get`, `set` and `index` their types: `stet.state<{ title: string }>()`. */
+  readonly state?: StateType<TState>;
+  /** The parts of the state by which `list` selects and sorts, up to 8. */
+  readonly index?: readonly Field[];
+}
+
+type Known<TState> = [TState] extends [restate.UntypedState] ? unknown : TState;
+
+export function state<TState extends restate.TypedState>(): StateType<TState> {
+  return {};
+}
+
+export function service<
+  const Name extends string,
+  Handlers extends Record<string, Handler<Context<TenantOf<Scope>>>>,
+  Scope extends ScopeRule = "confined",
+  Unit extends string = never,
+>(
+  definition: Definition<Name, Handlers, Scope, Unit, restate.ServiceOptions>,
+): restate.ServiceDefinition<Name, Handlers>;
+export function service(definition: object): unknown {
+  return restate.service(toSdk(definition, () => restate.handlers.handler));
+}
+
+export function object<
+  const Name extends string,
+  Handlers extends Record<string, Handler<ObjectContext<TState, TenantOf<Scope>>>>,
+  TState extends restate.TypedState = restate.UntypedState,
+  const Field extends IndexField<Known<TState>> = never,
+  Scope extends ScopeRule = "confined",
+  Unit extends string = never,
+>(
+  definition: Definition<Name, Handlers, Scope, Unit, restate.ObjectOptions> &
+    StateOptions<TState, Field> & {
+      /** Stet removes the state of each object that nobody has written to for this long. */
+      readonly expiresAfter?: restate.Duration | "never";
+      /** The exclusive handler that runs before an object expires. */
+      readonly onExpiry?: NoInfer<keyof Handlers & string>;
+    },
+): restate.VirtualObjectDefinition<Name, Handlers & Indexed<IndexValues<Known<TState>, Field>>>;
+export function object(definition: object): unknown {
+  const { shared, exclusive } = restate.handlers.object;
+  return restate.object(toSdk(definition, (_, isShared) => (isShared ? shared : exclusive)));
+}
+
+export function workflow<
+  const Name extends string,
+  Handlers extends WorkflowHandlers<TState, TenantOf<Scope>>,
+  TState extends restate.TypedState = restate.UntypedState,
+  const Field extends IndexField<Known<TState>> = never,
+  Scope extends ScopeRule = "confined",
+  Unit extends string = never,
+>(
+  definition: Definition<Name, Handlers, Scope, Unit, restate.WorkflowOptions> &
+    StateOptions<TState, Field>,
+): restate.WorkflowDefinition<Name, Handlers & Indexed<IndexValues<Known<TState>, Field>>>;
+export function workflow(definition: object): unknown {
+  const { shared, workflow: main } = restate.handlers.workflow;
+  return restate.workflow(toSdk(definition, (name) => (name === "run" ? main : shared)));
+}
+
+/** Gives a handler options of its own. Their templates are checked against its input and result. */
+export function handler<
+  TContext extends Features<unknown>,
+  Output,
+  Input extends [input?: unknown],
+  Unit extends string = never,
+>(
+  options: HandlerOptions<Input[0], Output, Unit>,
+  action: (context: TContext, ...input: Input) => Promise<Output>,
+): (context: TContext, ...input: Given<Input>) => Promise<NoInfer<Output>>;
+export function handler(options: object, action: Handler<never>): unknown {
+  return withOptions({ action, options, isShared: false });
+}
+
+type Keyed = Features<unknown> & { readonly key: string };
+type ReadOnly<TContext> = Omit<TContext, "set" | "clear" | "clearAll">;
+
+/** Marks a handler of an object as shared: it only reads the state, and waits for no other call. */
+export function shared<TContext extends Keyed, Output, Input extends [input?: unknown]>(
+  action: (context: ReadOnly<TContext>, ...input: Input) => Promise<Output>,
+): (context: TContext, ...input: Given<Input>) => Promise<NoInfer<Output>>;
+export function shared<
+  TContext extends Keyed,
+  Output,
+  Input extends [input?: unknown],
+  Unit extends string = never,
+>(
+  options: HandlerOptions<Input[0], Output, Unit>,
+  action: (context: ReadOnly<TContext>, ...input: Input) => Promise<Output>,
+): (context: TContext, ...input: Given<Input>) => Promise<NoInfer<Output>>;
+export function shared(first: object, second?: Handler<never>): unknown {
+  const [options, action] = second === undefined ? [{}, first as Handler<never>] : [first, second];
+  return withOptions({ action, options, isShared: true });
+}
+
+interface HandlerParts {
+  readonly action: Handler<never>;
+  readonly options: SdkParts<object>;
+  readonly isShared: boolean;
+}
+
+const handlerParts = new WeakMap<object, HandlerParts>();
+
+/** Returns a placeholder that `toSdk` replaces. In a plain service, its options would be lost. */
+function withOptions(parts: HandlerParts) {
+  const placeholder = () => {
+    throw new TypeError("stet.handler and stet.shared need stet.service, object or workflow");
+  };
+  handlerParts.set(placeholder, parts);
+  return placeholder;
+}
+
+interface AnyDefinition extends SdkParts<object>, StateOptions<unknown, string> {
+  readonly name: string;
+  readonly scope?: ScopeRule;
+  readonly handlers: Record<string, Handler<never>>;
+}
+
+type SdkWrapper = (options: object, action: never) => unknown;
+
+/** @param wrapperOf selects the SDK's function for the kind of a handler */
+function toSdk(definition: object, wrapperOf: (name: string, isShared: boolean) => SdkWrapper) {
+  const { name, handlers, state: _, scope = "confined", ...rest } = definition as AnyDefinition;
+  const { description, metadata, options, ...own } = rest;
+  const wrapped = Object.entries(handlers).map(([handlerName, given]) => {
+    // A handler that the SDK has wrapped carries its options under a symbol, and stays as it is.
+    if (Object.getOwnPropertySymbols(given).length > 0) return [handlerName, given];
+    const parts = handlerParts.get(given) ?? { action: given, options: {}, isShared: false };
+    const run = (context: restate.Context, input: never) =>
+      parts.action(extend(context) as never, input);
+    const sdkOptions = toSdkOptions(parts.options, `The handler ${name}/${handlerName}`);
+    return [handlerName, wrapperOf(handlerName, parts.isShared)(sdkOptions, run as never)];
+  });
+  return {
+    name,
+    handlers: Object.fromEntries(wrapped),
+    description,
+    metadata: { ...metadata, ...serviceMetadata({ ...own, scope }, `The service ${name}`) },
+    options,
+  } as never;
+}
+
+function toSdkOptions({ description, metadata, options, ...own }: SdkParts<object>, owner: string) {
+  return { ...options, description, metadata: { ...metadata, ...callMetadata(own, owner) } };
+}

@@ -1,0 +1,23 @@
+/** `stet-library`: typed access to the features of Stet, for handlers of the official SDK. */
+
+export type { ListPage } from "#libraries/client/object-lists";
+export type { Draft, StreamEnd, StreamPage } from "#libraries/client/stream-types";
+export {
+  type Context,
+  extend,
+  type Features,
+  type ObjectContext,
+  type ObjectSharedContext,
+  type WorkflowContext,
+  type WorkflowSharedContext,
+} from "./context.ts";
+export type { HandlerOptions } from "./definitions.ts";
+export { handler, object, service, shared, state, workflow } from "./definitions.ts";
+export { type Limit, type LimitOptions, limit, type Rule } from "./limit.ts";
+export type { ApprovalOptions, ApprovalRequest, CallbackOptions } from "./links.ts";
+export type { Indexed, ListOptions, ValuesOf } from "./lists.ts";
+export { handlerMetadata, metadata } from "./metadata.ts";
+export type { IndexValues } from "./paths.ts";
+export { type Budget, LimitError } from "./permits.ts";
+export type { StepOptions, StepRun } from "./steps.ts";
+export type { SharedStream, Stream } from "./streams.ts";

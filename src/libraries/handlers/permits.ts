@@ -1,0 +1,122 @@
+/** A handler's calls of the built-in service `stet.limits`: permits for steps, and budgets. */
+import { type Context, type Duration, TerminalError } from "@restatedev/restate-sdk/fetch";
+import { asLimitComponent } from "#core/model/flow/call-template";
+import { JSON_SERDES } from "#libraries/client/json-serde";
+import { type Operation, wait } from "#libraries/client/operation";
+import { printDuration } from "./checks.ts";
+import { keysOf, requirePublished, requireUnits, type SelectedLimit } from "./limit.ts";
+import type { Priority } from "./metadata.ts";
+
+const LIMITS = { service: "stet.limits", ...JSON_SERDES };
+
+/** The state of a budget in its current period. */
+export interface Budget {
+  /** The level that has the budget, such as `model/acme`. */
+  readonly level: string;
+  readonly unit: string;
+  readonly amount: number;
+  readonly left: number;
+  readonly per: "hour" | "day" | "month";
+  /** The end of the period, as an ISO 8601 text, so that it stays the same in JSON. */
+  readonly resetsAt: string;
+}
+
+type BudgetJson = Omit<Budget, "resetsAt"> & { readonly resets_at: string };
+
+/** A limit has refused a step. If the handler does not catch this, its caller gets a 429. */
+export class LimitError extends TerminalError {
+  override name = "LimitError";
+  /** The budget that is spent. It is undefined if the step has waited too long, or too many wait. */
+  readonly budget: Budget | undefined;
+
+  constructor({ message, code, metadata = {} }: TerminalError) {
+    super(message, { errorCode: code, metadata });
+    const { budget } = metadata;
+    this.budget = budget === undefined ? undefined : budgetOf(JSON.parse(budget));
+  }
+}
+
+export interface PermitOptions<T, Unit extends string> {
+  /** The step takes a permit of this limit before it runs, and gives it back when it has ended. */
+  readonly limit?: SelectedLimit<Unit>;
+  /** What the step reserves. Each retry reserves it again, and a step that fails keeps it. */
+  readonly cost?: NoInfer<Readonly<Record<Unit, number>>>;
+  /** Reads from the step's result what it has really used, which replaces its cost. */
+  readonly used?: NoInfer<(result: T) => Readonly<Record<Unit, number | undefined>>>;
+  readonly priority?: Priority;
+  /** The step fails with a `LimitError` if it has no permit after this time. */
+  readonly maxWait?: Duration;
+}
+
+/** Runs a step under its limit, if it has one. */
+export function* withPermit<T>(
+  context: Context,
+  { limit, cost, used, priority, maxWait }: PermitOptions<T, string>,
+  step: Operation<T>,
+): Operation<T> {
+  if (limit === undefined) {
+    if ((cost ?? used ?? priority ?? maxWait) === undefined) return yield* step;
+    throw new TypeError("cost, used, priority and maxWait need the option limit");
+  }
+  requireUnits(limit, cost ?? {}, "cost");
+  const parameter = {
+    limit: pathOf(context, limit),
+    cost: Object.fromEntries(Object.entries(cost ?? {}).map(([unit, n]) => [unit, Math.ceil(n)])),
+    priority,
+    max_wait: printDuration(maxWait, "maxWait"),
+  };
+  let permit: unknown;
+  try {
+    permit = yield* wait(context.genericCall({ ...LIMITS, method: "acquire", parameter }));
+  } catch (error) {
+    throw error instanceof TerminalError && error.code === 429 ? new LimitError(error) : error;
+  }
+  let amounts: object | undefined;
+  try {
+    const result = yield* step;
+    amounts = used && readUsed(context, limit, () => used(result));
+    return result;
+  } finally {
+    context.genericSend({ ...LIMITS, method: "release", parameter: { permit, used: amounts } });
+  }
+}
+
+/**
+ * An amount that cannot be read becomes null. The permit then keeps its cost, and Stet reports that.
+ * Throwing would lose a result that is paid for.
+ */
+function readUsed(context: Context, { units }: SelectedLimit, read: () => object): object {
+  let amounts: Record<string, unknown> = {};
+  try {
+    amounts = { ...read() };
+  } catch (error) {
+    context.console.warn("The option used has failed, so the step keeps its cost", error);
+  }
+  return Object.fromEntries(units.map((unit) => [unit, amounts[unit] ?? null]));
+}
+
+/** Returns the budget in this unit that has the least left, on any level of the limit. */
+export function readBudget(context: Context, limit: SelectedLimit, unit: string) {
+  const call = { ...LIMITS, method: "budgets", parameter: { limit: pathOf(context, limit) } };
+  return context.genericCall<object, { budgets: BudgetJson[] }>(call).map((answer, failure) => {
+    if (answer === undefined) throw failure;
+    const budgets = answer.budgets.filter((each) => each.unit === unit).map(budgetOf);
+    return budgets.sort((one, other) => one.left - other.left)[0];
+  });
+}
+
+function budgetOf({ resets_at: resetsAt, ...others }: BudgetJson): Budget {
+  return { ...others, resetsAt };
+}
+
+/** Each key stays one part of the path, so a slash in a user's text cannot select other counters. */
+function pathOf(context: Context, limit: SelectedLimit): string {
+  requirePublished(limit);
+  const keys = keysOf(limit, () => context.request().scope ?? "");
+  if (keys.every((key) => typeof key === "string" && key !== "")) {
+    return [limit.name, ...keys.map(asLimitComponent)].join("/");
+  }
+  const problem = "keys" in limit ? "a key is empty or no text" : "this call has no scope";
+  const message = `The limit ${limit.name} counts each tenant or key, and ${problem}`;
+  throw new TerminalError(message, { errorCode: 400 });
+}

@@ -1,0 +1,124 @@
+/** A handler's access to a stream. */
+import type { Context, Duration, RestatePromise } from "@restatedev/restate-sdk/fetch";
+import { findIngressUrl } from "#libraries/client/ingress-url";
+import { type Operation, wait } from "#libraries/client/operation";
+import type {
+  Draft,
+  StreamEnd,
+  StreamedStepOptions,
+  StreamPage,
+} from "#libraries/client/stream-types";
+import { streamCall, streamedStep } from "#libraries/client/streamed-step";
+import { printDuration, refuseUnknown } from "./checks.ts";
+import { backingOff } from "./provider-errors.ts";
+import type { Scheduler } from "./scheduler.ts";
+import { limitedStep, type StepOptions } from "./steps.ts";
+
+type DraftOptions = Pick<StreamedStepOptions, "keep" | "reset">;
+
+export interface StreamSettings {
+  /** Closes the stream when this invocation ends, whatever its outcome. */
+  readonly closeWithHandler?: boolean;
+  /** The stream expires when it has not been used for this long. */
+  readonly ttl?: Duration;
+  readonly expiresAt?: Date;
+  /** Stet trims older messages beyond this size. */
+  readonly maxBytes?: number;
+}
+
+export interface ShareOptions {
+  /** The default is `read`. */
+  readonly access?: "read" | "append";
+  /** The default is an hour. */
+  readonly expiresIn?: Duration;
+}
+
+/** The address of a stream, with a token that is valid for this stream alone. */
+export interface SharedStream {
+  readonly url: string;
+  /** The URL without Stet's address. */
+  readonly path: string;
+  readonly expiresAt: string;
+}
+
+/** If Stet refuses an operation of a stream, it throws the SDK's terminal error. */
+export interface Stream<Message> {
+  /**
+   * Runs a step whose messages readers get at once. If the step runs again, Stet retracts the
+   * messages of the earlier run. A stream has one such step at a time. The result is recorded as
+   * JSON.
+   */
+  run<T, Unit extends string = never>(
+    name: string,
+    action: (draft: Draft<Message>) => Promise<T>,
+    options?: StepOptions<T, Unit> & DraftOptions,
+  ): Promise<T>;
+  /** Appends messages exactly once. Each call is a journal entry, so use `run` for tokens. */
+  append(...messages: [Message, ...Message[]]): RestatePromise<StreamEnd>;
+  /** Creates the stream, or changes its settings. */
+  create(settings?: StreamSettings): RestatePromise<StreamEnd>;
+  /** Returns an address from which a page can follow the stream, and creates the stream. */
+  share(options?: ShareOptions): RestatePromise<SharedStream>;
+  /** Returns all messages so far, without those of failed runs. They become part of the journal. */
+  messages(): Promise<Message[]>;
+  /** Returns a page of the messages after an offset, or from the start. Waits if there are none. */
+  read(offset?: string): RestatePromise<StreamPage<Message>>;
+  close(): RestatePromise<StreamEnd>;
+  delete(): RestatePromise<void>;
+}
+
+export function openStream<Message>(
+  context: Context,
+  scheduler: Scheduler,
+  stream: string,
+): Stream<Message> {
+  const call = <T>(method: string, parameter?: object) => {
+    scheduler.requireIdle(`stream.${method}`);
+    return context.genericCall<object, T>(streamCall(stream, method, parameter));
+  };
+  return {
+    run(name, action, given) {
+      const { keep, reset, ...options }: DraftOptions = given ?? {};
+      const ingress = findIngressUrl(context, undefined);
+      const step = { context, stream, ingress, name, action: backingOff(action) };
+      const draft = { ...(keep && { keep }), ...(reset && { reset }) };
+      return scheduler.schedule(
+        limitedStep(context, options, (retries) => streamedStep(step, { ...retries, ...draft })),
+      );
+    },
+    append: (...messages) => call("append", messages),
+    create({ closeWithHandler, ttl, expiresAt, maxBytes, ...others } = {}) {
+      refuseUnknown(others, "stream.create");
+      return call("create", {
+        close_with_caller: closeWithHandler,
+        ttl: printDuration(ttl, "ttl"),
+        expires_at: expiresAt,
+        max_bytes: maxBytes,
+      });
+    },
+    share({ access, expiresIn, ...others } = {}) {
+      refuseUnknown(others, "stream.share");
+      const parameter = { access, expires_in: printDuration(expiresIn, "expiresIn") };
+      type Answer = Omit<SharedStream, "expiresAt"> & { readonly expires_at: string };
+      return call<Answer>("share", parameter).map((answer, failure) => {
+        if (answer === undefined) throw failure;
+        return { url: answer.url, path: answer.path, expiresAt: answer.expires_at };
+      });
+    },
+    messages: () => scheduler.schedule(readAll<Message>(context, stream)),
+    read: (offset) => call("read", { offset }),
+    close: () => call("close"),
+    delete: () => call("delete"),
+  };
+}
+
+function* readAll<Message>(context: Context, stream: string): Operation<Message[]> {
+  const pages: Message[][] = [];
+  for (let offset: string | undefined; ; ) {
+    const call = streamCall(stream, "read", { offset, wait: false });
+    const page = yield* wait(context.genericCall<object, StreamPage<Message>>(call));
+    pages.push(page.messages);
+    if (page.closed || page.offset === offset) return pages.flat();
+    offset = page.offset;
+  }
+}

@@ -1,0 +1,286 @@
+// Handlers that are written with `stet-library`, in a test server.
+import { once } from "node:events";
+import { setTimeout as sleep } from "node:timers/promises";
+import * as restate from "@restatedev/restate-sdk";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import * as stet from "#libraries/handlers/index";
+import { everyCrash, TestServer } from "#libraries/testing/index";
+
+const WAIT = { timeout: 50_000 };
+const model = stet.limit("model", {
+  concurrency: 2,
+  each: { budget: { tokens: 1_000, per: "month" }, whenSpent: "refuse" },
+});
+const single = stet.limit("single", { concurrency: 1 });
+const users = stet.limit("users", { each: {}, eachKey: { budget: { calls: 5, per: "day" } } });
+const paid = { limit: model, cost: { tokens: 400 } };
+
+type Script = (context: stet.ObjectContext<{ title: string }>) => Promise<unknown>;
+const scripts = new Map<string, Script>();
+const agent = stet.object({
+  name: "Agent",
+  state: stet.state<{ title: string }>(),
+  index: ["title"],
+  handlers: { play: (context) => (scripts.get(context.key) as Script)(context) },
+});
+const plain = restate.service({
+  name: "Plain",
+  handlers: {
+    write: async (context: restate.Context) =>
+      stet
+        .extend(context)
+        .stream("plain")
+        .run("write", async ({ append }) => append("a") ?? "done", { limit: single }),
+  },
+});
+const SERVICES = { services: [agent, plain], logger: () => undefined };
+
+let server: TestServer;
+beforeAll(async () => {
+  const settings = { STET_DEFAULT_RETRY_POLICY__INITIAL_INTERVAL: "1ms" };
+  server = await TestServer.start({ ...SERVICES, settings });
+});
+afterAll(() => server.stop());
+
+/** Runs a script for a tenant of its own, which has the name of its key. */
+async function play(tenant: string, script: Script, where = server): Promise<unknown> {
+  scripts.set(tenant, script);
+  return where.client(agent, tenant, { scope: tenant }).play();
+}
+
+async function cancel(id: string): Promise<void> {
+  const path = `/invocations/${id}/cancel`;
+  expect((await fetch(server.adminAPIBaseUrl() + path, { method: "PATCH" })).ok).toBe(true);
+}
+
+function post(url: string, body?: string): Promise<number> {
+  const headers = { "content-type": "application/json" };
+  return fetch(url, { method: "POST", headers, body: body ?? null }).then(({ status }) => status);
+}
+
+describe("a step with a limit", () => {
+  test("is charged what it has used, until its budget refuses and says when it resets", async () => {
+    const result = await play("spends", async (context) => {
+      const used = (tokens: number) => ({ tokens });
+      await context.step("first", () => 700, { ...paid, used });
+      const refusal = await context.step("second", () => 1, paid).catch((error) => error);
+      expect(refusal).toBeInstanceOf(stet.LimitError);
+      return [refusal.budget, await context.budget(model, "tokens")];
+    });
+
+    const now = server.time.now();
+    const resetsAt = new Date(Date.UTC(now.getUTCFullYear(), now.getUTCMonth() + 1)).toISOString();
+    const budget = { level: "model/spends", unit: "tokens", amount: 1_000, left: 300, resetsAt };
+    expect(result).toEqual([0, 1].map(() => ({ ...budget, per: "month" })));
+  });
+
+  test("gives its permit back after a failure, and after a used that throws", async () => {
+    const left = await play("fails", async (context) => {
+      const fail = () => Promise.reject(new restate.TerminalError("no"));
+      const used = () => JSON.parse("{");
+      await expect(context.step("fails", fail, { limit: single })).rejects.toThrow("no");
+      await context.step("next", () => 1, { limit: single });
+      expect(await context.step("unread", () => "answer", { ...paid, used })).toBe("answer");
+      return (await context.budget(model, "tokens"))?.left;
+    });
+
+    expect(left).toBe(600);
+  });
+
+  test("counts a key with a slash as one key", async () => {
+    const level = await play("slash", async (context) => {
+      const own = users.of(context.tenant, "../beta/ada");
+      await context.step("mail", () => 1, { limit: own });
+      return context.budget(own, "calls");
+    });
+
+    expect(level).toMatchObject({
+      level: expect.stringMatching(/^users\/slash\/\w{32}$/),
+      left: 4,
+    });
+  });
+
+  test("holds all tenants back for as long as a provider's 429 asks", async () => {
+    const startsMs: number[] = [];
+    const busy = Object.assign(new Error("slow down"), {
+      status: 429,
+      headers: new Headers({ "retry-after": "600" }),
+    });
+    const ask: Script = (context) =>
+      context.step(
+        "ask",
+        () => (startsMs.push(Date.now()) === 1 ? Promise.reject(busy) : undefined),
+        { limit: single },
+      );
+    const first = play("busy-1", ask);
+    await expect.poll(() => startsMs.length, WAIT).toBe(1);
+    await server.time.settle();
+    const second = play("busy-2", ask);
+
+    await server.time.advance("11m");
+    await Promise.all([first, second]);
+
+    const [refusedMs = 0, ...others] = startsMs;
+    expect(others.map((ms) => ms - refusedMs >= 600_000)).toEqual([true, true]);
+  });
+});
+
+describe("steps in parallel", () => {
+  /** The later steps end first, and only two of them fit into the limit. */
+  const fanOut: Script = (context) =>
+    Promise.all(
+      [30, 15, 0].map(async (ms) => {
+        const write = async ({ append }: stet.Draft<string>) => {
+          append("a");
+          await sleep(ms);
+          append(`${ms}`);
+          return ms;
+        };
+        const options = { limit: model, cost: { tokens: 1 } };
+        const written = await context.stream(`part/${ms}`).run(`write ${ms}`, write, options);
+        return context.step(`then ${ms}`, () => written + 1);
+      }),
+    );
+
+  test("run at the same time", async () => {
+    const [one, other] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+
+    const results = await play("together", (context) =>
+      Promise.all([
+        context.stream("one").run("one", async () => one.resolve() ?? other.promise.then(() => 1)),
+        context.step("other", () => other.resolve() ?? one.promise.then(() => 2)),
+      ]),
+    );
+
+    expect(results).toEqual([1, 2]);
+  });
+
+  test("give the same result and messages after a crash at any entry", async () => {
+    await everyCrash(SERVICES, async (crashing) => {
+      expect(await play("acme", fanOut, crashing)).toEqual([31, 16, 1]);
+      expect(await crashing.messagesOf("@acme/part/30")).toEqual(["a", "30"]);
+    });
+  });
+
+  test("all clean up after a cancellation, and the kept text can be read", async () => {
+    let id = "";
+    const stall = async ({ append, signal }: stet.Draft<string>) => {
+      append("half");
+      await once(signal, "abort");
+    };
+    const result = play("stops", async (context) => {
+      id = context.request().id;
+      const streams = [context.stream("running"), context.stream("waiting")];
+      const options = { limit: single, keep: true };
+      const ends = await Promise.allSettled(streams.map((it) => it.run("ask", stall, options)));
+      await context.step("the slot is free", () => 1, { limit: single });
+      const kept = await Promise.all(streams.map((stream) => stream.messages()));
+      return [ends.map((end) => end.status === "rejected" && end.reason.name), kept];
+    });
+    await expect.poll(() => server.messagesOf("@stops/running", "all"), WAIT).toEqual(["half"]);
+
+    await cancel(id);
+
+    expect(await result).toEqual([
+      ["CancelledError", "CancelledError"],
+      [["half"], []],
+    ]);
+  });
+
+  test("say why the context cannot be used inside a step", async () => {
+    const message = await play("inside", (context) => {
+      const stream = context.stream("a");
+      const misuse = async () => stream.append("a").then(() => "");
+      return stream.run("ask", () => misuse().catch((error: Error) => error.message));
+    });
+
+    expect(message).toMatch(/^stream.append cannot be used inside a step/);
+  });
+});
+
+describe("links", () => {
+  const question = { title: "Refund?", timeout: { days: 1 } };
+
+  test("an approval returns the first choice, and is sent once", async () => {
+    const requests: stet.ApprovalRequest<"Yes" | "No">[] = [];
+    const choice = play("approves", (context) =>
+      context.approval({
+        ...question,
+        choices: ["Yes", "No"],
+        send: (request) => requests.push(request),
+        show: ({ links }) => context.stream("shown").append(links.No),
+      }),
+    );
+    await expect.poll(() => requests.length, WAIT).toBe(1);
+    await server.time.advance("1h");
+    const { Yes = "", No = "" } = requests[0]?.links ?? {};
+
+    expect([await post(No), await choice, await post(Yes)]).toEqual([200, "No", 409]);
+    expect([requests.length, await server.messagesOf("@approves/shown")]).toEqual([1, [No]]);
+  });
+
+  test("approvals and callbacks return undefined after their timeout", async () => {
+    let sent = 0;
+    const results = play("late", async (context) => {
+      const all = await Promise.all([
+        context.approval({ ...question, choices: ["Yes"], send: () => sent++ }),
+        context.callback({ timeout: { hours: 1 }, send: () => sent++ }),
+      ]);
+      return all.map(String);
+    });
+    await expect.poll(() => sent, WAIT).toBe(2);
+
+    await server.time.advance("25h");
+
+    expect(await results).toEqual(["undefined", "undefined"]);
+  });
+
+  test.each([
+    ["null", "null"],
+    ['{"paid": 7}', '{"paid":7}'],
+    ['"wrong"', "The body of the callback is wrong: no receipt"],
+  ])("a callback parses the body %s", async (body, expected) => {
+    const parse = (value: unknown) => {
+      if (typeof value === "object") return value;
+      throw new Error("no receipt");
+    };
+
+    const result = await play("called-back", (context) =>
+      context
+        .callback({ timeout: { hours: 1 }, send: (url) => void post(url, body), parse })
+        .then(JSON.stringify, (error: Error) => error.message),
+    );
+
+    expect(result).toBe(expected);
+  });
+});
+
+test("a list has only the objects of the handler's tenant", async () => {
+  await play("other", async (context) => context.set("title", "theirs"));
+
+  const page = await play("lists", (context) => {
+    context.set("title", "ours");
+    return context.list(agent, { sort: "-title" });
+  });
+
+  expect(page).toMatchObject({ objects: [{ key: "lists", values: { title: "ours" } }] });
+});
+
+test("a call without a tenant is refused by default", async () => {
+  await expect(server.client(agent, "a").play()).rejects.toThrow("SCOPE_REQUIRED");
+});
+
+test("a plain handler of the SDK streams under a limit, without being told Stet's address", async () => {
+  expect(await server.client(plain).write()).toBe("done");
+  expect(await server.messagesOf("plain")).toEqual(["a"]);
+});
+
+test("a limit that no service has carried to Stet refuses its step", async () => {
+  const late = stet.limit("late", { concurrency: 1 });
+
+  const message = await play("undeclared", (context) =>
+    context.step("ask", () => "ran", { limit: late }).catch((error: Error) => error.message),
+  );
+
+  expect(message).toMatch(/^No service carries the rules of the limit late/);
+});
