@@ -31,6 +31,7 @@ x-node: &node
   ulimits:
     nofile: 65536
   # Handlers that run on this machine: register them as http://host.docker.internal:<port>.
+  # A handler in a container of this network needs STET_INGRESS_URL=http://stet-1:8080 for streams.
   extra_hosts: ["host.docker.internal:host-gateway"]
 
 services:
@@ -42,6 +43,7 @@ services:
       STET_PRESET_NODE_NAME: stet-1
       STET_PRESET_FORCE_NODE_ID: 1
       STET_PRESET_ADVERTISED_ADDRESS: http://stet-1:5122
+      STET_PRESET_INGRESS__ADVERTISED_ADDRESS: http://localhost:8080
       # Exactly one node creates the cluster; the others wait until it takes them in.
       STET_PRESET_AUTO_PROVISION: "true"
     ports: ["8080:8080", "9070:9070", "5122:5122"]
@@ -55,6 +57,7 @@ services:
       STET_PRESET_NODE_NAME: stet-2
       STET_PRESET_FORCE_NODE_ID: 2
       STET_PRESET_ADVERTISED_ADDRESS: http://stet-2:5122
+      STET_PRESET_INGRESS__ADVERTISED_ADDRESS: http://localhost:28080
       STET_PRESET_AUTO_PROVISION: "false"
     ports: ["28080:8080", "29070:9070", "25122:5122"]
     volumes: ["stet-2:/var/lib/stet"]
@@ -67,6 +70,7 @@ services:
       STET_PRESET_NODE_NAME: stet-3
       STET_PRESET_FORCE_NODE_ID: 3
       STET_PRESET_ADVERTISED_ADDRESS: http://stet-3:5122
+      STET_PRESET_INGRESS__ADVERTISED_ADDRESS: http://localhost:38080
       STET_PRESET_AUTO_PROVISION: "false"
     ports: ["38080:8080", "39070:9070", "35122:5122"]
     volumes: ["stet-3:/var/lib/stet"]

@@ -161,6 +161,8 @@ class StetNode {
   #introspection: Introspection | undefined;
   /** The URL of the ingress for clients. It is the configured address until the port is open. */
   #ingressUrl: string;
+  /** Resolves when the ingress is open, and is undefined from then on. */
+  #ingressOpening: PromiseWithResolvers<void> | undefined = Promise.withResolvers();
   #isServing = false;
   #closing: Promise<void> | undefined;
 
@@ -170,7 +172,9 @@ class StetNode {
     const { host, port } = configuration.ingress.listener;
     this.#options = options;
     this.#ingressUrl = urlOfHostAndPort(host, port);
+    const url = () => this.#ports.ingressUrl;
     this.#deployments = new DeploymentClients(options, () => this.#partitions.schema(), {
+      ingress: { url, whenKnown: () => (url() ? undefined : this.#ingressOpening?.promise) },
       localBuckets: (service) => this.#partitions.host?.localBuckets(service),
       builtIn: (request, call) => this.#partitions.builtIn(request, call),
       onReplay: (replay) =>
@@ -179,6 +183,7 @@ class StetNode {
     const { invoker } = this.#deployments;
     this.#partitions = new NodePartitions(options, {
       invoker,
+      ingressUrl: url,
       archivedIndex: (partitionId) => archivedLogIndex(this.#stores, partitionId),
       onFatal: (error) => this.#end(error),
     });
@@ -366,6 +371,8 @@ class StetNode {
   async #serveIngress(ingress: Ingress, host: PartitionHost): Promise<void> {
     await withTimeout(this.#options.world.scheduler, LEADERS_WAIT_MS, host.whenReady());
     this.#ingressUrl = await this.#ports.serveIngress(ingress);
+    this.#ingressOpening?.resolve();
+    this.#ingressOpening = undefined;
   }
 
   /** Closes the ingress after a short delay, in which clients can move to another node. */

@@ -25,6 +25,8 @@ import { schemaDefaults } from "./settings.ts";
 /** The dependencies of the partitions on the rest of the node. */
 export interface NodePartitionsOptions {
   readonly invoker: NodeInvoker;
+  /** Returns the URL at which handlers reach the ingress, if there is one. */
+  ingressUrl(): string | undefined;
   /**
    * Returns the index up to which an object store has a partition's log, if compaction must wait
    * for that.
@@ -79,6 +81,7 @@ export class NodePartitions {
       isWorkflow: (name) => handlers.service(name)?.type === "workflow",
       scopeRuleOf: (name) => scopeRuleOf(this.schema(), name),
       ...node.configuration.streams,
+      publicUrl: () => node.configuration.streams.advertisedAddress ?? options.ingressUrl(),
       clock: world.clock,
       onOutsideScope: (service) => this.#notices.report("STREAM_OUTSIDE_SCOPE", { service }),
       format: () => assertPresent(this.#started, "no handler runs before the host is made").format,

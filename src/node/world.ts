@@ -90,6 +90,11 @@ export interface NodePortsOptions {
  */
 export interface NodePorts {
   /**
+   * The URL at which handlers reach the ingress, without a trailing slash. It is undefined if there
+   * is none, and until `serveIngress` has opened a port that the system chooses.
+   */
+  readonly ingressUrl: string | undefined;
+  /**
    * Opens the ports that are needed before the node has joined a cluster: the node port, and the
    * admin port, which tells clients to wait. Resolves with the address for other nodes.
    */

@@ -2,6 +2,7 @@
  * Replays recorded calls against a deployment, over the same kind of connection that the nodes use.
  */
 
+import { INGRESS_URL_HEADER } from "#runtime/invoker/index";
 import { revealHeaders } from "#base/secret";
 import {
   formatDependentCount,
@@ -116,6 +117,10 @@ export async function checkReplay(
     googleAuth,
     lambda: lambdaSettingsOf({ lambda }, discovered),
   };
+  // A replay must not write to streams, so it does not get the address of the ingress.
+  const extraHeaders = revealHeaders(additionalHeaders).filter(
+    ([name]) => name !== INGRESS_URL_HEADER,
+  );
   const endMs = clock.monotonicMs() + REPLAY_CHECK_MS_MAX;
   const ended = new AbortController();
   const series = AbortSignal.any([signal, ended.signal]);
@@ -131,7 +136,7 @@ export async function checkReplay(
           ...request,
           ...connection,
           series,
-          headers: [...headers, ...revealHeaders(additionalHeaders)],
+          headers: [...headers, ...extraHeaders],
         }),
       ),
       journalBytesMax: replayedJournalBytesMax(services.memoryScale),

@@ -14,6 +14,7 @@ const LISTEN_OPTIONS = { host: "127.0.0.1", isBackground: true } as const;
  * alone.
  */
 export class TestPorts implements NodePorts {
+  ingressUrl: string | undefined;
   readonly #numbers: TestPortNumbers;
   readonly #gate: ResponseGate | undefined;
   #admin: Listener | undefined;
@@ -43,7 +44,9 @@ export class TestPorts implements NodePorts {
 
   async serveIngress(ingress: Ingress): Promise<string> {
     this.#ingress = ingress;
-    return this.#listen(ingress, this.#numbers.ingress);
+    const url = await this.#listen(ingress, this.#numbers.ingress);
+    this.ingressUrl = new URL(url).origin;
+    return url;
   }
 
   /** Refuses the callers that are still waiting, without a node's usual grace period. */

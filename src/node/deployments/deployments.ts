@@ -7,6 +7,7 @@ import {
   type BuiltInCallParser,
   createInvoker,
   DialIns,
+  type IngressAddress,
   MESSAGE_OVERHEAD_BYTES,
   type NodeInvoker,
   RequestIdentitySigner,
@@ -53,13 +54,14 @@ export class DeploymentClients {
 
   /**
    * @param schema returns the current registry; first called once partitions have leaders
-   * @param partitions chooses the partitions for handlers' calls, and decodes calls of built-in
-   *   services
+   * @param node chooses the partitions for handlers' calls, decodes calls of built-in services,
+   *   and knows the address of the ingress
    */
   constructor(
     options: NodeOptionsWithCaches,
     schema: () => SchemaView,
-    partitions: LocalBucketSource & {
+    node: LocalBucketSource & {
+      readonly ingress: IngressAddress;
       readonly builtIn: BuiltInCallParser;
       readonly onReplay: (replay: StartedReplay) => void;
     },
@@ -103,7 +105,7 @@ export class DeploymentClients {
       ...invokerSettings(options),
       observer: withDeploymentConditions(
         options.conditions,
-        { ...invokerObserver(options.metrics), onReplay: partitions.onReplay },
+        { ...invokerObserver(options.metrics), onReplay: node.onReplay },
         (id) => schema().deployment(id) !== undefined,
         options.caches,
       ),
@@ -111,9 +113,10 @@ export class DeploymentClients {
       trials: this.trials,
       schema,
       refreshSchema: () => this.refreshSchema(),
-      partitions,
+      partitions: node,
+      ingress: node.ingress,
       builtIn: {
-        streams: partitions.builtIn,
+        streams: node.builtIn,
         objects: (request, call) => this.lists(request, call),
       },
       transports: (deployment) => this.#transports.of(deployment),

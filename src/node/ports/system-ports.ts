@@ -10,11 +10,13 @@ import { Listener } from "#platform/listener/listener";
 import { type Listenable, Port, type UnixSocketOptions } from "#platform/listener/port";
 import { StartupServer } from "#platform/listener/startup-server";
 import type { NodePorts, NodePortsOptions } from "../world.ts";
+import { ingressUrlOf } from "./ingress-url.ts";
 import { createNodePortHttpServer } from "./node-endpoint.ts";
 import { nodeToNodeTls, offersHttp2Only, portTls } from "./port-tls.ts";
 
 /** The TCP ports and sockets of a node, as configured. */
 export class SystemPorts implements NodePorts {
+  ingressUrl: string | undefined;
   readonly #options: NodePortsOptions;
   readonly #endpoint: HttpServer;
   readonly #node: Port<Listener>;
@@ -35,7 +37,8 @@ export class SystemPorts implements NodePorts {
         return reason;
       },
     });
-    const { node, admin } = configuration;
+    const { node, admin, ingress } = configuration;
+    this.ingressUrl = ingressUrlOf(ingress.listener, schemeOf(ingress));
     const nodeListener = new Listener({
       port: "node",
       servers: nodePortServers(this.#endpoint),
@@ -85,6 +88,7 @@ export class SystemPorts implements NodePorts {
     const port = new Port("ingress", settings.listener, ingress, schemeOf(settings));
     await port.openTcp();
     await port.openSocket(this.#folder);
+    this.ingressUrl = ingressUrlOf({ ...settings.listener, port: port.number }, schemeOf(settings));
     ingress.advertise(port.advertisedUrl);
     await this.#serveStreams(ingress);
     return port.url;

@@ -90,6 +90,7 @@ function toStreams({ streams: values }: FileValues) {
       address === undefined
         ? undefined
         : resolveListener({ "bind-address": address, "listen-mode": "tcp" }, 0),
+    advertisedAddress: values["advertised-address"],
     readersMax: values["max-readers"],
     longPollMs: values["long-poll-timeout"],
     appendBytesMax: values["max-append-size"],

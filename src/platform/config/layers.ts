@@ -42,6 +42,7 @@ const NOT_KEYS = new Set([
   "STET_PRESET_CONFIG",
   "STET_ADDRESS",
   "STET_IMPORT_TOKEN",
+  "STET_INGRESS_URL",
 ]);
 
 /**

@@ -53,7 +53,8 @@ export function listenerShape(port: keyof typeof DEFAULT_PORT_NUMBERS) {
         port === "node"
           ? "URL under which other nodes reach this one, such as http://stet-1:5122. Set it " +
               "in containers and behind NAT, and give every node its own."
-          : `URL under which others reach the port for ${purpose}, if it differs.`,
+          : `URL under which others reach the port for ${purpose}, if it differs.` +
+              (port === "ingress" ? " Handlers get it in the header stet-ingress-url." : ""),
       ),
   };
 }

@@ -1,4 +1,5 @@
 import { z } from "zod";
+import { baseUrl } from "./base-url.ts";
 import { byteSize, duration, integer } from "./leaf.ts";
 import { bindAddress } from "./listener-section.ts";
 
@@ -13,6 +14,12 @@ export const streamsSection = z
       .describe(
         "Interface and port that serve only streams and signed links, and always ask for a " +
           "token: the port to publish. It has the TLS of the ingress. Off when unset.",
+      ),
+    "advertised-address": baseUrl
+      .optional()
+      .describe(
+        "URL under which people and pages reach streams and signed links. Handlers get it in " +
+          "the url of each link. When unset, it is the address of the ingress.",
       ),
     "max-readers": integer({ min: 1 })
       .default(20_000)

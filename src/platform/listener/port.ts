@@ -59,16 +59,14 @@ export class Port<Listeners extends Listenable> {
     return urlOfHostAndPort(host, this.#boundPort ?? port, this.#scheme);
   }
 
-  /**
-   * The URL for other machines: the configured address or host, else the bound interface, else the
-   * first address of this machine.
-   */
+  /** The URL for other machines. */
   get advertisedUrl(): string {
-    const { advertisedAddress, advertisedHost, host } = this.#configuration;
-    if (advertisedAddress !== undefined) return advertisedAddress;
-    const isAny = host === "::" || host === "0.0.0.0";
-    const name = advertisedHost ?? (isAny ? ownAddress() : host);
-    return urlOfHostAndPort(name, this.#boundPort ?? 0, this.#scheme);
+    return advertisedUrlOf({ ...this.#configuration, port: this.#boundPort ?? 0 }, this.#scheme);
+  }
+
+  /** The bound port, or the configured one if this process has not bound any. */
+  get number(): number {
+    return this.#boundPort ?? this.#configuration.port;
   }
 
   /**
@@ -123,6 +121,17 @@ export class Port<Listeners extends Listenable> {
     const bound = await this.listener.listen({ host, port, reusePort: isShared });
     if ("port" in bound) this.#boundPort = bound.port;
   }
+}
+
+/**
+ * Returns a port's URL for other machines: the configured address or host, else the bound
+ * interface, else the first address of this machine.
+ */
+export function advertisedUrlOf(listener: ListenerConfiguration, scheme: Scheme): string {
+  const { advertisedAddress, advertisedHost, host, port } = listener;
+  if (advertisedAddress !== undefined) return advertisedAddress;
+  const isAny = host === "::" || host === "0.0.0.0";
+  return urlOfHostAndPort(advertisedHost ?? (isAny ? ownAddress() : host), port, scheme);
 }
 
 /** Builds the URL of a host and port. A wildcard host such as 0.0.0.0 becomes 127.0.0.1. */

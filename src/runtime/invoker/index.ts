@@ -74,3 +74,5 @@ export {
   TransportError,
   type TransportRequest,
 } from "./transport/transport.ts";
+export type { IngressAddress } from "./invoker-options.ts";
+export { INGRESS_URL_HEADER } from "./execution/deployment-call.ts";

@@ -14,6 +14,14 @@ import type { InvokerObserver } from "./invoker-observer.ts";
 import type { InvokerLimits } from "./resource-limits.ts";
 import type { Transport } from "./transport/transport.ts";
 
+/** The address of the node's ingress, to which the steps of handlers write their streams. */
+export interface IngressAddress {
+  /** Returns the URL, if there is one. It does not change once `whenKnown` returns undefined. */
+  url(): string | undefined;
+  /** Returns a promise while the node has yet to learn the URL. Attempts wait for it. */
+  whenKnown(): Promise<void> | undefined;
+}
+
 export interface InvokerOptions {
   /** Returns the current registry. Called for each attempt and each call that a handler makes. */
   readonly schema: () => SchemaView;
@@ -28,6 +36,7 @@ export interface InvokerOptions {
   readonly clusterName: string;
   /** Headers for all deployments. A deployment's own header of the same name wins. */
   readonly headers?: readonly SecretHeader[];
+  readonly ingress?: IngressAddress;
   /** Signs requests; undefined sends no identity headers. */
   readonly identity?: RequestIdentitySigner | undefined;
   readonly limits?: Partial<InvokerLimits>;

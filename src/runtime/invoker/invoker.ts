@@ -139,7 +139,7 @@ class AttemptRunner implements NodeInvoker, ActiveInvocationDriver {
     this.#starter = new AttemptStarter({
       options,
       environment: this.#environment,
-      calls: new AttemptRequestBuilder(options.clusterName, options.identity, options.headers),
+      calls: new AttemptRequestBuilder(options),
       preemption: this.#preemption,
       resolveCommand: (command, caller) => resolver.resolve(command, caller),
       ownerOf: (active) => ({

@@ -23,6 +23,8 @@ export interface BuiltInCallParserOptions {
   /** Called when a handler of this service runs in a scope and uses a stream outside that scope. */
   onOutsideScope(service: string): void;
   format(): number;
+  /** Returns the URL under which people and pages reach streams and links, if there is one. */
+  publicUrl(): string | undefined;
   /**
    * Returns true if a registered workflow has this name. If omitted, a signed link may name any
    * workflow.
@@ -34,6 +36,7 @@ export interface BuiltInCallParserOptions {
 
 export function createBuiltInCallParser(options: BuiltInCallParserOptions): BuiltInCallParser {
   const { bounds, appendBytesMax, clock, scopeRuleOf, isWorkflow = () => true } = options;
+  const urlOf = (path: string): string | undefined => options.publicUrl()?.concat(path);
   const answerLink = (
     request: CallRequest,
     { isSend, caller }: Parameters<BuiltInCallParser>[1],
@@ -42,7 +45,8 @@ export function createBuiltInCallParser(options: BuiltInCallParserOptions): Buil
     const context = { nowMs: clock.nowMs(), isWorkflow, scopeRuleOf, caller };
     const grant = parseLinkCall(request, isSend, context);
     if (typeof grant === "string") return grant;
-    const value = encodeJson(toLinkReply(grant, sign(toShortLinkGrant(grant, options.format()))));
+    const link = toLinkReply(grant, sign(toShortLinkGrant(grant, options.format())));
+    const value = encodeJson({ ...link, url: urlOf(link.path) });
     return { kind: "answered", result: { kind: "success", value } };
   };
   return (request, call) => {
@@ -60,7 +64,8 @@ export function createBuiltInCallParser(options: BuiltInCallParserOptions): Buil
       lacksKeys = token === undefined;
       return token ?? "";
     };
-    const context = { bounds, appendBytesMax, nowMs: clock.nowMs(), calleeId, caller, sign };
+    const nowMs = clock.nowMs();
+    const context = { bounds, appendBytesMax, nowMs, calleeId, caller, sign, urlOf };
     const read =
       service === LINKS_SERVICE
         ? answerLink(request, call, sign)

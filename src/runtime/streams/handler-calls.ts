@@ -31,6 +31,8 @@ export interface StreamCallContext {
   readonly calleeId: InvocationId;
   readonly caller: CallingHandler | undefined;
   sign(grant: SignedGrant): string;
+  /** Returns the URL of a path for people and pages, or undefined if the node knows no address. */
+  urlOf(path: string): string | undefined;
 }
 
 /**
@@ -184,7 +186,8 @@ function readShare(
   const expiresAtMs = nowMs + lastsMs;
   const token = context.sign({ kind: access, ...address, expiresAtMs });
   const path = `${streamPathOf(address)}?token=${token}`;
-  const answer = { path, token, expires_at: new Date(expiresAtMs).toISOString() };
+  const url = context.urlOf(path);
+  const answer = { path, url, token, expires_at: new Date(expiresAtMs).toISOString() };
   return { action: { kind: "ensure" }, answer };
 }
 

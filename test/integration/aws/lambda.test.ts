@@ -112,7 +112,8 @@ test("a function is listed as by the original, and called with its role and head
   expect(await rows(`SELECT ty, endpoint FROM sys_deployment WHERE id = '${id}'`)).toEqual([
     { ty: "lambda", endpoint: arn },
   ]);
-  const headers = { "x-tenant": "7", "accept-encoding": "zstd", "x-restate-cluster-name": "test" };
+  const own = { "x-restate-cluster-name": "test", "stet-ingress-url": node.ingress };
+  const headers = { "x-tenant": "7", "accept-encoding": "zstd", ...own };
   const each = { identity: ROLE_ARN, path: "/invoke/Shop/order", httpMethod: "POST", headers };
   expect(callsOf("Shop")).toMatchObject([each, each, each]);
   expect(aws.assumed).toMatchObject([{ RoleArn: ROLE_ARN, ExternalId: "tenant-7", by: "user" }]);

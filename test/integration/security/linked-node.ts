@@ -58,6 +58,15 @@ const tools = restate.service({
   name: "Tools",
   handlers: {
     link: linkOf,
+    async addresses(context: restate.Context) {
+      const parameter = { awakeable: context.awakeable().id };
+      const [links, streams] = [{ service: "stet.links" }, { service: "stet.streams", key: "a" }];
+      return {
+        ingress: context.request().attemptHeaders.get("stet-ingress-url"),
+        link: await context.genericCall({ ...links, method: "resolve", parameter, ...json }),
+        shared: await context.genericCall({ ...streams, method: "share", parameter: {}, ...json }),
+      };
+    },
     headers: async (context: restate.Context) => Object.fromEntries(context.request().headers),
     page: restate.handlers.handler({ output: html }, async () =>
       Buffer.from("<script>alert(1)</script>"),
@@ -97,6 +106,7 @@ export async function startLinkedNode(more: Services = []) {
       DEFAULT_NUM_PARTITIONS: "2",
       ENCRYPTION__MASTER_KEY_FILE: join(folder, "master.key"),
       INGRESS__REQUIRE_TOKEN: "true",
+      STREAMS__ADVERTISED_ADDRESS: "https://example.com/stet/",
       AUDIT__INCLUDE_CALLS: "true",
       TRACING_ENDPOINT: `otlp+http://127.0.0.1:${collector.port}`,
     },

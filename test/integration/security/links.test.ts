@@ -183,6 +183,18 @@ test.each<[...Asked, string]>([
   expect([status, json.message]).toEqual([400, expect.stringContaining(problem)]);
 });
 
+test("a handler learns the addresses for steps and for people, whatever its caller says", async () => {
+  const header = { "stet-ingress-url": "http://caller.example" };
+  const { ingress, link, shared } = (await cluster.call("/Tools/addresses", undefined, header))
+    .json;
+
+  expect([ingress, link.url, shared.url]).toEqual([
+    cluster.node.ingress,
+    `https://example.com/stet${link.path}`,
+    `https://example.com/stet${shared.path}`,
+  ]);
+});
+
 test("a token signs no more than it may do itself", async () => {
   const limits = { scopes: ["acme"], keys: ["chat/*", "scoped"] };
   const body = { name: "limited", roles: ["operator"], limits, expires_in: "10m" };

@@ -107,6 +107,15 @@ function builtIn(target: string, parameter: unknown, more = {}): Script {
   return add(service, "", { method, parameter, ...more });
 }
 
+test("the test server tells its address to steps, and puts it in front of links", async () => {
+  const [ingress, { url, path }] = await confined(async (context) => [
+    await context.run(() => context.request().attemptHeaders.get("stet-ingress-url")),
+    await add("stet.streams", "chat", { method: "share" })(context),
+  ]);
+
+  expect([ingress, url]).toEqual([server.baseUrl(), server.baseUrl() + path]);
+});
+
 test("a call inherits its caller's scope only if the callee says so and it has none", async () => {
   expect([
     await play("acme", add("Plain", "a")),

@@ -39,12 +39,14 @@ const CONNECTION: ConnectionInfo = {
 
 /** The ports of a simulated node: requests reach the same handlers as those of HTTP connections. */
 export class SimPorts implements NodePorts {
+  readonly ingressUrl: string;
   readonly #machine: number;
   #admin: Admin | undefined;
   #ingress: Ingress | undefined;
 
   constructor(machine: number) {
     this.#machine = machine;
+    this.ingressUrl = `http://machine-${machine}:8080`;
   }
 
   async open(): Promise<string> {
@@ -66,7 +68,7 @@ export class SimPorts implements NodePorts {
 
   async serveIngress(ingress: Ingress): Promise<string> {
     this.#ingress = ingress;
-    return `http://machine-${this.#machine}:8080/`;
+    return `${this.ingressUrl}/`;
   }
 
   async serveNode(): Promise<string> {

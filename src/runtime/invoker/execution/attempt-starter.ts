@@ -78,6 +78,11 @@ export class AttemptStarter {
   }
 
   #begin(active: ActiveInvocation): void {
+    const opening = this.#options.ingress?.whenKnown();
+    if (opening !== undefined) {
+      this.#whenRead(active, opening, () => this.#begin(active));
+      return;
+    }
     active.startedAtMs = this.#options.clock.monotonicMs();
     const confirmed = confirmLeadForOldGrant(active, this.#options);
     if (confirmed === undefined) this.#readInput(active);

@@ -1,4 +1,4 @@
-import { revealHeaders, type SecretHeader, withDefaultHeaders } from "#base/secret";
+import { revealHeaders, withDefaultHeaders } from "#base/secret";
 import { urlPath } from "#base/url-path";
 import {
   type DeploymentId,
@@ -10,8 +10,12 @@ import { invocationContentType } from "#core/service-protocol/index";
 import { type ResolvedDeployment, revealUri } from "#runtime/schema/index";
 import { deploymentPath } from "../transport/deployment-target.ts";
 import type { TransportRequest } from "../transport/transport.ts";
-import type { RequestIdentitySigner } from "./request-identity.ts";
+import type { InvokerOptions } from "../invoker-options.ts";
 
+/** The header that tells a handler where its steps can write to streams. */
+export const INGRESS_URL_HEADER = "stet-ingress-url";
+
+type RequestOptions = Pick<InvokerOptions, "clusterName" | "identity" | "headers" | "ingress">;
 type HeaderField = readonly [name: string, value: string];
 
 interface CachedDeployment {
@@ -38,19 +42,11 @@ const CACHED_DEPLOYMENTS_MAX = 1000;
 
 /** Builds the requests that start attempts. */
 export class AttemptRequestBuilder {
-  readonly #clusterName: string;
-  readonly #identity: RequestIdentitySigner | undefined;
-  readonly #defaultHeaders: readonly SecretHeader[];
+  readonly #options: RequestOptions;
   readonly #cache = new Map<DeploymentId, CachedDeployment>();
 
-  constructor(
-    clusterName: string,
-    identity: RequestIdentitySigner | undefined,
-    defaultHeaders: readonly SecretHeader[] = [],
-  ) {
-    this.#defaultHeaders = defaultHeaders;
-    this.#clusterName = clusterName;
-    this.#identity = identity;
+  constructor(options: RequestOptions) {
+    this.#options = options;
   }
 
   /** Builds the request of one attempt. Throws `TransportError` if the URI cannot be used. */
@@ -59,9 +55,9 @@ export class AttemptRequestBuilder {
     const { service, handler, key } = info.target;
     const headers: HeaderField[] = [["x-restate-invocation-id", info.invocationId]];
     if (key !== undefined) headers.push(["x-restate-service-key", encodeKey(key)]);
-    if (this.#identity !== undefined) {
-      headers.push(...this.#identity.headersFor(suffixOf(service, handler), key));
-    }
+    const { identity } = this.#options;
+    if (identity !== undefined)
+      headers.push(...identity.headersFor(suffixOf(service, handler), key));
     const { traceParent } = info;
     if (traceParent !== undefined) headers.push(...traceHeadersOf(traceParent));
     return {
@@ -93,15 +89,22 @@ export class AttemptRequestBuilder {
     const own: readonly HeaderField[] = [
       ["content-type", contentType],
       ["accept", contentType],
-      ["x-restate-cluster-name", this.#clusterName],
+      ["x-restate-cluster-name", this.#options.clusterName],
       ...revealHeaders(cached.deployment.additionalHeaders),
     ];
-    // Omit the configured default headers for built-in deployments. Those deliver events to third
-    // parties, and the headers may hold secrets.
-    const defaults = cached.deployment.isBuiltIn ? [] : this.#defaultHeaders;
-    const headers = withDefaultHeaders(own, defaults);
+    // Omit the default headers for built-in deployments. Those deliver events to third parties, and
+    // the headers may hold secrets.
+    const headers = cached.deployment.isBuiltIn ? own : this.#withDefaults(own);
     cached.headers.set(version, headers);
     return headers;
+  }
+
+  /** Adds the configured headers, and then the URL of the ingress, unless their names are taken. */
+  #withDefaults(own: readonly HeaderField[]): readonly HeaderField[] {
+    const headers = withDefaultHeaders(own, this.#options.headers);
+    const url = this.#options.ingress?.url();
+    if (url === undefined || headers.some(([name]) => name === INGRESS_URL_HEADER)) return headers;
+    return [...headers, [INGRESS_URL_HEADER, url]];
   }
 }
 

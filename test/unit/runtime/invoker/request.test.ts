@@ -53,6 +53,38 @@ describe("the request", () => {
     expect(node.stream.request.staticHeaders?.slice(3)).toEqual([["x-extra", "1"], ...expected]);
   });
 
+  const URL_HEADER = "stet-ingress-url";
+  const own = [[URL_HEADER, new Secret("http://gateway")]] as const;
+
+  test.each([
+    ["a deployment", {}, ["http://node:8080"]],
+    ["a deployment that has its own", { additionalHeaders: own }, ["http://gateway"]],
+    ["a built-in deployment", { isBuiltIn: true }, []],
+  ] as const)("has the right URL of the ingress for %s", (_, deployment, expected) => {
+    const ingress = { url: () => "http://node:8080", whenKnown: () => undefined };
+    const node = new FakeNode({ ingress });
+    node.schema.addDeployment(deployment);
+    node.invoke();
+
+    const sent = node.stream.request.staticHeaders?.filter(([name]) => name === URL_HEADER);
+    expect(sent?.map(([, value]) => value)).toEqual(expected);
+  });
+
+  test("waits until a starting node knows the URL of its ingress", async () => {
+    const opening = Promise.withResolvers<void>();
+    let url: string | undefined;
+    const whenKnown = () => (url === undefined ? opening.promise : undefined);
+    const node = new FakeNode({ ingress: { url: () => url, whenKnown } });
+    node.invoke();
+    expect(node.streams).toEqual([]);
+
+    url = "http://node:40001";
+    opening.resolve();
+    await opening.promise;
+
+    expect(node.stream.request.staticHeaders).toContainEqual([URL_HEADER, url]);
+  });
+
   test("keeps its static headers between calls, so that they are encoded once", () => {
     const node = new FakeNode();
     node.invoke();

@@ -22,6 +22,7 @@ function read(handler: string, parameter: string, change: Change = {}) {
     clock: { nowMs: () => 0, monotonicMs: () => 0 },
     onOutsideScope: () => {},
     format: () => 6,
+    publicUrl: () => undefined,
     signingKeys: () => ({ sign: ({ kind }) => kind }),
     ...change,
   });
