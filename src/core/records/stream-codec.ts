@@ -132,7 +132,7 @@ const callCodec = union<StreamCall>({
   }),
   ensure: variant(3, {}),
   open: variant(4, { writer: field(1, string), reset: field(2, bytes), keeps: field(3, bool) }),
-  read: variant(5, { from: optional(1, streamOffsetCodec) }),
+  read: variant(5, { from: optional(1, streamOffsetCodec), isImmediate: optional(2, bool) }),
   close: variant(6, {}),
   delete: variant(7, {}),
   commit: variant(8, { draft: field(1, string), count: optional(2, uint) }),

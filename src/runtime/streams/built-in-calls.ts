@@ -73,6 +73,10 @@ export function createBuiltInCallParser(options: BuiltInCallParserOptions): Buil
     if (lacksKeys) return { notYet: "the cluster has not made its keys for signed tokens yet" };
     if (typeof read === "string") return { problem: read };
     if (read.kind !== "stream") return read;
+    const isImmediate = read.action.kind === "read" && read.action.isImmediate === true;
+    if (isImmediate && !formatAllows(options.format(), "waits")) {
+      return { notYet: `${service}/read takes "wait" after "stet cluster finish-upgrade"` };
+    }
     const problem = findStreamNameUpgradeProblem(read.address, options.format());
     if (problem !== undefined) return { problem };
     if (caller?.target.scope !== undefined && caller.target.scope !== read.address.scope) {

@@ -77,7 +77,7 @@ const HANDLERS: Readonly<Record<string, Handler>> = {
   },
   commit: { example: { draft: "…", messages: 300 }, read: readCommit },
   abandon: plain({ kind: "abandon" }),
-  read: { example: { offset: "-1" }, needsAnswer: true, read: readRead },
+  read: { example: { offset: "-1", wait: false }, needsAnswer: true, read: readRead },
   share: { example: { access: "read", expires_in: "1h" }, needsAnswer: true, read: readShare },
 };
 
@@ -169,9 +169,11 @@ function readCommit({ draft, messages: count }: ParameterMembers): Read | string
   return { action: { kind: "commit", draft, count } };
 }
 
-function readRead({ offset = "-1" }: ParameterMembers): Read | string {
+function readRead({ offset = "-1", wait }: ParameterMembers): Read | string {
+  if (!isFlag(wait)) return '"wait" must be true or false';
+  const isImmediate = wait === false || undefined;
   const from = typeof offset === "string" ? parseOffset(offset) : undefined;
-  if (from !== undefined || offset === "-1") return { action: { kind: "read", from } };
+  if (from !== undefined || offset === "-1") return { action: { kind: "read", from, isImmediate } };
   return '"offset" must be "-1" for the start, or an offset that this stream has returned';
 }
 

@@ -69,6 +69,7 @@ export async function links(partition: TestPartition): Promise<void> {
 
 /** A late run overtakes a draft, an invocation ends with one, and its restart leaves one open. */
 async function drafts(streams: StreamPartition): Promise<void> {
+  await streams.ask("listener", { kind: "read", from: undefined, isImmediate: true });
   await streams.ask("listener", { kind: "read", from: undefined });
   await streams.ask("writer", openOf("first"));
   const draft = await streams.begin("first");

@@ -99,7 +99,12 @@ export type StreamCall =
       readonly keeps: boolean;
     }
   /** Reads from an offset, or from the start if there is none. */
-  | { readonly kind: "read"; readonly from: StreamOffset | undefined }
+  | {
+      readonly kind: "read";
+      readonly from: StreamOffset | undefined;
+      /** If true, the handler gets an empty page instead of waiting for messages. Needs format 6. */
+      readonly isImmediate?: boolean | undefined;
+    }
   | { readonly kind: "close" }
   | { readonly kind: "delete" }
   | {

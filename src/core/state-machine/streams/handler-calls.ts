@@ -112,7 +112,7 @@ function applyCall(
   let result: InvocationResult | undefined;
   if (action.kind !== "read") result = resultOf(act(edit, { action, caller, bounds }), request);
   else if (completionId !== undefined)
-    result = readForHandler(edit, { ...caller, completionId }, action.from);
+    result = readForHandler(edit, { ...caller, completionId }, action);
   finishStreamEdit(edit);
   return result;
 }

@@ -9,6 +9,7 @@ import {
   type InvocationResult,
   NOTIFICATION_TYPES,
   packEncryptedParts,
+  type StreamCall,
   type StreamOffset,
   type StreamRefusal,
 } from "#core/model/index";
@@ -41,13 +42,13 @@ export type AwaitingStreamCaller = StreamCaller & { readonly completionId: numbe
 export function readForHandler(
   edit: StreamEdit,
   caller: AwaitingStreamCaller,
-  from: StreamOffset | undefined,
+  { from, isImmediate }: StreamCall & { readonly kind: "read" },
 ): InvocationResult | undefined {
   const { nowMs } = edit.turn;
   const page = pageAfter(edit, from ?? "start");
   if (page.kind === "refused") return refusalToFailure(page);
   if (needsTtlRefresh(edit.head, nowMs)) changeStreamHead(edit, { touchedAtMs: nowMs });
-  if (page.chunks.length > 0 || page.isAtEnd) return resultOf(page);
+  if (page.chunks.length > 0 || page.isAtEnd || isImmediate === true) return resultOf(page);
   if (edit.head.waiting.length >= WAITING_MAX) endOldWaitingReads(edit, nowMs - WAIT_MS_MIN);
   const { head } = edit;
   if (head.waiting.length >= WAITING_MAX) {

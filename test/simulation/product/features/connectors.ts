@@ -37,7 +37,12 @@ export const CONNECTOR_FEATURES: readonly Feature[] = [
     shape: { oneIn: 3 },
     async step(_run, { job }, attempt) {
       const target = { service: "stet.streams", handler: "append", key: streamOf(job) };
-      await attempt.value(await attempt.call(target, `${job.name} ${attempt.invocationId}`));
+      const appending = await attempt.call(target, `${job.name} ${attempt.invocationId}`);
+      const { offset } = (await attempt.value(appending)) as { offset: string };
+      // This call may be the last to append, so a read that waits would never end.
+      await attempt.value(
+        await attempt.call({ ...target, handler: "read" }, { offset, wait: false }),
+      );
     },
     async check(run) {
       for (const [stream, calls] of Map.groupBy(run.callsWith("streams"), (it) =>

@@ -47,6 +47,8 @@ test.each<[string, string, object]>([
   ["open", '{"reset":{"a":1},"keep":true}', { reset: bytes('"a":1'), keeps: true }],
   ["commit", '{"draft":"17","messages":0}', { draft: "17", count: 0 }],
   ["read", "", { kind: "read", from: undefined }],
+  ["read", '{"wait":false}', { kind: "read", isImmediate: true }],
+  ["read", '{"wait":true}', { kind: "read", isImmediate: undefined }],
   ["close", "null", { kind: "close" }],
 ])("%s takes %s", (handler, parameter, action) => {
   expect(read(handler, parameter)).toMatchObject({ action });
@@ -78,6 +80,7 @@ test.each<[string, string, string, Change?]>([
   ["commit", '{"draft":"17","messages":-1}', "whole number"],
   ["read", '{"offset":"hush"}', '"offset" must be'],
   ["share", '{"access":"hush"}', '"read" or "append"'],
+  ["read", '{"wait":"hush"}', "true or false"],
   ["close", '{"hush":1}', "takes no parameter"],
 ])(
   "%s refuses the wrong call %#, says why and quotes nothing",
@@ -94,6 +97,12 @@ test.each<[string, Change]>([
   ["has not made its keys", { signingKeys: () => undefined }],
 ])("a call is tried again later, and nothing is recorded: %s", (words, change) => {
   expect(read("open", "{}", change)).toEqual({ notYet: expect.stringContaining(words) });
+});
+
+test("a read that does not wait needs format 6, since older nodes would let it wait", () => {
+  const answer = read("read", '{"wait":false}', { format: () => 5 });
+
+  expect(answer).toEqual({ notYet: expect.stringContaining("finish-upgrade") });
 });
 
 const RULES = {

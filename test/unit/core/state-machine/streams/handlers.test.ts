@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, test } from "vitest";
 import {
   failureOf,
   formatOffset,
+  parseOffset,
   type StreamCall,
   type StreamWrite,
   streamIdOf,
@@ -260,6 +261,20 @@ test("handlers cannot use a stream that is not JSON, and operators hear of a ref
   }
   const effects = await streams.attempt("a", streamCall(streamRequestOf(append), 99, false));
   expect(effectsOf(effects, "stream-send-refused")).toMatchObject([{ senderId: local("a") }]);
+});
+
+test("a read that does not wait gets an empty page, from which the next read continues", async () => {
+  await streams.call("a", openOf("w"));
+  const draft = await run("yes");
+  const now = { kind: "read", from: undefined, isImmediate: true } as const;
+
+  const empty = await streams.call("r", now);
+  expect(empty).toMatchObject({ messages: [], closed: false });
+  expect((await streams.head())?.waiting).toEqual([]);
+
+  await streams.call("a", commit(draft));
+  const from = parseOffset(String(empty?.offset));
+  expect(await streams.call("r", { ...now, from })).toMatchObject({ messages: ["yes"] });
 });
 
 describe("a handler that waits for messages", () => {
