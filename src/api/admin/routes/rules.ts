@@ -1,6 +1,7 @@
 import { z } from "zod";
 import type { PausedQueues } from "#core/api-types/server";
 import { ServerError } from "#core/errors/index";
+import { CONCURRENCY_MAX } from "#core/model/flow/rule-limits";
 import { findRulePatternProblem, toStoredRulePattern } from "#core/model/flow/rule-pattern";
 import { type PartialRuleLimits, parseQueueNumber } from "#core/model/index";
 import {
@@ -39,7 +40,6 @@ const FOLLOW_WAIT_MS = 8_000;
  */
 const BRIEF_FOLLOW_WAIT_MS = 2_000;
 const SET_NAME = /^[^\p{C}]{1,200}$/u;
-const CONCURRENCY_MAX = 4_294_967_295;
 const QUEUE_ID_LENGTH = "vq_1".length + 11 + 22;
 const about = { subject: "rules", tag: "limits" } as const;
 

@@ -7,5 +7,7 @@ export interface RuleLimits {
   readonly concurrency: number;
 }
 
+export const CONCURRENCY_MAX = 4_294_967_295;
+
 /** The limits that a rule sets; undefined is unlimited. */
 export type PartialRuleLimits = { readonly [K in keyof RuleLimits]: RuleLimits[K] | undefined };
