@@ -21,6 +21,7 @@ import {
   servingRevisions,
   zoneOffsets,
 } from "#runtime/schema/index";
+import { limitScopesOf } from "#runtime/schema/limit-scopes";
 import { findIneffectiveMetadata } from "#runtime/schema/metadata-warnings";
 import { objectSettingsOf } from "#runtime/schema/object-settings";
 
@@ -64,7 +65,12 @@ export function buildWaitsFeatureRule(
   released: Iterable<string> = [],
 ): PartitionRule {
   const handlerLimits = constantHandlerLimits(schema.callableServices());
-  return { kind: "waits", handlerLimits, released: [...released] };
+  return {
+    kind: "waits",
+    handlerLimits,
+    released: [...released],
+    limitScopes: limitScopesOf(schema),
+  };
 }
 
 /**

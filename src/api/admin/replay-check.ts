@@ -2,7 +2,6 @@
  * Replays recorded calls against a deployment, over the same kind of connection that the nodes use.
  */
 
-import { INGRESS_URL_HEADER } from "#runtime/invoker/index";
 import { revealHeaders } from "#base/secret";
 import {
   formatDependentCount,
@@ -12,6 +11,7 @@ import {
   type SkippedCalls,
 } from "#core/api-types/replay-check";
 import type { InvocationId } from "#core/model/index";
+import { INGRESS_URL_HEADER } from "#runtime/invoker/index";
 import type { ReplayCallSelection, ReplayRequest } from "#runtime/replay-check/index";
 import {
   type DeploymentConnection,

@@ -1,6 +1,7 @@
 type JsonObject = Readonly<Record<string, unknown>>;
 
 /** Reference to a component of the same document. */
+import { BUDGET_SCHEMA } from "./openapi-budgets.ts";
 export function openApiComponentRef(
   kind: "parameters" | "responses" | "schemas",
   name: string,
@@ -106,6 +107,7 @@ const ERROR_SCHEMA: JsonObject = {
   required: ["message", "source"],
   properties: {
     ...FAILURE_PROPERTIES,
+    budget: { ...BUDGET_SCHEMA, description: "The budget that has refused the call" },
     source: {
       type: "string",
       title: "Error source",

@@ -2,6 +2,7 @@
  * Stored form of flow-control tickets (requests for capacity) and of the rows that limits keep.
  * Field numbers are never reused.
  */
+
 import {
   bool,
   bytes,
@@ -17,6 +18,8 @@ import {
   union,
   variant,
 } from "#base/wire-codec";
+import type { BudgetStatus } from "#core/model/flow/budget-status";
+import type { LimitScopes } from "#core/model/flow/limit-scopes";
 import type { AttemptFailureReport, BackOffError } from "#core/model/index";
 import type { BackOff } from "#core/state-machine/flow-control/coordinator/back-off";
 import type { BudgetUse, Meter, RateUse } from "#core/state-machine/flow-control/coordinator/meter";
@@ -136,6 +139,17 @@ export const ticketMessageVariants = {
     cause: field(3, stringEnum("max-waiting", "dropped", "max-wait", "budget", "cost")),
     message: field(4, string),
     retryAfterMs: field(5, uint),
+    budget: optional(
+      6,
+      message<BudgetStatus>({
+        level: field(1, string),
+        unit: field(2, string),
+        amount: field(3, uint),
+        left: field(4, uint),
+        per: field(5, calendarPeriodCodec),
+        resetsAtMs: field(6, uint),
+      }),
+    ),
   }),
 };
 
@@ -207,6 +221,10 @@ const handlerLimitCodec = message<HandlerLimit>({
 export const waitRuleCodec = message<Omit<WaitsFeatureRule, "kind">>({
   handlerLimits: repeated(1, handlerLimitCodec),
   released: repeated(2, string),
+  limitScopes: optional(
+    3,
+    message<LimitScopes>({ shared: repeated(1, string), scoped: repeated(2, string) }),
+  ),
 });
 
 export const coordinatorTicketCodec = message<CoordinatorTicket>({

@@ -1,6 +1,7 @@
 /**
  * Reads the limit, cost and priority of a call. This must happen before its contents are encrypted.
  */
+
 import {
   asLimitComponent,
   type CallTemplate,
@@ -15,6 +16,7 @@ import {
   type HandlerFlow,
   parsePriority,
 } from "#core/model/flow/flow-metadata";
+import { MISSING_LIMIT_PART } from "#core/model/flow/limit-scopes";
 import {
   type CallFlow,
   type CostAmounts,
@@ -53,8 +55,6 @@ export interface ParsedCallFlow {
   readonly problem: string | undefined;
 }
 
-/** Replaces an unreadable value in the path of a limit. */
-const MISSING = "_";
 const AMOUNT = /^\s*\d+(?:\.\d+)?(?:[eE][+-]?\d+)?\s*$/;
 
 /**
@@ -91,8 +91,8 @@ function readLimit(
   const fill = (part: CallTemplate[number]): string => {
     const value = typeof part === "string" ? part : readTemplateField(part, call);
     if (typeof value === "string") return value;
-    report("limit", `${value.problem}, so such calls count under "${MISSING}"`);
-    return MISSING;
+    report("limit", `${value.problem}, so such calls count under "${MISSING_LIMIT_PART}"`);
+    return MISSING_LIMIT_PART;
   };
   return parts.map((part) => asLimitComponent(part.map(fill).join(""))).join("/");
 }

@@ -22,6 +22,7 @@ export { encodeReplay } from "./execution/attempt-plan.ts";
 export type { AttemptTrace, AttemptTracer, AttemptTraceStart } from "./execution/attempt-tracer.ts";
 export type { BuiltInCallParser, BuiltInCallResult } from "./execution/call-resolver.ts";
 export { CrashSuspects } from "./execution/crash-suspects.ts";
+export { INGRESS_URL_HEADER } from "./execution/deployment-call.ts";
 export type {
   ReleaseTrial,
   ReleaseTrialFailure,
@@ -52,7 +53,7 @@ export type {
   InvokerObserver,
   StartedReplay,
 } from "./invoker-observer.ts";
-export type { InvokerOptions } from "./invoker-options.ts";
+export type { IngressAddress, InvokerOptions } from "./invoker-options.ts";
 export { readPermitRequest } from "./limits/permit-request.ts";
 export type { InvokerStatistics, NodeInvoker, TrackedInvocation } from "./node-invoker.ts";
 export { WORK_STATES } from "./queues/deployment-work.ts";
@@ -74,5 +75,3 @@ export {
   TransportError,
   type TransportRequest,
 } from "./transport/transport.ts";
-export type { IngressAddress } from "./invoker-options.ts";
-export { INGRESS_URL_HEADER } from "./execution/deployment-call.ts";

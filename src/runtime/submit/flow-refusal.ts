@@ -1,5 +1,6 @@
 import { assertNever } from "#base/assert";
 import type { ErrorCode } from "#core/errors/index";
+import { BUDGET_METADATA_KEY } from "#core/model/flow/budget-status";
 import { type Failure, RETRY_AFTER_METADATA_KEY } from "#core/model/index";
 import { type BuiltCall, buildCall, type CallToBuild } from "#runtime/calls/build-call";
 import type { CallIdDependencies } from "#runtime/calls/call-identity";
@@ -61,7 +62,13 @@ export function limitRefusalError(
   code: ErrorCode = "LIMIT_EXCEEDED",
 ): IngressError {
   if (failure.code !== TOO_MANY_CALLS) return invalidArgument(failure.message);
-  return new IngressError(code, failure.message, retryAfterHeader(failure));
+  return new IngressError(code, failure.message, retryAfterHeader(failure), budgetTextOf(failure));
+}
+
+/** Returns the description of the spent budget in a refusal, or undefined if it has none. */
+export function budgetTextOf({ code, metadata }: Failure): string | undefined {
+  if (code !== TOO_MANY_CALLS) return undefined;
+  return metadata?.find(([name]) => name === BUDGET_METADATA_KEY)?.[1];
 }
 
 /**

@@ -10,12 +10,15 @@ export class IngressError extends Error {
   readonly code: ErrorCode;
   /** Response headers, as a flat list of lower-case names and values. */
   readonly headers: readonly string[];
+  /** Describes the budget that has refused a send, as JSON text. */
+  readonly budget: string | undefined;
 
-  constructor(code: ErrorCode, message: string, headers: readonly string[] = []) {
+  constructor(code: ErrorCode, message: string, headers: readonly string[] = [], budget?: string) {
     // A message may quote a path or a header, which may contain a signed token.
     super(hideSignedTokens(message));
     this.code = code;
     this.headers = headers;
+    this.budget = budget;
   }
 
   /** True if sending the same request again may succeed. */

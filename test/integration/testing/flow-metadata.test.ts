@@ -108,6 +108,7 @@ test("a call or send that a limit refuses is told when to try again", async () =
   for (const path of ["Model/ask", "Model/ask/send"]) {
     const refused = await post(path, { tenant: "strict", max: 1 });
     expect([refused.status, refused.headers.get("retry-after")]).toEqual([429, `${23 * 3_600}`]);
+    expect(await refused.json()).toMatchObject({ budget: { level: "model/strict", amount: 100 } });
     expect((await post(path, { tenant: "strict", max: 101 })).status).toBe(400);
   }
   expect(started).toEqual(["strict"]);

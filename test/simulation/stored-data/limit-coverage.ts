@@ -88,7 +88,10 @@ const NAMES = {
   acquire: { cost: true, priority: true, maxWaitMs: true } satisfies Every<
     Sparse<Extract<PermitRequest, { kind: "acquire" }>>
   >,
-  rule: { handlerLimits: true, released: true } satisfies Every<Sparse<WaitsFeatureRule>>,
+  refusal: { budget: true } satisfies Every<Sparse<TicketMessageOf<"refuse-ticket">>>,
+  rule: { handlerLimits: true, released: true, limitScopes: true } satisfies Every<
+    Sparse<WaitsFeatureRule>
+  >,
   group: {
     isOfKey: true,
     isAwaited: true,
@@ -155,9 +158,10 @@ function fieldsOfCommand(command: Command): readonly string[] {
     case "update-rules":
       return command.rules.flatMap((rule) => (rule.kind === "waits" ? fieldsOf("rule", rule) : []));
     case "deliver":
-      return command.items.flatMap(({ message }) =>
-        message.kind === "queue-ticket" ? fieldsOf("receipt", message) : [],
-      );
+      return command.items.flatMap(({ message }) => {
+        if (message.kind === "refuse-ticket") return fieldsOf("refusal", message);
+        return message.kind === "queue-ticket" ? fieldsOf("receipt", message) : [];
+      });
     case "attempt-event":
       return command.events.flatMap((event) =>
         event.kind === "command" && event.command.kind === "permit"

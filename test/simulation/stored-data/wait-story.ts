@@ -51,6 +51,7 @@ export async function waits(partition: TestPartition): Promise<void> {
   await interruptedAttempt(calls);
   await resumedCall(calls);
   await receipts(partition);
+  await refusedByBudget(calls);
   await groupsOfKeys(partition);
   await recordsInOrder(partition);
 }
@@ -61,7 +62,8 @@ async function setRule(calls: LoopedPartition, change: Partial<WaitsFeatureRule>
   const before = await partition.read((state) => state.rules());
   const others = before.filter(({ kind }) => kind !== "waits");
   const handlerLimits = [{ service: "Mail", handler: "send", path: "Mail" }];
-  const rule = { kind: "waits", handlerLimits, released: [], ...change } as const;
+  const limitScopes = { shared: ["Mail", "model"], scoped: ["model"] };
+  const rule = { kind: "waits", handlerLimits, limitScopes, released: [], ...change } as const;
   const rules = [...(others.length === before.length ? RULES : []), rule, ...others];
   await calls.apply({ kind: "update-rules", rules });
   const reviewed: InvocationId[] = [];
@@ -169,4 +171,22 @@ async function receipts(partition: TestPartition): Promise<void> {
     const items = [{ sequence: at + 1, message }];
     await partition.apply({ kind: "deliver", producer: OTHER_HOME, items });
   }
+}
+
+/** A send that nobody waits for keeps the refusal of another partition's budget as its result. */
+async function refusedByBudget(calls: LoopedPartition): Promise<void> {
+  const { partition } = calls;
+  const targetId = local("over-budget");
+  await partition.apply(invoke(targetId, { ...under("elsewhere"), mode: "send" }));
+  const claims = await partition.read((state) => state.limits.claims.get(targetId));
+  const number = assertPresent(claims?.awaited, "the call waits for its ticket");
+  const amounts = { unit: "tokens", amount: 100, left: 7, per: "day" } as const;
+  const budget = { level: "elsewhere", ...amounts, resetsAtMs: partition.nowMs + DAY_MS };
+  const refusal = { cause: "budget", message: "spent", retryAfterMs: DAY_MS, budget } as const;
+  const message = { kind: "refuse-ticket", targetId, number, ...refusal } as const;
+  await partition.apply({
+    kind: "deliver",
+    producer: OTHER_HOME,
+    items: [{ sequence: 9, message }],
+  });
 }

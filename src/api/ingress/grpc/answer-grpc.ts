@@ -155,7 +155,11 @@ export function grpcRefusalResponse(
 ): IngressResponse {
   const isTooLarge = error.code === "PAYLOAD_TOO_LARGE";
   const text = isTooLarge ? "the message is larger than the server takes" : error.message;
-  const trailers = refusalTrailers(error.code, text, { status, headers: error.headers });
+  const trailers = refusalTrailers(error.code, text, {
+    status,
+    headers: error.headers,
+    budget: error.budget,
+  });
   return grpcResponse(format, { headers, message: undefined, trailers });
 }
 

@@ -1,7 +1,9 @@
 /** Builds the trailers that end a gRPC call: status, message and machine-readable details. */
+
 import { encodeUnprefixed } from "#base/unprefixed-codec";
 import { bytes, field, message, pair, repeated, string, uint } from "#base/wire-codec";
 import { ERRORS, type ErrorCode, grpcStatusOf } from "#core/errors/index";
+import { BUDGET_METADATA_KEY } from "#core/model/flow/budget-status";
 import { type Failure, type InvocationId, RETRY_AFTER_METADATA_KEY } from "#core/model/index";
 import { retryAfterHeader } from "#runtime/submit/flow-refusal";
 import { findHeader } from "#runtime/submit/header-fields";
@@ -89,14 +91,17 @@ interface RefusalOptions {
    * Headers to send with the error. A `retry-after` header also becomes a `RetryInfo` error detail.
    */
   readonly headers?: readonly string[];
+  /** Describes the budget that has refused a send, as JSON text. */
+  readonly budget?: string | undefined;
 }
 
 export function refusalTrailers(
   code: ErrorCode,
   text: string,
-  { id, status = grpcStatusOf(code), headers = [] }: RefusalOptions = {},
+  { id, status = grpcStatusOf(code), headers = [], budget }: RefusalOptions = {},
 ): readonly string[] {
-  const metadata = id === undefined ? [] : [["invocation_id", id] as const];
+  const metadata: (readonly [string, string])[] = id === undefined ? [] : [["invocation_id", id]];
+  if (budget !== undefined) metadata.push([BUDGET_METADATA_KEY, budget]);
   return trailersOf(status, text, { reason: code, domain: DOMAIN, metadata }, headers);
 }
 

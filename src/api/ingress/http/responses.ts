@@ -1,12 +1,13 @@
 import type { Failure, InvocationId, InvocationResult } from "#core/model/index";
 import { EMPTY_BODY, type IngressResponse } from "#platform/listener/server-exchange";
-import { retryAfterHeader } from "#runtime/submit/flow-refusal";
+import { budgetTextOf, retryAfterHeader } from "#runtime/submit/flow-refusal";
 import type { IngressError } from "#runtime/submit/ingress-error";
 
 const JSON_TYPE = "application/json";
 const STATUS_MIN = 200;
 const STATUS_MAX = 999;
 const CODE_MIN = 100;
+const BUDGET_LENGTH_MAX = 1_000;
 
 /**
  * The Content-Type of a handler's result, and whether to send that header when the result is empty.
@@ -66,9 +67,20 @@ export function failureResponse(
     message,
     ...(stacktrace === undefined ? {} : { stacktrace }),
     ...(metadata === undefined ? {} : { metadata: Object.fromEntries(metadata) }),
+    budget: parseBudget(budgetTextOf(failure)),
     source: "invocation",
   };
   return { status: httpStatusOfFailure(code), headers, body: jsonBody(body) };
+}
+
+/** A handler may put any text into the metadata of its own failure, so only an object counts. */
+function parseBudget(text: string | undefined): object | undefined {
+  if (text?.startsWith("{") !== true || text.length > BUDGET_LENGTH_MAX) return undefined;
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
 }
 
 /**
@@ -82,7 +94,8 @@ export function httpStatusOfFailure(code: number): number {
 
 /** Builds the response to a request that the ingress refused. */
 export function ingressErrorResponse(error: IngressError): IngressResponse {
-  const body = { code: error.status, message: error.message, source: "ingress" };
+  const budget = parseBudget(error.budget);
+  const body = { code: error.status, message: error.message, budget, source: "ingress" };
   return {
     status: error.status,
     headers: ["x-restate-error-source", "ingress", "content-type", JSON_TYPE, ...error.headers],

@@ -3,14 +3,7 @@
  * refuse.
  */
 import { assert } from "#base/assert";
-import {
-  type Failure,
-  failureOf,
-  type InvocationId,
-  type InvocationStatus,
-  isWorkflowRun,
-  RETRY_AFTER_METADATA_KEY,
-} from "#core/model/index";
+import { type InvocationId, type InvocationStatus, isWorkflowRun } from "#core/model/index";
 import { alwaysRetainsResult, completeRefused, completeUnstarted } from "../completion.ts";
 import { reply, send } from "../messages.ts";
 import type { Turn } from "../turn.ts";
@@ -25,6 +18,7 @@ import {
   completePermitRequest,
   withLeasedPermits,
 } from "./permits.ts";
+import { failureOfRefusal } from "./refusal-failure.ts";
 import { returnUnusedTickets } from "./returns.ts";
 import { chargeOf, type TicketCollector } from "./ticket-plan.ts";
 import {
@@ -77,7 +71,7 @@ function applyAnswer(
   if (held.state !== "asked") return;
   const found = { id, status, claims, held };
   if (message.kind === "grant-ticket") takeGrant(turn, found, message.grantedMs);
-  else if (message.kind === "refuse-ticket") takeRefusal(turn, found, failureOfRefusal(message));
+  else if (message.kind === "refuse-ticket") takeRefusal(turn, found, message);
   else takeReceipt(turn, found, message);
 }
 
@@ -173,8 +167,10 @@ function reservationsOf({ claims, held }: Found, grantedMs: number): readonly Re
     .map(({ name, cost }) => ({ ...granted, permit: name, reserved: chargeOf(cost) }));
 }
 
-function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
+function takeRefusal(turn: Turn, found: Found, refusal: TicketMessageOf<"refuse-ticket">): void {
   const { id, status, claims, held } = found;
+  const refused = { metadata: status.metadata, isPermit: held.purpose === "permit" };
+  const failure = failureOfRefusal(turn.state.rules(), refusal, refused);
   const result = { kind: "failure", failure } as const;
   const tickets = claims.tickets.filter((each) => each !== held);
   if (held.purpose === "permit") {
@@ -202,13 +198,6 @@ function takeRefusal(turn: Turn, found: Found, failure: Failure): void {
   // getting this refusal.
   const metadata = { ...status.metadata, submission: undefined };
   completeUnstarted(turn, id, { ...status, metadata }, result, true);
-}
-
-function failureOfRefusal(refusal: TicketMessageOf<"refuse-ticket">): Failure {
-  const { cause, message, retryAfterMs } = refusal;
-  if (cause === "cost") return failureOf(400, message);
-  const seconds = `${Math.ceil(retryAfterMs / 1_000)}`;
-  return { ...failureOf(429, message), metadata: [[RETRY_AFTER_METADATA_KEY, seconds]] };
 }
 
 /**

@@ -2,6 +2,7 @@
  * The messages between invocations and the coordinators of their limits, and the claims that
  * invocations store.
  */
+import type { BudgetStatus } from "#core/model/flow/budget-status";
 import {
   type CostAmounts,
   type InvocationId,
@@ -168,6 +169,8 @@ export type TicketMessage =
       readonly cause: RefusalCause;
       readonly message: string;
       readonly retryAfterMs: number;
+      /** The budget that is spent. Refusals from before format 6 do not have it. */
+      readonly budget?: BudgetStatus | undefined;
     };
 
 export type TicketMessageOf<Kind extends TicketMessage["kind"]> = Extract<

@@ -1,5 +1,7 @@
 /** The rule that turns on the feature `waits` in a partition, and carries its settings. */
+
 import { nameToLimitComponent } from "#core/model/flow/flow-metadata";
+import type { LimitScopes } from "#core/model/flow/limit-scopes";
 import type { InvocationMetadata, InvocationTarget } from "#core/model/index";
 import type { PartitionRule } from "../command.ts";
 import type { PartitionState } from "../partition-state.ts";
@@ -18,6 +20,8 @@ export interface WaitsFeatureRule {
   readonly handlerLimits: readonly HandlerLimit[];
   /** The services that run while a paused cluster holds back the others. Empty at other times. */
   readonly released: readonly string[];
+  /** Decides whether a refusal may tell a tenant how much of a budget is left. */
+  readonly limitScopes?: LimitScopes | undefined;
 }
 
 export interface HandlerLimit {

@@ -8,9 +8,9 @@ import {
 } from "#core/model/index";
 import { invocationContentType } from "#core/service-protocol/index";
 import { type ResolvedDeployment, revealUri } from "#runtime/schema/index";
+import type { InvokerOptions } from "../invoker-options.ts";
 import { deploymentPath } from "../transport/deployment-target.ts";
 import type { TransportRequest } from "../transport/transport.ts";
-import type { InvokerOptions } from "../invoker-options.ts";
 
 /** The header that tells a handler where its steps can write to streams. */
 export const INGRESS_URL_HEADER = "stet-ingress-url";

@@ -257,6 +257,12 @@ const message = union<OutboxMessage>({
     cause: fc.constantFrom("max-waiting", "dropped", "max-wait", "budget", "cost"),
     message: text,
     retryAfterMs: uint,
+    budget: optional(
+      fc.record({
+        ...{ level: text, unit: text, amount: uint, left: uint, resetsAtMs: uint },
+        per: fc.constantFrom("hour", "day", "month"),
+      }),
+    ),
   },
 });
 const requestId: fc.Arbitrary<RequestId> = fc.record({ epoch: uint, sequence: uint });
@@ -306,6 +312,7 @@ const rule = union<PartitionRule>({
   waits: {
     handlerLimits: list(fc.record({ service: text, handler: text, path: text })),
     released: list(text),
+    limitScopes: optional(fc.record({ shared: list(text), scoped: list(text) })),
   },
   lineage: {},
 });

@@ -7,6 +7,7 @@
  * paced, so that they spread evenly over the period, apart from a burst. A budget is a plain sum
  * for each calendar period.
  */
+import type { BudgetStatus } from "#core/model/flow/budget-status";
 import {
   type Budget,
   CALLS_UNIT,
@@ -147,6 +148,13 @@ export function useOfBudget({ meter, nowMs }: MeterReading, budget: Budget): Bud
   const use = meter.budgets.find((each) => each.unit === unit && each.per === per);
   if (use !== undefined && nowMs < use.untilMs) return use;
   return { unit, per, fromMs: nowMs, untilMs: budgetPeriodEndMs(budget, nowMs), spent: 0 };
+}
+
+/** Returns how much of a level's budget is left, and until when. */
+export function budgetStatusOf(reading: MeterReading, budget: Budget, level: string): BudgetStatus {
+  const { unit, count: amount, per } = budget;
+  const { spent, untilMs: resetsAtMs } = useOfBudget(reading, budget);
+  return { level, unit, amount, left: Math.max(0, amount - spent), per, resetsAtMs };
 }
 
 /** Returns the level's back-off, or undefined if it is not backing off. */

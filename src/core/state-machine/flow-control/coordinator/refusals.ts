@@ -1,4 +1,6 @@
 /** Decides when a coordinator refuses a ticket, and builds the error messages. */
+
+import type { BudgetStatus } from "#core/model/flow/budget-status";
 import {
   CALLS_UNIT,
   type CostAmounts,
@@ -12,8 +14,9 @@ import { type LimitLevel, limitLevelsWithRules } from "../levels.ts";
 import { scopeAndLimitPaths } from "../ticket-plan.ts";
 import type { RefusalCause, Ticket } from "../tickets.ts";
 import { unitCountOf } from "../units.ts";
+import { hasWaitsFeature } from "../wait-rule.ts";
 import { meterReadingOf } from "./capacity.ts";
-import { findSpentBudget, useOfBudget } from "./meter.ts";
+import { budgetStatusOf, findSpentBudget } from "./meter.ts";
 
 export interface TicketRefusal {
   readonly cause: RefusalCause;
@@ -21,6 +24,7 @@ export interface TicketRefusal {
   readonly rule: string;
   readonly message: string;
   readonly retryAfterMs: number;
+  readonly budget?: BudgetStatus | undefined;
 }
 
 const RETRY_AFTER_MS_MIN = 1_000;
@@ -86,8 +90,10 @@ function findSpent(turn: Turn, ticket: Ticket, level: LimitLevel): TicketRefusal
   if (budget === undefined) return undefined;
   const { count, unit, per } = budget;
   const message = `The budget of ${nameOf(level)} is spent: ${count} ${unit} per ${per}`;
-  const retryAfterMs = useOfBudget(reading, budget).untilMs - turn.nowMs;
-  return { cause: "budget", rule: patternOf(level), message, retryAfterMs };
+  const status = budgetStatusOf(reading, budget, level.path);
+  const retryAfterMs = status.resetsAtMs - turn.nowMs;
+  const refusal = { cause: "budget", rule: patternOf(level), message, retryAfterMs } as const;
+  return hasWaitsFeature(turn.state) ? { ...refusal, budget: status } : refusal;
 }
 
 /** Builds the refusal for a level whose queue is full, or for a ticket that has waited too long. */

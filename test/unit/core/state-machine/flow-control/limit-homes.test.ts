@@ -285,7 +285,8 @@ describe.each([{ isApart: true }, { isApart: false }])("a limit, home apart: $is
     const message = expect.stringContaining('rule "m/*"');
     expect(await cost("a", 101)).toMatchObject([{ result: { failure: { code: 400, message } } }]);
     expect(await cost("b", 100)).toEqual([]);
-    const metadata = [["retry-after", `${(DAY_MS - world.nowMs) / 1_000}`]];
+    const budget = ["budget", expect.stringContaining('"level":"m/a"')];
+    const metadata = [["retry-after", `${(DAY_MS - world.nowMs) / 1_000}`], budget];
     expect(await cost("c", 1)).toMatchObject([{ result: { failure: { code: 429, metadata } } }]);
   });
 
